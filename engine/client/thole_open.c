@@ -164,6 +164,7 @@ static int
 check_group_count(struct plan *plan, const struct thole_options *options, struct fault *fault)
 {
     uint32_t *count = &plan->by_key.count;
+    plan->by_key.group = plan->setup->group;
     if (*count == THOLE_GROUPS_OF_FILE && options->config_path != NULL) {
         *count = plan->config.group_count;
     } else if (*count != 0 && (*count > GROUPS_MAX || *count <= plan->setup->group)) {

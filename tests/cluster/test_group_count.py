@@ -57,6 +57,21 @@ class GroupCount(cluster.Light):
             self.assert_exit(done, 0)
         self.assertEqual(thole("read", "-c", self.files[1]).stdout, "by number\n" * 2)
 
+    def test_the_file_of_one_group_never_passes_for_that_of_all(self):
+        self.start(2)
+        single = pathlib.Path(self.path("single.ini"))
+        text = thole("config", "-c", self.files[2], "--group", "1").stdout
+        for edited in text, text.replace("[cluster]\n", "[cluster]\ngroups = 2\n"):
+            single.write_text(edited)
+            done = thole("append", "-c", str(single), "--group-by", "x", input="lost\n")
+            self.assert_exit(done, 2, "the nodes' file")
+
+    def test_watching_all_groups_ends_when_stdout_is_full(self):
+        self.start(2)
+        with open("/dev/full", "w", encoding="ascii") as full:
+            watcher = self.background("status", "-c", self.files[2], "--watch", stdout=full)
+        self.assertEqual(watcher.wait(harness.PATIENCE_S), 3)
+
     def test_the_library_refuses_every_request_with_a_wrong_number(self):
         self.start(2)
         calls = [lambda log: log.lock("x"), lambda log: list(log.read()),
@@ -85,24 +100,30 @@ class GroupCount(cluster.Light):
             library.thole.Client(old, group=library.thole.group_of_key(self.moving, 2)))
         made.path = self.files[4]
         made.format()
-        for node in made.nodes:
+        for group in "01":  # The writers' leader does not restart.
+            self.assert_exit(thole("leader", "transfer", "3", "-c", old, "--group", group), 0)
+        for node in made.nodes[:2]:
             self.assertTrue(all(map(self.append_to, [moving, *others])))
             log.append(b"x")
             node.stop()
             node.start()
             for group in "01":
                 self.assert_exit(thole("check", "--wait", "30s", "-c", old, "--group", group), 0)
-        self.assert_exit(thole("check", "--wait", "30s", "-c", made.path), 0)
+        self.assert_exit(thole("append", "-c", made.path, "--timeout", "30s", "--group-by",
+                               self.moving, input="x\n"), 0)
 
         self.assertTrue(all(map(self.append_to, others)))
         self.assertFalse(self.append_to(moving))
         self.assert_exit(self.finished(moving), 2, "groups = 4")
         with self.assertRaises(library.thole.NotCommitted):
             log.append(b"x")
+        made[3].stop()
+        made[3].start()
+        self.assert_exit(thole("check", "--wait", "30s", "-c", made.path), 0)
         self.assert_refused(2, 4)
         stored = [thole("read", "-c", made.path, "--group", group, "--linearizable").stdout
                   for group in "0123"]
-        self.assertEqual("".join(stored), "x\n" * (3 * 4 + 2))
+        self.assertEqual("".join(stored), "x\n" * (2 * 4 + 3))
         made.wait(lambda: metrics.Samples(metrics.get(url)[2]).by("group", "cluster_healthy") ==
                   dict.fromkeys("0123", 1), "the exporter has all groups")
 

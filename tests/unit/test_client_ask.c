@@ -309,10 +309,29 @@ static void old_number_holds_until_a_new_group_has_begun(void **state)
     for (uint64_t begun = 2; begun <= 3; begun++) {
         assert_true(client_is_held(f->client));
         reply_groups(f, 1, 4, begun);
-        reply_groups(f, 2, 4, 2);
+        reply_groups(f, 2, 2, 2);
         reply_groups(f, 3, 2, 2);
         assert_int_equal(client_is_held(f->client), begun > 2);
         pass_time(f, ASK_RESEND_NS);
+    }
+    assert_true(f->check.is_refused);
+}
+
+static void confirmation_ends_before_a_majority_can_begin_a_group(void **state)
+{
+    struct fixture *f = *state;
+    begin_check(f, 2);
+    for (uint8_t id = 1; id <= NODES; id++) {
+        reply_groups(f, id, 2, 2);
+    }
+    f->now_ns += GROUPS_VALID_NS / 2;
+    poll_all(f);
+    assert_false(client_is_held(f->client));
+    f->now_ns += GROUPS_VALID_NS / 2;
+    poll_all(f);
+    assert_true(client_is_held(f->client));
+    for (uint8_t id = 1; id <= NODES; id++) {
+        reply_groups(f, id, id < NODES ? 4 : 2, 2);
     }
     assert_true(f->check.is_refused);
 }
@@ -347,6 +366,8 @@ int main(void)
                                         open_fixture, close_fixture),
         cmocka_unit_test_setup_teardown(old_number_holds_until_a_new_group_has_begun, open_fixture,
                                         close_fixture),
+        cmocka_unit_test_setup_teardown(confirmation_ends_before_a_majority_can_begin_a_group,
+                                        open_fixture, close_fixture),
         cmocka_unit_test_setup_teardown(silent_nodes_neither_confirm_nor_refuse, open_fixture,
                                         close_fixture),
     };

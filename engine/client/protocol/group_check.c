@@ -18,6 +18,8 @@ void group_tally_add(struct group_tally *tally, const struct report *report)
         uint32_t count = reported_count(report, REPORT_groups);
         uint32_t begun = reported_count(report, REPORT_groups_begun);
         tally->node_count++;
+        tally->is_other_group |=
+            report_number_or(report, REPORT_group, tally->group) != tally->group;
         tally->counts |= 1ull << (count - 1);
         tally->most = count > tally->most ? count : tally->most;
         tally->begun = begun > tally->begun ? begun : tally->begun;
@@ -27,7 +29,8 @@ void group_tally_add(struct group_tally *tally, const struct report *report)
 bool group_tally_allows(const struct group_tally *tally, uint32_t count)
 {
     ASSERT(count >= 1 && count <= GROUPS_MAX);
-    return (tally->counts >> (count - 1) & 1) != 0 && tally->begun <= count;
+    return (tally->counts >> (count - 1) & 1) != 0 && tally->begun <= count &&
+           !tally->is_other_group;
 }
 
 void group_tally_explain(const struct group_tally *tally,
@@ -35,6 +38,13 @@ void group_tally_explain(const struct group_tally *tally,
                          const char *path,
                          struct fault *fault)
 {
+    if (tally->is_other_group) {
+        fault_set(fault, FAULT_USAGE,
+                  "the cluster runs %u groups, but %.200s has the id and the ports of a single "
+                  "one: use the nodes' file, with `groups = %u`",
+                  tally->most, path != NULL ? path : "this client", tally->most);
+        return;
+    }
     fault_set(fault, FAULT_USAGE,
               "the cluster runs %u group%s, but %.200s has %u: set `%s = %u`%s%s", tally->most,
               tally->most == 1 ? "" : "s", path != NULL ? path : "this client", count,
@@ -60,12 +70,12 @@ static void end_round(struct group_check *check)
     }
 }
 
-static void begin_round(struct group_check *check)
+static void begin_round(struct group_check *check, uint64_t now_ns)
 {
     struct client *client = check->client;
     struct client_node nodes[NODES_MAX];
     end_round(check);
-    client->is_held = true;
+    check->round_ns = now_ns;
     check->again_ns = UINT64_MAX;
     check->tally = (struct group_tally){0};
     check->process_count = client->counters.processes_met;
@@ -80,7 +90,7 @@ static void begin_round(struct group_check *check)
 static bool count_reports(const struct group_check *check, struct group_tally *tally)
 {
     bool is_over = true;
-    *tally = (struct group_tally){0};
+    *tally = (struct group_tally){.group = check->choice.group};
     for (uint32_t i = 0; i < check->node_count; i++) {
         uint8_t node = check->asks[i].target.node.id;
         is_over = is_over && check->asks[i].state != ASK_PENDING;
@@ -89,6 +99,21 @@ static bool count_reports(const struct group_check *check, struct group_tally *t
         }
     }
     return is_over;
+}
+
+static bool has_majority_grown(const struct group_check *check)
+{
+    uint32_t voter_count = 0;
+    uint32_t grown_count = 0;
+    for (uint32_t i = 0; i < check->node_count; i++) {
+        const struct report *report = &check->reports[i];
+        if (!set_has(check->client->members.learners, check->asks[i].target.node.id)) {
+            voter_count++;
+            grown_count +=
+                report->is_complete && report_number(report, REPORT_groups) > check->choice.count;
+        }
+    }
+    return 2 * grown_count > voter_count;
 }
 
 /* A majority suffices, so a dead node delays nothing. A minority stops no running client. */
@@ -102,8 +127,12 @@ static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
         2 * tally->node_count + set_count(client->members.learners) > check->node_count;
     bool keeps_group = check->was_confirmed && tally->most >= check->choice.count &&
                        tally->most <= check->choice.count_max;
-    bool holds = keeps_group || group_tally_allows(tally, check->choice.count);
-    client->is_held = !holds || !(is_majority || is_over);
+    bool holds = keeps_group ||
+                 (group_tally_allows(tally, check->choice.count) && !has_majority_grown(check));
+    if (is_majority || is_over) {
+        client->is_held = !holds;
+        check->valid_ns = check->round_ns + GROUPS_VALID_NS;
+    }
     check->is_refused =
         !holds && is_over && tally->node_count > 0 && (is_majority || !check->was_confirmed);
     check->was_confirmed |= !client->is_held;
@@ -122,9 +151,13 @@ uint32_t group_check_poll(struct group_check *check, uint64_t now_ns)
     if (check->is_refused) {
         return 0;
     }
-    if (now_ns >= check->again_ns ||
-        check->process_count != check->client->counters.processes_met) {
-        begin_round(check);
+    bool is_void =
+        now_ns >= check->again_ns || check->process_count != check->client->counters.processes_met;
+    check->client->is_held |= is_void || now_ns >= check->valid_ns;
+    uint64_t renew_ns =
+        check->round_ns + (check->node_count > 0 ? GROUPS_VALID_NS : GROUPS_VALID_NS / 2);
+    if (is_void || now_ns >= renew_ns) {
+        begin_round(check, now_ns);
         return 1;
     }
     return check->node_count > 0 ? judge_round(check, now_ns) : 0;

@@ -2,11 +2,13 @@
  * number of groups from which it was chosen.
  *
  * While groups are added, the nodes differ in that number. A number holds if some node runs so many
- * groups, and no node has seen a further group begin. A key either stays in its group or moves to a
- * new one, so all numbers that hold lead to the same group, or to one that does not serve yet.
+ * groups, no node has seen a further group begin, and no majority of the voters could begin one. A
+ * key either stays in its group or moves to a new one, so all numbers that hold lead to the same
+ * group, or to one that does not serve yet.
  *
- * Growth restarts every node. So the client checks again when it meets a new process, and regularly
- * while the nodes differ. A refusal is final.
+ * A new group begins when all voters have restarted, or 3 s after a majority has. So a confirmation
+ * ends when the client meets a new process, after GROUPS_VALID_NS, and sooner while the nodes
+ * differ. A client that polls renews it in time. A refusal is final.
  */
 #ifndef ENGINE_CLIENT_PROTOCOL_GROUP_CHECK_H
 #define ENGINE_CLIENT_PROTOCOL_GROUP_CHECK_H
@@ -14,8 +16,12 @@
 #include "engine/base/fault.h"
 #include "engine/client/protocol/answers.h"
 
-/* What some nodes have reported about their groups. It begins as zeros. */
+#define GROUPS_VALID_NS 2000000000u
+
+/* What some nodes have reported about their groups. */
 struct group_tally {
+    uint32_t group;      /* That was asked, by the client's file. The rest begins as zeros. */
+    bool is_other_group; /* They call it by another number: the file is that of a single group. */
     uint32_t node_count;
     uint64_t counts; /* Bit N - 1: a node runs N groups. */
     uint32_t most;   /* That a node runs. */
@@ -38,6 +44,7 @@ struct group_choice {
     /* Optional: the key has its group also with up to so many groups. A client that was confirmed
      * once goes on then. */
     uint32_t count_max;
+    uint32_t group; /* Of the client. */
 };
 
 struct group_check {
@@ -47,7 +54,9 @@ struct group_check {
     bool is_refused;
     struct group_tally tally; /* Of the latest round. */
     uint64_t process_count;   /* The client's counter at its beginning. */
-    uint64_t again_ns;        /* When the next round is due. */
+    uint64_t round_ns;        /* When it began. */
+    uint64_t valid_ns;        /* When the confirmation ends. */
+    uint64_t again_ns;        /* When the next round is due, also without a poll. */
     uint32_t node_count;      /* 0: no round is under way. */
     struct ask asks[NODES_MAX];
     struct report reports[NODES_MAX];

@@ -129,6 +129,11 @@ void unavailable_explain(const struct config *config,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "
                   "another node from `thole member list -c %.100s`, or none",
                   unavailable->node, addresses, file);
+    } else if (unavailable->is_held && log_identity_answering(unavailable->log) != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "nodes answer, but they have not confirmed the number of groups within %s, so "
+                  "the request was not sent. See `thole check -c %.100s`",
+                  waited, file);
     } else if (unavailable->is_open_busy) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "the leader has opened no session within %s: it is overloaded, or all of its "

@@ -19,6 +19,7 @@ struct unavailable {
     bool is_outsider;           /* `node` is not a member. */
     bool has_key;               /* Nodes without keys do not answer such a client. */
     bool is_by_key;             /* A key has chosen the group, which the nodes may lack. */
+    bool is_held;               /* Its number of groups is not confirmed. */
     uint8_t busy_node;          /* It refused a read as busy; 0: none did. */
     uint64_t busy_offset;       /* The next record of that read. */
     bool is_open_busy;          /* The leader refused to open a session as busy. */

@@ -18,10 +18,13 @@ int cluster_open(struct cluster_view *cluster,
 {
     struct thole *library = NULL;
     struct client_port_config port;
+    struct group_choice by_key = groups_by_key();
+    by_key.group =
+        by_key.count != 0 && config->cluster == groups_file()->cluster ? 0 : by_key.group;
     const struct thole_options options = {.config_path = path, .records_max = 1};
     const struct thole_setup setup = {
         .config = config,
-        .by_key = groups_by_key(),
+        .by_key = by_key,
         .net_port = &port,
         .open_dpdk = shared_port_open,
         .only_reads = true,

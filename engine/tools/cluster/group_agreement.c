@@ -11,7 +11,7 @@
 
 struct group_tally group_agreement_tally(const struct cluster_view *cluster)
 {
-    struct group_tally tally = {0};
+    struct group_tally tally = {.group = cluster->group};
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
         if (answer_is_of_member(&cluster->answers[i])) {
             group_tally_add(&tally, &cluster->answers[i].report);

@@ -79,7 +79,7 @@ void groups_replace_file(const struct config *file)
 struct group_choice groups_by_key(void)
 {
     uint32_t count = groups.key != NULL ? groups_file()->group_count : 0;
-    struct group_choice choice = {count, count};
+    struct group_choice choice = {count, count, groups.current};
     while (count != 0 && choice.count_max < GROUPS_MAX &&
            config_group_of_key(groups.key, strlen(groups.key), choice.count_max + 1) ==
                groups.current) {
