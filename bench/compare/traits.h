@@ -45,9 +45,8 @@ enum trait {
 };
 
 /* Sets of traits, one bit for each. */
-#define TRAITS_SYSTEM        ((1u << TRAIT_LOOP) - 1)
-#define TRAITS_LOAD          ((1u << TRAIT_VERSION) - (1u << TRAIT_LOOP))
-#define TRAITS_CIRCUMSTANCES ((1u << TRAIT_COUNT) - (1u << TRAIT_VERSION))
+#define TRAITS_SYSTEM ((1u << TRAIT_LOOP) - 1)
+#define TRAITS_LOAD   ((1u << TRAIT_VERSION) - (1u << TRAIT_LOOP))
 
 struct traits {
     json_t *texts[TRAIT_COUNT]; /* Printable strings; empty if the result does not say. */

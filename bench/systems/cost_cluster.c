@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define CLOCKS_AGREE_NS 10000000u
+#define ABSENT_NS       2000000000u /* Of silence. It invalidates the run, so it is generous. */
 #define BUCKET_PARTS    16u
 
 static const struct cost_count zero = {.known = true};
@@ -44,8 +45,7 @@ void cost_cluster_read_reports(struct cluster_view *view,
     for (uint32_t i = 0; i < view->config.node_count; i++) {
         reports[i] = (struct report){0};
         if (view_has(view, nodes, i)) {
-            ask_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), REPORT_ALL,
-                       &reports[i]);
+            ask_report(&view->asks[i], view_target(view, i, ABSENT_NS), REPORT_ALL, &reports[i]);
         }
     }
     (void)cluster_await(view);

@@ -228,15 +228,14 @@ static bool follows(struct run *run, uint32_t place)
     const struct node_answer *answer = &own->nodes.answers[place];
     uint64_t end_offset = own->sender.first_offset + run->load.counts.acked;
     uint64_t first_index = answer->status.durable_index;
-    for (uint32_t nap = 0; nap < STUCK_NS / NAP_NS; nap++) {
+    for (uint64_t waited_ns = 0; waited_ns < STUCK_NS;) {
         if (answer->status.end_offset >= end_offset || answer->status.durable_index > first_index) {
             return true;
         }
         clock_sleep_ns(NAP_NS);
         look(run);
-        if (!answer->reachable) {
-            break;
-        }
+        waited_ns +=
+            answer->reachable ? NAP_NS : ASK_TIMEOUT_NS; /* Without pauses of the machine. */
     }
     return false;
 }

@@ -4,6 +4,7 @@ foreach name, suite : {
   'config': ['default', 'asan'],
   'contract': ['default', 'asan', 'tsan'],
   'doctor': ['default', 'asan'],
+  'examples': ['peers'],
   'install': ['default'],
   'key': ['default', 'asan'],
   'memory': ['commands'],

@@ -4,6 +4,7 @@ import glob
 import os
 import pty
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -66,6 +67,14 @@ class Agreement(CommandCase):
 
 
 class Usage(CommandCase):
+    def test_benchmark_and_lab_are_in_a_second_program(self):
+        self.assertEqual(thole("--help", program=f"{harness.THOLE}-bench").stdout,
+                         thole("--help").stdout)
+        self.assertNotRegex(thole(harness.THOLE, program="ldd").stdout, "hiredis|nghttp2")
+        alone = shutil.copy(harness.THOLE, self.folder)
+        self.assert_exit(thole("version", program=alone, env={"PATH": self.folder}), 0)
+        self.assert_exit(thole("demo", program=alone, env={"PATH": self.folder}), 3, "thole-bench")
+
     def test_help_of_every_command_goes_to_stdout_and_ends_with_examples(self):
         for command in COMMANDS:
             process = thole(*command, "--help")

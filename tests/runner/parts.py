@@ -60,7 +60,7 @@ PARTS = {
     "measure": Part(12, "comparisons of rates and times, one at a time; needs an idle machine"),
     "compat": Part(3, "clients, mixed clusters and upgrades with the released programs"),
     "tools": Part(2, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
-    "peers": Part(3, "benchmarks of etcd, Redis and libraft, and the report in Chromium"),
+    "peers": Part(3, "other systems, the examples of all help texts, the report in Chromium"),
     "sanitizers": Part(
         11, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
         {ASAN: ["asan"], TSAN: ["tsan"]}),

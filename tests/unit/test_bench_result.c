@@ -521,9 +521,70 @@ static void flushes_are_added_once_for_each_device(void **state)
     assert_false(result_nodes_flushes(groups, 3, 4).known);
 }
 
+static void run_is_valid_with_up_to_one_percent_unread(void **state)
+{
+    (void)state;
+    result.verify = (struct verify_result){.acked = 10000, .unread = 100};
+    assert_int_equal(reasons(), 0);
+    result.verify.unread++;
+    assert_int_equal(reasons(), 1);
+}
+
+static void election_is_invalid_unless_the_machine_explains_it(void **state)
+{
+    (void)state;
+    result.in_process = false;
+    result.elections = 1;
+    assert_int_equal(reasons(), 1);
+    result.pauses.longest_ns = 200000 * US;
+    assert_int_equal(reasons(), 0);
+    assert_string_not_equal(result.latency_why, "");
+}
+
+static void node_that_stands_still_alone_for_most_of_the_load_is_absent(void **state)
+{
+    (void)state;
+    result.nodes.count = 1;
+    result.nodes.list[0].counts[NODE_PAUSES].value = 1;
+    result.nodes.list[0].counts[NODE_PAUSE_NS].value = 6000000 * US;
+    assert_int_equal(reasons(), 1);
+    result.pauses.total_ns = 6000000 * US;
+    assert_int_equal(reasons(), 0);
+}
+
+static void latency_is_trusted_only_with_enough_samples_for_p99(void **state)
+{
+    (void)state;
+    histogram_reset(&response);
+    histogram_record_many(&response, 10000 * US, 999);
+    assert_int_equal(reasons(), 0);
+    assert_string_not_equal(result.latency_why, "");
+    histogram_record(&response, 10000 * US);
+    assert_int_equal(reasons(), 0);
+    assert_string_equal(result.latency_why, "");
+}
+
+static void floor_that_the_system_beats_gives_no_ratio(void **state)
+{
+    (void)state;
+    double ratio = 0;
+    result.floors.commit = &floor_commit;
+    histogram_record_many(&floor_commit, 10500 * US, 1000);
+    assert_true(result_ratio(&result, 99, false, &ratio));
+    histogram_record_many(&floor_commit, 10600 * US, 2000);
+    assert_false(result_ratio(&result, 99, false, &ratio));
+    assert_int_equal(reasons(), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(run_is_valid_with_up_to_one_percent_unread, reset_result),
+        cmocka_unit_test_setup(election_is_invalid_unless_the_machine_explains_it, reset_result),
+        cmocka_unit_test_setup(node_that_stands_still_alone_for_most_of_the_load_is_absent,
+                               reset_result),
+        cmocka_unit_test_setup(latency_is_trusted_only_with_enough_samples_for_p99, reset_result),
+        cmocka_unit_test_setup(floor_that_the_system_beats_gives_no_ratio, reset_result),
         cmocka_unit_test_setup(open_loop_without_errors_is_valid, reset_result),
         cmocka_unit_test_setup(open_loop_is_valid_from_99_percent_acknowledged_on, reset_result),
         cmocka_unit_test_setup(records_that_were_never_sent_count_against_the_99_percent,

@@ -29,6 +29,14 @@ class Running(Light):
         self.assertGreater(found["verify"].pop("acked"), 0)
         self.assertEqual(set(found["verify"].values()), {0})
 
+    def test_an_outage_at_the_return_of_the_old_leader_counts(self):
+        made, _ = self.healthy(size="32MiB")
+        pids = " ".join(str(node.process.pid) for node in made.nodes)
+        done = self.failover(made, f"kill -STOP $(echo {pids} | cut -d' ' -f$THOLE_NODE)",
+                             f"kill -STOP {pids}; sleep 8; kill -CONT {pids}", "--repeat", "1")
+        found = json.loads(done.stdout)
+        self.assertGreater(found["outage_ns"]["worst"], found["repetitions"][0]["failover_ns"])
+
     def test_a_fault_command_that_fails_or_does_nothing_is_invalid_and_healed(self):
         made, status = self.healthy(size="32MiB")
         healed = os.path.join(made.folder, "healed")
