@@ -109,6 +109,16 @@ if libraft.found() and libuv.found()
   )
 endif
 
+# Likewise for NATS.
+libnats = dependency('libnats', version: '>=3.4', required: get_option('libnats'))
+nats_driver = []
+if libnats.found()
+  nats_driver = executable(
+    'thole-nats', nats_driver_sources,
+    dependencies: [base, libnats.as_system()], build_by_default: get_option('tests'),
+  )
+endif
+
 subdir('engine/package')
 if get_option('tests')
   subdir('tests')

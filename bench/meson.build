@@ -32,7 +32,9 @@ bench_sources = files(
   'commands/cmd_bench.c', 'commands/cmd_floor.c', 'commands/cmd_floor_serve.c', 'commands/floor_port.c',
   'commands/floor_report.c', 'commands/floor_writes.c', 'commands/echo.c',
 )
-libraft_driver_sources = files('ports/free_ports.c', 'targets/libraft_driver.c', 'targets/libraft_node.c')
+driver_sources = files('ports/free_ports.c', 'targets/line_driver.c')
+nats_driver_sources = driver_sources + files('targets/nats_driver.c')
+libraft_driver_sources = driver_sources + files('targets/libraft_driver.c', 'targets/libraft_node.c')
 bench_dependencies = [
   engine, storage, net, jansson, dependency('zlib'), cc.find_library('m'),
   dependency('hiredis').as_system(), dependency('libnghttp2'),

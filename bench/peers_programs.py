@@ -1,4 +1,4 @@
-"""The programs that bench/peers needs: thole, its driver of libraft, and other systems' servers.
+"""The programs that bench/peers needs: thole, its drivers, and other systems' servers.
 
 A server that is not on PATH is unpacked from Debian's packages into a cache. Installing those
 packages would start a service on the user's machine.
@@ -12,10 +12,11 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 
 REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
 BUILD = REPOSITORY / "build"
-LIBRAFT_DRIVER = "thole-libraft"
+DRIVERS = {"libraft": "libraft 0.15", "nats": "libnats"}  # The library that each one needs.
 MESSAGE_LINES = 30
 
 # Runs a program of the unpacked packages with their libraries. Redis chooses what to do by the name
@@ -23,7 +24,7 @@ MESSAGE_LINES = 30
 LAUNCHER = """#!/bin/sh
 root=$(dirname "$0")/root
 export LD_LIBRARY_PATH="$root/usr/lib/$(uname -m)-linux-gnu${{LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}}"
-exec "$root/usr/bin/{program}" "$@"
+exec "$root/usr/{folder}/{program}" "$@"
 """
 
 
@@ -31,11 +32,14 @@ exec "$root/usr/bin/{program}" "$@"
 class Server:
     program: str
     packages: tuple[str, ...]  # Without libraries: apt names those that are missing.
+    folder: str = "bin"
 
 
 SERVERS = {
     "etcd": Server("etcd", ("etcd-server",)),
     "redis": Server("redis-server", ("redis-server", "redis-tools")),
+    "nats": Server("nats-server", ("nats-server",), "sbin"),
+    "valkey": Server("valkey-server", ("valkey-server", "valkey-tools")),  # From Debian 13 on.
 }
 
 
@@ -43,8 +47,8 @@ class Unavailable(Exception):
     """The machine lacks something. The text says what, and what fixes it."""
 
 
-class NoLibraft(Unavailable):
-    """The driver needs libraft 0.15, and Debian 13 has a later one."""
+class NoLibrary(Unavailable):
+    """A driver lacks its library. Debian 13, for example, has a later libraft than 0.15."""
 
 
 def output_of(*command: str | pathlib.Path, cwd: pathlib.Path = REPOSITORY) -> str:
@@ -68,28 +72,28 @@ def call_packages_sh(command: str) -> None:
         raise Unavailable("apt did not provide the packages; the reason is above")
 
 
-def find_driver_target() -> str | None:
-    """The driver's name for ninja, if meson has found libraft."""
+def find_driver_target(system: str) -> str | None:
+    """The driver's name for ninja, if meson has found its library."""
     for target in json.loads(output_of("meson", "introspect", "--targets", BUILD)):
-        if target["name"] == LIBRAFT_DRIVER:
+        if target["name"] == f"thole-{system}":
             return os.path.relpath(os.path.realpath(target["filename"][0]), BUILD.resolve())
     return None
 
 
-def build_thole(with_libraft: bool) -> str:
+def build_thole(drivers: Sequence[str] = ()) -> str:
     """Bring build/thole up to date, and return its path."""
-    libraft = ' "${packages_libraft[@]}"' if with_libraft else ""
-    call_packages_sh('packages_install "${packages_build[@]}"' + libraft)
+    groups = " ".join(f'"${{packages_{name}[@]}}"' for name in ["build", *drivers])
+    call_packages_sh(f"packages_install {groups}")
     print("building into build/", file=sys.stderr)
     if not (BUILD / "build.ninja").exists():
         output_of("meson", "setup", BUILD)
     output_of("ninja", "-C", BUILD, "thole")
-    if with_libraft:
-        if find_driver_target() is None:  # The build was configured before libraft was there.
+    for system in drivers:
+        if find_driver_target(system) is None:  # The build was configured without the library.
             output_of("meson", "setup", "--reconfigure", BUILD)
-        target = find_driver_target()
+        target = find_driver_target(system)
         if target is None:
-            raise NoLibraft("meson finds no libraft 0.15; build/meson-logs/meson-log.txt says why")
+            raise NoLibrary(f"meson finds no {DRIVERS[system]}; see build/meson-logs/meson-log.txt")
         output_of("ninja", "-C", BUILD, target)
     return str(BUILD / "thole")
 
@@ -118,7 +122,7 @@ def unpack(server: Server, home: pathlib.Path) -> None:
         for package in scratch.glob("*.deb"):
             output_of("dpkg-deb", "--extract", package, made / "root")
         launcher = made / server.program
-        launcher.write_text(LAUNCHER.format(program=server.program), encoding="ascii")
+        launcher.write_text(LAUNCHER.format(**dataclasses.asdict(server)), encoding="ascii")
         launcher.chmod(0o755)
         output_of(launcher, "--version")
         try:
@@ -142,6 +146,8 @@ def find_server(system: str) -> str:
                               f"it. Install it, or name its file: {system}:FILE")
         try:
             unpack(server, home)
+        except Unavailable as error:
+            raise Unavailable(f"{error}\nOr name the server's file: {system}:FILE") from error
         except OSError as error:
             raise Unavailable(f"cannot create {home}: {error.strerror}. Remove it, or set "
                               "XDG_CACHE_HOME to another folder") from error

@@ -16,6 +16,7 @@ packages_vm=(qemu-system-x86 iproute2 nftables python3 util-linux)
 # To build the benchmark's driver of libraft. etcd and Redis are in no list, because installing them
 # starts a service: bench/peers unpacks their packages instead.
 packages_libraft=(libraft-dev libuv1-dev)
+packages_nats=(libnats-dev)
 # To build Debian packages, beside the first group; and to test them.
 packages_package=(build-essential debhelper dh-python git)
 packages_package_test=(debootstrap lintian mypy)
@@ -37,7 +38,10 @@ packages_part_tools=(
     tshark xfsprogs zsh
     cmake git patchelf python3-gevent python3-mesonpy python3-venv
 )
-packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
+packages_part_peers=(
+    chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"
+    "${packages_nats[@]}" "${packages_processes[@]}"
+)
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)
 packages_part_compilers=("${packages_clang[@]}")
 packages_part_analyzer=("${packages_clang[@]}" clang-tidy)

@@ -16,8 +16,7 @@ void port_set_init(struct port_set *set, struct nic *first)
     *set = (struct port_set){.count = 1, .nics = {first}};
 }
 
-/* The usual soft limit of 1,024 is too low. If the hard limit is too, opening a socket says so. */
-static void raise_descriptor_limit(void)
+void port_set_raise_descriptor_limit(void)
 {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
@@ -70,7 +69,7 @@ int port_set_grow(struct port_set *set,
     if (count == 1) {
         return 0;
     }
-    raise_descriptor_limit();
+    port_set_raise_descriptor_limit();
     if (mem_open(&set->mem, (count - 1) * socket_bytes()) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for %u sockets: lower --writers",
                          count);

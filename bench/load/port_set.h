@@ -43,4 +43,7 @@ uint64_t port_set_rx_bytes(const struct port_set *set);
 
 void port_set_close(struct port_set *set);
 
+/* The usual soft limit of 1,024 is too low. If the hard limit is too, opening a socket says so. */
+void port_set_raise_descriptor_limit(void);
+
 #endif

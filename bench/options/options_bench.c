@@ -99,8 +99,8 @@ const struct option_row options_system_table[] = {
      "Start each of the --nodes as a process of its own, over udp, as the other targets run",
      OPTION_SWITCH(struct options, processes)},
     {"target", "SYSTEM",
-     "The system to start and measure: thole, etcd, redis, libraft, or exec:COMMAND for a program "
-     "that speaks the line protocol (thole)",
+     "The system to start and measure: thole, etcd, redis, valkey, nats, libraft, or exec:COMMAND "
+     "for a program that speaks the line protocol (thole)",
      OPTION_READ(struct options, target, read_target)},
     {"name", "TEXT", "Name of the run in `thole report` and `thole compare`, up to 80 bytes",
      OPTION_WITHIN(struct options, name, read_name, 1, OPTIONS_NAME_BYTES_MAX)},
@@ -148,7 +148,8 @@ const struct option_row options_run_table[] = {
      OPTION_NUMBER(struct options, clients, 1, LOAD_OUTSTANDING_MAX)},
     {"writers", "N",
      "Divide the load among up to 1024 clients of the library, each with its own socket and "
-     "session; more than one implies --processes without -c (1)",
+     "session, or connections to another --target; more than one implies --processes without -c "
+     "(1)",
      OPTION_NUMBER(struct options, writers, 1, LOAD_WRITERS_MAX)},
     {"groups", "N",
      "Raft groups, each with the whole load and a client thread of its own. --cpu then takes N "
@@ -219,7 +220,7 @@ static int check_target(const struct options *options, struct fault *fault)
     static const char *const of_thole[] = {"log-size",  "retention", "net",
                                            "slow-disk", "groups",    NULL};
     const struct flags *flags = &options->flags;
-    const char *name = find_given(options, of_thole, socket_flag(options));
+    const char *name = find_given(options, of_thole, reader_flag(options));
     if (name != NULL) {
         return flags_refuse(flags, name, "target", fault,
                             "--%s is for thole, not for another --target: leave it out", name);
@@ -330,7 +331,7 @@ static int check_writers(const struct options *options, struct fault *fault)
                             "many, or leave it out",
                             limit, options->writers);
     }
-    if (options->size_bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
+    if (options->target == NULL && options->size_bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
         return flags_refuse(flags, "writers", "size", fault,
                             "--writers: each record names its writer, so that it can be verified: "
                             "give a --size of %u or more",

@@ -1,9 +1,11 @@
 /* etcd.c: etcd as a target of the benchmark.
  *
  * Each record is one Put of a new key, sent to the leader. All records under way are streams of one
- * connection. Keys ascend, which is the cheapest order for etcd's B+ tree.
+ * connection, or of one for each writer. Keys ascend, which is the cheapest order for etcd's B+
+ * tree.
  */
 #define _GNU_SOURCE /* environ, htobe64 */
+#include "bench/load/record_payload.h"
 #include "bench/peer_clients/grpc.h"
 #include "bench/peer_clients/peer_group.h"
 #include "bench/ports/free_ports.h"
@@ -44,9 +46,10 @@ static const struct peer_group_kind etcd_kind = {"etcd", "etcd", "etcd-server"};
 struct etcd {
     struct target target;
     struct peer_group group;
-    uint16_t ports[2 * VOTERS_MAX]; /* For clients, then for peers. */
-    struct grpc_channel channel;
-    uint64_t term; /* In which the run began. */
+    uint16_t ports[2 * VOTERS_MAX];                 /* For clients, then for peers. */
+    struct grpc_channel channels[LOAD_WRITERS_MAX]; /* Queries use the first. */
+    uint32_t writer;                                /* Of the last record. */
+    uint64_t term;                                  /* In which the run began. */
     /* While a query waits: */
     bool querying;
     struct grpc_call reply;
@@ -97,16 +100,16 @@ static int query(struct etcd *etcd,
                  const uint8_t *end,
                  struct fault *fault)
 {
-    grpc_submit(&etcd->channel, call, method, end);
+    grpc_submit(&etcd->channels[0], call, method, end);
     etcd->querying = true;
     while (etcd->querying) {
-        if (grpc_flush(&etcd->channel, fault) != 0) {
+        if (grpc_flush(&etcd->channels[0], fault) != 0) {
             return peer_group_explain(&etcd->group, fault);
         }
         if (peer_group_wait(&etcd->group, fault) != 0) {
             return fault->code;
         }
-        if (grpc_receive(&etcd->channel, fault) != 0) {
+        if (grpc_receive(&etcd->channels[0], fault) != 0) {
             return peer_group_explain(&etcd->group, fault);
         }
     }
@@ -124,25 +127,42 @@ static void etcd_send(struct target *target, uint64_t sequence, const uint8_t *p
     uint64_t big_endian = htobe64(sequence);
     struct protobuf_bytes key = {(const uint8_t *)&big_endian, sizeof big_endian};
     struct protobuf_bytes value = {payload, etcd->group.config.record_bytes};
-    struct grpc_call *call = grpc_begin(&etcd->channel);
+    do { /* The writers take turns, as far as they have room. */
+        etcd->writer = (etcd->writer + 1) % etcd->group.config.writer_count;
+    } while (etcd->channels[etcd->writer].first_free == NULL);
+    struct grpc_call *call = grpc_begin(&etcd->channels[etcd->writer]);
     call->id = sequence;
     uint8_t *end = protobuf_put_bytes(call->request, PUT_KEY, key);
     end = protobuf_put_bytes(end, PUT_VALUE, value);
-    grpc_submit(&etcd->channel, call, METHOD_PUT, end);
+    grpc_submit(&etcd->channels[etcd->writer], call, METHOD_PUT, end);
+}
+
+static bool exchange(struct etcd *etcd, struct fault *fault)
+{
+    for (uint32_t i = 0; i < etcd->group.config.writer_count; i++) {
+        if (grpc_flush(&etcd->channels[i], fault) != 0) {
+            return false;
+        }
+    }
+    struct connection *ready[PEER_GROUP_READY_MAX];
+    int count = peer_group_poll(&etcd->group, ready, fault);
+    for (int i = 0; i < count; i++) {
+        struct grpc_channel *channel = (struct grpc_channel *)ready[i]; /* Its first member. */
+        if (grpc_receive(channel, fault) != 0 || grpc_flush(channel, fault) != 0) {
+            return false;
+        }
+    }
+    return count >= 0;
 }
 
 static int
 etcd_poll(struct target *target, target_answered answered, void *context, struct fault *fault)
 {
     struct etcd *etcd = (struct etcd *)target;
-    struct grpc_channel *channel = &etcd->channel;
     etcd->answered = answered;
     etcd->context = context;
     etcd->answer_count = 0;
-    struct connection *ready[PEER_GROUP_READY_MAX];
-    int count = grpc_flush(channel, fault) == 0 ? peer_group_poll(&etcd->group, ready, fault) : -1;
-    if (count < 0 ||
-        (count > 0 && (grpc_receive(channel, fault) != 0 || grpc_flush(channel, fault) != 0))) {
+    if (!exchange(etcd, fault)) {
         (void)peer_group_explain(&etcd->group, fault);
         return -1;
     }
@@ -158,7 +178,7 @@ static int etcd_count(struct target *target, uint64_t *record_count, struct faul
     struct etcd *etcd = (struct etcd *)target;
     /* One zero byte is the lowest key. As the end of a range it means "no end". */
     struct protobuf_bytes zero = {(const uint8_t *)"", 1};
-    struct grpc_call *call = grpc_begin(&etcd->channel);
+    struct grpc_call *call = grpc_begin(&etcd->channels[0]);
     uint8_t *end = protobuf_put_bytes(call->request, RANGE_KEY, zero);
     end = protobuf_put_bytes(end, RANGE_END, zero);
     end = protobuf_put_number(end, RANGE_COUNT_ONLY, 1);
@@ -173,7 +193,9 @@ static int etcd_count(struct target *target, uint64_t *record_count, struct faul
 static void etcd_close(struct target *target)
 {
     struct etcd *etcd = (struct etcd *)target;
-    grpc_close(&etcd->channel);
+    for (uint32_t i = 0; i < LOAD_WRITERS_MAX; i++) {
+        grpc_close(&etcd->channels[i]);
+    }
     peer_group_close(&etcd->group);
     free(etcd);
 }
@@ -236,23 +258,28 @@ static int start_server(struct etcd *etcd, uint32_t server, struct fault *fault)
     return peer_group_start(&etcd->group, argv, fault);
 }
 
-/* Connect to one server, and ask it whether it leads. It answers once it has joined the cluster. */
-static int ask_server(struct etcd *etcd, uint32_t server, bool *leads, struct fault *fault)
+static int
+open_channel(struct etcd *etcd, struct grpc_channel *channel, uint32_t server, struct fault *fault)
 {
     const struct target_config *config = &etcd->group.config;
     struct grpc_config calls = {
-        .call_count = config->outstanding_max,
+        .call_count = (config->outstanding_max + config->writer_count - 1) / config->writer_count,
         .request_bytes_max = config->record_bytes + REQUEST_OVERHEAD_BYTES,
         .finished = on_finished,
         .context = etcd,
     };
-    grpc_close(&etcd->channel);
-    struct connection *connection = &etcd->channel.connection;
-    if (peer_group_connect(&etcd->group, connection, etcd->ports[server], fault) != 0 ||
-        grpc_open(&etcd->channel, &calls, fault) != 0) {
+    grpc_close(channel);
+    int code = peer_group_connect(&etcd->group, &channel->connection, etcd->ports[server], fault);
+    return code != 0 ? code : grpc_open(channel, &calls, fault);
+}
+
+/* Connect to one server, and ask it whether it leads. It answers once it has joined the cluster. */
+static int ask_server(struct etcd *etcd, uint32_t server, bool *leads, struct fault *fault)
+{
+    if (open_channel(etcd, &etcd->channels[0], server, fault) != 0) {
         return fault->code;
     }
-    struct grpc_call *call = grpc_begin(&etcd->channel);
+    struct grpc_call *call = grpc_begin(&etcd->channels[0]);
     if (query(etcd, call, METHOD_STATUS, call->request, fault) != 0) {
         return fault->code;
     }
@@ -277,7 +304,11 @@ static int connect_leader(struct etcd *etcd, struct fault *fault)
         }
         if (leads && asked >= count) {
             peer_group_serve(&etcd->group, asked % count, &etcd->target);
-            return 0;
+            int code = 0;
+            for (uint32_t i = 1; i < etcd->group.config.writer_count && code == 0; i++) {
+                code = open_channel(etcd, &etcd->channels[i], asked % count, fault);
+            }
+            return code;
         }
         if (peer_group_wait(&etcd->group, fault) != 0) {
             return fault->code;

@@ -1,10 +1,11 @@
-/* redis.c: Redis as a target of the benchmark: a primary and its replicas.
+/* redis.c: Redis or Valkey as a target of the benchmark: a primary and its replicas.
  *
  * Each record is one RPUSH to a list. It is acknowledged when a WAIT behind it on its connection
  * reports that a quorum has it. WAIT covers all earlier writes of its connection, and blocks that
  * connection. So the records that are queued at a poll form pipelined batches with one WAIT each,
  * and a pool of connections keeps several batches under way. No record waits for a batch to fill.
  */
+#include "bench/load/record_payload.h"
 #include "bench/peer_clients/peer_group.h"
 #include "bench/ports/free_ports.h"
 
@@ -25,6 +26,7 @@
 #define LIST_KEY      "log"
 
 static const struct peer_group_kind redis_kind = {"redis", "redis-server", "redis-server"};
+static const struct peer_group_kind valkey_kind = {"valkey", "valkey-server", "valkey-server"};
 
 struct batch {
     uint64_t first_sequence;
@@ -45,8 +47,8 @@ struct redis {
     uint32_t replica_quorum;          /* Replicas that make a quorum together with the primary. */
     char push_command[COMMAND_BYTES]; /* Up to the payload. */
     char wait_command[COMMAND_BYTES];
-    struct client clients[CLIENTS_MAX];
-    struct client *idle[CLIENTS_MAX];
+    struct client clients[LOAD_WRITERS_MAX];
+    struct client *idle[LOAD_WRITERS_MAX];
     uint32_t idle_count;
     struct batch queued;
     struct byte_buffer queued_commands;
@@ -172,6 +174,9 @@ static int send_batches(struct redis *redis, struct fault *fault)
     size_t command_bytes = commands->used_bytes / queued->record_count; /* All are equally long. */
     size_t fitting = (BATCH_BYTES_MAX - strlen(redis->wait_command)) / command_bytes;
     uint32_t count_max = fitting > 0 ? (uint32_t)fitting : 1;
+    const struct target_config *config = &redis->group.config;
+    uint32_t share = (config->outstanding_max + config->writer_count - 1) / config->writer_count;
+    count_max = share < count_max ? share : count_max;
     size_t sent_bytes = 0;
     while (queued->record_count > 0 && redis->idle_count > 0) {
         struct client *client = redis->idle[--redis->idle_count];
@@ -270,7 +275,7 @@ static int redis_count(struct target *target, uint64_t *record_count, struct fau
 static void redis_close(struct target *target)
 {
     struct redis *redis = (struct redis *)target;
-    for (uint32_t i = 0; i < CLIENTS_MAX; i++) {
+    for (uint32_t i = 0; i < LOAD_WRITERS_MAX; i++) {
         client_close(&redis->clients[i]);
     }
     peer_group_close(&redis->group);
@@ -327,11 +332,14 @@ static bool is_ready(const char *info)
            strstr(info, "\naof_rewrite_scheduled:0") != NULL;
 }
 
-static void read_version(const char *info, char version[TARGET_TEXT_BYTES])
+/* Valkey also reports the version of Redis that it is compatible with. */
+static void read_product(const char *info, struct target *target)
 {
-    const char *line = strstr(info, "redis_version:");
-    const char *value = line != NULL ? line + strlen("redis_version:") : "";
-    (void)snprintf(version, TARGET_TEXT_BYTES, "%.*s", (int)strcspn(value, "\r\n"), value);
+    const char *of_valkey = strstr(info, "valkey_version:");
+    const char *line = of_valkey != NULL ? of_valkey : strstr(info, "redis_version:");
+    const char *value = line != NULL ? strchr(line, ':') + 1 : "";
+    (void)snprintf(target->name, TARGET_TEXT_BYTES, of_valkey != NULL ? "valkey" : "redis");
+    (void)snprintf(target->version, TARGET_TEXT_BYTES, "%.*s", (int)strcspn(value, "\r\n"), value);
 }
 
 static int await_server(struct redis *redis, uint32_t server, struct fault *fault)
@@ -346,7 +354,7 @@ static int await_server(struct redis *redis, uint32_t server, struct fault *faul
             break;
         }
         const char *info = reply->type == REDIS_REPLY_STRING ? reply->str : "";
-        read_version(info, redis->target.version);
+        read_product(info, &redis->target);
         ready = is_ready(info);
         freeReplyObject(reply);
         code = ready ? 0 : peer_group_wait(&redis->group, fault);
@@ -370,7 +378,9 @@ static int await_replication(struct redis *redis, struct fault *fault)
 
 static int start(struct redis *redis, const struct target_config *config, struct fault *fault)
 {
-    if (peer_group_open(&redis->group, &redis_kind, config, fault) != 0 ||
+    if (peer_group_open(&redis->group,
+                        strcmp(config->system, "valkey") == 0 ? &valkey_kind : &redis_kind, config,
+                        fault) != 0 ||
         free_ports_find(SOCK_STREAM, config->node_count, redis->ports, fault) != 0) {
         return fault->code;
     }
@@ -380,7 +390,8 @@ static int start(struct redis *redis, const struct target_config *config, struct
             return fault->code;
         }
     }
-    while (redis->idle_count < CLIENTS_MAX && redis->idle_count < config->outstanding_max) {
+    uint32_t client_count = config->writer_count > 1 ? config->writer_count : CLIENTS_MAX;
+    while (redis->idle_count < client_count && redis->idle_count < config->outstanding_max) {
         struct client *client = &redis->clients[redis->idle_count];
         if (client_open(redis, client, 0, fault) != 0) {
             return fault->code;
@@ -416,6 +427,15 @@ redis_open(struct target **target, const struct target_config *config, struct fa
 
 const struct target_kind target_redis = {
     .name = "redis",
+    .open = redis_open,
+    .send = redis_send,
+    .poll = redis_poll,
+    .count = redis_count,
+    .close = redis_close,
+};
+
+const struct target_kind target_valkey = {
+    .name = "valkey",
     .open = redis_open,
     .send = redis_send,
     .poll = redis_poll,

@@ -36,10 +36,10 @@ struct other {
 
 /* ---- The system of --target. ---- */
 
-#define KNOWN_SYSTEMS "thole, etcd, redis, libraft, or exec:COMMAND"
+#define KNOWN_SYSTEMS "thole, etcd, redis, libraft, nats, valkey, or exec:COMMAND"
 
-static const struct target_kind *const kinds[] = {&target_etcd, &target_redis, &target_libraft,
-                                                  &target_exec};
+static const struct target_kind *const kinds[] = {&target_etcd, &target_redis,  &target_libraft,
+                                                  &target_nats, &target_valkey, &target_exec};
 
 static const struct target_kind *find_kind(const char *text, size_t bytes)
 {
@@ -132,13 +132,18 @@ static int open_target(struct run *run, struct fault *fault)
     struct target *target = NULL;
     struct target_config config = {
         .folder = own->folder.path,
+        .system = kind->name,
         .argument = own->argument,
         .node_count = options->nodes,
         .record_bytes = options->size_bytes,
         .outstanding_max = options_load(options).outstanding_max,
+        .writer_count = options->writers,
         .durable = !options->memory,
         .interrupted = run->interrupted,
     };
+    if (options->writers > 1) {
+        port_set_raise_descriptor_limit();
+    }
     if (choose_server_cpus(options, fault) != 0 || kind->open(&target, &config, fault) != 0) {
         return fault->code;
     }
@@ -256,7 +261,9 @@ static void fill_config(const struct run *run, struct result_config *config)
     config->nodes = facts->server_count;
     config->net = own->kind == &target_exec ? NULL : "tcp";
     config->mtu = config->net != NULL ? ports_loopback_mtu() : 0;
-    config->client = own->kind == &target_exec ? "own process, pipes" : "own process, tcp";
+    config->client = own->kind == &target_exec   ? "own process, pipes"
+                     : own->kind == &target_nats ? "own process, pipes to a driver, tcp"
+                                                 : "own process, tcp";
 }
 
 static void describe(struct run *run)
@@ -266,6 +273,9 @@ static void describe(struct run *run)
     struct fault fault = {0};
     result->cost = cost_meter_result(&run->meter, 0);
     result->cost.wire_bytes = tcp_meter_result(&own->wire);
+    if (own->kind == &target_nats) { /* Its driver is a client that the meters do not see. */
+        result->cost.wire_bytes.known = result->cost.client_cpu_ns.known = false;
+    }
     fill_config(run, &result->config);
     (void)snprintf(result->durability_text, RESULT_TEXT_BYTES,
                    "not proved, because the run failed");

@@ -4,9 +4,10 @@
  * libraft is a library, so it needs a server around it. This process is the leader, and forks the
  * followers, which end with it. The records of one read become one entry, as in thole.
  */
-#define _GNU_SOURCE /* memrchr, rawmemchr, strsep */
+#define _GNU_SOURCE /* memrchr, rawmemchr */
 #include "bench/ports/free_ports.h"
 #include "bench/targets/libraft_node.h"
+#include "bench/targets/line_driver.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -21,7 +22,6 @@
 #define INPUT_BYTES    (1024u * 1024u)
 #define ANSWER_BYTES   32u /* "refused SEQUENCE", the line's end, and a NUL. */
 #define READY_CHECK_MS 5u
-#define APPEND         "append "
 #define USAGE          "this is a driver for `thole bench run --target libraft`, which starts it"
 
 _Static_assert(INPUT_BYTES > 2 * RECORD_BYTES_MAX + ANSWER_BYTES, "the input holds any line");
@@ -122,26 +122,6 @@ static void answer_count(void)
 
 /* ---- Requests. ---- */
 
-static uint8_t digit_value(char digit)
-{
-    return (uint8_t)((digit & 15) + 9 * (digit >> 6 & 1)); /* Letters have bit 6. */
-}
-
-/* Decode the payload of the line [line, end) into `record`. Returns its sequence. */
-static uint64_t parse_append(const char *line, const char *end, uint8_t *record)
-{
-    char *digits = NULL;
-    uint64_t sequence = strtoull(line + strlen(APPEND), &digits, 10);
-    if (strncmp(line, APPEND, strlen(APPEND)) != 0 ||
-        end - digits != 1 + 2 * (ptrdiff_t)driver.record_bytes) {
-        libraft_fail("stdin", "a line is neither `append SEQUENCE PAYLOAD` nor `count`");
-    }
-    for (size_t i = 0, bytes = driver.record_bytes; i < bytes; i++) {
-        record[i] = (uint8_t)(digit_value(digits[2 * i + 1]) << 4 | digit_value(digits[2 * i + 2]));
-    }
-    return sequence;
-}
-
 /* Propose the appends in [lines, end) as one entry. */
 static void propose(const char *lines, const char *end)
 {
@@ -159,7 +139,11 @@ static void propose(const char *lines, const char *end)
     for (uint64_t i = 0; i < count; i++) {
         const char *line_end = rawmemchr(lines, '\n');
         uint8_t *record = bytes + sizeof(count) + i * driver.record_bytes;
-        batch->first_sequence = parse_append(lines, line_end, record) - i;
+        if (!line_parse_append(lines, line_end, driver.record_bytes, record,
+                               &batch->first_sequence)) {
+            libraft_fail("stdin", LINE_UNKNOWN);
+        }
+        batch->first_sequence -= i;
         lines = line_end + 1;
     }
     if (raft_apply(&driver.node.raft, &batch->request, &entry, 1, answer_batch) != 0) {
@@ -226,35 +210,18 @@ static void greet_if_ready(uv_timer_t *timer)
     check(uv_read_start((uv_stream_t *)&driver.requests, offer_input, receive_input), "stdin");
 }
 
-static uint32_t parse_field(char **rest, uint32_t min, uint32_t max)
-{
-    char *end = NULL;
-    const char *field = strsep(rest, " ");
-    unsigned long number = field != NULL ? strtoul(field, &end, 10) : 0;
-    if (field == NULL || end == field || *end != '\0' || number < min || number > max) {
-        libraft_fail("stdin", USAGE);
-    }
-    return (uint32_t)number;
-}
-
-/* Read "start 1 NODES SIZE OUTSTANDING dsync FOLDER". Nothing follows it before the greeting, so
- * stdio reads no further. */
 static void read_start(void)
 {
-    static char line[PATH_MAX];
-    char *rest = fgets(line, sizeof(line), stdin);
-    if (rest == NULL || strcmp(strsep(&rest, " "), "start") != 0) {
+    struct line_start start;
+    if (!line_read_start(&start)) {
         libraft_fail("stdin", USAGE);
     }
-    (void)parse_field(&rest, 1, 1);
-    driver.cluster.node_count = parse_field(&rest, 1, VOTERS_MAX);
-    driver.record_bytes = parse_field(&rest, 0, RECORD_BYTES_MAX);
-    (void)parse_field(&rest, 1, UINT32_MAX);
-    const char *durability = strsep(&rest, " ");
-    if (rest == NULL || strcmp(durability, "dsync") != 0) {
+    if (!start.durable) {
         libraft_fail("start", "libraft always flushes: leave out --durability memory");
     }
-    driver.cluster.folder = strsep(&rest, "\n");
+    driver.cluster.node_count = start.node_count;
+    driver.cluster.folder = start.folder;
+    driver.record_bytes = start.record_bytes;
 }
 
 static _Noreturn void follow(uint32_t id)

@@ -38,7 +38,8 @@ struct line_client {
     struct line_stream stream;
     enum phase phase;
     bool failed;
-    bool overrun; /* The program has answered records that it has not read. */
+    bool overrun;          /* The program has answered records that it has not read. */
+    uint64_t writer_count; /* As the program confirms it. */
     uint64_t line_count;
     uint64_t record_count;    /* The answer to `count`. */
     target_answered answered; /* During line_client_poll(), as `context` and `answer_count`. */
@@ -108,6 +109,9 @@ static const char *receive_greeting(struct line_client *client, const char *line
     uint64_t pid = 0;
     if (parse_number(after_word(line, "server"), &pid)) {
         return receive_server(target, pid);
+    }
+    if (parse_number(after_word(line, "writers"), &client->writer_count)) {
+        return NULL;
     }
     if (settings != NULL) {
         copy_text(target->settings, settings, strlen(settings));
@@ -321,6 +325,9 @@ static int start(struct line_client *client,
                          "the folder's name has a line break: give another --dir");
     }
     char text[CONTROL_LINE_BYTES];
+    (void)snprintf(text, sizeof(text), "%u", config->writer_count);
+    (void)setenv("THOLE_WRITERS", text, 1);
+    client->writer_count = 1;
     (void)snprintf(text, sizeof(text), "%s/" MESSAGES_FILE, config->folder);
     struct child_config program = {.argv = argv,
                                    .messages = text,
@@ -333,7 +340,14 @@ static int start(struct line_client *client,
     (void)snprintf(text, sizeof(text), "start %d %u %u %u %s %s", LINE_CLIENT_VERSION,
                    config->node_count, config->record_bytes, config->outstanding_max,
                    config->durable ? "dsync" : "memory", config->folder);
-    return request(client, text, PHASE_GREETING, "ready NAME VERSION", fault);
+    int code = request(client, text, PHASE_GREETING, "ready NAME VERSION", fault);
+    if (code == 0 && client->writer_count != config->writer_count) {
+        return fault_set(fault, FAULT_USAGE,
+                         "--writers: this --target has no connections to divide the load among: "
+                         "%.64s did not write `writers %u`",
+                         program_name(client), config->writer_count);
+    }
+    return code;
 }
 
 int line_client_open(struct target **target,

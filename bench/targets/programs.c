@@ -1,15 +1,17 @@
-/* programs.c: the targets that speak the line protocol: a user's command, and libraft's driver. */
+/* programs.c: the targets that speak the line protocol: a user's command, and the drivers. */
 #define _GNU_SOURCE /* wordexp */
 #include "bench/targets/line_client.h"
 #include "engine/os/child.h"
+#include "engine/os/file.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <wordexp.h>
 
-#define DRIVER "thole-libraft"
+#define NATS_REPLICAS_MAX 5u
 
 /* Without a shell in between, the process that the run starts is the program itself. So it can be
  * the server, and the kernel ends it with the run. */
@@ -36,10 +38,36 @@ open_exec(struct target **target, const struct target_config *config, struct fau
     return code;
 }
 
+struct driver_program {
+    const char *name;
+    const char *packages; /* To build it. */
+    enum line_channel channel;
+    const char *argument; /* NULL: none. */
+};
+
+static int open_driver(struct target **target,
+                       const struct target_config *config,
+                       const struct driver_program *driver,
+                       struct fault *fault)
+{
+    char path[PATH_MAX];
+    if (!child_find_sibling(driver->name, path)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the driver %s is neither beside this program nor in PATH. Build it in thole's "
+                  "source folder with",
+                  driver->name);
+        fault_remedy(fault,
+                     "sudo apt install %s && meson setup --reconfigure build && ninja -C build %s",
+                     driver->packages, driver->name);
+        return fault->code;
+    }
+    const char *argv[] = {path, driver->argument, NULL};
+    return line_client_open(target, config, argv, driver->channel, fault);
+}
+
 static int
 open_libraft(struct target **target, const struct target_config *config, struct fault *fault)
 {
-    char path[PATH_MAX];
     if (config->argument != NULL) {
         return fault_set(fault, FAULT_USAGE, "--target libraft takes nothing after its name");
     }
@@ -47,16 +75,32 @@ open_libraft(struct target **target, const struct target_config *config, struct 
         return fault_set(fault, FAULT_USAGE,
                          "libraft always flushes: leave out --durability memory");
     }
-    if (!child_find_sibling(DRIVER, path)) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "libraft's driver " DRIVER " is neither beside this program nor in PATH. Build "
-                  "it in thole's source folder with");
-        fault_remedy(fault, "sudo apt install libraft-dev libuv1-dev && meson setup --reconfigure "
-                            "build && ninja -C build " DRIVER);
-        return fault->code;
+    return open_driver(
+        target, config,
+        &(struct driver_program){"thole-libraft", "libraft-dev libuv1-dev", LINE_TCP}, fault);
+}
+
+/* The driver works in the run's folder, so it gets the server's absolute path. */
+static int
+open_nats(struct target **target, const struct target_config *config, struct fault *fault)
+{
+    const char *name = config->argument != NULL ? config->argument : "nats-server";
+    char found[PATH_MAX];
+    char server[PATH_MAX];
+    if (config->node_count > NATS_REPLICAS_MAX) {
+        return fault_set(fault, FAULT_USAGE, "--nodes: a stream of NATS has at most %u replicas",
+                         NATS_REPLICAS_MAX);
     }
-    const char *argv[] = {path, NULL};
-    return line_client_open(target, config, argv, LINE_TCP, fault);
+    bool is_in_path = strchr(name, '/') == NULL && file_search(getenv("PATH"), name, X_OK, found);
+    if (realpath(is_in_path ? found : name, server) == NULL) {
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "cannot find %.200s. Name the program with --target nats:FILE; "
+                         "`bench/peers --prepare nats` in thole's source gets one",
+                         name);
+    }
+    return open_driver(target, config,
+                       &(struct driver_program){"thole-nats", "libnats-dev", LINE_PIPES, server},
+                       fault);
 }
 
 const struct target_kind target_exec = {
@@ -72,6 +116,16 @@ const struct target_kind target_exec = {
 const struct target_kind target_libraft = {
     .name = "libraft",
     .open = open_libraft,
+    .send = line_client_send,
+    .poll = line_client_poll,
+    .count = line_client_count,
+    .close = line_client_close,
+};
+
+const struct target_kind target_nats = {
+    .name = "nats",
+    .may_lose = true,
+    .open = open_nats,
     .send = line_client_send,
     .poll = line_client_poll,
     .count = line_client_count,

@@ -19,11 +19,13 @@
 #define TARGET_COUNT_UNKNOWN UINT64_MAX /* From count(): this time the system cannot tell. */
 
 struct target_config {
+    const char *system;   /* The name of its kind. */
     const char *folder;   /* For the servers' data and messages. It exists and is empty. */
     const char *argument; /* What follows the name and a colon in --target; NULL: nothing. */
     uint32_t node_count;
     uint32_t record_bytes;
     uint32_t outstanding_max; /* Records under way at once. */
+    uint32_t writer_count;    /* Connections that share them; 1: as many as suit the system. */
     bool durable;             /* False: ask the system not to flush. */
     const volatile sig_atomic_t *interrupted;
 };
@@ -67,6 +69,8 @@ struct target_kind {
 extern const struct target_kind target_etcd;
 extern const struct target_kind target_redis;
 extern const struct target_kind target_libraft;
+extern const struct target_kind target_valkey;
+extern const struct target_kind target_nats;
 extern const struct target_kind target_exec;
 
 #endif

@@ -7,7 +7,8 @@
 #include <inttypes.h>
 #include <poll.h>
 
-#define CHECK_NS 100000000u /* Of silence; then the sender checks that the servers run. */
+#define CHECK_NS           100000000u /* Of silence; then the sender checks that the servers run. */
+#define FOLLOWERS_CHECK_NS 2000000000u /* A system also answers without one of its followers. */
 
 static void send_records(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
 {
@@ -72,15 +73,15 @@ static void give_up_lost(struct target_sender *sender, struct load *load, uint64
 
 static int check_silence(struct target_sender *sender, uint64_t now_ns, struct fault *fault)
 {
-    if (sender->outstanding == 0 || now_ns < sender->answered_ns + CHECK_NS ||
-        now_ns < sender->checked_ns + CHECK_NS) {
+    bool is_silent = sender->outstanding > 0 && now_ns >= sender->answered_ns + CHECK_NS;
+    if (now_ns < sender->checked_ns + (is_silent ? CHECK_NS : FOLLOWERS_CHECK_NS)) {
         return 0;
     }
     sender->checked_ns = now_ns;
     if (servers_check(sender->servers, fault) != 0) {
         return fault->code;
     }
-    if (now_ns < sender->answered_ns + SENDER_PATIENCE_NS) {
+    if (!is_silent || now_ns < sender->answered_ns + SENDER_PATIENCE_NS) {
         return 0;
     }
     char messages[CHILD_TEXT_BYTES];

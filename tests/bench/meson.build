@@ -22,7 +22,9 @@ foreach name, parts : {
   'failover': ['failover/test_failover.py', ['default', 'asan']],
   'failover_long': ['failover/test_failover_long.py', ['measure']],
   'failover_running': ['failover/test_running.py', ['commands']],
+  'figures': ['verdict/test_figures.py', ['commands']],
   'flags': ['sweep/test_flags.py', ['default', 'asan']],
+  'floor_bound': ['verdict/test_floor_bound.py', ['measure']],
   'floor_ports': ['results/test_floor_ports.py', ['network']],
   'floor_servers': ['results/test_floor_servers.py', ['commands']],
   'folder': ['results/test_folder.py', ['default', 'asan']],
@@ -46,10 +48,11 @@ foreach name, parts : {
   'target_proof': ['targets/test_proof.py', ['default', 'asan', 'tsan']],
   'target_run': ['targets/test_run.py', ['default', 'asan']],
   'target_silence': ['targets/test_silence.py', ['commands']],
+  'verdict': ['verdict/test_verdict.py', ['commands']],
   'workloads': ['sweep/test_workloads.py', ['default', 'asan']],
   'writers': ['load/test_writers.py', ['commands']],
 }
-  drivers = 'peers' in parts[1] ? [libraft_driver] : []
+  drivers = 'peers' in parts[1] ? [libraft_driver, nats_driver] : []
   python_tests += {
     'bench_' + name: {
       'file': files(parts[0]), 'suite': parts[1],

@@ -6,6 +6,8 @@ import shlex
 from . import CPUS, ROOT
 
 CONFIGURED = ["build.ninja", "meson-info/intro-tests.json"]
+DRIVERS = [("thole-libraft", "libraft", "raft >= 0.15 raft < 0.16 libuv"),
+           ("thole-nats", "libnats", "libnats >= 3.4")]
 
 
 def introspect(build, what):
@@ -23,13 +25,15 @@ def configure_command(build):
         return (f"test -f {folder}/{CONFIGURED[0]} -a -f {folder}/{CONFIGURED[1]} || "
                 f"{{ rm -f {folder}/meson-private/coredata.dat && CC={build.compiler}{linker} "
                 f"meson setup {folder} {shlex.quote(ROOT)} {options}; }}")
-    # bench/quickstart.sh configures without tests. And libraft may have come since.
+    # bench/quickstart.sh configures without tests. And a driver's library may have come since.
     values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
-    has_driver = any(one["name"] == "thole-libraft" for one in introspect(build, "targets"))
+    targets = {one["name"] for one in introspect(build, "targets")}
+    tests = [f"pkg-config --exists '{needs}'" for driver, option, needs in DRIVERS
+             if driver not in targets and values.get(option) != "disabled"]
     if not values["tests"]:
         return f"meson setup --reconfigure {folder} {shlex.quote(ROOT)} {options}"
-    if not has_driver and values["libraft"] != "disabled":
-        return (f"if pkg-config --exists 'raft >= 0.15 raft < 0.16 libuv'; then "
+    if tests:
+        return (f"if {' || '.join(tests)}; then "
                 f"meson setup --reconfigure {folder} {shlex.quote(ROOT)}; "
                 f"else ninja -C {folder} build.ninja; fi")
     return f"ninja -C {folder} build.ninja"

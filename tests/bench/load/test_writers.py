@@ -78,7 +78,8 @@ class Writers(Case):
     def test_a_refusal_names_the_flag_that_does_not_fit(self):
         for flags, named in [(["--local", "3"], "--local"), (["--net", "ring"], "--net"),
                              (["-c", self.made.path, "--net", "af_xdp:none"], "--net"),
-                             (["--target", "etcd"], "--target"), (["--size", "15"], "--size"),
+                             (["--target", "exec:sh -c 'echo ready one; cat >&2'"], "--target"),
+                             (["--size", "15"], "--size"),
                              (["--closed", "--clients", "7"], "--clients"),
                              (["--outstanding", "7"], "--outstanding"),
                              (["--slow-disk", "1ms"], "--slow-disk"),

@@ -1,4 +1,4 @@
-"""The clients against real etcd and Redis, which bench/peers gets from Debian's packages."""
+"""The clients against real etcd, Redis and NATS, which bench/peers gets from Debian."""
 import contextlib
 import functools
 import glob
@@ -39,7 +39,7 @@ def listening_addresses(pids):
 
 
 class Server:
-    """The tests that both systems pass."""
+    """The tests that all systems pass."""
 
     def command(self, *flags, program=None):
         return [harness.THOLE, "bench", "run", "--target",
@@ -57,7 +57,8 @@ class Server:
         return result
 
     def servers(self):
-        return sorted(pid for pid, name in processes_in(self.folder).items() if self.system in name)
+        return sorted(pid for pid, name in processes_in(self.folder).items()
+                      if name.startswith(self.system))
 
     def await_load(self, process):
         # The run starts its first thread after the servers take records.
@@ -80,8 +81,17 @@ class Server:
     def test_many_records_under_way_are_all_stored_and_proved_durable(self):
         # etcd refuses to start if it inherits a variable that contradicts a flag.
         result = self.valid_run("--clients", "1000", env={**os.environ, "ETCD_NAME": "other"})
-        self.assertTrue(result["durable"], result["durability_proof"])
+        cannot_flush = "needs nats-server 2.10" in result["config"]["target_settings"]
+        self.assertIs(result["durable"], not cannot_flush, result["durability_proof"])
         self.assertRegex(result["config"]["target_version"], r"^\d+\.\d+\.\d+")
+
+    def test_each_writer_has_a_connection(self):
+        result = self.valid_run("--writers", "5", "--clients", "12")
+        self.assertEqual(result["config"]["writers"], 5)
+        process = self.start(self.command("--duration", "1h", "--writers", "300", "--nodes", "1"))
+        wait_for(lambda: any(len(glob.glob(f"/proc/{pid}/fd/*")) > 300 for pid in self.servers()),
+                 "the connections")
+        self.assertIsNone(process.poll())
 
     def test_the_largest_records_pass_flow_control_and_full_sockets(self):
         self.valid_run("--clients", "200", "--size", "60000", "--duration", "100ms")
@@ -139,6 +149,10 @@ class Etcd(Server, PeersCase):
         self.assert_says(finished, "held an election")
 
 
+class Nats(Server, PeersCase):
+    system = "nats"
+
+
 class Redis(Server, PeersCase):
     system = "redis"
 
@@ -157,6 +171,10 @@ class Redis(Server, PeersCase):
         before = os.path.getsize(path)
         time.sleep(1)
         return os.path.getsize(path) > before
+
+    def test_the_result_names_the_product_that_the_server_reports(self):
+        result = self.valid_run("--target", f"valkey:{program_of('redis')}")
+        self.assertEqual(result["config"]["target"], "redis")
 
     def test_full_memory_fails_the_run_with_a_remedy(self):
         small = self.script("redis", f'exec "{program_of("redis")}" "$@" --maxmemory 8mb')
