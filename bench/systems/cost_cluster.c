@@ -336,8 +336,7 @@ static void add_stages(struct cost_cluster *cost, struct cost_leader leader, str
     }
     result->stages = samples->stages;
     if (result->load_s * 1e9 > (double)REPLICA_STAGES_TIMED_NS) {
-        result_lacks(result,
-                     "exact stages after the first hour: nodes then time them by iterations");
+        result_lacks(result, "the stages after the first hour: nodes trace them for so long");
     }
 }
 

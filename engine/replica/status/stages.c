@@ -1,8 +1,8 @@
 /* stages.c: how long entries that this replica led spent in each stage of a commit.
  *
- * While stages are traced, each reads the clock at its end. Otherwise it takes the time of its
- * iteration, which costs nothing. What an iteration hands to the disk and to the port is timed at
- * the start of the next one.
+ * Stages are recorded only while they are traced, and each then reads the clock at its end.
+ * Otherwise only the whole commit is recorded, with the times of its iterations. What an iteration
+ * hands to the disk and to the port is timed at the start of the next one.
  */
 #include "engine/base/clock.h"
 #include "engine/replica/status/status_internal.h"
@@ -43,20 +43,9 @@ static void set_tracing(struct replica *r, uint64_t until_ns)
     r->status->traced_until_ns = until_ns;
 }
 
-/* Returns the time at which the stage ends. */
-__attribute__((noinline, cold)) static uint64_t
-trace_stage(struct replica *r, enum replica_stage stage, uint64_t begin_ns)
-{
-    const uint64_t *stopped_ns = r->config.stopped_ns;
-    uint64_t now_ns = stopped_ns != NULL ? clock_now_ns() - *stopped_ns : r->context.now_ns;
-    histogram_record(&r->status->stages[stage], now_ns - begin_ns);
-    if (stage == STAGE_SUBMIT && now_ns >= r->status->traced_until_ns) {
-        set_tracing(r, 0);
-    }
-    return now_ns;
-}
-
-static void end_stage(struct replica *r, struct stage_times *times, enum replica_stage stage)
+/* Returns when the stage began, or 0 if it has not begun or has ended before. */
+static inline uint64_t
+end_stage(struct replica *r, struct stage_times *times, enum replica_stage stage, uint64_t now_ns)
 {
     static const enum replica_stage before[STAGE_COUNT] = {
         [STAGE_SUBMIT] = STAGE_RECEIVE,
@@ -67,33 +56,59 @@ static void end_stage(struct replica *r, struct stage_times *times, enum replica
     };
     uint64_t begin_ns = stage == STAGE_RECEIVE ? times->received_ns : times->end_ns[before[stage]];
     if (times->end_ns[stage] != 0 || begin_ns == 0) {
-        return;
+        return 0;
     }
-    uint64_t now_ns = UNLIKELY(r->status->traced_until_ns != 0) ? trace_stage(r, stage, begin_ns)
-                                                                : r->context.now_ns;
     times->end_ns[stage] = now_ns;
-    latency_record(&r->status->stage_latencies[stage], now_ns - begin_ns);
     if (stage == STAGE_REPLY) {
         latency_record(&r->status->commit_latency, now_ns - times->received_ns);
     }
+    return begin_ns;
 }
 
-void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t index)
+static inline void end_stages(struct replica *r,
+                              enum replica_stage stage,
+                              uint64_t index,
+                              uint64_t now_ns,
+                              struct histogram *trace)
 {
     uint64_t next = r->status->stage_next[stage];
-    if (next > index || !raft_is_leader(r->raft)) {
-        return;
-    }
     if (index >= STAGE_ENTRIES && next < index - STAGE_ENTRIES + 1) {
         next = index - STAGE_ENTRIES + 1;
     }
     for (; next <= index; next++) {
         struct stage_times *times = &r->status->times[next % STAGE_ENTRIES];
-        if (times->index == next) { /* Only entries with records of clients are timed. */
-            end_stage(r, times, stage);
+        /* Only entries with records of clients are timed. */
+        uint64_t begin_ns = times->index == next ? end_stage(r, times, stage, now_ns) : 0;
+        if (trace != NULL && begin_ns != 0) {
+            histogram_record(trace, now_ns - begin_ns);
+            latency_record(&r->status->stage_latencies[stage], now_ns - begin_ns);
         }
     }
     r->status->stage_next[stage] = next;
+}
+
+/* Apart from the usual path, which then needs no call and saves no registers. */
+__attribute__((noinline)) static void
+trace_stages(struct replica *r, enum replica_stage stage, uint64_t index)
+{
+    const uint64_t *stopped_ns = r->config.stopped_ns;
+    uint64_t now_ns = stopped_ns != NULL ? clock_now_ns() - *stopped_ns : r->context.now_ns;
+    end_stages(r, stage, index, now_ns, &r->status->stages[stage]);
+    if (now_ns >= r->status->traced_until_ns) {
+        set_tracing(r, 0);
+    }
+}
+
+void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t index)
+{
+    if (r->status->stage_next[stage] > index || !raft_is_leader(r->raft)) {
+        return;
+    }
+    if (UNLIKELY(r->status->traced_until_ns != 0)) {
+        trace_stages(r, stage, index);
+    } else {
+        end_stages(r, stage, index, r->context.now_ns, NULL);
+    }
 }
 
 void replica_stages_poll(struct replica *r, uint64_t queued_index)
