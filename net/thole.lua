@@ -71,11 +71,11 @@ local ENTRY_HEADER = {
     {"crc", 4, {hex = true}},
 }
 local RECORD = {
-    {"bytes", 4}, {"kind", 1, {names = RECORD_KINDS}}, zero(3), {"session", 8, {hex = true}},
-    {"sequence", 8},
+    {"bytes", 4}, {"kind", 1, {names = RECORD_KINDS}}, zero(2), {"continues", 1},
+    {"session", 8, {hex = true}}, {"sequence", 8},
 }
 local TIMED_RECORD = {
-    RECORD[1], RECORD[2], {"has_time", 1}, zero(2), RECORD[4], RECORD[5], {"time_ns", 8},
+    RECORD[1], RECORD[2], {"has_time", 1}, zero(1), RECORD[4], RECORD[5], RECORD[6], {"time_ns", 8},
 }
 local ITEM = {
     {"value", 8}, {"kind", 1, {names = ITEM_KINDS}}, {"name_bytes", 1}, {"text_bytes", 1}, zero(5),

@@ -249,7 +249,12 @@ int thole_poll(struct thole *client, int timeout_ms)
         return thole_fail(client, -EBUSY, "a callback must not call thole_poll()");
     }
     uint64_t events_before = client->event_count;
-    int result = thole_run(client, poll_finished, timeout_ms);
+    int result = 0;
+    if (timeout_ms == 0) {
+        (void)thole_step(client, clock_now_ns());
+    } else {
+        result = thole_run(client, poll_finished, timeout_ms);
+    }
     uint64_t events = client->event_count - events_before;
     uint64_t waiting = client->done_tail - client->done_head;
     if (events == 0 && waiting == 0) {

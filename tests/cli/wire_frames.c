@@ -146,6 +146,7 @@ static void put_records(const uint8_t *records, uint32_t bytes, uint32_t count)
         memcpy(&record, records + at, sizeof record);
         put("record.bytes", record.bytes);
         put("record.kind", record.kind);
+        put("record.continues", record.continues);
         put("record.session", record.session);
         put("record.sequence", record.sequence);
         if (wire_time_bytes(&record) != 0) {
@@ -258,7 +259,8 @@ static void put_flow(const struct wire_frame *frame)
     put("read_range.received", range->received);
     put("read_range.window", range->window);
     put("read_range.frame_bytes", range->frame_bytes);
-    put("read_range.flags", (range->once ? 1u : 0) | (range->asks ? 2u : 0));
+    put("read_range.flags",
+        (range->once ? 1u : 0) | (range->asks ? 2u : 0) | (range->batches ? 4u : 0));
     put("read_range.flags.once", range->once);
     put("read_range.flags.asks", range->asks);
     put("read_range.flags.batches", range->batches);

@@ -165,12 +165,14 @@ void client_reads_receive(struct client *client,
 {
     uint64_t to = frame->header.to_incarnation;
     struct read_lane *lane = &client->lanes;
-    while (lane != NULL && to != 0 && to != client->config.id + lane->number) {
+    while (to != 0 && to != client->config.id + lane->number) {
         lane = lane->next;
+        if (lane == NULL) {
+            client->counters.reads_late++;
+            return;
+        }
     }
-    if (lane == NULL) {
-        client->counters.reads_late++;
-    } else if (frame->header.kind == WIRE_READ_REPLY) {
+    if (frame->header.kind == WIRE_READ_REPLY) {
         receive_read_reply(client, lane, frame, standing, now_ns);
     } else {
         receive_proof(client, lane, frame, now_ns);

@@ -178,7 +178,7 @@ class Client:
     def _wait_for_room(self, append: Append, data: Payload, expect: Optional[int],
                        limit: Limit) -> None:
         if not self._waiting.until(lambda: self._connection.offer(append, data, expect), limit):
-            raise Error(errno.ETIMEDOUT, f"nothing was appended: the client had no room within "
+            raise Error(errno.ETIMEDOUT, "nothing was appended: the client had no room within "
                         f"{limit.seconds:g} s")
 
     def _append(self, data: Payload, expect: Optional[int],
