@@ -266,8 +266,14 @@ static bool waits(const struct thole_reader *reader)
 
 uint32_t thole_readers_step(struct thole *client, uint64_t now_ns)
 {
+    uint32_t sharers = 0;
+    for (struct thole_reader *reader = client->readers; reader != NULL; reader = reader->next) {
+        sharers += reader->state != READING_OVER &&
+                   (reader->state != READING_RANGE || !reader->fetch.stream.is_at_log_end);
+    }
     uint32_t work = 0;
     for (struct thole_reader *reader = client->readers; reader != NULL; reader = reader->next) {
+        reader->fetch.stream.sharers = sharers;
         work += waits(reader) ? step(reader, now_ns) : 0;
     }
     return work;

@@ -481,7 +481,7 @@ static uint32_t poll_stream(struct fetch *fetch)
                             fetch->offset < fetch->range_end;
         return work + (may_continue ? read_stream_poll(stream, point_of(fetch), fetch->now_ns) : 0);
     }
-    if (changes_source(fetch)) {
+    if (stream->client_id != client_id(fetch->client) || changes_source(fetch)) {
         work++;
     } else if (read_stream_is_silent(stream, fetch->now_ns)) {
         client_recheck_version(fetch->client, stream->node);
@@ -556,7 +556,8 @@ static uint64_t next_poll_ns(const struct fetch *fetch)
                : ready_ns > fetch->next_read_ns ? ready_ns
                                                 : fetch->next_read_ns;
     }
-    bool has_work = fetch->stream_has_failed || can_deliver(fetch);
+    bool has_work = fetch->stream_has_failed || can_deliver(fetch) ||
+                    fetch->stream.client_id != client_id(fetch->client);
     return has_work ? 0 : read_stream_deadline_ns(&fetch->stream);
 }
 

@@ -29,7 +29,13 @@ void read_stream_init(struct read_stream *stream,
 
 static uint32_t window_frames(const struct read_stream *stream)
 {
-    return stream->window.bytes / stream->buffer.frame_bytes;
+    uint32_t frames = stream->window.bytes / stream->buffer.frame_bytes;
+    uint32_t port_bytes = stream->sharers > 1 ? client_nic(stream->client)->rx_buffer_bytes : 0;
+    if (port_bytes == 0) {
+        return frames;
+    }
+    uint32_t share = port_bytes / stream->sharers / stream->buffer.frame_bytes;
+    return share < RENEWAL_PART ? RENEWAL_PART : share < frames ? share : frames;
 }
 
 /* How many further frames the window allows, and the buffer has room for. */
@@ -95,6 +101,8 @@ void read_stream_open(
         .trip = {.smoothed_ns = stream->trip.smoothed_ns, .spread_ns = stream->trip.spread_ns},
         .window = stream->window,
         .node = node,
+        .sharers = stream->sharers,
+        .client_id = client_id(stream->client),
         .has_batches = client_node_knows_batches(stream->client, node),
         .token = client_new_token(stream->client),
         .end = end < CLIENT_OFFSET_MAX ? end : CLIENT_OFFSET_MAX,

@@ -20,8 +20,10 @@ struct read_stream {
     struct read_buffer buffer;
     struct round_trip trip;
     struct window window;
-    uint8_t node;     /* 0: the stream is closed. */
-    bool has_batches; /* The node marks them. */
+    uint8_t node;       /* 0: the stream is closed. */
+    bool has_batches;   /* The node marks them. */
+    uint32_t sharers;   /* The caller may say how many streams fill the buffer of the port. */
+    uint64_t client_id; /* Under which it was opened. The client drops replies to an earlier one. */
     uint64_t token;
     uint64_t end;
     struct read_point sent; /* How far the node has sent. */
