@@ -192,7 +192,7 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
         struct result_cost *cost = &result->cost;
         cost->disk_bytes.known = cost->wire_bytes.known = false;
         cost->leader_cpu_ns.known = cost->follower_cpu_ns.known = false;
-    } else {
+    } else if (set->count > 1) {
         result->elections = (result->elections + set->count - 1) / set->count; /* All saw them. */
     }
     result_sum_finish(sum);

@@ -99,8 +99,8 @@ function percentileCard(groups) {
         name: seriesName(group), color: colorOf(group.system), stroke: "solid",
         points: percentilePoints(group.response, shownResult(group).latency_ns.response),
     }));
-    /** @type {Series[]} */
     const withFloor = groups.filter((group) => shownResult(group).floor_valid !== false);
+    /** @type {Series[]} */
     const floors = withFloor.map((group) => {
         const stated = shownResult(group).floors_ns;
         return {
