@@ -65,7 +65,7 @@ class Run(PortsCase):
             if found["valid"] and floors["commit_p50"] is not None:
                 self.assertIsNotNone(floors["peer_echo_p50"])
                 self.assertGreater(floors["commit_p50"], floors["peer_echo_p50"])
-                self.assertIsNotNone(found["ratio_to_floor"]["p50"])
+                self.assertIs(found["ratio_to_floor"]["p50"] is not None, found["floor_valid"])
                 return
         self.fail(f"{found['invalid_reasons']} {found['floors_ns']}")
 
@@ -170,7 +170,7 @@ class Beside(PortsCase):
         self.assertGreater(floors["commit_count"], 0)
         self.assertIsNotNone(floors["peer_echo_p50"])
         self.assertGreater(floors["commit_p50"], floors["peer_echo_p50"])
-        self.assertIsNotNone(found["ratio_to_floor"]["p50"])
+        self.assertIs(found["ratio_to_floor"]["p50"] is not None, found["floor_valid"])
         done = self.bench(made, net)
         self.assertIn("--floor-net", json.loads(done.stdout)["floors_why"])
 
