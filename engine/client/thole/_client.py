@@ -184,8 +184,10 @@ class Client:
     def _append(self, data: Payload, expect: Optional[int],
                 timeout: Optional[float]) -> Optional[int]:
         limit = NO_LIMIT if timeout is None else Limit(timeout)
-        append = self._submit(data, expect, limit)
+        append = Append(self._waiting)
         append._is_awaited = False  # The caller gets a result or an exception.
+        if not self._connection.offer(append, data, expect):
+            self._wait_for_room(append, data, expect, limit)
         if not self._waiting.until(append.done, limit, is_pure=True):
             raise Unknown("unknown", "timed_out", 0, 0, "the append continues")
         return append.result()

@@ -6,6 +6,7 @@ until it wakes them, so their records share requests.
 """
 from __future__ import annotations
 
+import collections
 import ctypes
 import errno
 import math
@@ -14,7 +15,7 @@ import select
 import threading
 import time
 import types
-from typing import Callable, Dict, Optional
+from typing import Callable, Deque, Dict, Optional
 
 from . import _native
 from ._arguments import Limit
@@ -36,6 +37,8 @@ class Waiting:
         self.connection = connection
         self.signal_count = 0  # Waits in libthole that a signal has ended.
         self._sleepers: Dict[threading.Lock, Optional[Check]] = {}
+        # Sleepers with a result. Each wakes the next, because all at once would fight for the GIL.
+        self._due: Deque[threading.Lock] = collections.deque()
         self.watched_until_s = 0.0  # Another thread watches the socket at most until then.
         self._bell = -1  # An eventfd that wakes that thread.
         self._has_rung = False
@@ -58,24 +61,27 @@ class Waiting:
                                        isinstance(select.select, types.BuiltinFunctionType)):
                         self.poll(math.ceil(wait_s * 1000))
                         continue
-                    if time.monotonic() < self.watched_until_s:
+                    if self._due or time.monotonic() < self.watched_until_s:
                         gate = threading.Lock()
                         gate.acquire()
                         self._sleepers[gate] = check if is_pure else None
-                        self._ring()
+                        if not self._due:  # Otherwise the last of those sends for all.
+                            self._ring()
                     elif self.poll(0) > 0:
                         continue
                     else:
                         self._begin_watch()
                 if gate is None:
                     self._watch(wait_s)
-                elif not gate.acquire(True, wait_s):
-                    self._sleepers.pop(gate, None)
-                elif is_pure and check():
+                    continue
+                gate.acquire(True, wait_s)
+                self._sleepers.pop(gate, None)
+                self._wake_next()
+                if is_pure and check():
                     return True
         finally:
-            if self._sleepers and self.watched_until_s == 0:
-                self._wake(*list(self._sleepers)[:1])
+            if self._sleepers and not self._due:
+                self._hand_over()
 
     def poll(self, wait_ms: int) -> int:
         """Poll once, within exclusive(), and wake the threads that this may concern."""
@@ -87,8 +93,9 @@ class Waiting:
 
     def notify(self) -> None:
         """Something has changed. Call it within exclusive()."""
-        self._wake(*[gate for gate, check in list(self._sleepers.items())
-                     if check is None or check()])
+        self._due = collections.deque([gate for gate, check in list(self._sleepers.items())
+                                       if check is None or check()])
+        self._wake_next()
         self._ring()
 
     def send_soon(self) -> None:
@@ -96,10 +103,21 @@ class Waiting:
         with self.connection.exclusive():
             self._ring()
 
-    def _wake(self, *gates: threading.Lock) -> None:
-        for gate in gates:
-            if self._sleepers.pop(gate, gate) is not gate:
-                gate.release()
+    def _hand_over(self) -> None:
+        """This thread stops waiting, so another one must poll for the sleepers."""
+        with self.connection.exclusive():
+            self._ring()
+            if self.watched_until_s == 0:
+                self._due.extend(list(self._sleepers)[:1])
+                self._wake_next()
+
+    def _wake_next(self) -> None:
+        try:
+            while self._sleepers.pop(gate := self._due.popleft(), gate) is gate:
+                pass
+            gate.release()
+        except IndexError:
+            pass
 
     def _ring(self) -> None:
         if not self._has_rung and self.watched_until_s != 0 and self.connection.descriptors:
