@@ -150,7 +150,8 @@ class Memif(Case):
             self.assertEqual((done.returncode, done.stdout), (0, stdout), done.stderr)
         self.assert_exit(self.command(made, self.net, "status"), 0)
         backup = ["backup", "-o", self.path("backup")]
-        self.assert_exit(self.command(made, self.net, *backup), 2, "--group")
+        self.assert_exit(self.command(made, self.net, *backup), 0)
+        self.assertTrue(os.path.exists(self.path("backup.1")))
         self.assert_exit(self.command(made, self.net, *backup, "--group", "1"), 0)
 
     def test_the_benchmark_asks_and_verifies_through_its_port(self):
