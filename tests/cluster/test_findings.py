@@ -50,7 +50,7 @@ class Findings(keys.Case):
         self.assertEqual(status["findings"][0]["name"], "leader_silent")
         for words in ["leader", "show"], ["sessions"], ["member", "remove", "3"]:
             done = thole(*words, "-c", made.watched.path, place=made.place)
-            self.assert_exit(done, 4, f"is node {leader[1:]}")
+            self.assert_exit(done, 4, f"follow node {leader[1:]}")
 
     def test_a_cluster_whose_entries_do_not_commit_is_unavailable(self):
         made, net, _, followers = self.on_hosts(raft=cluster.STEADY.replace("5s", "2s"))

@@ -63,7 +63,7 @@ class Cut(PartitionCase):
             return harness.thole(*words, "-c", made.watched.path, place=net["c1"], input="line")
         done = refused("append", "--timeout", "2s")
         self.assert_exit(done, 4, f"nodes {others} name node {leader.number} as the leader",
-                         f"{leader.address} does not answer this client")
+                         f"{made.watched.address(leader.address)} does not answer this client")
         self.assertNotIn("majority", done.stderr)
         self.assert_exit(refused("leader", "show"), 4, f"other nodes follow node {leader.number}")
         self.assertIn(f"other nodes follow node {leader.number}", refused("status").stdout)

@@ -74,7 +74,7 @@ static void fault_no_leader(struct cluster_view *cluster, const char *waited)
     } else if (health->silent_leader != 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "no leader answers%s: " HEALTH_SILENT_LEADER ". See `thole status -c %.100s`",
-                  waited, health_name_nodes(health->naming, names), health->silent_leader, path);
+                  waited, health->silent_leader, health_name_nodes(health->naming, names), path);
     } else {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "there is no leader%s: %u of %u nodes answer, and a majority of the voters must "

@@ -420,7 +420,7 @@ static void note_no_leader(struct health *health)
     } else if (health->silent_leader != 0) {
         char names[HEALTH_NAMES_BYTES];
         health_add(health, FINDING_leader_silent, "no leader answers: " HEALTH_SILENT_LEADER,
-                   health_name_nodes(health->naming, names), health->silent_leader);
+                   health->silent_leader, health_name_nodes(health->naming, names));
         health->implied_count += 2 * health->reachable_count <= health->node_count;
     } else if (2 * health->reachable_count > health->node_count) {
         health_add(health, FINDING_no_leader,

@@ -31,9 +31,10 @@
 /* Warn for so long about a disk on which damage was found. */
 #define HEALTH_DAMAGE_NS 3600000000000ull
 
-/* With the nodes that name a leader, and that leader. */
+/* With that leader, and the nodes that name it. */
 #define HEALTH_SILENT_LEADER                                                                       \
-    "the leader according to %s is node %u, which has just failed or cannot be reached from here"
+    "other nodes follow node %u, which has just failed or cannot be reached from here (reported "  \
+    "by %s)"
 
 struct health_note {
     enum finding finding;
