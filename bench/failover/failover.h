@@ -59,7 +59,8 @@ struct failover {
 MUST_USE int
 failover_open(struct failover *run, const struct failover_config *config, struct fault *fault);
 
-/* Carry out one repetition. Errors in the logs are a part of `result`, not a failure. */
+/* Carry out one repetition. Errors in the logs are a part of `result`, not a failure. After a
+ * failure `result` has the records and the longest outage so far. */
 MUST_USE int
 failover_repeat(struct failover *run, struct failover_repetition *result, struct fault *fault);
 

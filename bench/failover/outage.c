@@ -20,20 +20,35 @@ struct outage outage_find(const struct ledger *ledger, const struct outage_cause
     return outage;
 }
 
-struct outage outage_longest(const struct ledger *ledger, const struct outage_cause *cause)
+/* Return the longest time in which a record waited and none was acknowledged. */
+static struct outage longest_wait(const struct ledger *ledger, uint64_t fault_ns)
 {
-    struct outage outage = outage_find(ledger, cause);
+    struct outage outage = {0};
     uint64_t since_ns = 0;
     for (uint64_t i = 0; i < ledger->count; i++) {
         const struct ledger_record *record = &ledger->records[i];
         since_ns = record->sent_ns > since_ns ? record->sent_ns : since_ns;
         if (record->acked_ns - since_ns > outage.length_ns) {
-            outage =
-                (struct outage){(int64_t)(since_ns - cause->at_ns), record->acked_ns - since_ns};
+            outage = (struct outage){(int64_t)(since_ns - fault_ns), record->acked_ns - since_ns};
         }
         since_ns = record->acked_ns;
     }
     return outage;
+}
+
+struct outage outage_longest(const struct ledger *ledger, const struct outage_cause *cause)
+{
+    struct outage failover = outage_find(ledger, cause);
+    struct outage wait = longest_wait(ledger, cause->at_ns);
+    return wait.length_ns > failover.length_ns ? wait : failover;
+}
+
+uint64_t outage_so_far_ns(const struct ledger *ledger, uint64_t sent_ns, uint64_t now_ns)
+{
+    uint64_t acked_ns = ledger->count > 0 ? ledger->records[ledger->count - 1].acked_ns : 0;
+    uint64_t lasting_ns = now_ns - (sent_ns > acked_ns ? sent_ns : acked_ns);
+    uint64_t ended_ns = longest_wait(ledger, 0).length_ns;
+    return lasting_ns > ended_ns ? lasting_ns : ended_ns;
 }
 
 void outage_count(const struct ledger *ledger,

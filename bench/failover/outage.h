@@ -38,6 +38,10 @@ struct outage outage_find(const struct ledger *ledger, const struct outage_cause
  * record waited and none was acknowledged. */
 struct outage outage_longest(const struct ledger *ledger, const struct outage_cause *cause);
 
+/* Return the longest outage of a repetition that has failed, which may still last. `sent_ns` is
+ * that of the oldest record that waits, or `now_ns` if none does. */
+uint64_t outage_so_far_ns(const struct ledger *ledger, uint64_t sent_ns, uint64_t now_ns);
+
 /* Count the acknowledgements from about `before_ns` before the fault to the last one. */
 void outage_count(const struct ledger *ledger,
                   const struct outage_cause *cause,

@@ -19,6 +19,9 @@ struct totals {
     uint64_t bound_ns;
     uint64_t acked;
     struct verify_result errors;
+    const struct failover_repetition *unfinished; /* NULL: none. It has `acked` and an outage. */
+    bool ended_above_bound;                       /* Its outage is longer than the bound. */
+    bool is_bound_met;
 };
 
 static struct totals totals_of(const struct summary *summary)
@@ -38,6 +41,13 @@ static struct totals totals_of(const struct summary *summary)
         totals.median_ns = (uint64_t)spread.median;
         totals.worst_ns = (uint64_t)spread.max;
     }
+    if (summary->failure.code != 0 && count < summary->config->repetition_count) {
+        totals.unfinished = &summary->repetitions[count];
+        uint64_t length_ns = totals.unfinished->outage.length_ns;
+        totals.worst_ns = length_ns > totals.worst_ns ? length_ns : totals.worst_ns;
+        totals.ended_above_bound = length_ns > totals.bound_ns;
+    }
+    totals.is_bound_met = totals.median_ns <= totals.bound_ns && !totals.ended_above_bound;
     return totals;
 }
 
@@ -117,16 +127,21 @@ void summary_print_end(const struct summary *summary, FILE *out)
 {
     struct totals totals = totals_of(summary);
     char text[ERRORS_TEXT_BYTES];
+    if (totals.unfinished != NULL) {
+        print_time(summary, "unfinished", totals.unfinished->outage.length_ns, out);
+        fprintf(out, "  or more; %" PRIu64 " records, not verified\n", totals.unfinished->acked);
+    }
     if (summary->count > 0) {
         print_time(summary, "median", totals.median_ns, out);
         fputc('\n', out);
         print_time(summary, "worst", totals.worst_ns, out);
-        bool met = totals.median_ns <= totals.bound_ns;
+        bool met = totals.is_bound_met;
         fprintf(out, "\n\n%" PRIu64 " acknowledged records, read back from each of %u nodes:\n",
                 totals.acked, summary->config->nodes.node_count);
         fprintf(out, "  %s\n", errors_text(&totals.errors, text));
-        fprintf(out, "BOUND: %s: the median is %s %u times the longest election timeout of %s\n",
-                met ? "MET" : "NOT MET", met ? "at most" : "more than", OUTAGE_BOUND,
+        fprintf(out, "BOUND: %s: the %s is %s %u times the longest election timeout of %s\n",
+                met ? "MET" : "NOT MET", totals.ended_above_bound ? "last outage" : "median",
+                met ? "at most" : "more than", OUTAGE_BOUND,
                 units_exact_duration(summary->config->nodes.election_max_ns, text));
     }
     if (verify_has_bad_records(&totals.errors)) {
@@ -243,6 +258,12 @@ json_t *summary_json(const struct summary *summary, bool with_timelines)
                   "bound_met", "verify", verify_json(totals.acked, &totals.errors), "repetitions",
                   repetitions, "env", result_env_json(&summary->machine));
     ASSERT(object != NULL);
+    if (totals.unfinished != NULL) {
+        json_t *unfinished = json_object();
+        set_integer(unfinished, "outage_ns", totals.unfinished->outage.length_ns);
+        set_integer(unfinished, "acked", totals.unfinished->acked);
+        json_object_set_new(object, "unfinished", unfinished);
+    }
     if (summary->count > 0) {
         json_object_set_new(object, "outage_ns",
                             json_pack("{s:I, s:I, s:I}", "best", (json_int_t)totals.best_ns,
@@ -250,7 +271,7 @@ json_t *summary_json(const struct summary *summary, bool with_timelines)
                                       (json_int_t)totals.worst_ns));
         json_object_set_new(object, "median_in_election_timeouts",
                             json_real(in_timeouts(summary, totals.median_ns)));
-        json_object_set_new(object, "bound_met", json_boolean(totals.median_ns <= totals.bound_ns));
+        json_object_set_new(object, "bound_met", json_boolean(totals.is_bound_met));
     }
     return object;
 }

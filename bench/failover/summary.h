@@ -16,7 +16,7 @@ struct summary {
     const struct failover_config *config;
     struct result_machine machine;
     struct fault failure; /* Why the run ended early; its code is 0 if it did not. */
-    uint32_t count;
+    uint32_t count;       /* Of the complete repetitions. One that failed follows them. */
     struct failover_repetition repetitions[FAILOVER_REPETITIONS_MAX];
 };
 

@@ -46,7 +46,8 @@ function failoverCard({path, content: failover}, index) {
     ].join(". ");
     const row = [
         String(failover.repetitions.length),
-        ...["best", "median", "worst"].map((key) => formatKnown(outage?.[key], formatNs)),
+        ...["best", "median"].map((key) => formatKnown(outage?.[key], formatNs)),
+        formatKnown(outage?.worst ?? failover.unfinished?.outage_ns, formatNs),
         formatKnown(failover.bound_ns, formatNs),
         outage ? (failover.bound_met ? "yes" : element("span.bad", "NO")) : MISSING,
         ...["acked", "lost", "duplicated"].map((key) => formatKnown(verify[key], String)),
