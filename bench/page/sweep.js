@@ -59,7 +59,8 @@ function searchRow(search) {
         formatKnown(search.size_bytes, trimmed(formatBytes)),
         element("b", search.highest_rate_per_s ? formatRate(search.highest_rate_per_s) : "none"),
         formatKnown(search.failed_rate_per_s, formatRate),
-        search.complete ? "yes" : element("span.bad", "NO"),
+        search.generator_limited ? element("span.warning", "the generator's limit")
+            : search.complete ? "yes" : element("span.bad", "NO"),
     ];
 }
 

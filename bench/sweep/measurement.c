@@ -4,6 +4,7 @@
 #include <math.h>
 
 #define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
+#define FULL_SHARE       0.7 /* Of the window. A median is often below the mean. */
 
 static double number(const json_t *object, const char *key)
 {
@@ -36,6 +37,12 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
     measurement->is_overloaded =
         json_is_true(json_object_get(result, "backlog_grows")) ||
         figures[FIGURE_ACHIEVED] < OVERLOADED_SHARE * number(result, "offered_per_s");
+    measurement->service_ns =
+        number(json_object_get(json_object_get(result, "latency_ns"), "service"), "p50");
+    double window = json_number_value(measurement_config(measurement, "outstanding")) *
+                    measurement_groups(measurement);
+    measurement->fills_window = /* By Little's law. */
+        figures[FIGURE_ACHIEVED] * measurement->service_ns / 1e9 > FULL_SHARE * window;
 
     json_t *refused = json_object_get(json_object_get(result, "counts"), "refused");
     for (void *at = json_object_iter(refused); at != NULL;

@@ -36,6 +36,8 @@ struct measurement {
     const char *invalid;          /* The first reason; NULL: the run is valid. */
     const char *untrusted;        /* Why its latencies are not trusted; NULL: they are. */
     uint64_t refused;             /* Records. */
+    double service_ns;            /* The median; NAN: too few samples. */
+    bool fills_window;            /* About --outstanding records were under way. */
     bool is_overloaded;           /* The system did not keep up with an open loop. */
     bool is_generator_limited;    /* Its own window bounded the rate. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */

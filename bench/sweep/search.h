@@ -49,6 +49,10 @@ struct search {
     uint32_t count;
     struct search_rate rates[SEARCH_RATES_MAX]; /* In the order in which they were tried. */
     bool is_generator_limited; /* In one of its runs, so the system may reach more. */
+    /* The lowest median service time of its runs with room in the window, and of those that the
+     * window held back; 0: there was no such run. */
+    double free_service_ns;
+    double held_service_ns;
 };
 
 /* What is known so far; a rate of 0 is none. */

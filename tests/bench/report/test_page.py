@@ -364,6 +364,12 @@ class OtherRuns(PageCase):
                           for step in range(1, 21)])
         self.assertEqual(self.chart("by-rate")["series"]["thole, p99"]["painted"], [True] * 20)
 
+    def test_a_search_that_the_generator_limited_says_so(self):
+        fixtures.write(self.path("sweep.json"), json.dumps({**fixtures.SWEEP, "searches": [
+            {"highest_rate_per_s": 5000, "complete": True, "generator_limited": True}]}))
+        self.open("sweep.json")
+        self.assertIn("generator", self.rows("sweep-1")[0][-1])
+
     def test_each_sweep_names_its_system(self):
         for folder, target, name in [("a", "thole", None), ("b", "etcd", None),
                                      ("c", "redis", "<b>tuned")]:

@@ -1,7 +1,8 @@
 """A system for `--target exec:` with unlimited capacity.
 
-Usage: system.py [delay=SECONDS] [worker=lasting|passing]
+Usage: system.py [delay=SECONDS] [varying=SECONDS] [worker=lasting|passing]
 
+`varying` is a delay that every tenth record skips.
 With a worker, a child process spends 10 ms of CPU time on each record.
 """
 import os
@@ -10,7 +11,8 @@ import sys
 import threading
 import time
 
-SETTINGS = {"delay": "0", "worker": "", **dict(word.split("=") for word in sys.argv[1:])}
+SETTINGS = {"delay": "0", "varying": "0", "worker": "",
+            **dict(word.split("=") for word in sys.argv[1:])}
 
 
 def work() -> None:
@@ -23,7 +25,7 @@ def answer(waiting: "queue.SimpleQueue[tuple[str, float]]") -> None:
     while True:
         sequence, due = waiting.get()
         time.sleep(max(0, due - time.monotonic()))
-        print(f"ok {sequence}", flush=True)
+        os.write(1, f"ok {sequence}\n".encode())
 
 
 def serve() -> None:
@@ -40,7 +42,11 @@ def serve() -> None:
                 work()
                 os._exit(0)
             os.wait()
-        waiting.put((rest[0], time.monotonic() + float(SETTINGS["delay"])))
+        varying = float(SETTINGS["varying"])
+        if varying and int(rest[0]) % 10 == 0:
+            os.write(1, f"ok {rest[0]}\n".encode())
+        else:
+            waiting.put((rest[0], time.monotonic() + float(SETTINGS["delay"]) + varying))
 
 
 if SETTINGS["worker"] == "lasting" and os.fork() != 0:

@@ -33,6 +33,13 @@ class Figures(Case):
         highest = self.result(*system("delay=0.4"), *load[2:], "--rate", "max")
         self.assertEqual((highest["valid"], highest["generator_limited"]), (True, True))
 
+    def test_a_search_finds_the_window_although_service_times_vary(self) -> None:
+        for target, limited in [(system("varying=0.2"), True),
+                                (system("capacity=300", "../load/queue_system.py"), False)]:
+            done = thole("bench", "sweep", *PLAIN, *target, "--rate", "100", "--outstanding", "60",
+                         "--duration", "1s", "--objective", "p50<1s", cwd=self.folder)
+            self.assertIs(self.object_of(done)["searches"][0]["generator_limited"], limited)
+
     def test_cpu_time_includes_the_children_of_a_server(self) -> None:
         for worker in "lasting", "passing":
             found = self.result(*system(f"worker={worker}"), "--closed", "--clients", "20",
