@@ -217,6 +217,16 @@ int out_folder_begin(const char *folder, struct fault *fault)
     return 0;
 }
 
+void out_folder_abandon(const char *folder)
+{
+    char path[PATH_MAX];
+    if (access(path_of(folder, RESULT_NAME, path), F_OK) == 0) {
+        fprintf(stderr,
+                "the earlier result stays; `thole compare` ignores it until you remove %s\n",
+                path_of(folder, OUT_PARTIAL_NAME, path));
+    }
+}
+
 static const char *draft_of(const char *folder, const char *name, char path[PATH_MAX])
 {
     int bytes = snprintf(path, PATH_MAX, "%s/.%s.new", folder, name);

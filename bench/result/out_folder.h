@@ -27,6 +27,9 @@ MUST_USE int out_folder_prepare_for(const char *flag, const char *folder, struct
 /* Prepare the folder, and mark its run as unfinished. Returns as above. */
 MUST_USE int out_folder_begin(const char *folder, struct fault *fault);
 
+/* After a run without a result: tell the user what has become of an earlier one. */
+void out_folder_abandon(const char *folder);
+
 /* Prepare the folder, and replace the files of an earlier run by those of this judged result.
  * Returns as above. */
 MUST_USE int out_folder_write(const char *folder, const struct result *result, struct fault *fault);

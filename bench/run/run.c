@@ -205,6 +205,9 @@ int run_execute(const struct system *system, const struct options *options, cons
     (void)signal(SIGPIPE, SIG_IGN); /* A closed pipe must not prevent the clean-up. */
     bool has_result = system->start(&groups, &fault) == 0 && measure(&groups, &fault);
     int code = has_result ? conclude(&groups) : command_fail(&fault);
+    if (!has_result && options->out != NULL) {
+        out_folder_abandon(options->out);
+    }
     for (uint32_t i = 0; i < groups.count && groups.list[i].state != NULL; i++) {
         close_group(&groups.list[i]);
     }

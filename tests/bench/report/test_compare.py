@@ -211,7 +211,7 @@ class Matching(Sides):
         self.sides([200000], [200000, 200000])
         for name, code in [("b/0", 0), ("b/1", 1)]:
             failed = thole("bench", "run", "--dir", os.devnull, "--out", name, cwd=self.folder)
-            self.assert_exit(failed, 3)
+            self.assert_exit(failed, 3, f"{name}/result.json.partial")
             self.assertIn(f"INVALID: {name}: no result: the run failed",
                           self.compare("--fail-if=p99>+10%", code=code).stdout)
         side = self.object_of(self.compare("--json", code=1))["b"]
