@@ -162,7 +162,7 @@ static const char *examine_server(struct floor_run *floor, struct driver *driver
         (identity.durable != 0) != servers->durable || identity.port_kind > NIC_VHOST) {
         return "was started with another --node, or with other nodes or durability in its file";
     }
-    floor->port_kinds[number] = (enum nic_kind)identity.port_kind;
+    floor->port_names[number] = nic_kind_name((enum nic_kind)identity.port_kind);
     struct floor_frame echo = {.kind = FLOOR_TIME_ECHO, .peer = number};
     if (number != servers->leader && !answers(floor, driver, floor->client.leader, echo)) {
         return "does not answer that of the leader: give all of them the same --servers";
@@ -313,7 +313,7 @@ void floor_run_describe(const struct floor_run *floor, struct result *result)
         struct result_node *node = &result->nodes.list[i];
         for (uint32_t k = 0; k < floor->servers.count; k++) {
             if (floor->servers.ids[k] == node->id) {
-                node->floor_port = nic_kind_name(floor->port_kinds[k]);
+                node->floor_port = floor->port_names[k];
             }
         }
         const char *port = node->facts[NODE_PORT];

@@ -31,7 +31,7 @@ struct floor_run {
     struct floor_servers servers;
     struct floor_nodes nodes;
     char why[RESULT_TEXT_BYTES]; /* Why there are no servers; empty: they answer, or none should. */
-    enum nic_kind port_kinds[VOTERS_MAX]; /* As the servers report them. */
+    const char *port_names[VOTERS_MAX]; /* As the servers report them; NULL: not yet. */
     struct floor_client client;
     struct load load;
     struct histogram *write_ns;

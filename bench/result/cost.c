@@ -51,7 +51,7 @@ struct cost_count cost_thread_ns(pthread_t thread)
     return pthread_getcpuclockid(thread, &clock) == 0 ? cost_clock_ns(clock) : unknown;
 }
 
-static struct cost_count process_cpu_ns(pid_t pid)
+struct cost_count cost_process_ns(pid_t pid)
 {
     clockid_t clock;
     return pid > 0 && clock_getcpuclockid(pid, &clock) == 0 ? cost_clock_ns(clock) : unknown;
@@ -100,7 +100,7 @@ static void add_descendants(const struct cost_meter *meter, struct cost_sample *
         }
         sample->cpu_ns[i].value += process_status(pid).reaped_ticks * tick_ns;
         if (pid != meter->servers[i]) {
-            sample->cpu_ns[i].value += process_cpu_ns(pid).value;
+            sample->cpu_ns[i].value += cost_process_ns(pid).value;
             sample->disk_bytes[i].value += process_disk_bytes(pid).value;
         }
     }
@@ -111,7 +111,7 @@ static struct cost_sample take_sample(const struct cost_meter *meter)
 {
     struct cost_sample sample = {.client_cpu_ns = cost_clock_ns(CLOCK_THREAD_CPUTIME_ID)};
     for (uint32_t i = 0; i < meter->server_count; i++) {
-        sample.cpu_ns[i] = process_cpu_ns(meter->servers[i]);
+        sample.cpu_ns[i] = cost_process_ns(meter->servers[i]);
         sample.disk_bytes[i] = process_disk_bytes(meter->servers[i]);
     }
     if (meter->server_count > 0 && meter->servers[0] != getpid()) {

@@ -75,4 +75,7 @@ void cost_add_growth(struct cost_count *sum, struct cost_count before, struct co
 struct cost_count cost_clock_ns(clockid_t clock);
 struct cost_count cost_thread_ns(pthread_t thread);
 
+/* The CPU time of a process, without its descendants. */
+struct cost_count cost_process_ns(pid_t pid);
+
 #endif

@@ -186,6 +186,18 @@ compare_clocks(const struct cost_sample_of_nodes *sample, uint32_t place, struct
     }
 }
 
+/* A node that hears no leader begins a round of pre-votes in each election timeout. It may have
+ * caught up since. */
+static bool was_cut_off(const struct cost_cluster *cost, uint32_t place, double load_s)
+{
+    const struct cost_samples *samples = cost->samples;
+    struct cost_count rounds = growth(&samples->before.stats[place], &samples->after.stats[place],
+                                      REPORT_raft_pre_votes_started);
+    uint64_t timeout_ns = (cost->cluster->election_min_ns + cost->cluster->election_max_ns) / 2;
+    uint64_t alone_ns = rounds.value * timeout_ns;
+    return alone_ns > ABSENT_NS && (double)alone_ns / 1e9 > load_s / 2;
+}
+
 static struct result_node describe_node(const struct cost_cluster *cost, uint32_t place)
 {
     const struct cost_samples *samples = cost->samples;
@@ -348,6 +360,9 @@ void cost_cluster_result(struct cost_cluster *cost,
     for (uint32_t i = 0; i < result->nodes.count; i++) {
         result->nodes.list[i] = describe_node(cost, i);
         say_what_lacks(cost, i, result);
+        if (was_cut_off(cost, i, result->load_s)) {
+            result->nodes.list[i].absence = "heard no leader for most of it";
+        }
     }
     add_costs(cost, leader, result);
     add_writes(cost, result);

@@ -85,6 +85,7 @@ static void before_load(struct run *run, bool measured)
 {
     struct other *own = run->state;
     if (measured) {
+        own->servers.suspended = 0;
         tcp_meter_resume(&own->wire, own->target);
     }
 }
@@ -95,7 +96,7 @@ static int after_load(struct run *run, bool measured, struct fault *fault)
     if (measured) {
         tcp_meter_stop(&own->wire, own->target);
     }
-    return servers_check(&own->servers, fault);
+    return servers_check_last(&own->servers, fault);
 }
 
 static uint32_t write_pages(struct run *run)
@@ -277,6 +278,11 @@ static void describe(struct run *run)
         result->cost.wire_bytes.known = result->cost.client_cpu_ns.known = false;
     }
     fill_config(run, &result->config);
+    if (own->servers.suspended != 0) { /* Before the proof, which stops the servers too. */
+        result_invalid(result,
+                       "a follower (pid %ld) did not take part in the whole load: it was suspended",
+                       (long)own->servers.suspended);
+    }
     (void)snprintf(result->durability_text, RESULT_TEXT_BYTES,
                    "not proved, because the run failed");
     if (result->failure.code == 0 &&

@@ -1,6 +1,8 @@
 /* servers.c: see servers.h. */
 #include "bench/targets/servers.h"
 
+#include "bench/result/cost.h"
+#include "engine/base/clock.h"
 #include "engine/os/file.h"
 #include "engine/os/process.h"
 
@@ -9,6 +11,7 @@
 #include <unistd.h>
 
 #define PROC_PATH_BYTES 64u
+#define AGAIN_NS        100000000u
 
 /* Note the file that the process has as stderr. Reading anything else could block. */
 static void find_messages(struct child *process)
@@ -32,11 +35,25 @@ void servers_init(struct servers *servers, const struct target *target, const ch
     }
 }
 
+/* A tracer also stops a process, but its CPU time then grows. */
+static void note_stop(struct servers *servers, uint32_t follower, bool is_stopped)
+{
+    pid_t pid = servers->processes[follower].pid;
+    uint64_t cpu_ns = is_stopped ? cost_process_ns(pid).value : 0;
+    if (cpu_ns != 0 && cpu_ns == servers->stopped_cpu_ns[follower]) {
+        servers->suspended = pid;
+    }
+    servers->stopped_cpu_ns[follower] = cpu_ns;
+}
+
 int servers_check(struct servers *servers, struct fault *fault)
 {
     for (uint32_t i = 0; i < servers->count; i++) {
         struct child *process = &servers->processes[i];
         struct process_status status = process_status(process->pid);
+        if (i > 0) { /* The latencies show a pause of the leader. */
+            note_stop(servers, i, status.is_stopped);
+        }
         if (status.exists && !status.has_ended) {
             continue;
         }
@@ -50,4 +67,16 @@ int servers_check(struct servers *servers, struct fault *fault)
                          child_last_messages(process, messages));
     }
     return 0;
+}
+
+int servers_check_last(struct servers *servers, struct fault *fault)
+{
+    int code = servers_check(servers, fault);
+    for (uint32_t i = 1; i < servers->count && code == 0; i++) {
+        if (servers->stopped_cpu_ns[i] != 0) {
+            clock_sleep_ns(AGAIN_NS);
+            return servers_check(servers, fault);
+        }
+    }
+    return code;
 }

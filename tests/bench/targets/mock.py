@@ -145,6 +145,10 @@ def main():
         if BEHAVIOUR == "dies_traced" and "TracerPid:\t0" not in open("/proc/self/status").read():
             complain("out of cheese")
             os._exit(7)
+        if BEHAVIOUR == "follower_hangs" and sequence == 1:
+            hanging = followers.pop()[0]
+            os.kill(hanging, signal.SIGSTOP)
+            os.waitpid(hanging, os.WUNTRACED)
         for _, requests, answers in followers:
             os.write(requests, b".")
             os.read(answers, 1)

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import harness
-from harness import command_line, thole, wait_for
+from harness import command_line, network, thole, wait_for
 from harness.cluster import Case
 
 LOAD = ["--closed", "--warmup", "0", "--no-floor", "--idle", "block"]
@@ -150,6 +150,14 @@ class Running(Nodes):
         self.lacks_a_node = True
         self.check("node 3 did not take part")
 
+    def test_a_floor_that_never_began_has_no_port(self) -> None:
+        run = self.background("bench", "run", *self.flags(False), "--rate", "50", "--warmup",
+                              "10min", "--idle", "block", "--json")
+        self.await_load()
+        self.kill(1, 2)
+        nodes = self.object_of(self.finished(run))["nodes"]
+        self.assertEqual([node["floor_port"] for node in nodes], [None] * 3)
+
     def test_a_follower_restarts(self) -> None:
         def restart() -> None:
             self.made[self.follower].kill()
@@ -163,6 +171,37 @@ class Running(Nodes):
             self.process.send_signal(signal.SIGINT)
             self.process.send_signal(signal.SIGCONT)
         self.check("before they were verified", "--duration", "1h", fault=overwrite, sweeps=False)
+
+
+@harness.part("network")
+class Lab(Case):
+    def test_a_follower_is_cut_off_and_catches_up_before_the_end(self) -> None:
+        def lab(*words: str) -> subprocess.CompletedProcess[str]:
+            return thole("lab", *words, cwd=self.folder)
+
+        def inside(*words: str) -> list[str]:
+            return ["shell", "--", "thole", *words, "-c", "cluster.ini"]
+
+        def status() -> Any:
+            return json.loads(lab(*inside("status", "--json")).stdout)
+
+        def most_pre_votes() -> int:
+            row = re.findall(r"raft.pre_votes_started(.*)", lab(*inside("net", "stat")).stdout)
+            return max(map(int, re.findall(r"\d+", "".join(row))), default=0)
+
+        network.need()
+        self.addCleanup(thole, "lab", "down", cwd=self.folder)
+        self.assert_exit(lab("up", "--net", "udp", "--size", "32MiB", "--idle", "block"), 0)
+        run = self.background("lab", *inside("bench", "run", *LOAD[1:], "--rate", "20",
+                                             "--duration", "1h", "--json"))
+        wait_for(lambda: any(node["log_end_offset"] for node in status()["nodes"]), "the load")
+        follower = str(status()["leader"] % 3 + 1)
+        self.assert_exit(lab("cut", follower, ",".join(set("123") - {follower})), 0)
+        wait_for(lambda: most_pre_votes() > 40, "rounds of pre-votes")
+        self.assert_exit(lab("heal"), 0)
+        run.send_signal(signal.SIGINT)
+        self.assertRegex("; ".join(self.object_of(self.finished(run))["invalid_reasons"]),
+                         f"node {follower} did not take part")
 
 
 class Other(Kind):
@@ -179,6 +218,10 @@ class Other(Kind):
     def test_a_full_log(self) -> None:
         self.behaviour = ["error"]
         self.check("the disk is full")
+
+    def test_a_follower_hangs(self) -> None:
+        self.behaviour = ["follower_hangs", "3", "3"]
+        self.check("did not take part", "--clients", "2")
 
     def test_a_system_that_misbehaves(self) -> None:
         for self.behaviour, reason, code in [
