@@ -112,6 +112,17 @@ static void begin(struct thole_reader *reader, uint64_t now_ns)
     }
 }
 
+static void set_counted_range(struct thole_reader *reader, uint64_t from)
+{
+    const struct thole_range *range = &reader->range;
+    uint64_t end = reader->is_open ? FETCH_NO_END : reader->bounds.period_end;
+    if (range->count > 0 && from < end && range->count < end - from &&
+        !(reader->is_open && range->since_ns != 0)) {
+        end = from + range->count;
+    }
+    set_range(reader, from, end);
+}
+
 /* Compute the range from the bounds. */
 static void begin_range(struct thole_reader *reader)
 {
@@ -133,13 +144,8 @@ static void begin_range(struct thole_reader *reader)
     if (bounds->period_start > bounds->start && from < bounds->period_start) {
         from = bounds->period_start;
     }
-    bool is_open = range->follow && bounds->period_end == reader->fetch.view.committed_offset;
-    uint64_t end = is_open ? FETCH_NO_END : bounds->period_end;
-    if (range->count > 0 && from < end && range->count < end - from &&
-        !(is_open && range->since_ns != 0)) {
-        end = from + range->count;
-    }
-    set_range(reader, from, end);
+    reader->is_open = range->follow && bounds->period_end == reader->fetch.view.committed_offset;
+    set_counted_range(reader, from);
 }
 
 void thole_reader_demand(struct thole_reader *reader)
@@ -193,6 +199,16 @@ static void continue_view(struct thole_reader *reader)
     }
 }
 
+/* Whether the read may move to the start of the log, which a trim has moved. A tail must not skip
+ * records that were appended after it began, unless its bounds report that. */
+static bool may_start_later(const struct thole_reader *reader)
+{
+    bool skips_new_records = reader->range.from == THOLE_END && reader->is_open &&
+                             reader->range.since_ns == 0 &&
+                             reader->fetch.view.start_offset > reader->bounds.period_end;
+    return !starts_at_offset(reader) && !reader->has_delivered && !skips_new_records;
+}
+
 static void end_range(struct thole_reader *reader)
 {
     const struct fetch *fetch = &reader->fetch;
@@ -200,11 +216,11 @@ static void end_range(struct thole_reader *reader)
         finish(reader, 0);
     } else if (fetch->ended != FETCH_TRIMMED) {
         finish_stale(reader);
-    } else if (!starts_at_offset(reader) && !reader->has_delivered) { /* The start has moved. */
+    } else if (may_start_later(reader)) {
         record_queue_clear(&reader->queue);
         reader->bounds.start = fetch->view.start_offset;
         reader->bounds.may_lack_records = reader->range.since_ns != 0;
-        set_range(reader, fetch->view.start_offset, reader->end);
+        set_counted_range(reader, fetch->view.start_offset);
     } else {
         fault_set(&reader->fault, FAULT_FAILED,
                   "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64

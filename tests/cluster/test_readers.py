@@ -104,10 +104,29 @@ class Readers(Records, Level):
         self.assert_ran(run("trim", "-c", made.path, "--before", str(end - 1)), 0)
         with self.assertWarns(thole.Unnoticed):
             self.assertEqual(next(log.read(since="1h")).offset, log.read().bounds().start)
+        self.assertWarns(thole.Unnoticed, log.offset_at, "1h")
         for words, warns in ("read --since 1h", True), ("tail --since 1h", True), (
                 "tail --since 1h -n 1", False), ("read --since now", False), ("read", False):
             done = run(*words.split(), "-c", made.path)
             self.assertEqual((done.returncode, bool(done.stderr)), (0, warns), words)
+
+    def test_a_trim_before_the_first_record_keeps_the_count_and_fails_a_tail(self):
+        made, log, _ = self.filled()
+        tail = log.tail(0)
+        tail.bounds()
+        for _ in range(40):
+            last = log.append(b"x" * 60000)
+        log.append(b"x")
+        counted = [log.read(count=2), log.read(count=2, follow=True)]
+        self.assertEqual([records.bounds().start for records in counted], [0, 0])
+        self.assert_ran(run("trim", "-c", made.path, "--before", str(last)), 0)
+        start = log.read().bounds().start
+        self.assertGreater(start, tail.bounds().end)
+        for records in counted:
+            self.assertEqual([record.offset for record in records], [start, start + 1])
+        with self.assertRaises(thole.Error) as caught:
+            next(tail)
+        self.assertEqual(caught.exception.errno, errno.ERANGE)
 
     def test_structs_may_be_shorter_or_longer_than_those_of_the_library(self):
         _, log, batches = self.filled()

@@ -15,7 +15,7 @@ from ._async_lock import AsyncLock, LockWatch
 from ._async_reads import AsyncRecords
 from ._connection import Connection, Payload
 from ._driver import Driver
-from ._reader import Reader, range_of
+from ._reader import Reader, period_start, range_of
 from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request
 from ._settings import ConfigPath, Key, Settings
 from ._times import Time, nanoseconds, tail_length
@@ -264,7 +264,7 @@ class AsyncClient:
         nanoseconds(when)  # For read() None would be no error.
         read = self.read(linearizable=True, since=when)
         try:
-            return (await read.bounds()).period_start
+            return period_start(await read.bounds())
         finally:
             await read.aclose()
 

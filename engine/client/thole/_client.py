@@ -14,7 +14,7 @@ from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns,
 from ._connection import Connection, Payload
 from ._native import library
 from ._outcomes import Outcome
-from ._reader import Reader, range_of
+from ._reader import Reader, period_start, range_of
 from ._reads import Latest, Queues, Records
 from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request
 from ._settings import ConfigPath, GroupOfKey, Key, Settings
@@ -348,7 +348,7 @@ class Client:
         """The offset of the first record with at least this time, or else the end of the log."""
         nanoseconds(when)  # For read() None would be no error.
         with contextlib.closing(self.read(linearizable=True, since=when, timeout=timeout)) as read:
-            return read.bounds().period_start
+            return period_start(read.bounds())
 
     # ---- Positions and status ----
 

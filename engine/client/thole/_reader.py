@@ -41,6 +41,18 @@ def range_of(start: int, count: int, last: int, follow: bool, linearizable: bool
         flag_of("linearizable", linearizable))
 
 
+def _warn_trimmed(start: int) -> None:
+    warnings.warn(f"the records since that time may be incomplete: those before offset {start} are "
+                  "trimmed", Unnoticed)
+
+
+def period_start(bounds: Bounds) -> int:
+    """The result of offset_at()."""
+    if bounds.may_lack_records:
+        _warn_trimmed(bounds.start)
+    return bounds.period_start
+
+
 class _Held(NamedTuple):
     records: Deque[Record]
     end: int  # The offset after the last record.
@@ -86,8 +98,7 @@ class Reader:
             self.has_bounds(connection)
         if self._may_warn and self._bounds.may_lack_records:
             self._may_warn = False
-            warnings.warn("the period of `since` may be incomplete: the records before offset "
-                          f"{self._bounds.start} are trimmed", Unnoticed)
+            _warn_trimmed(self._bounds.start)
         if held.records or self.is_over:
             return True
         count = connection.call_part(library.thole_reader_copy, self._part, held.end, self._buffer,
