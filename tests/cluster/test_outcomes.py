@@ -1,5 +1,6 @@
 """In Python no failure looks like success: warnings, arguments, timeouts and requests."""
 import asyncio
+import concurrent.futures
 import contextlib
 import datetime
 import errno
@@ -59,6 +60,30 @@ class Outcomes(OneNode):
         with self.warns(0):
             self.assertRaises(thole.Refused, log.append, b"x", expect=7)
             self.assertEqual(log.flush(check=True), 0)
+
+    def test_a_flush_raises_the_first_failure_without_a_look(self):
+        log = self.client()
+        appends = [log.submit(b"x", expect=7) for _ in range(3)]
+        self.assertRaises(thole.Refused, appends[0].result)
+        with self.assertRaises(thole.Refused) as caught:
+            log.flush(check=True)
+        self.assertEqual(caught.exception.sequence, appends[1].sequence)
+
+    def test_the_flush_of_another_thread_hides_no_failure(self):
+        log = self.client()
+        with self.warns(1), concurrent.futures.ThreadPoolExecutor(1) as other:
+            log.submit(b"x", expect=7)
+            self.assertEqual([other.submit(log.flush).result() for _ in range(2)], [1, 0])
+        self.assertRaises(thole.Refused, log.flush, check=True)
+        self.assertEqual(log.flush(), 0)
+
+    @on_a_loop
+    async def test_the_flush_of_another_task_hides_no_failure(self):
+        with self.warns(1):
+            async with thole.AsyncClient(self.made.path) as log:
+                await log.submit(b"x", expect=7)
+                self.assertEqual([await asyncio.create_task(log.flush()), await log.flush(),
+                                  await log.flush()], [1, 1, 0])
 
     def test_the_end_of_a_program_warns(self):
         for rest in "log.submit(b'x')", "kept = log.submit(b'x', expect=7); log.flush()":

@@ -57,6 +57,8 @@ class Entry(Outcome):
         self.tag = 0
         self.is_withdrawn = False
         self._is_awaited = future is not caller
+        if self._is_awaited:
+            self._submitter = asyncio.current_task()
 
     def is_cancelled(self) -> bool:
         return self.is_withdrawn or self.caller.cancelled()
@@ -127,7 +129,7 @@ class AppendQueue:
 
     def abandon(self, connection: Connection) -> None:
         for entry in self.accepted:
-            entry._fail(Cause("unknown", "none", 0, 0, "the client was closed"), connection.tally)
+            entry._fail(Cause("unknown", "none", 0, 0, "the client was closed"), connection.tallies)
             entry._is_done = True
         connection.appends.clear()
         self.report()

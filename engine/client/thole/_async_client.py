@@ -158,7 +158,7 @@ class AsyncClient:
     async def flush(self, *, check: bool = False) -> int:
         """Wait until every earlier append has an outcome. Returns or raises like that of Client."""
         check = flag_of("check", check)
-        return (await self._flushed()).report_failures(check)
+        return (await self._flushed()).tallies.report(asyncio.current_task(), check)
 
     # ---- The session ----
 

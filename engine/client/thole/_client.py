@@ -41,6 +41,7 @@ class Append(Outcome):
 
     def __init__(self, waiting: Waiting) -> None:
         self._waiting = waiting
+        self._submitter = threading.current_thread()
 
     def result(self, timeout: Optional[float] = None) -> Optional[int]:
         """Wait for the outcome. Returns the offset, or raises Refused or Unknown. After `timeout`
@@ -228,7 +229,8 @@ class Client:
     def flush(self, timeout: Optional[float] = None, *, check: bool = False) -> int:
         """Wait until every append has an outcome, except those that other threads begin later.
         Returns how many have failed since the last flush without a look of the program. With
-        `check` it raises the first of these failures instead."""
+        `check` it raises the first of these failures instead. The flush of another thread does not
+        hide the failures of this thread's records."""
         connection = self._connection
         check = flag_of("check", check)
         with connection.exclusive():
@@ -239,7 +241,7 @@ class Client:
         if not self._waiting.until(is_flushed, Limit(timeout)):
             raise Error(errno.ETIMEDOUT, f"some appends have no outcome after {timeout} s")
         with connection.exclusive():
-            return connection.report_failures(check)
+            return connection.tallies.report(threading.current_thread(), check)
 
     # ---- The session ----
 

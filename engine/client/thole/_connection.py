@@ -24,7 +24,7 @@ from typing import Any, Dict, List, Optional, Set, Tuple, Union
 from . import _native
 from ._arguments import number_of, text_of
 from ._native import Part, blocking, library
-from ._outcomes import Cause, Outcome, Tally
+from ._outcomes import Cause, Outcome, Tallies
 from ._settings import Key, Settings
 from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error, InvalidValue,
                       Session, Unnoticed, closed_error)
@@ -59,7 +59,7 @@ class Connection:
         self.descriptors: List[int] = []  # They are closed with the client.
         self.lookup = _native.Lookup()
         self.settled_count = 0
-        self.tally = Tally()
+        self.tallies = Tallies()
         self.threads: Set[int] = set()
         self.uses_lock = False
         self._tags = itertools.count(1)
@@ -197,7 +197,7 @@ class Connection:
                 append.sequence = sequence
                 if outcome != 0:
                     append._fail(Cause(OUTCOMES[outcome], REASONS[reason], detail, sequence,
-                                       self._remedy(REASONS[reason], detail)), self.tally)
+                                       self._remedy(REASONS[reason], detail)), self.tallies)
                 elif offset != NO_OFFSET:
                     append._offset = offset
                 append._is_done = True
@@ -210,11 +210,6 @@ class Connection:
             return "the session has forgotten whether the condition held, read the expected offset"
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         return "the session has stopped, continue with reopen()" if needs_reopen else ""
-
-    def report_failures(self, check: bool) -> int:
-        """The result of flush()."""
-        tally, self.tally = self.tally, Tally()
-        return tally.report(check)
 
     # ---- Calls that never wait ----
 
