@@ -122,6 +122,12 @@ class Outcomes(OneNode):
                 for value in values:
                     with self.subTest(number=number, value=value):
                         self.assertRaises(thole.Error, call, value)
+        for call, *arguments in [[log.append, b""], [log.flush], [log.read], [log.position, "r"]]:
+            self.assertRaises(thole.Error, call, *arguments, timeout=-0.1)
+        self.assertTrue(log.status(-1).available)
+        with memoryview(b"x") as released:
+            pass
+        self.assertRaises(thole.Error, log.append, released)
         self.assertEqual(log.append(b"x", timeout=float("inf")), 0)
 
     def test_each_wait_takes_a_timeout(self):
@@ -132,6 +138,7 @@ class Outcomes(OneNode):
         for call, *arguments in [
                 [append.result], [log.flush], [log.submit, b""], [log.connect], [log.group_count],
                 [log.position, "r"], [log.set_position, "r", 0], [log.end_session, "s"],
+                [self.client(timeout=3600).lock, "job"],
                 [log.offset_at, "now"], [log.unlock], [lambda timeout: next(records)]]:
             with self.assertRaises(thole.Error) as caught:
                 call(*arguments, timeout=0.01)
@@ -143,6 +150,14 @@ class Outcomes(OneNode):
             with contextlib.suppress(thole.Error):
                 return next(records).data == b"0"
         self.made.wait(has_first, "the read continues")
+
+    @on_a_loop
+    async def test_a_connect_that_does_not_wait_goes_on(self):
+        async with thole.AsyncClient(self.made.path, session="s") as log:
+            with contextlib.suppress(thole.Error):
+                await log.connect(0)
+            while (await log.session()).epoch == 0:
+                await asyncio.sleep(0.001)
 
     def test_a_position_moves_both_ways_and_is_forgotten(self):
         log = self.client()

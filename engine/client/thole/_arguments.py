@@ -26,6 +26,8 @@ def bytes_of(data: Data) -> bytes:
         remedy = "call its encode()" if isinstance(data, str) else "serialize it first"
         raise InvalidType(errno.EINVAL,
                           f"a record is bytes, not {type(data).__name__}: {remedy}") from None
+    except ValueError as error:
+        raise InvalidValue(errno.EINVAL, f"the record cannot be read: {error}") from error
 
 
 def batch_of(records: Iterable[Data]) -> List[bytes]:
@@ -96,12 +98,19 @@ def duration_ns(what: str, value: float) -> int:
     return count if count < 2**62 else UINT64_MAX
 
 
-class Limit:
-    """The remaining time of a timeout in seconds. None and negative values mean no limit."""
+def seconds_or_forever(what: str, value: Optional[float]) -> float:
+    """For the timeouts of earlier versions, where a negative one means no limit too."""
+    seconds = -1 if value is None else seconds_of(what, value)
+    return math.inf if seconds < 0 else seconds
 
-    def __init__(self, timeout: Optional[float], what: str = "timeout") -> None:
-        seconds = -1 if timeout is None else seconds_of(what, timeout)
-        self.seconds = math.inf if seconds < 0 else seconds
+
+class Limit:
+    """The remaining time of a timeout in seconds. None means no limit."""
+
+    def __init__(self, timeout: Optional[float]) -> None:
+        self.seconds = math.inf if timeout is None else seconds_of("timeout", timeout)
+        if self.seconds < 0:
+            raise InvalidValue(errno.EINVAL, f"`timeout` is negative: {timeout}")
         self._end_s = time.monotonic() + self.seconds
 
     def left_s(self) -> float:

@@ -9,7 +9,8 @@ from types import TracebackType
 from typing import AsyncIterator, Iterable, Optional, Type
 
 from . import _native
-from ._arguments import Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of, text_of
+from ._arguments import (Data, batch_of, bytes_of, duration_ns, flag_of, number_of,
+                         seconds_or_forever, text_of)
 from ._async_appends import Entry, OffsetFuture, Submitted, numbers
 from ._async_lock import AsyncLock, LockWatch
 from ._async_reads import AsyncRecords
@@ -164,7 +165,14 @@ class AsyncClient:
 
     async def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it."""
-        await self._ask(_native.CONNECT, Limit(timeout).seconds)
+        seconds = seconds_or_forever("timeout", timeout)
+        if seconds == 0:
+            connection = await self._opened()
+            self._get_driver().appends.offer(connection)  # The call sends, so withdraw first.
+            self._get_driver().step_soon()
+            connection.call_checked(_native.library.thole_connect, 0)
+        else:
+            await self._ask(_native.CONNECT, seconds)
         return await self.session()
 
     async def session(self) -> Session:
@@ -203,7 +211,7 @@ class AsyncClient:
         If the lock is lost, the end of the block raises Error with errno.ENOLCK. With `cancel` the
         loss ends the block at once. Otherwise it ends lost() of the lock, or causes a warning."""
         holder = asyncio.current_task() if flag_of("cancel", cancel) else None
-        wait_s, lease_ns = Limit(wait, "wait").seconds, duration_ns("lease", lease)
+        wait_s, lease_ns = seconds_or_forever("wait", wait), duration_ns("lease", lease)
         if self._is_locking:
             raise Error(errno.EBUSY, "the client is in a lock() block already: give each contender "
                         "its own client")
@@ -289,7 +297,8 @@ class AsyncClient:
 
     async def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
-        return (await self._ask(_native.GET_STATUS, timeout)).status()
+        seconds = seconds_or_forever("timeout", timeout)
+        return (await self._ask(_native.GET_STATUS, seconds)).status()
 
     async def group_count(self, timeout: Optional[float] = None) -> int:
         """The number of groups that the nodes run. This client has only the records of one."""

@@ -10,7 +10,7 @@ from typing import Iterable, Optional, Type, Union
 
 from . import _native
 from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of,
-                         utf8_of)
+                         seconds_or_forever, utf8_of)
 from ._connection import Connection, Payload
 from ._native import library
 from ._outcomes import Outcome
@@ -147,7 +147,7 @@ class Client:
         """Send and receive, and wait for an event, at most `timeout` seconds. Returns True if there
         was one: an outcome, a record or the end of the current read, or the loss of the lock."""
         connection, waiting, read = self._connection, self._waiting, self._open_read()
-        limit = Limit(timeout)
+        limit = Limit(seconds_or_forever("timeout", timeout))
         settled_count, signal_count = connection.settled_count, waiting.signal_count
 
         def has_event() -> bool:
@@ -253,7 +253,7 @@ class Client:
     def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it. It has used `next` - 1 sequence numbers so far.
         With the timeout 0 the client goes on opening it during later calls."""
-        seconds = Limit(timeout).seconds
+        seconds = seconds_or_forever("timeout", timeout)
         if seconds == 0:
             self._connection.call_checked(library.thole_connect, 0)
         else:
@@ -283,14 +283,19 @@ class Client:
 
     # ---- Locks ----
 
-    def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None) -> Lock:
+    def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None,
+             timeout: Optional[float] = None) -> Lock:
         """Wait for a lock. From now on the client appends only while it holds one, and otherwise
         raises Error with errno.ENOLCK. Calls that wait, and poll(), renew the `lease` (seconds; 0:
         the default). Locks do not nest, and threads that contend need a client each. thole.h has
         the details.
 
-        Raises Error with errno.EAGAIN if a holder is alive after `wait` seconds. After any
-        exception the client no longer contends."""
+        Raises Error with errno.EAGAIN if a holder is alive after `wait` seconds, and with
+        errno.ETIMEDOUT after `timeout` seconds, whatever the cause. After any exception the client
+        no longer contends."""
+        limit = Limit(timeout)
+        request = Request(self._connection, _native.LOCK, seconds_or_forever("wait", wait), name,
+                          duration_ns("lease", lease))
         with self._connection.exclusive():
             locker = self._locker
             if locker not in (None, threading.current_thread()):
@@ -298,7 +303,12 @@ class Client:
                             "not yet unlock(): give each contender its own client")
             self._locker = threading.current_thread()
         try:
-            self._ask(_native.LOCK, Limit(wait, "wait").seconds, name, duration_ns("lease", lease))
+            with contextlib.closing(request):
+                is_held = self._waiting.until(request.has_ended, limit)
+            if not is_held:
+                with contextlib.suppress(Error):  # The cluster may have granted it just now.
+                    self._ask(_native.UNLOCK, GIVE_UP_S)
+                raise Error(errno.ETIMEDOUT, f"lock `{name}` was not acquired within {timeout} s")
         except BaseException:
             self._locker = locker
             raise
@@ -376,7 +386,7 @@ class Client:
 
     def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
-        return self._ask(_native.GET_STATUS, timeout).status()
+        return self._ask(_native.GET_STATUS, seconds_or_forever("timeout", timeout)).status()
 
     def group_count(self, timeout: Optional[float] = None) -> int:
         """The number of groups that the nodes run. This client has only the records of one."""

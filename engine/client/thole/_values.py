@@ -123,7 +123,8 @@ class Unnoticed(RuntimeWarning):
 
 class NotCommitted(Error):
     """An append is not known to be committed. `reason` is one of REASONS. `sequence` is the
-    record's number in its session; 0: it got none."""
+    record's number in its session; 0: it got none, or the `timeout` of the call or close() has
+    ended the wait before the number was known."""
 
     def __init__(self, outcome: str, reason: str, detail: int, sequence: int = 0,
                  remedy: str = "") -> None:
