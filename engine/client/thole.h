@@ -114,7 +114,8 @@ enum thole_reason {
     /* The client had to send a batch to a node of a version before 0.3.0. */
     THOLE_UNSUPPORTED,
 
-    /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second. */
+    /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second, or if
+     * settings.group_count is wrong. After that poll thole_error_text() names the cause. */
     THOLE_DENIED,
 };
 
@@ -557,7 +558,8 @@ struct thole_status {
 #define THOLE_READER_NAME_MAX 40u
 
 enum thole_verb {
-    /* The status of every member. One that is silent for the time limit is not `reachable`. */
+    /* The status of every member. One that is silent for the time limit is not `reachable`, nor
+     * is one that refuses the key. -EACCES: settings.group_count is wrong. */
     THOLE_GET_STATUS = 1,
 
     /* The number of groups that the nodes run, for thole_group_of_key(). */

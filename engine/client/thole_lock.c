@@ -42,6 +42,11 @@ static int fail_not_held(struct thole *client)
         thole_fail_unavailable(client, &(struct unavailable){.waited_ns = client->timeout_ns,
                                                              .any_reply = lock->swap.any_reply});
         return -ETIMEDOUT;
+    case LOCK_END_REVOKED: {
+        struct fault denial = {0};
+        (void)thole_was_denied(client, &denial);
+        return thole_fail(client, -ENOLCK, "lock `%s` is lost: %s", name, denial.text);
+    }
     case LOCK_END_DENIED:
         return thole_fail_denied(client);
     case LOCK_END_TOO_SLOW:

@@ -29,14 +29,19 @@ static struct thole_node make_node(const struct client_node *node,
 
 int request_status(struct thole_request *request)
 {
-    const struct thole *client = request->client;
+    struct thole *client = request->client;
     struct survey *survey = &request->survey;
     if (request->phase == PHASE_NEW) {
         request->phase = PHASE_ACTING;
         survey_begin(survey, (struct survey_config){client->core, INT64_MAX});
     }
+    /* A refused key is no error here: the Python package of 0.3.0 repeats the call after any. */
+    if (client->groups != NULL && client->groups->is_refused) {
+        return thole_fail_denied(client);
+    }
     (void)survey_poll(survey, request->limit.polled_ns);
-    if (survey->is_active && !wait_limit_is_over(&request->limit, 0)) {
+    bool checks_groups = client->groups != NULL && client_is_held(client->core);
+    if ((survey->is_active || checks_groups) && !wait_limit_is_over(&request->limit, 0)) {
         return -EINPROGRESS;
     }
     struct thole_status *status = &request->answer.status;

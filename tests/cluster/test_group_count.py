@@ -75,13 +75,31 @@ class GroupCount(cluster.Light):
     def test_the_library_refuses_every_request_with_a_wrong_number(self):
         self.start(2)
         calls = [lambda log: log.lock("x"), lambda log: list(log.read()),
-                 lambda log: list(log.read(node=1)), lambda log: log.set_position("x", 0)]
+                 lambda log: list(log.read(node=1)), lambda log: log.set_position("x", 0),
+                 lambda log: log.status(harness.PATIENCE_S)]
         for call, settings in itertools.product(calls, [
                 {"group": library.thole.group_of_key("x", 1)}, {"group_count": 3}]):
             with library.thole.Client(self.files[1], **settings) as log:
                 with self.assertRaisesRegex(library.thole.Error, "= 2") as raised:
                     call(log)
                 self.assertEqual(raised.exception.errno, errno.EACCES)
+        with library.thole.Client(self.files[1], group_count=3) as log:
+            self.assertRaisesRegex(library.thole.Refused, "group_count = 2", log.append, b"x")
+
+    def test_a_holder_whose_key_moves_names_the_number_of_groups(self):
+        self.start(2)
+        holders = [self.background("lock", "-c", self.files[2], "--group-by", self.moving,
+                                   "--lease", "12s", name, "--", "sh", "-c",
+                                   f"{trap} echo held; exec sleep 600")
+                   for name, trap in [("ends", ""), ("stays", "trap '' TERM;")]]
+        self.assertEqual([holder.stdout.readline() for holder in holders], ["held\n"] * 2)
+        self.made.path = self.files[4]
+        self.made.format()
+        for node in self.made.nodes:
+            node.stop()
+            node.start()
+        for holder in holders:
+            self.assert_exit(self.finished(holder), 1, "groups = 4")
 
     def append_to(self, writer):
         writer.stdin.write("x\n")

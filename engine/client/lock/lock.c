@@ -219,6 +219,7 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
     case LOCK_STEP_RENEW: /* If the swap failed, the renewal stays due. */
         lock->lease_epoch = reply.epoch;
         lock->renewed_ns = ok ? lock->swap.first_sent_ns : lock->renewed_ns;
+        lock->is_denied = false;
         request(lock, LOCK_STEP_CHECK_OWNER, now_ns);
         return;
     case LOCK_STEP_CHECK_OWNER:
@@ -292,10 +293,12 @@ uint64_t lock_check(struct lock *lock, uint64_t now_ns)
     uint64_t end_ns = lock->renewed_ns + lock->config.lease_ns;
     if (writer == WRITER_FENCED || writer == WRITER_EXPIRED) {
         finish(lock, LOCK_END_FENCED);
+    } else if (writer == WRITER_DENIED) {
+        finish(lock, LOCK_END_REVOKED);
     } else if (writer != WRITER_OPEN) {
         finish(lock, writer == WRITER_FULL ? LOCK_END_FULL : LOCK_END_APPEND);
     } else if (now_ns >= end_ns) {
-        finish(lock, LOCK_END_EXPIRED);
+        finish(lock, lock->is_denied ? LOCK_END_REVOKED : LOCK_END_EXPIRED);
     }
     return lock->state == LOCK_HELD ? end_ns - now_ns : 0;
 }
@@ -342,7 +345,9 @@ uint64_t lock_deadline_ns(const struct lock *lock)
 
 void lock_deny(struct lock *lock)
 {
-    if (lock_is_active(lock) && lock->state != LOCK_HELD) {
+    if (lock->state == LOCK_HELD) {
+        lock->is_denied = true;
+    } else if (lock_is_active(lock)) {
         finish(lock, LOCK_END_DENIED);
     }
 }

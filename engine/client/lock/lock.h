@@ -47,6 +47,7 @@ enum lock_end {
     LOCK_END_APPEND,  /* The writer has stopped for another reason. */
     LOCK_END_FULL,
     LOCK_END_UNANSWERED,
+    LOCK_END_REVOKED, /* The nodes have denied the holder's renewals or appends. */
     LOCK_END_DENIED,
     LOCK_END_TOO_SLOW, /* Each acquisition used up more than half of the lease. */
     LOCK_END_NO_EPOCHS,
@@ -98,6 +99,7 @@ struct lock {
 
     uint64_t owner;      /* Of the epoch that this client acquired and has not released; 0: none. */
     uint64_t renewed_ns; /* When its lease began. */
+    bool is_denied;      /* The nodes have denied the holder since then. */
 };
 
 /* Start to wait for the lock. `name` has 1 to LOCK_NAME_MAX bytes, and is copied. */

@@ -208,6 +208,8 @@ class Connection:
     def _remedy(self, reason: str, detail: int) -> str:
         if (reason, detail) == ("expired", FORGOTTEN):
             return "the session has forgotten whether the condition held, read the expected offset"
+        if reason == "denied":
+            return str(self.error(-errno.EACCES).strerror)
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         return "the session has stopped, continue with reopen()" if needs_reopen else ""
 

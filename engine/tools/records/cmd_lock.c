@@ -169,10 +169,13 @@ static void run_job(struct lock_command *command, struct fault *fault)
         job_end(&command->job);
     }
     if (fault->code == 0 && command->terminated) {
+        struct fault denial = {0};
+        bool was_denied = thole_was_denied(command->client, &denial);
         fault_set(fault, FAULT_FAILED,
                   "the command got SIGTERM, because the lease of lock `%s` was not renewed in "
-                  "time. Run `thole check`, or use a longer --lease",
-                  command->name);
+                  "time%s%.380s",
+                  command->name, was_denied ? ": " : ". ",
+                  was_denied ? denial.text : "Run `thole check`, or use a longer --lease");
     }
     if (command->appends) {
         job_lines_close(command->relay, fault);

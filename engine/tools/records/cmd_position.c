@@ -58,7 +58,7 @@ static void fault_timeout(struct cluster_view *cluster)
         return;
     }
     fault_set(&cluster->fault, FAULT_UNAVAILABLE,
-              "no leader confirmed the request within %u s. The cluster is %.300s",
+              "no leader confirmed the request within %u s. From here the cluster is %.300s",
               POSITION_TIMEOUT_S, health_line(&cluster->health, line));
 }
 
