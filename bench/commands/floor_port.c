@@ -1,7 +1,7 @@
 /* floor_port.c: `thole floor net`: what a round trip over a port costs. */
 #define _DEFAULT_SOURCE /* nanosleep */
-#include "bench/commands/floor_command.h"
 #include "bench/commands/echo.h"
+#include "bench/commands/floor_command.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 #include "engine/node/poll_loop.h"
