@@ -11,11 +11,13 @@
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define COMMAND_NAME_BYTES 64
 #define BENCH_PROGRAM      "thole-bench"
+#define CALLER_VARIABLE    "THOLE_CALLER_COMMIT" /* Of the `thole` that has executed that program. */
 
 /* The commands by task, in the order in which a newcomer needs them. */
 static const struct {
@@ -229,6 +231,7 @@ static int execute_bench(const struct command *command, char **argv)
     char path[PATH_MAX];
     struct fault fault = {0};
     if (child_find_sibling(BENCH_PROGRAM, path)) {
+        (void)setenv(CALLER_VARIABLE, build_commit, 1);
         (void)execv(path, argv);
         fault_set(&fault, FAULT_ENVIRONMENT, "cannot run %.256s: %s", path, strerror(errno));
     } else {
@@ -240,8 +243,26 @@ static int execute_bench(const struct command *command, char **argv)
     return command_fail(&fault);
 }
 
+/* A copy of `thole` must not report the figures of another build as its own. */
+static int check_caller(struct fault *fault)
+{
+    const char *commit = getenv(CALLER_VARIABLE);
+    if (commit != NULL && strcmp(commit, build_commit) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "this thole was built from %.40s, but the " BENCH_PROGRAM
+                  " that it has found from %s: put both programs of one build into one folder",
+                  commit, build_commit);
+    }
+    (void)unsetenv(CALLER_VARIABLE);
+    return fault->code;
+}
+
 int main(int argc, char **argv)
 {
+    struct fault mismatch = {0};
+    if (check_caller(&mismatch) != 0) {
+        return command_fail(&mismatch);
+    }
     if (argc < 2) {
         print_help(stderr);
         return FAULT_USAGE;

@@ -52,7 +52,9 @@ static int rights_check(const struct nic_spec *spec, struct fault *fault)
             if (is_xdp) {
                 fault_remedy(fault, "sudo -s");
             } else {
-                fault_remedy(fault, "sudo setcap cap_net_raw,cap_net_admin+ep $(which thole)");
+                fault_remedy(
+                    fault,
+                    "which thole thole-bench | sudo xargs -n1 setcap cap_net_raw,cap_net_admin+ep");
             }
             return -EPERM;
         }
@@ -321,7 +323,7 @@ int interface_tap_check(const struct nic_spec *spec, struct fault *fault)
             "cannot create the interface %s: this process lacks CAP_NET_ADMIN. Run it as root, "
             "in a namespace of its own (`unshare -Urn`), or grant it:",
             spec->device);
-        fault_remedy(fault, "sudo setcap cap_net_admin+ep $(which thole)");
+        fault_remedy(fault, "which thole thole-bench | sudo xargs -n1 setcap cap_net_admin+ep");
         return -EPERM;
     }
     return 0;
