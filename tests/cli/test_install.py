@@ -382,7 +382,7 @@ class Source(CommandCase):
         self.meson("build", harness.REPOSITORY)
         self.assertEqual([target["name"] for target in self.introspect("build", "targets")
                           if target["type"] == "executable" and target["build_by_default"]],
-                         ["thole"])
+                         ["thole-bench", "thole"])
 
     def test_a_program_has_it_as_a_subproject_from_a_git_url(self):
         os.makedirs(self.path("subprojects"))

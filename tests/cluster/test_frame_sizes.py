@@ -66,7 +66,7 @@ class FrameSizes(EthernetCase):
             said = self.checked(made, 1)
             self.assertIn("from node 1 to node 2 carries small frames but not full ones", said)
             self.assertIn("between this machine and node 2 carries small frames", said)
-            self.assertNotIn("node 3", said.split("\n", 5)[-1])
+            self.assertNotRegex(said, r"(from node 1 to|this machine and) nodes? (2, )?3")
         self.bridge_mtu("n2", USUAL)
         self.bridge_mtu("n1", 1000)
         self.assertIn("between this machine and node 1 carries small", self.checked(made, 1))
