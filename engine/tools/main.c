@@ -17,7 +17,7 @@
 
 #define COMMAND_NAME_BYTES 64
 #define BENCH_PROGRAM      "thole-bench"
-#define CALLER_VARIABLE    "THOLE_CALLER_COMMIT" /* Of the `thole` that has executed that program. */
+#define CALLER_VARIABLE    "THOLE_CALLER_COMMIT" /* Of the executing `thole`. */
 
 /* The commands by task, in the order in which a newcomer needs them. */
 static const struct {
