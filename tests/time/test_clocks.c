@@ -303,6 +303,56 @@ static void filling_segments_causes_no_trim_by_size(void **state)
     world_close(w);
 }
 
+/* Node 2 has four times the segments of the others, and does not lead. */
+static struct world *open_mixed_segments(void)
+{
+    static const uint64_t disks[WORLD_NODES] = {24u << 20, 24u << 20, 24u << 20};
+    static const uint64_t segments[WORLD_NODES] = {0, 4 * SEGMENT_BYTES_MIN, 0};
+    struct world *w = world_open_segments(0, disks, segments);
+    set_age(w, WORLD_NODES);
+    isolate_second(w);
+    isolate(w, WORLD_NODES);
+    pass_seconds(w, 1);
+    return w;
+}
+
+static void follower_with_larger_segments_expires_with_its_leader(void **state)
+{
+    (void)state;
+    struct world *w = open_mixed_segments();
+    for (uint64_t count = 1; count <= 2; count++) {
+        append_small(w);
+        pass_seconds(w, AGE_S - 1);
+        assert_int_equal(start_offset(w), count - 1);
+        pass_seconds(w, AGE_S / 2 + 2);
+        assert_int_equal(status_of(w, 1).log_start_offset, count);
+    }
+    world_close(w);
+}
+
+static void follower_with_larger_segments_expires_what_was_trimmed_without_it(void **state)
+{
+    (void)state;
+    struct world *w = open_mixed_segments();
+    append_small(w);
+    pass_seconds(w, AGE_S / 4);
+    isolate(w, 1);
+    restart(w); /* No leader knows the segments of node 2 now. */
+    for (uint32_t i = 0; i < 2; i++) {
+        pass_seconds(w, 1);
+        append_small(w);
+    }
+    pass_seconds(w, 2 * AGE_S);
+    assert_int_equal(start_offset(w), 3);
+    isolate(w, WORLD_NODES);
+    pass_seconds(w, 2 * AGE_S);
+    assert_int_equal(status_of(w, 1).log_start_offset, 3);
+    uint64_t commit_index = status_of(w, 1).commit_index;
+    pass_seconds(w, AGE_S + 1);
+    assert_int_equal(status_of(w, 1).commit_index, commit_index);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +367,8 @@ int main(void)
         cmocka_unit_test(few_records_expire_between_the_age_and_twice_the_age),
         cmocka_unit_test(empty_log_stays_idle_and_its_retention_clock_does_not_lag),
         cmocka_unit_test(filling_segments_causes_no_trim_by_size),
+        cmocka_unit_test(follower_with_larger_segments_expires_with_its_leader),
+        cmocka_unit_test(follower_with_larger_segments_expires_what_was_trimmed_without_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

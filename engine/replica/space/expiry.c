@@ -9,6 +9,7 @@
  *
  * Only a complete segment can be trimmed. So the leader fills the last one with no-ops when its
  * first record may be half of the age old. That record is then gone after one and a half ages.
+ * If the members' segments differ in size, the leader fills the largest.
  */
 #include "engine/replica/space/space_internal.h"
 
@@ -121,18 +122,33 @@ static bool has_room_to_fill(const struct replica *r, uint64_t position, bool ha
            (!replica_trims(r) || kept_bytes <= r->space->retention_bytes);
 }
 
+/* The largest segment of any member, as far as the retention and a third of each log allow. */
+static uint64_t segment_to_fill(const struct replica *r)
+{
+    uint64_t largest = replica_largest_peer_segment(r);
+    uint64_t bytes = r->replicated.segment_bytes;
+    while (2 * bytes <= largest && 2 * bytes <= r->batcher.limits.ring_bytes / 3 &&
+           (!replica_trims(r) || 2 * bytes <= r->space->retention_bytes)) {
+        bytes *= 2;
+    }
+    return bytes;
+}
+
 /* Where the log must end so that its last records can expire; 0: that can wait. The last no-op
  * begins a segment and a stride of the index, which keeps its time across restarts. */
 static uint64_t filled_position(const struct replica *r)
 {
-    uint64_t segment_bytes = r->replicated.segment_bytes;
+    uint64_t segment_bytes = segment_to_fill(r);
     uint64_t bytes = r->log.stride_bytes > segment_bytes ? r->log.stride_bytes : segment_bytes;
     uint64_t begin = r->log.end_position / bytes * bytes;
     struct log_start first = r->replicated.wanted_start;
     bool has_earlier = replicated_boundary_below(&r->replicated, begin + ENTRY_BYTES_MAX, &first);
-    bool is_due = first.offset < r->log.next_offset && may_be_half_aged(r, first.offset) &&
-                  has_room_to_fill(r, begin + bytes, has_earlier);
-    return is_due ? begin + bytes + PAGE_BYTES : 0;
+    /* If this log begins inside a peer's segment, that peer still has what was trimmed here. */
+    bool peer_keeps_more = first.position % segment_bytes >= r->replicated.segment_bytes;
+    bool has_records = first.offset < r->log.next_offset;
+    bool is_due = has_records ? may_be_half_aged(r, first.offset) : peer_keeps_more;
+    uint64_t end = begin + bytes;
+    return is_due && has_room_to_fill(r, end, has_earlier) ? end + PAGE_BYTES : 0;
 }
 
 static bool must_store_clock(const struct replica *r)

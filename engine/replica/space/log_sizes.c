@@ -2,7 +2,7 @@
  *
  * An ACK says at which position a log is full, but not how large it is: its start may lie below or
  * above the leader's. A leader needs the size to know how much of its log to keep. So it needs one
- * report of each incarnation of a peer.
+ * report of each incarnation of a peer. With an age it also needs the segment size of each learner.
  */
 #include "engine/replica/space/space_internal.h"
 
@@ -17,7 +17,8 @@ raft_set replica_sizes_wanted(const struct replica *r)
     raft_set wanted = 0;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         const struct stream_out *out = &r->outs[i];
-        bool may_count = out->active && !out->is_learner && out->space_position != 0;
+        bool may_count = out->active && (!out->is_learner || r->space->expiry.age_ns != 0) &&
+                         out->space_position != 0;
         wanted |= may_count && !is_known(r, i) ? set_of(out->peer) : 0;
     }
     return wanted != 0 && raft_is_leader(r->raft) ? wanted : 0;
@@ -41,4 +42,14 @@ uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot)
     uint64_t lost_bytes = report->segment_bytes > own_bytes ? report->segment_bytes - own_bytes : 0;
     return is_known(r, slot) && report->ring_bytes > lost_bytes ? report->ring_bytes - lost_bytes
                                                                 : 0;
+}
+
+uint64_t replica_largest_peer_segment(const struct replica *r)
+{
+    uint64_t largest = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint64_t bytes = replica_peer_report(r, r->outs[i].peer)->segment_bytes;
+        largest = bytes > largest ? bytes : largest;
+    }
+    return largest;
 }

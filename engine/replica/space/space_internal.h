@@ -58,6 +58,8 @@ uint64_t replica_aged_position(const struct replica *r, uint64_t age_ns);
 
 /* The size of the log of the peer at `slot`; 0: unknown. */
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot);
+/* The largest segment size that a peer has reported, also one that is down now; 0: none. */
+uint64_t replica_largest_peer_segment(const struct replica *r);
 /* Whether the peer at `slot` runs, with the retention of this node's file. */
 bool replica_peer_has_retention(const struct replica *r, uint32_t slot);
 
