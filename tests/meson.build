@@ -5,7 +5,7 @@ python = find_program('python3')
 
 # The Python programs, by name. Each gets the path of `thole`, then its `args`.
 python_tests = {'runner': {'file': files('test_runner.py'), 'suite': ['default']}}
-foreach folder : ['support', 'trace', 'unit', 'seal', 'time', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
+foreach folder : ['support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
   subdir(folder)
 endforeach
 foreach name, one : python_tests

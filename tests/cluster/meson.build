@@ -13,7 +13,7 @@ cluster_files = {}
 foreach folder, names : {
   'client': [
     'batches', 'client_ports', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers', 'reads',
-    'records', 'sessions',
+    'records', 'sessions', 'times',
   ],
   'health': ['alerts', 'facts', 'findings', 'lag', 'metrics'],
   'keys': ['key_cost', 'keys', 'protection'],
@@ -38,7 +38,8 @@ cluster_tests = [
   'identity', 'interrupts', 'joining', 'keys', 'kv', 'lab', 'leader', 'level', 'library', 'lock',
   'log', 'machine_died', 'members', 'mend', 'messages', 'metrics', 'minority', 'nat', 'network',
   'node_groups', 'partitions', 'ports', 'positions', 'processes', 'python', 'reads', 'records',
-  'recover', 'resize', 'retention', 'routes', 'scrub', 'sessions', 'spread', 'start', 'storm', 'strays', 'tunnels', 'wire',
+  'recover', 'resize', 'retention', 'routes', 'scrub', 'sessions', 'spread', 'start', 'storm', 'strays', 'times',
+  'tunnels', 'wire',
 ]
 # Between them, these start every thread that a node has.
 cluster_with_threads = [

@@ -33,6 +33,7 @@ checkpoint_watched = declare_dependency(link_args: ['-Wl,--wrap=wal_checkpoint_p
 unit_tests = {
   'base': {
     'base_crc': [base],
+    'base_date': [base],
     'base_entry': [base, entry_fixture],
     'base_entry_check': [base, entry_fixture],
     'base_fault': [base],
@@ -127,6 +128,7 @@ unit_tests = {
     'replica_addresses': [engine],
     'replica_bootstrap': [engine],
     'replica_checkpoint': [engine, crowd, checkpoint_watched],
+    'replica_clocks': [engine],
     'replica_hostile': [engine],
     'replica_leadership': [engine],
     'replica_level': [engine],
@@ -157,6 +159,7 @@ unit_tests = {
     'pending_reads': [engine],
     'reader': [engine, reader_fixture],
     'reader_streams': [engine, reader_fixture],
+    'reader_time': [engine, reader_fixture],
   },
   'storage': {
     'disk_slow': [storage],
@@ -216,6 +219,8 @@ foreach folder, programs : unit_tests
     )
   endforeach
 endforeach
+
+subdir('seal')
 
 # It measures the pauses of a busy thread. Beside other tests most of its time would be pauses.
 bench_watcher = executable('test_bench_watcher', 'bench/test_bench_watcher.c', dependencies: [bench, unit_test])

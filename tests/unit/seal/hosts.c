@@ -1,6 +1,6 @@
 /* hosts.c: see hosts.h. */
 #define _DEFAULT_SOURCE
-#include "tests/seal/hosts.h"
+#include "tests/unit/seal/hosts.h"
 
 #include "engine/seal/internal.h"
 #include "tests/support/cmocka.h"

@@ -1,10 +1,10 @@
 /* test_seal.c: the layer that authenticates frames, and the roles of frames. */
 #define _DEFAULT_SOURCE
 #include "engine/seal/internal.h"
-#include "tests/seal/hosts.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/frames.h"
 #include "tests/support/seal_world.h"
+#include "tests/unit/seal/hosts.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>

@@ -2,9 +2,9 @@
  * */
 #define _DEFAULT_SOURCE
 #include "engine/seal/internal.h"
-#include "tests/seal/hosts.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/seal_world.h"
+#include "tests/unit/seal/hosts.h"
 
 static void an_unproven_address_gets_no_more_than_it_sent(void **state)
 {

@@ -1,4 +1,4 @@
-/* test_dates.c: points in time as people type them, in Central Europe. */
+/* test_base_date.c: points in time as people type them, in Central Europe. */
 #include "engine/base/text/date.h"
 #include "tests/support/cmocka.h"
 

@@ -1,6 +1,6 @@
 /* hosts.h: two nodes and two clients that exchange sealed frames. */
-#ifndef TESTS_SEAL_HOSTS_H
-#define TESTS_SEAL_HOSTS_H
+#ifndef TESTS_UNIT_SEAL_HOSTS_H
+#define TESTS_UNIT_SEAL_HOSTS_H
 
 #include "engine/wire/wire.h"
 #include "tests/support/seal_world.h"

@@ -1,4 +1,4 @@
-/* test_search.c: a node finds the offset of a time in few disk reads. */
+/* test_reader_time.c: a node finds the offset of a time in few disk reads. */
 #include "tests/support/cmocka.h"
 #include "tests/support/requests/reader_fixture.h"
 

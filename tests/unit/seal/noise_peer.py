@@ -17,7 +17,7 @@ import unittest
 from dissononce.extras.meta.protocol.factory import NoiseProtocolFactory
 
 PIPE = sys.argv.pop(1)
-DISSECTOR = os.path.join(os.path.dirname(__file__), "..", "..", "net", "thole.lua")
+DISSECTOR = os.path.join(os.path.dirname(__file__), "..", "..", "..", "net", "thole.lua")
 CLUSTER = 0x9f3c0a4e5b6d7788
 WRITER = 2
 SECRET = bytes(range(32 * WRITER, 32 * WRITER + 32))  # seal_world_key()

@@ -1,4 +1,5 @@
-/* test_clocks.c: the times that three replicas stamp, and what an age trims, with wrong clocks. */
+/* test_replica_clocks.c: the times that replicas stamp, and what an age trims, with wrong clocks.
+ */
 #include "engine/base/level.h"
 #include "tests/support/log_space.h"
 
