@@ -331,23 +331,21 @@ static void follower_with_larger_segments_expires_with_its_leader(void **state)
     world_close(w);
 }
 
-static void follower_with_larger_segments_expires_what_was_trimmed_without_it(void **state)
+static void follower_with_larger_segments_expires_what_its_leader_has_trimmed(void **state)
 {
     (void)state;
     struct world *w = open_mixed_segments();
-    append_small(w);
-    pass_seconds(w, AGE_S / 4);
-    isolate(w, 1);
-    restart(w); /* No leader knows the segments of node 2 now. */
-    for (uint32_t i = 0; i < 2; i++) {
-        pass_seconds(w, 1);
-        append_small(w);
+    uint64_t count = 0;
+    while (status_of(w, 1).log_durable_position < SEGMENT_BYTES_MIN) {
+        count += fill(w, 1);
     }
-    pass_seconds(w, 2 * AGE_S);
-    assert_int_equal(start_offset(w), 3);
-    isolate(w, WORLD_NODES);
-    pass_seconds(w, 2 * AGE_S);
-    assert_int_equal(status_of(w, 1).log_start_offset, 3);
+    struct wire_frame trim = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {count}};
+    world_ask(w, world_wait_leader(w), &trim);
+    pass_seconds(w, 1);
+    assert_int_equal(start_offset(w), count);
+    assert_int_equal(status_of(w, 1).log_start_offset, 0);
+    pass_seconds(w, AGE_S + 1);
+    assert_int_equal(status_of(w, 1).log_start_offset, count);
     uint64_t commit_index = status_of(w, 1).commit_index;
     pass_seconds(w, AGE_S + 1);
     assert_int_equal(status_of(w, 1).commit_index, commit_index);
@@ -369,7 +367,7 @@ int main(void)
         cmocka_unit_test(empty_log_stays_idle_and_its_retention_clock_does_not_lag),
         cmocka_unit_test(filling_segments_causes_no_trim_by_size),
         cmocka_unit_test(follower_with_larger_segments_expires_with_its_leader),
-        cmocka_unit_test(follower_with_larger_segments_expires_what_was_trimmed_without_it),
+        cmocka_unit_test(follower_with_larger_segments_expires_what_its_leader_has_trimmed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
