@@ -108,6 +108,19 @@ static bool may_be_half_aged(const struct replica *r, uint64_t offset)
     return aged.index >= before.index || aged_mark(r, wait_ns).offset > offset;
 }
 
+/* The largest segment of any member. So that the no-ops leave room for records, it counts only up
+ * to half of the retention and a third of the smallest log. */
+static uint64_t segment_to_fill(const struct replica *r)
+{
+    uint64_t largest = replica_largest_peer_segment(r);
+    uint64_t bytes = r->replicated.segment_bytes;
+    while (2 * bytes <= largest && 2 * bytes <= r->batcher.limits.member_ring_bytes / 3 &&
+           (!replica_trims(r) || 2 * bytes <= r->space->retention_bytes / 2)) {
+        bytes *= 2;
+    }
+    return bytes;
+}
+
 /* No-ops up to `position` must neither leave clients less than a segment, nor cause a trim by size.
  * Otherwise they wait until the earlier segments have expired. */
 static bool has_room_to_fill(const struct replica *r, uint64_t position, bool has_earlier)
@@ -118,20 +131,8 @@ static bool has_room_to_fill(const struct replica *r, uint64_t position, bool ha
         return needed <= limits->space_position;
     }
     uint64_t kept_bytes = position - r->replicated.wanted_start.position;
-    return needed + r->replicated.segment_bytes <= limits->space_position &&
+    return needed + segment_to_fill(r) <= limits->space_position &&
            (!replica_trims(r) || kept_bytes <= r->space->retention_bytes);
-}
-
-/* The largest segment of any member, as far as the retention and a third of each log allow. */
-static uint64_t segment_to_fill(const struct replica *r)
-{
-    uint64_t largest = replica_largest_peer_segment(r);
-    uint64_t bytes = r->replicated.segment_bytes;
-    while (2 * bytes <= largest && 2 * bytes <= r->batcher.limits.ring_bytes / 3 &&
-           (!replica_trims(r) || 2 * bytes <= r->space->retention_bytes)) {
-        bytes *= 2;
-    }
-    return bytes;
 }
 
 /* Where the log must end so that its last records can expire; 0: that can wait. The last no-op

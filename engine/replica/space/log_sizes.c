@@ -1,4 +1,4 @@
-/* log_sizes.c: the sizes of the voters' logs, and the retentions in their files.
+/* log_sizes.c: the sizes of the members' logs, and the retentions in their files.
  *
  * An ACK says at which position a log is full, but not how large it is: its start may lie below or
  * above the leader's. A leader needs the size to know how much of its log to keep. So it needs one
