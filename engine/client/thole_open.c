@@ -141,7 +141,6 @@ static int
 choose_group(struct config *config, const struct thole_settings *settings, struct fault *fault)
 {
     uint32_t group = settings->group;
-    char why[FAULT_TEXT_BYTES / 2];
     if (settings->config_path != NULL) {
         if (config_check_group(config, settings->config_path, group, fault) != 0) {
             return -EINVAL;
@@ -152,8 +151,8 @@ choose_group(struct config *config, const struct thole_settings *settings, struc
         return -EINVAL;
     } else {
         config->group_count = group + 1; /* A list of addresses does not tell the number. */
-        if (!config_groups_fit(config, why)) {
-            return refuse(fault, -EINVAL, why);
+        if (config_check_group_count(config, fault) != 0) {
+            return -EINVAL;
         }
     }
     config_group(config, group, config);

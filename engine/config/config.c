@@ -404,19 +404,19 @@ static void check_nodes(struct parse *parse)
 
 static void check_groups(struct parse *parse)
 {
-    char why[FAULT_TEXT_BYTES / 2];
-    if (!config_groups_fit(parse->config, why)) {
-        refuse(parse, key_line(parse, CONFIG_KEY_GROUPS), "%s", why);
+    struct fault fault;
+    if (config_check_group_count(parse->config, &fault) != 0) {
+        refuse(parse, key_line(parse, CONFIG_KEY_GROUPS), "%s", fault.text);
     }
 }
 
 static void check_storage(struct parse *parse)
 {
-    char why[FAULT_TEXT_BYTES / 2];
+    struct fault fault;
+    enum config_key wrong;
     config_segment_choose(parse->config);
-    enum config_key wrong = config_log_size_check(parse->config, why);
-    if (wrong != CONFIG_KEY_COUNT) {
-        refuse(parse, key_line(parse, wrong), "%s", why);
+    if (config_log_size_check(parse->config, &wrong, &fault) != 0) {
+        refuse(parse, key_line(parse, wrong), "%s", fault.text);
     }
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #define ID_STEP         0x9e3779b97f4a7c15ull
-#define WHY_BYTES       (FAULT_TEXT_BYTES / 2)
 #define DATA_SUFFIX_MAX "/group63"
 #define JUMP_MULTIPLIER 2862933555777941757ull
 
@@ -70,78 +69,74 @@ void config_group(const struct config *all, uint32_t group, struct config *one)
     }
 }
 
-static bool node_fits(const struct config_node *node, uint32_t count, char why[WHY_BYTES])
+static int check_node(const struct config_node *node, uint32_t count, struct fault *fault)
 {
     uint32_t span = GROUP_PORT_STEP * (count - 1);
     uint32_t port =
         config_node_port(node) > node->listen.port ? config_node_port(node) : node->listen.port;
     if (port + span > UINT16_MAX) {
-        (void)snprintf(why, WHY_BYTES,
-                       "group %u of [node %u] would have port %u, because each group adds %u: "
-                       "give the node a port of at most %u",
-                       count - 1, node->id, port + span, GROUP_PORT_STEP, UINT16_MAX - span);
-        return false;
+        return fault_set(fault, FAULT_USAGE,
+                         "group %u of [node %u] would have port %u, because each group adds %u: "
+                         "give the node a port of at most %u",
+                         count - 1, node->id, port + span, GROUP_PORT_STEP, UINT16_MAX - span);
     }
     if (count > 1 && strlen(node->data) + strlen(DATA_SUFFIX_MAX) >= CONFIG_PATH_BYTES) {
-        (void)snprintf(why, WHY_BYTES,
-                       "`data` of [node %u] is too long for the folders of groups: shorten it",
-                       node->id);
-        return false;
+        return fault_set(fault, FAULT_USAGE,
+                         "`data` of [node %u] is too long for the folders of groups: shorten it",
+                         node->id);
     }
-    return true;
+    return 0;
 }
 
-/* Whether no further group of `node` takes the port or the log of `other`. Two further groups can
- * collide only if such a pair does too. */
-static bool pair_fits(const struct config_node *node,
+/* Check that no further group of `node` takes the port or the log of `other`. Two further groups
+ * can collide only if such a pair does too. */
+static int check_pair(const struct config_node *node,
                       const struct config_node *other,
                       uint32_t count,
-                      char why[WHY_BYTES])
+                      struct fault *fault)
 {
     for (uint32_t group = 1; group < count && config_same_host(node, other); group++) {
         struct config_node moved = *node;
         move_data(&moved, group);
         if (config_node_port(node) + GROUP_PORT_STEP * group == config_node_port(other) &&
             node->address.ipv4 == other->address.ipv4) {
-            (void)snprintf(why, WHY_BYTES,
-                           "group %u of [node %u] would have port %u, which [node %u] has, because "
-                           "each group adds %u: give nodes on one host ports such as 7001 and 7002",
-                           group, node->id, config_node_port(other), other->id, GROUP_PORT_STEP);
-            return false;
+            return fault_set(
+                fault, FAULT_USAGE,
+                "group %u of [node %u] would have port %u, which [node %u] has, because "
+                "each group adds %u: give nodes on one host ports such as 7001 and 7002",
+                group, node->id, config_node_port(other), other->id, GROUP_PORT_STEP);
         }
         if (config_same_data(&moved, other)) {
-            (void)snprintf(why, WHY_BYTES,
-                           "group %u of [node %u] would have its log in the `data` of [node %u]: "
-                           "give that node another folder",
-                           group, node->id, other->id);
-            return false;
+            return fault_set(fault, FAULT_USAGE,
+                             "group %u of [node %u] would have its log in the `data` of [node %u]: "
+                             "give that node another folder",
+                             group, node->id, other->id);
         }
     }
-    return true;
+    return 0;
 }
 
-bool config_groups_fit(const struct config *all, char why[FAULT_TEXT_BYTES / 2])
+int config_check_group_count(const struct config *all, struct fault *fault)
 {
     ASSERT(all->group_count >= 1 && all->group_count <= GROUPS_MAX);
     for (uint32_t group = 1; group < all->group_count; group++) {
         uint64_t id = config_group_id(all->cluster, group);
         if (id == 0 || id == all->cluster) {
-            (void)snprintf(why, WHY_BYTES,
-                           "group %u would have no id of its own: choose another `id`", group);
-            return false;
+            return fault_set(fault, FAULT_USAGE,
+                             "group %u would have no id of its own: choose another `id`", group);
         }
     }
     for (uint32_t i = 0; i < all->node_count; i++) {
-        if (!node_fits(&all->nodes[i], all->group_count, why)) {
-            return false;
+        if (check_node(&all->nodes[i], all->group_count, fault) != 0) {
+            return fault_errno(fault);
         }
         for (uint32_t j = 0; j < all->node_count; j++) {
-            if (!pair_fits(&all->nodes[i], &all->nodes[j], all->group_count, why)) {
-                return false;
+            if (check_pair(&all->nodes[i], &all->nodes[j], all->group_count, fault) != 0) {
+                return fault_errno(fault);
             }
         }
     }
-    return true;
+    return 0;
 }
 
 int config_check_group(const struct config *all,

@@ -26,8 +26,8 @@ MUST_USE bool
 config_group_data(const char *data, bool is_device, uint32_t group, char out[CONFIG_PATH_BYTES]);
 
 /* Check that every group gets an id, ports and logs of its own. config_parse() does this for a
- * file. Returns false with the cause and the remedy in `why`. */
-MUST_USE bool config_groups_fit(const struct config *all, char why[FAULT_TEXT_BYTES / 2]);
+ * file. Returns 0, or -EINVAL with the fault set. */
+MUST_USE int config_check_group_count(const struct config *all, struct fault *fault);
 
 /* Returns 0 if the file has this group, else -EINVAL with the fault set. */
 MUST_USE int

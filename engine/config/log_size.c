@@ -5,9 +5,6 @@
 #include "engine/base/text/units.h"
 #include "storage/layout/segment.h"
 
-#include <stdio.h>
-
-#define WHY_BYTES (FAULT_TEXT_BYTES / 2)
 /* The leader of a quiet log must fill a segment with no-ops in half of `retention_age`. A segment
  * of so many bytes for each second of the age allows it about 25 ms for a commit. */
 #define SEGMENT_BYTES_PER_AGE_S (1u << 20)
@@ -114,7 +111,7 @@ static uint64_t retention_size_min(uint64_t segment_bytes)
 
 /* Say why `retention` is outside of its range. */
 static void
-explain_retention(const struct config *config, uint64_t least, uint64_t most, char why[WHY_BYTES])
+explain_retention(const struct config *config, uint64_t least, uint64_t most, struct fault *fault)
 {
     char asked[UNITS_TEXT_BYTES];
     char size[UNITS_TEXT_BYTES];
@@ -125,25 +122,25 @@ explain_retention(const struct config *config, uint64_t least, uint64_t most, ch
     units_exact_size(config->segment_bytes, segment);
     if (most < least) {
         units_exact_size(retention_size_min(config->segment_bytes), needed);
-        (void)snprintf(why, WHY_BYTES,
-                       "`retention = %s` does not fit `size = %s`: a log that is trimmed needs "
-                       "three segments of %s and a reserve, so `size` must be at least %s",
-                       asked, size, segment, needed);
+        fault_set(fault, FAULT_USAGE,
+                  "`retention = %s` does not fit `size = %s`: a log that is trimmed needs "
+                  "three segments of %s and a reserve, so `size` must be at least %s",
+                  asked, size, segment, needed);
     } else if (config->retention_bytes < least) {
-        (void)snprintf(why, WHY_BYTES,
-                       "`retention = %s` is too small: whole segments are kept, so it must be at "
-                       "least one segment, %s",
-                       asked, segment);
+        fault_set(fault, FAULT_USAGE,
+                  "`retention = %s` is too small: whole segments are kept, so it must be at "
+                  "least one segment, %s",
+                  asked, segment);
     } else {
-        (void)snprintf(why, WHY_BYTES,
-                       "`retention = %s` does not fit `size = %s`: two segments of %s and a "
-                       "reserve must stay free, so it must be at most %s",
-                       asked, size, segment, units_exact_size(most, needed));
+        fault_set(fault, FAULT_USAGE,
+                  "`retention = %s` does not fit `size = %s`: two segments of %s and a "
+                  "reserve must stay free, so it must be at most %s",
+                  asked, size, segment, units_exact_size(most, needed));
     }
 }
 
 /* Say why segments of this length do not fit `size`. */
-static void explain_size(const struct config *config, char why[WHY_BYTES])
+static void explain_size(const struct config *config, struct fault *fault)
 {
     char size[UNITS_TEXT_BYTES];
     char segment[UNITS_TEXT_BYTES];
@@ -151,35 +148,38 @@ static void explain_size(const struct config *config, char why[WHY_BYTES])
     char most[UNITS_TEXT_BYTES];
     units_exact_size(geometry_file_bytes_min(config->segment_bytes), least);
     if (!is_given(config, CONFIG_KEY_SEGMENT)) {
-        (void)snprintf(why, WHY_BYTES, "`size` must be at least %s", least);
+        fault_set(fault, FAULT_USAGE, "`size` must be at least %s", least);
         return;
     }
-    (void)snprintf(why, WHY_BYTES,
-                   "`size = %s` does not fit `segment = %s`: a log has %u to %u segments, and "
-                   "metadata beside them, so `size` must be %s to %s",
-                   units_exact_size(config->size_bytes, size),
-                   units_exact_size(config->segment_bytes, segment), SEGMENTS_MIN, SEGMENTS_MAX,
-                   least, units_exact_size(config->segment_bytes * SEGMENTS_MAX, most));
+    fault_set(fault, FAULT_USAGE,
+              "`size = %s` does not fit `segment = %s`: a log has %u to %u segments, and "
+              "metadata beside them, so `size` must be %s to %s",
+              units_exact_size(config->size_bytes, size),
+              units_exact_size(config->segment_bytes, segment), SEGMENTS_MIN, SEGMENTS_MAX, least,
+              units_exact_size(config->segment_bytes * SEGMENTS_MAX, most));
 }
 
-enum config_key config_log_size_check(const struct config *config, char why[WHY_BYTES])
+int config_log_size_check(const struct config *config, enum config_key *wrong, struct fault *fault)
 {
     uint64_t least = 0;
     uint64_t most = 0;
     if (config->size_bytes / SEGMENT_BYTES_MAX > SEGMENTS_MAX) {
         char text[UNITS_TEXT_BYTES];
-        (void)snprintf(why, WHY_BYTES, "`size` must be at most %s",
-                       units_exact_size(SEGMENT_BYTES_MAX * SEGMENTS_MAX, text));
-        return CONFIG_KEY_SIZE;
+        fault_set(fault, FAULT_USAGE, "`size` must be at most %s",
+                  units_exact_size(SEGMENT_BYTES_MAX * SEGMENTS_MAX, text));
+        *wrong = CONFIG_KEY_SIZE;
+        return fault_errno(fault);
     }
     if (!retention_bounds(config, &least, &most)) {
-        explain_size(config, why);
-        return is_given(config, CONFIG_KEY_SIZE) ? CONFIG_KEY_SIZE : CONFIG_KEY_SEGMENT;
+        explain_size(config, fault);
+        *wrong = is_given(config, CONFIG_KEY_SIZE) ? CONFIG_KEY_SIZE : CONFIG_KEY_SEGMENT;
+        return fault_errno(fault);
     }
     uint64_t asked = config->retention_bytes;
     if (asked != 0 && (asked < least || asked > most)) {
-        explain_retention(config, least, most, why);
-        return CONFIG_KEY_RETENTION;
+        explain_retention(config, least, most, fault);
+        *wrong = CONFIG_KEY_RETENTION;
+        return fault_errno(fault);
     }
-    return CONFIG_KEY_COUNT;
+    return 0;
 }

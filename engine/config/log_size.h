@@ -9,10 +9,10 @@
  * default, if it does. */
 void config_segment_choose(struct config *config);
 
-/* Returns the key with a wrong value, and writes the reason to `why`. Returns CONFIG_KEY_COUNT if
- * all values fit. */
-MUST_USE enum config_key config_log_size_check(const struct config *config,
-                                               char why[FAULT_TEXT_BYTES / 2]);
+/* Returns 0 if all values fit. Otherwise it returns -EINVAL, and sets the fault and the key with
+ * the wrong value. */
+MUST_USE int
+config_log_size_check(const struct config *config, enum config_key *wrong, struct fault *fault);
 
 /* A `size` in whole MiB with which a log has room for `bytes` of entries and for further appends,
  * if the other keys stay. 0: there is none, because `segment` is too small. */

@@ -70,9 +70,9 @@ void collector_close(struct collector *collector)
 /* Use this file with so many groups, unless its ports do not allow them. */
 static bool use_file(struct config *file, uint32_t group_count)
 {
-    char why[FAULT_TEXT_BYTES / 2];
+    struct fault ignored;
     file->group_count = group_count;
-    bool fits = config_groups_fit(file, why);
+    bool fits = config_check_group_count(file, &ignored) == 0;
     if (fits) {
         groups_replace_file(file);
     }
