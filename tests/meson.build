@@ -4,7 +4,10 @@
 python = find_program('python3')
 
 # The Python programs, by name. Each gets the path of `thole`, then its `args`.
-python_tests = {'runner': {'file': files('test_runner.py'), 'suite': ['default']}}
+python_tests = {
+  'harness': {'file': files('test_harness.py'), 'suite': ['default']},
+  'runner': {'file': files('test_runner.py'), 'suite': ['default']},
+}
 foreach folder : ['support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
   subdir(folder)
 endforeach

@@ -1,22 +1,4 @@
 # The benchmark. Each folder has the tests of one of its commands.
-flag_sources = output_sources + files('../../engine/tools/common/option.c')
-foreach name, parts : {
-  'bench_arithmetic': ['load/test_arithmetic.c', bench],
-  'bench_child': [['failover/test_child.c'], base],
-  'bench_cost': ['results/test_cost.c', bench],
-  'bench_intervals': ['results/test_intervals.c', bench],
-  'bench_load': ['load/test_load.c', bench],
-  'bench_sweep_search': [['sweep/test_search.c', flag_sources], bench],
-  'bench_tally': ['results/test_tally.c', bench],
-  'failover_ledger': ['failover/test_ledger.c', bench],
-}
-  test(
-    name,
-    executable('test_' + name, parts[0], dependencies: [parts[1], unit_test], override_options: unoptimized),
-    suite: ['unit', 'computes'], timeout: 120,
-  )
-endforeach
-
 foreach name, parts : {
   'compare': ['report/test_compare.py', ['default', 'asan']],
   'failover': ['failover/test_failover.py', ['default', 'asan']],

@@ -12,7 +12,6 @@ foreach name, suite : {
   'quickstart': ['commands'],
   'readme': ['default'],
   'sessions': ['default', 'asan'],
-  'support': ['default'],
   'syscalls': ['default'],
 }
   python_tests += {

@@ -46,8 +46,16 @@ unit_tests = {
     'base_units': [base],
   },
   'bench': {
+    'bench_arithmetic': [bench],
+    'bench_child': [base],
+    'bench_cost': [bench],
+    'bench_intervals': [bench],
+    'bench_ledger': [bench],
+    'bench_load': [bench],
     'bench_pauses': [bench],
     'bench_result': [bench, declare_dependency(sources: output_sources)],
+    'bench_search': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
+    'bench_tally': [bench],
     'bench_verify': [bench],
   },
   'client': {
@@ -68,7 +76,6 @@ unit_tests = {
     'client_writer_session': [engine],
     'client_writer_faults': [engine],
     'path_size': [engine],
-    'log_identity': [engine],
   },
   'config': {
     'config': [engine, config_fixture],
@@ -76,8 +83,9 @@ unit_tests = {
     'config_group': [engine],
     'config_manual': [engine, declare_dependency(compile_args: '-DDOCS="@0@"'.format(meson.project_source_root() / 'docs'))],
     'host_watch': [engine, declare_dependency(sources: files('../../engine/config/host_watch.c'))],
-    'key_text': [engine],
   },
+  'identity': {'log_identity': [engine]},
+  'keys': {'key_text': [engine]},
   'log': {
     'configuration': [engine],
     'log': [engine],
@@ -104,9 +112,9 @@ unit_tests = {
     'polling_thread': [engine, cpus_known],
   },
   'os': {
-    'base_file': [base],
-    'base_host': [base],
-    'base_quota': [base],
+    'os_file': [base],
+    'os_host': [base],
+    'os_quota': [base],
   },
   'raft': {
     'raft_change': [raft],
@@ -123,6 +131,7 @@ unit_tests = {
     'raft_terms': [raft],
     'raft_transfer': [raft],
   },
+  'repair': {'scrub': [engine]},
   'replica': {
     'replica': [engine],
     'replica_addresses': [engine],
@@ -143,7 +152,6 @@ unit_tests = {
     'replica_snapshot': [engine],
     'replica_space': [engine],
     'replica_trim': [engine],
-    'scrub': [engine],
     'stats': [engine],
   },
   'replication': {

@@ -1,4 +1,4 @@
-/* test_intervals.c: the interval to which a load assigns each answer and each pause. */
+/* test_bench_intervals.c: the interval to which a load assigns each answer and each pause. */
 #include "bench/load/load.h"
 #include "tests/support/cmocka.h"
 

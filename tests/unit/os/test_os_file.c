@@ -1,4 +1,4 @@
-/* test_base_file.c: small files, lines and folders, in a temporary folder. */
+/* test_os_file.c: small files, lines and folders, in a temporary folder. */
 #include "engine/os/file.h"
 
 #include "tests/support/cmocka.h"

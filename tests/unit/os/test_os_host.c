@@ -1,4 +1,4 @@
-/* test_base_host.c: lists of CPUs as the kernel writes them, and facts of this machine. */
+/* test_os_host.c: lists of CPUs as the kernel writes them, and facts of this machine. */
 #include "engine/os/host.h"
 
 #include "tests/support/cmocka.h"

@@ -1,4 +1,4 @@
-/* test_arithmetic.c: the load loop and the verdicts on a virtual clock, against a queue whose
+/* test_bench_arithmetic.c: the load loop and the verdicts on a virtual clock, against a queue whose
  * responses follow from arithmetic.
  *
  * Each seed draws a load, and a system with a delay, a capacity, stalls, refusals and losses. The

@@ -1,4 +1,4 @@
-/* test_cost.c: the meter counts only its spans, and does not guess what it cannot read. */
+/* test_bench_cost.c: the meter counts only its spans, and does not guess what it cannot read. */
 #include "bench/result/cost.h"
 #include "tests/support/cmocka.h"
 

@@ -1,4 +1,4 @@
-/* test_search.c: the search for the highest rate on synthetic systems, and the objective. */
+/* test_bench_search.c: the search for the highest rate on synthetic systems, and the objective. */
 #include "bench/sweep/objective.h"
 #include "bench/sweep/search.h"
 

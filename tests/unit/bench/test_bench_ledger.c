@@ -1,5 +1,5 @@
-/* test_ledger.c: the verification of a failover run finds each kind of wrong log, and the outage is
- * the right one of the times between acknowledgements. */
+/* test_bench_ledger.c: the verification of a failover run finds each kind of wrong log, and the
+ * outage is the right one of the times between acknowledgements. */
 #include "bench/failover/ledger.h"
 #include "bench/failover/outage.h"
 

@@ -1,4 +1,4 @@
-/* test_load.c: the schedule of the load, its records under way, and its counts. */
+/* test_bench_load.c: the schedule of the load, its records under way, and its counts. */
 #include "bench/load/load.h"
 #include "bench/load/turns.h"
 #include "bench/options/log_size.h"

@@ -1,4 +1,4 @@
-/* test_base_quota.c: the strictest CPU quota of a process, from files like those of the kernel. */
+/* test_os_quota.c: the strictest CPU quota of a process, from files like those of the kernel. */
 #include "engine/os/quota.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/root_folder.h"

@@ -1,4 +1,4 @@
-/* test_tally.c: each way in which a reader can differ from the acknowledgements is found. */
+/* test_bench_tally.c: each way in which a reader can differ from the acknowledgements is found. */
 #include "bench/readers/tally.h"
 #include "tests/support/cmocka.h"
 
