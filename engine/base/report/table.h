@@ -196,7 +196,7 @@
     X(replica, fragments_received, COUNTER, "Fragments of entries received.") \
     X(replica, fragments_known, DROP, "Fragments that the node did not need.") \
     X(replica, fragments_refused, DROP, \
-      "Fragments that came from another leader or session, were too far ahead, or found no " \
+      "Fragments that came from another leader or stream, were too far ahead, or found no " \
       "memory.") \
     X(replica, pages_bad, DROP, \
       "Entries that arrived complete but failed a check; the node requests the damaged parts " \
@@ -295,22 +295,22 @@
     X(seal, rx_plain_refused, DROP, "Plain frames that `accept plain` does not allow.") \
     X(seal, rx_malformed, DROP, "Frames with a wrong magic, version, cluster id, length or form.") \
     X(seal, rx_unknown_session, DROP, \
-      "Frames of a session that this node lacks; a few after each restart.") \
+      "Frames of a channel that this node lacks; a few after each restart.") \
     X(seal, rx_wrong_tag, DROP, "Changed or forged frames.") \
     X(seal, rx_replayed, DROP, "Repeated frames and handshakes.") \
     X(seal, rx_refusals, COUNTER, "REFUSED frames received.") \
     X(seal, tx_sealed, COUNTER, "Frames sent with a key.") \
     X(seal, tx_plain, COUNTER, "Frames sent without a key.") \
-    X(seal, tx_no_session, DROP, "Frames that found no session and were dropped.") \
-    X(seal, tx_held, COUNTER, "Frames that found no session and were sent after a handshake.") \
+    X(seal, tx_no_session, DROP, "Frames that found no channel and were dropped.") \
+    X(seal, tx_held, COUNTER, "Frames that found no channel and were sent after a handshake.") \
     X(seal, tx_refusals, COUNTER, "REFUSED frames sent.") \
     X(seal, hellos_sent, COUNTER, "HELLO frames sent, with their repeats.") \
     X(seal, hellos_answered, COUNTER, "Handshakes that this node answered.") \
     X(seal, hellos_unknown_key, DROP, "Handshakes refused for their key.") \
-    X(seal, hellos_busy, DROP, "Handshakes refused for a full queue or table of sessions.") \
+    X(seal, hellos_busy, DROP, "Handshakes refused for a full queue or table of channels.") \
     X(seal, handshakes_invalid, DROP, "Frames of a handshake that failed a check.") \
     X(seal, sessions_made, COUNTER, "Completed handshakes.") \
-    X(seal, sessions_evicted, COUNTER, "Idle sessions that made room for new ones.")
+    X(seal, sessions_evicted, COUNTER, "Idle channels that made room for new ones.")
 
 #define MACHINE_ITEMS(X, WORD) \
     X(program, version, TEXT, "The version of the node's program.") \
@@ -358,7 +358,7 @@
     X(raft, stale_term, COUNTER, "Messages and entries of an earlier term.") \
     X(raft, stale_token, COUNTER, \
       "Messages that were repeated, overtaken, or no longer expected.") \
-    X(raft, stale_session, COUNTER, "Messages of an earlier incarnation or replication session.") \
+    X(raft, stale_session, COUNTER, "Messages of an earlier incarnation or replication stream.") \
     X(raft, unknown_sender, COUNTER, "Messages and entries ignored because of an unknown sender.") \
     X(raft, wrong_store, COUNTER, "Messages ignored because a member had another store id.") \
     X(raft, absurd_term, COUNTER, "Messages and entries whose term was too far ahead.") \
