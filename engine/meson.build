@@ -33,7 +33,7 @@ engine_sources = files(
   'node/cpu_budget.c', 'node/cpu_sharing.c', 'node/idle.c', 'node/poll_loop.c', 'node/polling_thread.c',
   'node/leaders/balance.c', 'node/leaders/successors.c',
 )
-engine_needs = [base, raft, net, storage, client_core]
+engine_needs = [base, raft, net_socket, storage, client_core]
 # Not compiled against `net`: DPDK's flags name another -march, and gcc inlines no function across that.
 engine_lib = static_library(
   'engine', engine_sources, include_directories: root, dependencies: base, c_args: commit_path_args,

@@ -1,5 +1,6 @@
 # The suites of a test say where tests/run.sh runs it: tests/runner/parts.py. Most are the name of a
 # part. `unit` runs with sanitizers by default, and with both compilers in the part `compilers`.
+# `heavy_unit` is the same, but runs with gcc by default, and with sanitizers only in their part.
 # `asan` and `tsan` run in the part `sanitizers`. Tests of higher priority start first.
 python = find_program('python3')
 
@@ -63,15 +64,15 @@ sim = executable(
 # The arguments of each run. With --covered, every kind of fault must have occurred.
 sim_runs = {
   'sim': '1:300 --covered --json',
-  'sim_rot': '1:100 --rot --covered --json',
-  'sim_back': '1:150 --back --covered --json',
+  'sim_rot': '1:40 --rot --covered --json',
+  'sim_back': '1:50 --back --covered --json',
   'sim_minority': '1:80 --minority --covered --json',
   'sim_behind': '1:60 --behind --covered --json',
   'sim_full': '1:20 --full --covered --json',
-  'sim_members': '1:120 --members --covered --json',
-  'sim_mistakes': '1:100 --mistakes --covered --json',
+  'sim_members': '1:50 --members --covered --json',
+  'sim_mistakes': '1:40 --mistakes --covered --json',
   'sim_keys': '1:12 --keys --json',
-  'sim_age': '1:80 --age --covered --json',
+  'sim_age': '1:40 --age --covered --json',
   'sim_commands': '1:12 --commands --covered --json',
   'sim_harm': '1:1 --harm 13 --json',
   'sim_latency_of_loss': '1:1 --latency loss',
@@ -123,16 +124,16 @@ foreach name, run : {
   'sim_long': ['sim', '1:5000 --covered --json'],
   'sim_latency': ['sim', '1:5 --latency all'],
   'sim_harm_every_byte': ['sim', '2:2 --harm 1 --json'],
-  'sim_members_long': ['modes', '121:2000 --members --covered --json'],
-  'sim_mistakes_long': ['modes', '101:2000 --mistakes --covered --json'],
+  'sim_members_long': ['modes', '51:2070 --members --covered --json'],
+  'sim_mistakes_long': ['modes', '41:2060 --mistakes --covered --json'],
   'sim_keys_long': ['modes', '13:1000 --keys --covered --json'],
   'sim_commands_long': ['modes', '13:300 --commands --covered --json'],
   'sim_commands_members': ['modes', '1:300 --members --commands --covered --json'],
   'sim_commands_mistakes': ['modes', '1:300 --mistakes --commands --covered --json'],
   'sim_commands_keys': ['modes', '1:100 --keys --commands --covered --json'],
-  'sim_age_long': ['modes', '81:1000 --age --covered --json'],
-  'sim_rot_long': ['modes', '101:2000 --rot --covered --json'],
-  'sim_back_long': ['modes', '151:2000 --back --covered --json'],
+  'sim_age_long': ['modes', '41:1040 --age --covered --json'],
+  'sim_rot_long': ['modes', '41:2060 --rot --covered --json'],
+  'sim_back_long': ['modes', '51:2100 --back --covered --json'],
   'sim_full_long': ['modes', '21:1000 --full --covered --json'],
   'sim_behind_long': ['modes', '61:1000 --behind --covered --json'],
 }

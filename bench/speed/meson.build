@@ -12,6 +12,6 @@ speed_programs = [
 
 # The program of bench/cost. It is linked like thole and libthole.so, so it runs the same code.
 commit_cost = executable(
-  'commit-cost', 'commit_cost.c', include_directories: root, dependencies: engine, link_with: thole_objects,
+  'commit-cost', 'commit_cost.c', include_directories: root, dependencies: [engine, net], link_with: thole_objects,
   link_args: [commit_path_link_args, '-Wl,--wrap=clock_gettime'], build_by_default: false,
 )

@@ -522,6 +522,7 @@ class Result(CommandCase):
                                "8KiB", "--outstanding", "32", "--retention", "4MiB", first_ms=400)
         self.assertEqual(found["verify"]["lost"], 0)
 
+    @harness.part("commands")
     def test_a_load_above_what_the_machine_can_do_is_invalid_and_exits_1(self):
         found = self.run_json("demo", *QUICK, "--rate", "5M", "--size", "1KiB")
         self.assertIs(found["valid"], False)

@@ -72,7 +72,8 @@ class Aarch64(unittest.TestCase):
 
     def test_the_unit_tests_pass(self):
         done = subprocess.run(["meson", "test", "-C", BUILD, "--suite", "unit", "--print-errorlogs",
-                               "--timeout-multiplier", "20"], text=True, check=False,
+                               "--suite", "heavy_unit", "--timeout-multiplier", "20"],
+                              text=True, check=False,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(done.returncode, 0, done.stdout[-20000:])
         self.assertRegex(done.stdout, r"\nOk: +\d{3}")

@@ -26,10 +26,11 @@ class Build:
 def sanitized(name, sanitizer):
     # clang's sanitizer of undefined behaviour sees more than gcc's. b_lundef is off because the
     # symbols of a sanitizer come with the executable. lld links the 120 test programs five times as
-    # fast as the default linker.
+    # fast as the default linker. The last three flags shorten the build.
     return Build(name, f"build-{name}", "clang", sanitizer=sanitizer, linker="lld", options=(
         f"-Db_sanitize={sanitizer}", "-Db_lundef=false", "-Ddebug=false",
-        "-Dc_args=-fno-sanitize-recover=all -gline-tables-only"))
+        "-Dc_args=-fno-sanitize-recover=all -gline-tables-only -fno-unroll-loops -fno-vectorize "
+        "-fno-slp-vectorize"))
 
 
 GCC = Build("gcc", "build", "gcc")
@@ -51,7 +52,7 @@ PARTS = {
         8, "every layer once: unit tests and saved fuzz inputs under sanitizers, the simulator, "
         "power cuts, real processes with faults, DPDK ports, the commands, the library, and what "
         "released versions stored",
-        {GCC: ["default"], ASAN: ["unit", "hashes"]}),
+        {GCC: ["default", "heavy_unit"], ASAN: ["unit", "hashes"]}),
     "lint": Part(
         3, "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
     "commands": Part(6, "slow cases of the commands and of the benchmark, and the quick start"),
@@ -63,10 +64,10 @@ PARTS = {
     "peers": Part(3, "other systems, the examples of all help texts, the report in Chromium"),
     "sanitizers": Part(
         11, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
-        {ASAN: ["asan"], TSAN: ["tsan"]}),
+        {ASAN: ["asan", "heavy_unit"], TSAN: ["tsan"]}),
     "compilers": Part(
         5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
-        {GCC: ["unit"], CLANG: ["unit", "compilers"]}),
+        {GCC: ["unit"], CLANG: ["unit", "heavy_unit", "compilers"]}),
     "analyzer": Part(11, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
     "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
     "modes": Part(13, "12,000 seeds with changes of members, mistakes, damage, keys and ages"),

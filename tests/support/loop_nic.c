@@ -30,6 +30,10 @@ static void shuffle(struct loop_port *port)
 static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
     struct loop_port *port = (struct loop_port *)(void *)nic;
+    if (port->tail == port->head) { /* Then most pages of the ring are never touched. */
+        port->tail = 0;
+        port->head = 0;
+    }
     uint32_t count = 0;
     while (count < frames_max && port->tail != port->head) {
         if (port->net->shuffled) {

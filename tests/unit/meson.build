@@ -184,7 +184,7 @@ unit_tests = {
   },
   'tools': {
     'backup_file': [engine, declare_dependency(sources: backup_sources)],
-    'doctor': [engine, declare_dependency(sources: doctor_sources)],
+    'doctor': [engine, net, declare_dependency(sources: doctor_sources)],
     'health': [health, engine, health_fixture],
     'health_addresses': [health, engine, health_fixture],
     'health_members': [health, engine],
@@ -216,13 +216,15 @@ unit_with_threads = ['base_ring', 'host_watch', 'messages', 'poll_loop']
 
 foreach folder, programs : unit_tests
   foreach name, needs : programs
+    # The default run would have to compile the benchmark and the DPDK ports once more for these.
+    is_heavy = folder == 'bench' or name in ['doctor', 'net_card', 'net_netlink']
     test(
       name,
       executable(
         'test_' + name, folder / 'test_' + name + '.c',
         dependencies: needs + unit_test, link_with: unit_shared_lib, override_options: unoptimized,
       ),
-      suite: ['unit', 'computes'] + (name in unit_with_threads ? ['tsan'] : []),
+      suite: [is_heavy ? 'heavy_unit' : 'unit', 'computes'] + (name in unit_with_threads ? ['tsan'] : []),
       timeout: 120,
     )
   endforeach

@@ -371,6 +371,7 @@ class Significance(Sides):
                 counts[index] += process.returncode
         return counts
 
+    @harness.part("commands")
     def test_equal_noisy_sides_rarely_fail(self):
         plain_count, tested_count = self.failure_counts(1, 60)
         self.assertGreaterEqual(plain_count, 15, f"seed {SEED}")
