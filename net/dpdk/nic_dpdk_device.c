@@ -309,6 +309,7 @@ static int queue_setup(const struct start *start, uint16_t queue_id)
 /* A spare pair has the smallest rings, and borrows their buffers from a queue. */
 static int pair_setup(const struct start *start, uint16_t queue_id)
 {
+    ASSERT(start->count > 0);
     const struct nic_queue *queue = start->port->queues[start->first + queue_id % start->count];
     uint16_t id = start->device->id;
     uint32_t socket = (uint32_t)card_socket(start->plan);
