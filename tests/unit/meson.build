@@ -25,7 +25,7 @@ cpus_known = declare_dependency(link_args: ['-Wl,--wrap=sched_getaffinity'])
 client_watched = declare_dependency(
   sources: files('../../engine/client/thole_wait.c'), compile_args: '-U_FORTIFY_SOURCE',
   link_with: thole_objects,
-  link_args: ['-Wl,--wrap=ppoll,--wrap=clock_gettime,--wrap=preemptions_count'],
+  link_args: ['-Wl,--wrap=ppoll,--wrap=clock_gettime,--wrap=preemptions_count,--wrap=setsockopt'],
 )
 crowd = declare_dependency(sources: files('replica/crowd.c'))
 # A test that counts the bytes that a checkpoint saves and checksums.

@@ -33,6 +33,16 @@ ppoll_call kernel_ppoll __asm__("__real_ppoll");
 ppoll_call counting_ppoll __asm__("__wrap_ppoll");
 int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
 uint64_t virtual_preemptions(void) __asm__("__wrap_preemptions_count");
+typedef int setsockopt_call(int, int, int, const void *, socklen_t);
+setsockopt_call kernel_setsockopt __asm__("__real_setsockopt");
+setsockopt_call portable_setsockopt __asm__("__wrap_setsockopt");
+
+/* qemu-user refuses to count dropped datagrams, and no test here receives any. */
+int portable_setsockopt(int fd, int level, int name, const void *value, socklen_t bytes)
+{
+    bool counts_drops = level == SOL_SOCKET && name == SO_RXQ_OVFL;
+    return counts_drops ? 0 : kernel_setsockopt(fd, level, name, value, bytes);
+}
 
 int counting_ppoll(struct pollfd *fds,
                    nfds_t count,
