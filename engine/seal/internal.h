@@ -126,10 +126,10 @@ struct job {
 
 /* A ring. The counts only grow: finished <= computed <= submitted. */
 struct jobs {
+    struct job ring[JOBS_MAX]; /* If a count comes first, gcc 14 warns that jobs overflow it. */
     _Atomic uint32_t submitted;
     _Atomic uint32_t computed;
     uint32_t finished;
-    struct job ring[JOBS_MAX];
 };
 
 struct seal_state {

@@ -15,8 +15,7 @@ _Static_assert((JOBS_MAX & (JOBS_MAX - 1)) == 0, "the counts may wrap");
 _Static_assert(SEAL_DESTINATIONS + NODES_MAX + JOBS_BEFORE_ANSWERING <= JOBS_MAX,
                "there is room for a WELCOME from each peer");
 
-/* If it is inlined, gcc 14 wrongly warns that the keys of a job have a size of 0. */
-__attribute__((noinline)) static void compute(const struct sodium *sodium, struct job *job)
+static void compute(const struct sodium *sodium, struct job *job)
 {
     struct noise *noise = &job->noise;
     if (job->kind == JOB_WRITE_HELLO) {
