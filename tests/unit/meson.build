@@ -47,7 +47,6 @@ unit_tests = {
   },
   'bench': {
     'bench_arithmetic': [bench],
-    'bench_child': [base],
     'bench_cost': [bench],
     'bench_intervals': [bench],
     'bench_ledger': [bench],
@@ -112,6 +111,7 @@ unit_tests = {
     'polling_thread': [engine, cpus_known],
   },
   'os': {
+    'os_child': [base],
     'os_file': [base],
     'os_host': [base],
     'os_quota': [base],

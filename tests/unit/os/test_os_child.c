@@ -1,4 +1,4 @@
-/* test_bench_child.c: starting, watching and stopping a child process. */
+/* test_os_child.c: starting, watching and stopping a child process. */
 #include "engine/os/child.h"
 
 #include "engine/base/clock.h"
