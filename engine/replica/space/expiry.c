@@ -19,6 +19,11 @@
 #define UNSTORED_SHARE  8u
 #define UNSTORED_NS_MAX 3600000000000ull
 
+/* No-ops must leave room for records. So a peer's larger segment is filled only up to these parts
+ * of the retention and of the smallest log. */
+#define FILL_RETENTION_SHARE 2u
+#define FILL_RING_SHARE      3u
+
 /* ---- What is old. ---- */
 
 static void add_mark(struct replica *r)
@@ -108,14 +113,14 @@ static bool may_be_half_aged(const struct replica *r, uint64_t offset)
     return aged.index >= before.index || aged_mark(r, wait_ns).offset > offset;
 }
 
-/* The largest segment of any member. So that the no-ops leave room for records, it counts only up
- * to half of the retention and a third of the smallest log. */
+/* The largest segment of any member, as far as the two shares allow. Sizes are powers of two. */
 static uint64_t segment_to_fill(const struct replica *r)
 {
     uint64_t largest = replica_largest_peer_segment(r);
     uint64_t bytes = r->replicated.segment_bytes;
-    while (2 * bytes <= largest && 2 * bytes <= r->batcher.limits.member_ring_bytes / 3 &&
-           (!replica_trims(r) || 2 * bytes <= r->space->retention_bytes / 2)) {
+    while (2 * bytes <= largest &&
+           2 * bytes <= r->batcher.limits.member_ring_bytes / FILL_RING_SHARE &&
+           (!replica_trims(r) || 2 * bytes <= r->space->retention_bytes / FILL_RETENTION_SHARE)) {
         bytes *= 2;
     }
     return bytes;
