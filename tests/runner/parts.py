@@ -67,7 +67,7 @@ PARTS = {
         {ASAN: ["asan", "heavy_unit"], TSAN: ["tsan"]}),
     "compilers": Part(
         5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
-        {GCC: ["unit"], CLANG: ["unit", "heavy_unit", "compilers"]}),
+        {GCC: ["unit", "heavy_unit"], CLANG: ["unit", "heavy_unit", "compilers"]}),
     "analyzer": Part(11, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
     "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
     "modes": Part(13, "12,000 seeds with changes of members, mistakes, damage, keys and ages"),

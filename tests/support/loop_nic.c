@@ -30,7 +30,8 @@ static void shuffle(struct loop_port *port)
 static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
     struct loop_port *port = (struct loop_port *)(void *)nic;
-    if (port->tail == port->head) { /* Then most pages of the ring are never touched. */
+    /* An empty ring starts again at its first slot, which saves the page faults of the others. */
+    if (port->tail == port->head) {
         port->tail = 0;
         port->head = 0;
     }

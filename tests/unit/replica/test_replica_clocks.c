@@ -304,7 +304,7 @@ static void filling_segments_causes_no_trim_by_size(void **state)
     world_close(w);
 }
 
-/* Node 2 has four times the segments of the others, and does not lead. */
+/* The segments of node 2 are four times as large as the others, and it does not lead. */
 static struct world *open_mixed_segments(void)
 {
     static const uint64_t disks[WORLD_NODES] = {24u << 20, 24u << 20, 24u << 20};
@@ -337,7 +337,8 @@ static void follower_with_larger_segments_expires_what_its_leader_has_trimmed(vo
     struct world *w = open_mixed_segments();
     uint64_t count = 0;
     while (status_of(w, 1).log_durable_position < SEGMENT_BYTES_MIN) {
-        count += fill(w, 1);
+        assert_int_equal(fill(w, 1), 1);
+        count++;
     }
     struct wire_frame trim = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {count}};
     world_ask(w, world_wait_leader(w), &trim);
