@@ -82,6 +82,9 @@ class GuestCluster:
                     self.processes[name] = subprocess.Popen(
                         self.segment.enter(name, *BOUND, *command), stdin=subprocess.DEVNULL,
                         stdout=output, stderr=output)
+        if self.machine.has_rss:  # Requests to a node that does not poll yet would fill its rings.
+            for guest in guests:
+                guest.run(f"until grep -qE '^(serving|{ENDED})' /tmp/node.txt; do sleep 1; done")
         self.wait_healthy()
 
     def wait_healthy(self):

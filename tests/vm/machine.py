@@ -88,7 +88,8 @@ class Machine:
             device += ",iommu_platform=on,disable-legacy=on"
         if self.card == "virtio" and self.mtu != USUAL_MTU:
             device += f",host_mtu={self.mtu}"
-        device += ",rss=on" if self.has_rss else ""
+        # QEMU's software RSS can stop for good when a ring is full, so the rings are the largest.
+        device += ",rss=on,rx_queue_size=1024" if self.has_rss else ""
         return device + (",mq=on" if self.tap_queues > 1 else "")
 
     def disk_device(self):
