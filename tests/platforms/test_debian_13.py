@@ -34,7 +34,9 @@ class Debian13(unittest.TestCase):
                           "apt-get install -y --no-install-recommends /packages/*.deb; "
                           "cd /; /usr/bin/thole --version")
         self.assertRegex(said.splitlines()[-1], r"\d+\.\d+")
-        self.assertEqual(len(os.listdir(os.path.join(self.root, "packages"))), 4)
+        files = os.listdir(os.path.join(self.root, "packages"))
+        self.assertCountEqual([name.split("_")[0] for name in files], [
+            "libthole-dev", "libthole-dpdk0", "libthole0", "python3-thole", "thole"])
 
     def test_a_guest_drives_a_card(self):
         os.makedirs(os.path.join(self.root, "dev/net"), exist_ok=True)
