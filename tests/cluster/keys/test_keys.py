@@ -198,6 +198,7 @@ class Changes(keys.Case):
             done = self.client(made, [UNKNOWN], "append", "--group", group, input="b\n")
             self.assertEqual((done.returncode, done.stdout), (0, "0\n"), done.stderr)
         self.assert_exit(self.client(made, [], "check"), 6, "missing key")
+        self.assert_exit(thole("leader", "spread", "-c", made.path), 0)  # One node may lead both.
         self.check(made)
 
 

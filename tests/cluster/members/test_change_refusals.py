@@ -2,6 +2,7 @@
 leaves the members as they were."""
 import signal
 import subprocess
+import time
 
 import harness
 from harness import changing, thole
@@ -190,6 +191,7 @@ class RefusalsLong(Refusals):
         late, other = made.followers()
         late.kill()
         self.append(made, [b"x" * 50000] * 450)
+        time.sleep(1)  # A lag counts once it is older than the election timeout (rule I6).
         late.start()
         made.wait(lambda: all(member["working"] for member in made.members()["members"]),
                   "the node follows")

@@ -7,7 +7,8 @@ import re
 import harness
 from harness import changing, thole
 from harness.library import thole as binding
-from harness.disks.logfile import CHECKPOINTS, PAGE, PAYLOAD, WATERMARKS, LogFile, dump, run_json
+from harness.disks.logfile import (CHECKPOINTS, PAGE, PAYLOAD, WATERMARKS, LogFile,
+                                   committed_voters, dump, run_json)
 
 LINE_BYTES = 60000
 ENOUGH = 90  # Lines for a checkpoint.
@@ -173,6 +174,8 @@ class Checkpoints(changing.Light):
         self.assert_exit(made.member("remove", 2), 0)
         made.forget(made[2])
         self.append(made, lines(10, ENOUGH - 10))
+        made.wait(lambda: committed_voters(made[1].data) == [1],
+                  "a superblock records that the removal is committed")
         made.stop()
         self.damage(made[1], ENOUGH - 2)
         self.damage(made[1], 5)
