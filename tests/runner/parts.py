@@ -63,12 +63,12 @@ PARTS = {
     "tools": Part(2, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
     "peers": Part(3, "other systems, the examples of all help texts, the report in Chromium"),
     "sanitizers": Part(
-        11, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
+        14, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
         {ASAN: ["asan", "heavy_unit"], TSAN: ["tsan"]}),
     "compilers": Part(
         5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
         {GCC: ["unit", "heavy_unit"], CLANG: ["unit", "heavy_unit", "compilers"]}),
-    "analyzer": Part(11, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
+    "analyzer": Part(16, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
     "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
     "modes": Part(13, "12,000 seeds with changes of members, mistakes, damage, keys and ages"),
     "mutants": Part(10, "faulty patches that the simulator and the power cuts must find"),
