@@ -69,6 +69,7 @@ static void send_message(struct replica *r, const struct raft_message *message)
 static void commit(struct replica *r, uint64_t index)
 {
     replica_apply(r, index);
+    replica_members_committed(r);
     if (raft_is_leader(r->raft)) {
         replica_stage_ended(r, STAGE_QUORUM, index);
         (void)batcher_commit(&r->batcher, &r->context, index);

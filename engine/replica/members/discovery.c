@@ -122,7 +122,7 @@ uint32_t replica_discovery_poll(struct replica *r)
     discovery->was_led |= r->context.leader != RAFT_NO_NODE;
     expire_report(r);
     if (r->opened) {
-        replica_keep_members(r);
+        replica_keep_members(r); /* A host may have been resolved since the last round. */
     }
     if (replica_level_newest(r) < LEVEL_MEMBERS || (r->opened && raft_removal_is_proven(r->raft))) {
         return 0;

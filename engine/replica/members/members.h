@@ -141,6 +141,8 @@ bool replica_is_waiting(const struct replica *r);
 
 /* The members as the superblock has them, or will have them. */
 const struct kept_members *replica_kept_members(const struct replica *r);
+/* Call this after each commit, so that the superblock records a committed configuration. */
+void replica_members_committed(struct replica *r);
 /* Whether this node was the only voter, and its log has later voters on other nodes. */
 bool replica_is_superseded(const struct replica *r);
 /* Whether this node is the only voter just because its log has lost a committed configuration. */

@@ -177,6 +177,13 @@ void replica_keep_members(struct replica *r)
     wal_set_members(r->wal, kept);
 }
 
+void replica_members_committed(struct replica *r)
+{
+    if (UNLIKELY(r->members->kept.committed_index < r->members->kept.index)) {
+        replica_keep_members(r);
+    }
+}
+
 /* ---- A damaged log. ---- */
 
 /* A node that catches up passes configurations in which an earlier node with its id was alone. */

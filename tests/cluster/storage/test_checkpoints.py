@@ -7,8 +7,7 @@ import re
 import harness
 from harness import changing, thole
 from harness.library import thole as binding
-from harness.disks.logfile import (CHECKPOINTS, PAGE, PAYLOAD, WATERMARKS, LogFile,
-                                   committed_voters, dump, run_json)
+from harness.disks.logfile import CHECKPOINTS, PAGE, PAYLOAD, WATERMARKS, LogFile, dump, run_json
 
 LINE_BYTES = 60000
 ENOUGH = 90  # Lines for a checkpoint.
@@ -174,14 +173,26 @@ class Checkpoints(changing.Light):
         self.assert_exit(made.member("remove", 2), 0)
         made.forget(made[2])
         self.append(made, lines(10, ENOUGH - 10))
-        made.wait(lambda: committed_voters(made[1].data) == [1],
-                  "a superblock records that the removal is committed")
         made.stop()
         self.damage(made[1], ENOUGH - 2)
         self.damage(made[1], 5)
         self.assert_exit(made.command("start", "--node", 1), 1, "--discard-damaged")
         made[1].start("--discard-damaged")
         self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 8))
+
+    @harness.part("faults")
+    def test_a_voter_that_stops_right_after_a_removal_knows_that_it_is_alone(self):
+        # This election timeout makes periodic work rare, so it does not hide a late superblock.
+        made = self.filled(1, {**NO_SCRUB, "election": "4s-5s", "disk_stall": "5s"}, 2)
+        self.join(made, made.launch(2))
+        self.assert_exit(made.member("remove", 2), 0)
+        self.append(made, lines(2, 2))
+        self.assertEqual(made[1].stop(), 0)
+        made.forget(made[2])
+        self.damage(made[1], 3)
+        self.assert_exit(made.command("start", "--node", 1), 1, "--discard-damaged")
+        made[1].start("--discard-damaged")
+        self.assertTrue(self.read(made) == lines(0, 3))
 
     @harness.part("faults")
     def test_the_scrubber_or_a_read_has_unread_damage_repaired(self):

@@ -9,7 +9,6 @@ PAGE = 4096
 PAYLOAD = 184  # Where the payload of an entry's first record begins ...
 MARK = 4080  # ... and a page's mark.
 SUPERBLOCKS = [0, 65536, 131072, 196608]  # Slot 0, slot 1, slot 0 again, slot 1 again.
-COMMITTED_MEMBERS = 200  # In a superblock: the index of a configuration, and a bit for each voter.
 WATERMARKS = [262144, 327680]
 CHECKPOINTS = [393216, 720896]  # Their headers.
 
@@ -29,15 +28,6 @@ def dump(data, *more):
     assert lines[-1]["type"] == "summary"
     assert all(line["type"] in ("entry", "pages") for line in lines[:-1])
     return lines[:-1], lines[-1]
-
-
-def committed_voters(data: str) -> list[int]:
-    """The newest voters that a superblock records as committed. The node may be running."""
-    with open(os.path.join(data, "log"), "rb") as file:
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)  # The node uses O_DIRECT.
-        _, voters = max(struct.unpack("<QQ", os.pread(file.fileno(), 16, at + COMMITTED_MEMBERS))
-                        for at in SUPERBLOCKS)
-    return [node for node in range(64) if voters >> node & 1]
 
 
 class LogFile:
