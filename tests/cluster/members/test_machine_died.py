@@ -127,14 +127,17 @@ class MachineDiedLong(Page):
 
 @harness.part("faults")
 class LargerLog(changing.Light):
-    def enlarge(self, made, node):
-        """Run the recipe for a node, in the shell that has started it. Returns the exit code."""
+    def enlarge(self, made, node, tries=300):
+        """Run the recipe for a node, in the shell that has started it. Try again
+        while its first line refuses, as the manual says. Returns the exit code."""
         with open(os.path.join(PAGES, "members.md"), encoding="utf-8") as file:
             section = file.read().split("## Format each node anew")[1]
         recipe = section.split("```")[1].removeprefix("sh")
-        recipe = recipe.replace("1 1=10.0.0.1:7001", f"{node.number} {node.argument} --wait 1s")
+        recipe = recipe.replace("1 1=10.0.0.1:7001", f"{node.number} {node.argument}")
+        recipe = (f"for _ in $(seq {tries}); do {recipe} code=$?; "
+                  "[ $! = $PID ] || break; sleep 0.1; done; echo $code")
         self.assertEqual(node.stop(), 0)
-        script = f"thole start --node 1 & PID=$!; read _; {recipe} echo $?; read _; kill $!; wait"
+        script = f"thole start --node 1 & PID=$!; read _; {recipe}; read _; kill $!; wait"
         programs = f"{os.path.dirname(harness.THOLE)}:{os.environ['PATH']}"
         shell = self.enterContext(subprocess.Popen(
             ["bash", "-c", script.replace("--node 1", f"--node {node.number}")], cwd=made.folder,
@@ -154,7 +157,7 @@ class LargerLog(changing.Light):
         self.assertEqual(self.enlarge(made, made[1]), 0)
         made.write(made.path, made.nodes, storage={"size": "4MiB"})  # Too small for the records.
         self.assertNotEqual(self.enlarge(made, made[2]), 0)
-        self.assertNotEqual(self.enlarge(made, made[3]), 0)
+        self.assertNotEqual(self.enlarge(made, made[3], tries=3), 0)
         self.assertEqual(self.append(made, [b"last"]), [len(lines)])
         self.assertTrue(self.read(made, "--node", 3) == [*lines, b"last"])
 
