@@ -108,7 +108,7 @@ class Groups(CommandCase):
             cost = result["cost_per_record"]
             return cost["servers_cpu_ns"] + cost["client_cpu_ns"]
 
-        rates, costs, sums = [], [], []
+        rates, costs, costs_apart, sums = [], [], [], []
         for _ in range(9):
             both = self.run_json(*load, "--groups", "2", "--cpu", ",".join(cpus))
             apart = harness.together(lambda cpu: self.run_json(*load, "--cpu", cpu), cpus)
@@ -116,7 +116,10 @@ class Groups(CommandCase):
             sums.append(both["achieved_per_s"])
             rates.append(both["achieved_per_s"] / sum(run["achieved_per_s"] for run in apart))
             costs.append(cpu_ns(both) / cpu_ns(one))
-        for name, values in [("records/s", sums), ("rate", rates), ("CPU time", costs)]:
+            # Separate processes show how much a second busy CPU costs on this machine.
+            costs_apart.append(statistics.mean(map(cpu_ns, apart)) / cpu_ns(one))
+        for name, values in [("records/s", sums), ("rate", rates), ("CPU time", costs),
+                             ("CPU time of separate processes", costs_apart)]:
             print(f"{name}: {statistics.median(values):.3g} ({min(values):.3g}..{max(values):.3g})")
         self.assertGreaterEqual(statistics.median(rates), 0.9)
         self.assertLessEqual(statistics.median(costs), 1.1)
