@@ -41,7 +41,7 @@ void cipher_prepare_bulk(const struct sodium *sodium,
 
 static bool is_bulk(const struct cipher *cipher, const struct cipher_message *message)
 {
-    return message->in_bytes >= BULK_AES_BYTES_MIN && cipher->has_bulk_state;
+    return cipher_message_is_long(message) && cipher->has_bulk_state;
 }
 
 static void run_bulk(bulk_aes_function *function,

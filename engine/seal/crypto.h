@@ -83,8 +83,14 @@ void cipher_init(const struct sodium *sodium,
                  enum suite suite,
                  const uint8_t key[CRYPTO_KEY_BYTES]);
 
-/* Prepare a cipher for long encrypted texts, if that makes them faster and is not done yet. `key`
- * is that of cipher_init(). */
+static inline bool cipher_message_is_long(const struct cipher_message *message)
+{
+    return message->in_bytes >= BULK_AES_ENCRYPTED_BYTES_MIN ||
+           message->data_bytes >= BULK_AES_READABLE_BYTES_MIN;
+}
+
+/* Prepare a cipher for long messages, if that makes them faster and is not done yet. `key` is that
+ * of cipher_init(). */
 void cipher_prepare_bulk(const struct sodium *sodium,
                          struct cipher *cipher,
                          const uint8_t key[CRYPTO_KEY_BYTES]);

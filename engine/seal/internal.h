@@ -252,7 +252,9 @@ struct link *link_next(struct seal *seal, struct nic_address address, const stru
 struct link *link_choose(struct seal *seal, struct nic_address address, bool is_reply);
 bool link_is_old(const struct seal *seal, const struct link *link);
 void link_note_heard(struct seal *seal, struct link *link);
-const struct link_ciphers *link_ciphers(struct seal *seal, const struct link *link);
+/* Returns the session's ciphers, prepared for a message of this length. */
+const struct link_ciphers *
+link_ciphers(struct seal *seal, const struct link *link, const struct cipher_message *message);
 void links_sweep(struct seal *seal);
 
 /* ---- jobs.c: computes handshakes, at once or by the worker. ---- */

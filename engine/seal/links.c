@@ -199,7 +199,8 @@ void link_enter(struct seal *seal, struct link *link, enum link_state state)
     }
 }
 
-const struct link_ciphers *link_ciphers(struct seal *seal, const struct link *link)
+const struct link_ciphers *
+link_ciphers(struct seal *seal, const struct link *link, const struct cipher_message *message)
 {
     ASSERT(link->state >= LINK_UNPROVEN);
     struct link_ciphers *ciphers = &seal->state->ciphers[slot_of(seal, link) % SEAL_CIPHERS];
@@ -208,7 +209,7 @@ const struct link_ciphers *link_ciphers(struct seal *seal, const struct link *li
         cipher_init(&seal->sodium, &ciphers->tx, link->suite, link->tx_key);
         cipher_init(&seal->sodium, &ciphers->rx, link->suite, link->rx_key);
     }
-    if (link->encrypts) {
+    if (cipher_message_is_long(message)) {
         cipher_prepare_bulk(&seal->sodium, &ciphers->tx, link->tx_key);
         cipher_prepare_bulk(&seal->sodium, &ciphers->rx, link->rx_key);
     }

@@ -66,10 +66,9 @@ static void flip_each_bit(struct seal_host *host, struct datagram *datagram)
     }
 }
 
-static void long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(void **state)
+static void exchange_long_frames(uint32_t variant)
 {
-    (void)state;
-    choose_variant(1);
+    choose_variant(variant);
     if (node->sodium.bulk.expand == NULL) {
         print_message("intel-ipsec-mb is not installed\n");
         skip();
@@ -79,7 +78,10 @@ static void long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(vo
     assert_true(seal_facts(node->layer).has_bulk_aes);
     assert_false(seal_facts(peer->layer).has_bulk_aes);
     assert_int_equal(exchange(peer, node, WIRE_STATUS), 1);
-    for (uint32_t i = 2 * BULK_AES_BYTES_MIN; i < 2 * 1500; i++) { /* Each length, both ways. */
+    const struct link_ciphers *ciphers = &to_seal(node->layer)->state->ciphers[0];
+    assert_false(ciphers->tx.has_bulk_state || ciphers->rx.has_bulk_state);
+    /* Each length, both ways. */
+    for (uint32_t i = 2 * BULK_AES_ENCRYPTED_BYTES_MIN; i / 2 <= FRAME_BYTES_MAX; i++) {
         struct seal_host *from = i % 2 == 0 ? peer : node;
         struct seal_host *to = i % 2 == 0 ? node : peer;
         seal_world_frame(from, to, WIRE_ENTRY, &plain);
@@ -89,15 +91,21 @@ static void long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(vo
                sizeof plain.bytes);
         seal_host_send(from, &plain);
         struct datagram sealed = take(WIRE_ENTRY);
-        if (to == node && plain.bytes == 2 * BULK_AES_BYTES_MIN) {
+        if (to == node && plain.bytes == BULK_AES_READABLE_BYTES_MIN + 1) {
             flip_each_bit(to, &sealed);
         }
         assert_int_equal(seal_host_receive(to, &sealed), 1);
         assert_memory_equal(to->accepted.data + WIRE_HEADER_BYTES, plain.data + WIRE_HEADER_BYTES,
                             plain.bytes - WIRE_HEADER_BYTES);
     }
-    const struct link_ciphers *ciphers = &to_seal(node->layer)->state->ciphers[0];
     assert_true(ciphers->tx.has_bulk_state && ciphers->rx.has_bulk_state);
+}
+
+static void long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(void **state)
+{
+    (void)state;
+    exchange_long_frames(0); /* Only authenticated. */
+    exchange_long_frames(1); /* Encrypted. */
 }
 
 static uint64_t ticking_ns(void *context)
