@@ -32,7 +32,7 @@ packages_part_lint=(
     "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
 )
 packages_part_commands=("${packages_processes[@]}")
-packages_part_faults=("${packages_processes[@]}")
+packages_part_faults=("${packages_processes[@]}" xfsprogs)
 packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio valgrind)
 packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
