@@ -109,7 +109,7 @@ class Groups(CommandCase):
             return cost["servers_cpu_ns"] + cost["client_cpu_ns"]
 
         rates, costs, costs_apart, sums = [], [], [], []
-        for _ in range(9):
+        for _ in range(21):  # The ratio of one round varies by a fifth.
             both = self.run_json(*load, "--groups", "2", "--cpu", ",".join(cpus))
             apart = harness.together(lambda cpu: self.run_json(*load, "--cpu", cpu), cpus)
             one = self.run_json(*load, "--cpu", cpus[0])

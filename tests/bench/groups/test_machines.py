@@ -8,6 +8,7 @@ import statistics
 import subprocess
 import sys
 import time
+from unittest import mock
 
 import harness
 from harness import cluster, network
@@ -123,14 +124,18 @@ class Machines(harness.Case):
 
     @harness.part("measure")
     def test_one_client_is_faster_on_af_xdp_than_on_a_socket(self):
-        self.prepare(CONFIG.replace("groups = 2", "") + "durability = memory\n", 1)
+        """The cluster has one node. Three nodes and the client would take turns on two CPUs, and
+        the order of their turns changes the p50 by more than the client's port does."""
+        self.enterContext(mock.patch.dict(HOSTS, node=["node1"]))
+        config = re.sub(r"groups = 2|\[node [23]\][^[]*", "", CONFIG)
+        self.prepare(config + "durability = memory\n", 1)
         self.net.do(self.net.switch, ["ip", "-batch", "-"], "link add segment up type bridge\n" +
                     "".join(f"link set {cable} master segment\n" for cable in self.cables))
         self.set_up_cluster(skipped="format|floor")
         load = "thole bench run -c cluster.ini --closed --duration 500ms --warmup 200ms " \
                "--no-floor --json"
         found = {"": [], "--net af_xdp:eth1 --address 10.0.1.21": []}
-        for _ in range(7):
+        for _ in range(21):
             for flags, values in found.items():
                 output = self.start("generator1", f"{load} {flags}").communicate()[0]
                 values.append(json.loads(output)["latency_ns"]["response"]["p50"] / 1e3)

@@ -114,10 +114,11 @@ class Cost(cluster.Case):
                 summarize(f"{durability}, MB/s", throughput))
 
     def test_keys_cost_a_durable_cluster_little(self):
-        latency, throughput = self.measure("dsync", 1200, 18)
+        latency, throughput = self.measure("dsync", 1200, 48)
+        for mode, share in [("authenticated", 0.8), ("encrypted", 0.7)]:
+            with self.subTest(mode):
+                self.assertGreaterEqual(throughput[mode], share)
         self.assertLessEqual(latency["authenticated"], 1.03)
-        self.assertGreaterEqual(throughput["authenticated"], 0.8)
-        self.assertGreaterEqual(throughput["encrypted"], 0.7)
 
     def test_keys_leave_a_cluster_in_memory_a_third_of_its_speed(self):
         latency, throughput = self.measure("memory", 300, 4)
