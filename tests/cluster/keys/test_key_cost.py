@@ -3,6 +3,10 @@
 Each figure is divided by that of the plain cluster in the same round. Two equal clusters differ by
 a tenth and more in one round, so the rounds are short and many. The clusters also exchange their
 modes, so each mode uses every log file. The nodes are processes on udp, with an MTU of 1500.
+
+On a host that pauses, each node moves to the common CPU at a random time and stays there
+(engine/node/cpu_sharing.h). So the rounds after one start are alike, and only more starts reduce
+the noise. Keys cost more once all nodes have moved; docs/performance.md has that figure.
 """
 import contextlib
 import itertools
@@ -100,13 +104,14 @@ class Cost(cluster.Case):
             return alternate(count,
                              lambda mode: writer_mb_per_s(clusters[mode], environments[mode]))
 
-    def measure(self, durability, latency_count, throughput_count):
+    def measure(self, durability, start_count, latency_count, throughput_count):
         clusters = [self.cluster(durability=durability, size="128MiB", segment="4MiB",
                                  storage="retention = 64MiB\n", extra="scrub = 0\n") for _ in MODES]
         self.is_durable = durability == "dsync"
         for made in clusters if self.is_durable else []:
             made.format()
         shifts = [dict(zip(MODES, clusters[at:] + clusters[:at])) for at in range(len(MODES))]
+        shifts *= start_count // len(shifts)
         latency = [one for shift in shifts for one in self.latency_rounds(shift, latency_count)]
         throughput = [one for shift in shifts
                       for one in self.throughput_rounds(shift, throughput_count)]
@@ -114,14 +119,14 @@ class Cost(cluster.Case):
                 summarize(f"{durability}, MB/s", throughput))
 
     def test_keys_cost_a_durable_cluster_little(self):
-        latency, throughput = self.measure("dsync", 1200, 48)
+        latency, throughput = self.measure("dsync", 12, 600, 18)
         for mode, share in [("authenticated", 0.8), ("encrypted", 0.7)]:
             with self.subTest(mode):
                 self.assertGreaterEqual(throughput[mode], share)
         self.assertLessEqual(latency["authenticated"], 1.03)
 
     def test_keys_leave_a_cluster_in_memory_a_third_of_its_speed(self):
-        latency, throughput = self.measure("memory", 300, 4)
+        latency, throughput = self.measure("memory", 3, 300, 4)
         self.assertLessEqual(latency["encrypted"], 3)
         self.assertGreaterEqual(throughput["encrypted"], 1 / 3)
 
