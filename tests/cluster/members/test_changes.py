@@ -50,6 +50,20 @@ class UnderLoad(Case):
               flush=True)
         return one.returncode, said
 
+    def repeat(self, arguments):
+        """Finish an interrupted change, as docs/operating/members.md says."""
+        made = self.made
+        done = made.member(*arguments)
+        if arguments[0] == "replace" and f"node {arguments[1]} is not a voter" in done.stderr:
+            number, address = arguments[2].split("=")
+            # Only then does the old voter leave before a node with another id votes.
+            self.assertEqual(address, made[int(arguments[1])].address, done.stderr)
+            self.assertNotEqual(number, arguments[1], done.stderr)
+            if made.roles().get(int(number)) != "learner":
+                self.assert_exit(made.member("add", arguments[2]), 0)
+            done = made.member("promote", number, "--wait", WAIT)
+        self.assert_exit(done, 0)
+
     def change(self, arguments, roles, victim=None):
         """Make a change while a node is killed, and repeat the command if it fails. `roles` are the
         roles that it changes; None is no member."""
@@ -67,7 +81,7 @@ class UnderLoad(Case):
             print(f"    {said}", end="", flush=True)
             self.traffic.wait_progress()
             if arguments[0] in ("replace", "move") or made.roles() != wanted:
-                self.assert_exit(made.member(*arguments), 0)
+                self.repeat(arguments)
         self.assertEqual(made.roles(), wanted)
         self.traffic.wait_progress()
 
@@ -179,6 +193,20 @@ class KillsLong(UnderLoad):
             with self.begin_command(arguments) as one:
                 one.kill()
             self.assert_exit(made.member(*arguments), 0)
+            made.enlist(new)
+            self.assert_voters(made)
+        self.traffic.finish()
+
+    def test_a_replacement_at_the_old_address_is_finished_after_each_step(self):
+        made = self.begin(3, "96MiB")
+        for number, is_added in [(4, False), (5, True)]:
+            old = made.followers()[0]
+            made.forget(old)
+            new = made.launch(number, address=old.address)
+            self.assert_exit(made.member("remove", old.number), 0)
+            if is_added:
+                self.assert_exit(made.member("add", new.argument), 0)
+            self.repeat(["replace", str(old.number), new.argument, "--wait", WAIT])
             made.enlist(new)
             self.assert_voters(made)
         self.traffic.finish()
