@@ -93,8 +93,8 @@ class Figures(Sides):
 
     def test_real_runs_are_compared(self):
         for side in "ab":
-            self.run_until(lambda result: result["valid"], *fixtures.REAL_RUN, "--log-size",
-                           "16MiB", "--no-floor", "--out", side)
+            self.run_until(lambda result: result["valid"] and result["achieved_per_s"] > 0,
+                           *fixtures.REAL_RUN, "--log-size", "16MiB", "--no-floor", "--out", side)
         pair, = self.pairs("--fail-if", "throughput<0.01")
         for side in "ab":
             saved = json.loads(fixtures.read(self.path(side, "result.json")))

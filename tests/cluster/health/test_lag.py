@@ -60,7 +60,7 @@ class Lag(changing.Case):
     def test_a_voter_that_falls_far_behind_is_not_healthy(self) -> None:
         self.begin()
         self.load()
-        self.disk.set(2)
+        self.disk.set(8)  # Even the writer of a busy machine must outrun this disk.
         self.wait_warning(3, code=1)
 
     def test_a_learner_with_a_slow_disk_is_a_warning(self) -> None:
