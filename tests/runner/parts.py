@@ -58,7 +58,7 @@ PARTS = {
     "commands": Part(6, "slow cases of the commands and of the benchmark, and the quick start"),
     "faults": Part(8, "long runs of clusters with faults, and 100,000 images of power cuts"),
     "network": Part(6, "every port and the lab, with faults; most cases skip without root"),
-    "measure": Part(17, "comparisons of rates and times, one at a time; needs an idle machine"),
+    "measure": Part(25, "comparisons of rates and times, one at a time; needs an idle machine"),
     "compat": Part(3, "clients, mixed clusters and upgrades with the released programs"),
     "tools": Part(2, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
     "peers": Part(3, "other systems, the examples of all help texts, the report in Chromium"),
