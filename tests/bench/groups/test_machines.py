@@ -125,7 +125,7 @@ class Machines(harness.Case):
     @harness.part("measure")
     def test_one_client_is_faster_on_af_xdp_than_on_a_socket(self):
         """The cluster has one node. Three nodes and the client would take turns on two CPUs, and
-        the order of their turns changes the p50 by more than the client's port does."""
+        their p50 then varies more between rounds than between the client's ports."""
         self.enterContext(mock.patch.dict(HOSTS, node=["node1"]))
         config = re.sub(r"groups = 2|\[node [23]\][^[]*", "", CONFIG)
         self.prepare(config + "durability = memory\n", 1)
