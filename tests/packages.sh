@@ -35,6 +35,7 @@ packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}" xfsprogs)
 packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio valgrind)
+packages_part_key_cost=("${packages_processes[@]}")
 packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd

@@ -111,6 +111,11 @@ class Verdicts(RunnerCase):
 
 
 class Order(RunnerCase):
+    def test_only_parts_that_compare_times_run_their_cases_alone(self):
+        for part, alone in [("measure", True), ("key_cost", True), ("faults", False)]:
+            chosen = plan.choose([self.program(part)], [part], [], once=False)
+            self.assertEqual({plan.job_of(choice).alone for choice in chosen}, {alone})
+
     def test_job_that_computes_runs_beside_one_that_waits(self):
         os.mkfifo(self.path("meet"))
         code, _ = self.run_jobs(shell("waits", "cat meet"),

@@ -70,7 +70,7 @@ foreach name, part : {
 endforeach
 python_tests += {'cluster_catch_up': {'file': cluster_files['catch_up'], 'suite': ['measure']}}
 python_tests += {
-  'cluster_key_cost': {'file': cluster_files['key_cost'], 'depends': speed_programs, 'suite': ['measure']},
+  'cluster_key_cost': {'file': cluster_files['key_cost'], 'depends': speed_programs, 'suite': ['key_cost']},
 }
 python_tests += {'cluster_alerts': {'file': cluster_files['alerts'], 'suite': ['tools']}}
 foreach name : ['findings', 'group_count', 'largest']

@@ -45,6 +45,7 @@ class Part:
     minutes: int
     covers: str
     runs: dict = None  # Suites by build. Without it: the suite of the part's name, with gcc.
+    alone: bool = False  # Nothing else runs beside one of its cases.
 
 
 PARTS = {
@@ -58,7 +59,10 @@ PARTS = {
     "commands": Part(6, "slow cases of the commands and of the benchmark, and the quick start"),
     "faults": Part(8, "long runs of clusters with faults, and 100,000 images of power cuts"),
     "network": Part(6, "every port and the lab, with faults; most cases skip without root"),
-    "measure": Part(25, "comparisons of rates and times, one at a time; needs an idle machine"),
+    "measure": Part(
+        19, "comparisons of rates and times, one at a time; needs an idle machine", alone=True),
+    "key_cost": Part(
+        7, "rates and times with and without keys; needs an idle machine", alone=True),
     "compat": Part(3, "clients, mixed clusters and upgrades with the released programs"),
     "tools": Part(2, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
     "peers": Part(3, "other systems, the examples of all help texts, the report in Chromium"),

@@ -6,7 +6,7 @@ import re
 from . import builds
 from .catalog import Case, Test
 from .job import Job
-from .parts import AGAINST_GCC, BUILDS, COMPUTES, EVERY_CPU, GCC, Build, runs_of
+from .parts import AGAINST_GCC, BUILDS, COMPUTES, EVERY_CPU, GCC, PARTS, Build, runs_of
 
 # A time limit only ends a test that hangs, so it leaves room for a slow and busy host.
 TIMEOUT_FACTOR = 5
@@ -73,7 +73,7 @@ def job_of(choice):
     return Job(
         f"{choice.title} {case.name}".rstrip(), command, env=env, workdir=moved(test.workdir),
         is_python=test.is_unittest, timeout_s=test.timeout_s * TIMEOUT_FACTOR,
-        priority=test.priority, alone=case.alone or choice.part == "measure",
+        priority=test.priority, alone=case.alone or PARTS[choice.part].alone,
         computes=bool(test.suites & {COMPUTES, EVERY_CPU}), every_cpu=EVERY_CPU in test.suites,
         sanitized=bool(build.sanitizer))
 

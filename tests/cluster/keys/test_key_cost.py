@@ -65,7 +65,7 @@ def summarize(name, rounds):
     return medians
 
 
-@harness.part("measure")
+@harness.part("key_cost")
 class Cost(cluster.Case):
     def setUp(self):
         super().setUp()
