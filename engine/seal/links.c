@@ -205,6 +205,10 @@ link_ciphers(struct seal *seal, const struct link *link, const struct cipher_mes
     ASSERT(link->state >= LINK_UNPROVEN);
     struct link_ciphers *ciphers = &seal->state->ciphers[slot_of(seal, link) % SEAL_CIPHERS];
     if (UNLIKELY(ciphers->link != link)) {
+        /* In these cases the new keys would overwrite only a part of the previous ones. */
+        if (ciphers->tx.has_bulk_state || ciphers->tx.suite != link->suite) {
+            seal->sodium.wipe(ciphers, sizeof *ciphers);
+        }
         ciphers->link = link;
         cipher_init(&seal->sodium, &ciphers->tx, link->suite, link->tx_key);
         cipher_init(&seal->sodium, &ciphers->rx, link->suite, link->rx_key);

@@ -293,6 +293,40 @@ static void the_child_of_a_fork_makes_a_session_of_its_own(void **state)
 }
 
 /* Whether the kernel leaves the mapping with this address out of core dumps. */
+static struct link *add_session(struct seal *seal, uint16_t port, enum suite suite)
+{
+    struct link *link = link_add(seal, (struct nic_address){0x0a000100u, port}, false);
+    link->suite = suite;
+    seal_random(seal, link->tx_key, sizeof link->tx_key);
+    seal_random(seal, link->rx_key, sizeof link->rx_key);
+    link_enter(seal, link, LINK_PROVEN);
+    return link;
+}
+
+static void a_session_leaves_no_key_in_the_ciphers_that_another_takes_over(void **state)
+{
+    (void)state;
+    const struct cipher_message messages[] = {{.data_bytes = 1}, {.data_bytes = FRAME_BYTES_MAX}};
+    const enum suite suites[] = {node->sodium.has_aes ? SUITE_AESGCM : SUITE_CHACHAPOLY,
+                                 SUITE_CHACHAPOLY};
+    node->config.clients_max = 2 * SEAL_CIPHERS;
+    for (uint32_t variant = 0; variant < 4; variant++) {
+        seal_host_restart(node);
+        struct seal *seal = to_seal(node->layer);
+        struct link *first = add_session(seal, 0, suites[0]);
+        struct link *second = NULL;
+        for (uint32_t port = 1; port <= SEAL_CIPHERS; port++) {
+            second = add_session(seal, (uint16_t)port, suites[variant / 2]);
+        }
+        struct link_ciphers fresh;
+        memcpy(&fresh, link_ciphers(seal, second, &messages[0]), sizeof fresh);
+        const struct link_ciphers *shared = link_ciphers(seal, first, &messages[variant % 2]);
+        assert_ptr_equal(link_ciphers(seal, second, &messages[0]), shared);
+        link_end(seal, first);
+        assert_memory_equal(shared, &fresh, sizeof fresh);
+    }
+}
+
 static bool is_not_dumped(const void *address)
 {
     FILE *maps = fopen("/proc/self/smaps", "re");
@@ -339,6 +373,8 @@ int main(void)
         cmocka_unit_test_setup(plain_frames_have_the_role_of_the_mode, reopen_world),
         cmocka_unit_test_setup(a_reply_has_the_form_of_the_latest_request, reopen_world),
         cmocka_unit_test_setup(the_child_of_a_fork_makes_a_session_of_its_own, reopen_world),
+        cmocka_unit_test_setup(a_session_leaves_no_key_in_the_ciphers_that_another_takes_over,
+                               reopen_world),
         cmocka_unit_test_setup(keys_and_sessions_are_left_out_of_core_dumps, reopen_world),
     };
     return cmocka_run_group_tests(tests, open_world, NULL);
