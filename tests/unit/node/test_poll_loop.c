@@ -1,6 +1,7 @@
 /* test_poll_loop.c: the poll loop: one set runs at a time, its clock stops with it, and every task
  * ends cleanly. Threads are real; the tests check orders and counts, no durations. */
 #define _GNU_SOURCE /* sched_getcpu() */
+#include "engine/base/clock.h"
 #include "engine/node/poll_loop.h"
 #include "tests/support/cmocka.h"
 
@@ -27,7 +28,7 @@ struct probe {
     bool closed_early; /* It was closed before it had stopped. */
     uint64_t opened_ns;
     uint64_t last_ns;
-    uint64_t jump_ns; /* The largest step of its clock. */
+    uint64_t lag_ns; /* How far its clock was behind the machine's at the latest poll. */
     _Atomic uint64_t polls;
 };
 
@@ -54,8 +55,7 @@ static uint32_t probe_poll(void *context, uint64_t now_ns)
     struct probe *probe = context;
     probe->wrong_thread |= !pthread_equal(probe->opened_on, pthread_self());
     probe->clock_fell |= now_ns < probe->last_ns;
-    uint64_t jump_ns = now_ns - probe->last_ns;
-    probe->jump_ns = jump_ns > probe->jump_ns ? jump_ns : probe->jump_ns;
+    probe->lag_ns = clock_now_ns() - now_ns;
     probe->last_ns = now_ns;
     if (probe->stops > 0 && probe->polls_to_stop > 0) {
         probe->polls_to_stop--;
@@ -290,9 +290,6 @@ static void clock_of_a_set_stops_while_the_set_does_not_run(void **state)
     poll_loop_select(&loop, 0);
     wait_polls(0, 100);
     poll_loop_select(&loop, POLL_LOOP_NONE);
-    for (uint32_t i = 0; i < 2; i++) {
-        probes[i].jump_ns = 0;
-    }
     nap(PAUSE_NS);
     poll_loop_select(&loop, 0);
     wait_polls(0, 100);
@@ -302,7 +299,7 @@ static void clock_of_a_set_stops_while_the_set_does_not_run(void **state)
     wait_polls(0, 100);
     poll_loop_stop(&loop);
     for (uint32_t i = 0; i < 2; i++) {
-        assert_true(probes[i].jump_ns < PAUSE_NS);
+        assert_true(probes[i].lag_ns >= 2 * PAUSE_NS);
         assert_false(probes[i].clock_fell);
         assert_true(probes[i].last_ns > probes[i].opened_ns);
     }
