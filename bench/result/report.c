@@ -341,10 +341,10 @@ static void print_floor(const struct result *result, FILE *out)
         return;
     }
     if (result_beats_floor(result)) {
-        fputs("\nthe floor is NOT VALID, because the system was faster: there is no ratio\n", out);
+        fputs("the floor is NOT VALID, because the system was faster: there is no ratio\n", out);
         return;
     }
-    fprintf(out, "\nresponse / floor:");
+    fprintf(out, "response / floor:");
     print_ratio(result, out, 50, false);
     print_ratio(result, out, 99, false);
     if (result->pauses.count > 0) {

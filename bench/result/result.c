@@ -270,8 +270,7 @@ void result_judge_latencies(struct result *result)
         return;
     }
     double at = result_percentiles[number].at;
-    char outside[RESULT_TEXT_BYTES] =
-        "too few records were outside pauses to measure it without them";
+    char outside[RESULT_TEXT_BYTES] = "unknown without";
     if (histogram_supports(result->outside, at)) {
         (void)snprintf(outside, sizeof(outside), "%.1f us without",
                        (double)histogram_percentile(result->outside, at) / 1e3);
