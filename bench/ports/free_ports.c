@@ -5,65 +5,111 @@
 
 #include <errno.h>
 #include <netinet/in.h>
+#include <stddef.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/un.h>
 #include <unistd.h>
 
-#define TRIES_MAX 1000u
+#define PORT_FIRST 10000u
+#define PORT_END   32000u
 
-/* Bind a socket to `port`, or for 0 to one that the kernel chooses. Returns the socket, or -errno.
- */
-static int bind_port(int type, uint16_t *port)
+/* A claim is a socket with a name in the abstract namespace, so the port itself stays free. */
+static int claims[FREE_PORTS_MAX * GROUPS_MAX];
+static uint32_t claim_count;
+
+/* Returns a socket that is bound to `address`, or -errno. */
+static int open_bound(int type, const struct sockaddr *address, size_t address_bytes)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    address.sin_port = htons(*port);
-    socklen_t address_bytes = sizeof address;
-    int descriptor = socket(AF_INET, type | SOCK_CLOEXEC, 0);
+    int descriptor = socket(address->sa_family, type | SOCK_CLOEXEC, 0);
     if (descriptor < 0) {
         return -errno;
     }
-    if (bind(descriptor, (struct sockaddr *)&address, sizeof address) != 0 ||
-        getsockname(descriptor, (struct sockaddr *)&address, &address_bytes) != 0) {
+    if (bind(descriptor, address, (socklen_t)address_bytes) != 0) {
         int error = errno;
         (void)close(descriptor);
         return -error;
     }
-    *port = ntohs(address.sin_port);
     return descriptor;
+}
+
+static void release_claims(uint32_t kept_count)
+{
+    while (claim_count > kept_count) {
+        (void)close(claims[--claim_count]);
+    }
+}
+
+/* Returns 0, -EADDRINUSE if the port is claimed or bound already, or another -errno. The claim
+ * comes first, because the probe would disturb the start of another run's server. */
+static int claim_port(int type, uint32_t port)
+{
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    int length = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "thole-port-%u", port);
+    int claim = open_bound(SOCK_DGRAM, (struct sockaddr *)&name,
+                           offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length);
+    if (claim < 0) {
+        return claim;
+    }
+    claims[claim_count++] = claim;
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    address.sin_port = htons((uint16_t)port);
+    int probe = open_bound(type, (struct sockaddr *)&address, sizeof address);
+    if (probe < 0) {
+        return probe;
+    }
+    (void)close(probe);
+    return 0;
+}
+
+/* Claim a server's ports in all groups, or none of them. Returns as claim_port(). */
+static int claim_groups(int type, uint32_t port, uint32_t group_count)
+{
+    uint32_t kept_count = claim_count;
+    for (uint32_t group = 0; group < group_count; group++) {
+        int error = claim_port(type, port + group * GROUP_PORT_STEP);
+        if (error != 0) {
+            release_claims(kept_count);
+            return error;
+        }
+    }
+    return 0;
+}
+
+static int
+find(int type, uint32_t count, uint32_t group_count, uint16_t *ports, struct fault *fault)
+{
+    ASSERT(count <= FREE_PORTS_MAX && group_count >= 1 && group_count <= GROUPS_MAX);
+    release_claims(0);
+    uint32_t span = PORT_END - PORT_FIRST - (group_count - 1) * GROUP_PORT_STEP;
+    uint32_t start = (uint32_t)getpid(); /* So that successive runs use different ports. */
+    uint32_t found = 0;
+    for (uint32_t i = 0; i < span && found < count; i++) {
+        uint32_t port = PORT_FIRST + (start + i) % span;
+        int error = claim_groups(type, port, group_count);
+        if (error == 0) {
+            ports[found++] = (uint16_t)port;
+        } else if (error != -EADDRINUSE) {
+            release_claims(0);
+            return fault_set(fault, FAULT_ENVIRONMENT,
+                             "cannot find a free port on 127.0.0.1: %s; %s", strerror(-error),
+                             error == -EMFILE ? "raise the limit with `ulimit -n`"
+                                              : "check that the device lo is up");
+        }
+    }
+    if (found < count) {
+        release_claims(0);
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "too few of the ports %u to %u are free on 127.0.0.1: stop other servers, "
+                         "or give fewer nodes or groups",
+                         PORT_FIRST, PORT_END - 1);
+    }
+    return 0;
 }
 
 int free_ports_find(int type, uint32_t count, uint16_t *ports, struct fault *fault)
 {
-    ASSERT(count <= FREE_PORTS_MAX);
-    int sockets[FREE_PORTS_MAX]; /* All stay open until the end, so that the ports differ. */
-    uint32_t found = 0;
-    for (; found < count; found++) {
-        ports[found] = 0;
-        sockets[found] = bind_port(type, &ports[found]);
-        if (sockets[found] < 0) {
-            fault_set(fault, FAULT_ENVIRONMENT,
-                      "cannot find a free port on 127.0.0.1: %s; check that the device lo is up",
-                      strerror(-sockets[found]));
-            break;
-        }
-    }
-    for (uint32_t i = 0; i < found; i++) {
-        (void)close(sockets[i]);
-    }
-    return found == count ? 0 : -ENOTSUP;
-}
-
-static bool groups_are_free(const uint16_t *ports, uint32_t node, uint32_t group_count)
-{
-    bool are_free = ports[node] + (group_count - 1) * GROUP_PORT_STEP <= UINT16_MAX;
-    for (uint32_t other = 0; other < node && group_count > 1; other++) {
-        are_free = are_free && ports[other] % GROUP_PORT_STEP != ports[node] % GROUP_PORT_STEP;
-    }
-    for (uint32_t group = 1; group < group_count && are_free; group++) {
-        uint16_t port = (uint16_t)(ports[node] + group * GROUP_PORT_STEP);
-        int descriptor = bind_port(SOCK_DGRAM, &port);
-        are_free = descriptor >= 0 && close(descriptor) == 0;
-    }
-    return are_free;
+    return find(type, count, 1, ports, fault);
 }
 
 int free_ports_find_nodes(uint32_t count,
@@ -71,18 +117,5 @@ int free_ports_find_nodes(uint32_t count,
                           uint16_t *ports,
                           struct fault *fault)
 {
-    for (uint32_t try = 0; try < TRIES_MAX; try++) {
-        if (free_ports_find(SOCK_DGRAM, count, ports, fault) != 0) {
-            return fault_errno(fault);
-        }
-        uint32_t node = 0;
-        while (node < count && groups_are_free(ports, node, group_count)) {
-            node++;
-        }
-        if (node == count) {
-            return 0;
-        }
-    }
-    return fault_set(fault, FAULT_ENVIRONMENT,
-                     "cannot find free ports on 127.0.0.1 for %u groups: give fewer", group_count);
+    return find(SOCK_DGRAM, count, group_count, ports, fault);
 }

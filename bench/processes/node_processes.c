@@ -1,6 +1,7 @@
 /* node_processes.c: see node_processes.h. */
 #include "bench/processes/node_processes.h"
 
+#include "bench/load/port_set.h"
 #include "bench/ports/free_ports.h"
 #include "engine/base/text/units.h"
 #include "engine/os/file.h"
@@ -46,6 +47,7 @@ static void print_config(FILE *file, const struct node_processes_config *config,
 static int create_config(struct node_processes *nodes, struct fault *fault)
 {
     uint16_t ports[VOTERS_MAX];
+    port_set_raise_descriptor_limit(); /* Each claimed port takes a descriptor. */
     if (free_ports_find_nodes(nodes->config.node_count, nodes->config.group_count, ports, fault) !=
         0) {
         return fault_errno(fault);

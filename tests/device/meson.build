@@ -17,6 +17,7 @@ device_tests = {
   'nic_socket_runs': [[net_socket, refusing_runs], []],
   'nic_cards': [[net, threads], []],
   'nic_eal': [[net], []],
+  'free_ports': [[], ['../../bench/ports/free_ports.c']],
   'inbox': [[net, threads], []],
   'nic_capture': [[net, threads], []],
   'disk': [[storage, uring, threads, failing_ring, assert_mock], ['disk_fixture.c']],

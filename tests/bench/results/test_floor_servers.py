@@ -16,13 +16,7 @@ REQUEST_BYTES, OTHER_BYTES = 128, 184  # The heads: bench/floor/floor_frame.c
 
 
 def free_addresses(count):
-    sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
-    for one in sockets:
-        one.bind(("127.0.0.1", 0))
-    addresses = [one.getsockname() for one in sockets]
-    for one in sockets:
-        one.close()
-    return addresses
+    return [("127.0.0.1", port) for port in harness.free_ports(count)]
 
 
 def listed(addresses):
