@@ -33,6 +33,27 @@ static int open_bound(int type, const struct sockaddr *address, size_t address_b
     return descriptor;
 }
 
+static struct sockaddr_in loopback(uint32_t port)
+{
+    return (struct sockaddr_in){.sin_family = AF_INET,
+                                .sin_port = htons((uint16_t)port),
+                                .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+}
+
+/* bind() can succeed while the device is down. connect() needs a route, and sends nothing. */
+static bool loopback_is_down(void)
+{
+    int probe = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (probe < 0) {
+        return false; /* The search reports why there is no socket. */
+    }
+    struct sockaddr_in address = loopback(PORT_FIRST);
+    bool is_down =
+        connect(probe, (struct sockaddr *)&address, sizeof address) != 0 && errno == ENETUNREACH;
+    (void)close(probe);
+    return is_down;
+}
+
 static void release_claims(uint32_t kept_count)
 {
     while (claim_count > kept_count) {
@@ -52,8 +73,7 @@ static int claim_port(int type, uint32_t port)
         return claim;
     }
     claims[claim_count++] = claim;
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    address.sin_port = htons((uint16_t)port);
+    struct sockaddr_in address = loopback(port);
     int probe = open_bound(type, (struct sockaddr *)&address, sizeof address);
     if (probe < 0) {
         return probe;
@@ -81,6 +101,10 @@ find(int type, uint32_t count, uint32_t group_count, uint16_t *ports, struct fau
 {
     ASSERT(count <= FREE_PORTS_MAX && group_count >= 1 && group_count <= GROUPS_MAX);
     release_claims(0);
+    if (loopback_is_down()) {
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "cannot reach 127.0.0.1: check that the device lo is up");
+    }
     uint32_t span = PORT_END - PORT_FIRST - (group_count - 1) * GROUP_PORT_STEP;
     uint32_t start = (uint32_t)getpid(); /* So that successive runs use different ports. */
     uint32_t found = 0;
@@ -91,10 +115,11 @@ find(int type, uint32_t count, uint32_t group_count, uint16_t *ports, struct fau
             ports[found++] = (uint16_t)port;
         } else if (error != -EADDRINUSE) {
             release_claims(0);
-            return fault_set(fault, FAULT_ENVIRONMENT,
-                             "cannot find a free port on 127.0.0.1: %s; %s", strerror(-error),
-                             error == -EMFILE ? "raise the limit with `ulimit -n`"
-                                              : "check that the device lo is up");
+            return fault_set(fault, FAULT_ENVIRONMENT, "cannot find a free port on 127.0.0.1: %s%s",
+                             strerror(-error),
+                             error == -EMFILE          ? "; raise the limit with `ulimit -n`"
+                             : error == -EADDRNOTAVAIL ? "; check that the device lo is up"
+                                                       : "");
         }
     }
     if (found < count) {

@@ -1,8 +1,9 @@
 /* free_ports.h: ports on 127.0.0.1 for the servers that a run starts.
  *
- * A server's port is unbound before its start and during a restart, and no other socket may take it
- * then. So the ports lie below 32768, where Linux by default starts the range for sockets that name
- * no port. The process also claims them against other runs, until its next search or its end.
+ * A port is unbound until its server starts or restarts, and no other socket may take it then. So
+ * the ports lie below 32768, where Linux by default starts the range for sockets that name no port.
+ * The process also claims them against other runs, until its next search or its end. Only one
+ * thread may search at a time.
  */
 #ifndef BENCH_PORTS_FREE_PORTS_H
 #define BENCH_PORTS_FREE_PORTS_H

@@ -38,6 +38,9 @@ static int execute(const struct child_config *config, const int streams[STREAM_C
     int copies[STREAM_COUNT]; /* A source may itself be one of the three targets. */
     for (int i = 0; i < STREAM_COUNT; i++) {
         copies[i] = fcntl(streams[i], F_DUPFD, STREAM_COUNT);
+        if (copies[i] < 0) {
+            return errno;
+        }
     }
     for (int i = 0; i < STREAM_COUNT; i++) {
         if (dup2(copies[i], i) < 0) {
@@ -128,8 +131,8 @@ int child_start(struct child *child, const struct child_config *config, struct f
         (void)close(messages);
     }
     if (error != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot start %.256s: %s", config->argv[0],
-                  strerror(error));
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot start %.256s: %s%s", config->argv[0],
+                  strerror(error), error == EMFILE ? "; raise the limit with `ulimit -n`" : "");
     }
     return -error;
 }

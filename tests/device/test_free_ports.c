@@ -45,20 +45,21 @@ static void search_skips_a_bound_port(void **state)
 static void other_run_skips_ports_that_are_not_bound_yet(void **state)
 {
     (void)state;
-    uint16_t ports[FREE_PORTS_MAX];
-    assert_int_equal(free_ports_find(SOCK_DGRAM, FREE_PORTS_MAX, ports, &fault), 0);
-    pid_t child = fork(); /* Its pid is near ours, and so is the start of its search. */
+    uint16_t first = 0;
+    uint16_t second = 0;
+    int ends[2];
+    assert_int_equal(free_ports_find(SOCK_DGRAM, 1, &first, &fault), 0);
+    assert_int_equal(pipe(ends), 0);
+    pid_t child = fork(); /* It inherits the claim, and holds it until the pipe closes. */
     if (child == 0) {
-        uint16_t port = 0;
-        bool differs = free_ports_find(SOCK_DGRAM, 1, &port, &fault) == 0;
-        for (uint32_t i = 0; i < FREE_PORTS_MAX; i++) {
-            differs = differs && port != ports[i];
-        }
-        _exit(differs ? 0 : 1);
+        char byte = 0;
+        _exit(close(ends[1]) == 0 && read(ends[0], &byte, 1) == 0 ? 0 : 1);
     }
-    int status = -1;
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_int_equal(status, 0);
+    assert_int_equal(free_ports_find(SOCK_DGRAM, 1, &second, &fault), 0);
+    assert_int_not_equal(second, first);
+    assert_int_equal(close(ends[0]), 0);
+    assert_int_equal(close(ends[1]), 0);
+    assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
 int main(void)

@@ -2,6 +2,7 @@
 """`thole bench failover`: short runs. test_failover_long.py has the bound on the outage."""
 import json
 import os
+import resource
 import signal
 import statistics
 import subprocess
@@ -99,6 +100,21 @@ class Failover(NodesCase):
             self.assert_exit(process, 3)
             self.assert_says(process, flag)
             self.assertEqual(process.stdout, "")
+
+    def test_a_lack_of_descriptors_is_named(self):
+        process = thole(*RUN, cwd=self.folder,
+                        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (12, 12)))
+        self.assert_exit(process, 3)
+        self.assert_says(process, "ulimit -n")
+
+    def test_a_loopback_that_is_down_is_named(self):
+        harness.need_programs("unshare")
+        place = harness.Place(["unshare", "--map-root-user", "--net"])
+        if place.run("true", capture_output=True).returncode != 0:
+            self.skipTest("this user may not create a network namespace")
+        process = thole(*RUN, place=place, cwd=self.folder)
+        self.assert_exit(process, 3)
+        self.assert_says(process, "lo is up")
 
 
 if __name__ == "__main__":
