@@ -73,11 +73,11 @@ class Machines(harness.Case):
                           outputs[-1] + self.messages(host) + self.messages("node1"))
         return outputs
 
-    def set_up_cluster(self, skipped="$^"):
+    def set_up_cluster(self, skipped="$^", start="thole start"):
         """Steps 1 and 2. Returns the commands of steps 3 and 4."""
         for kind, command in COMMANDS[:-2]:
             if not re.search(skipped, command):
-                self.enter(kind, command)
+                self.enter(kind, command.replace("thole start", start))
         return COMMANDS[-2][1], COMMANDS[-1][1]
 
     def measure(self, load, report):
@@ -125,25 +125,29 @@ class Machines(harness.Case):
     @harness.part("measure")
     def test_one_client_is_faster_on_af_xdp_than_on_a_socket(self):
         """The cluster has one node. Three nodes and the client would take turns on two CPUs, and
-        their p50 then varies more between rounds than between the client's ports."""
+        their p50 then varies more between rounds than between the client's ports. Node and client
+        are pinned. The rounds are short and compare the ports pair by pair, because the p50 of
+        one port can vary by a factor of two within the case."""
+        cpus = sorted(os.sched_getaffinity(0))
         self.enterContext(mock.patch.dict(HOSTS, node=["node1"]))
         config = re.sub(r"groups = 2|\[node [23]\][^[]*", "", CONFIG)
         self.prepare(config + "durability = memory\n", 1)
         self.net.do(self.net.switch, ["ip", "-batch", "-"], "link add segment up type bridge\n" +
                     "".join(f"link set {cable} master segment\n" for cable in self.cables))
-        self.set_up_cluster(skipped="format|floor")
-        load = "thole bench run -c cluster.ini --closed --duration 500ms --warmup 200ms " \
-               "--no-floor --json"
+        self.set_up_cluster(skipped="format|floor", start=f"thole start --cpu {cpus[0]}")
+        load = "thole bench run -c cluster.ini --closed --duration 100ms --warmup 100ms " \
+               f"--no-floor --json --cpu {cpus[-1]}"
         found = {"": [], "--net af_xdp:eth1 --address 10.0.1.21": []}
-        for _ in range(21):
+        for _ in range(51):
             for flags, values in found.items():
                 output = self.start("generator1", f"{load} {flags}").communicate()[0]
                 values.append(json.loads(output)["latency_ns"]["response"]["p50"] / 1e3)
         for flags, values in found.items():
             print(f"{flags or 'udp'}: p50 {statistics.median(values):.1f} us "
                   f"({min(values):.1f}..{max(values):.1f})")
-        socket_us, xdp_us = map(statistics.median, found.values())
-        self.assertLess(xdp_us, socket_us)
+        ratio = statistics.median(xdp_us / socket_us for socket_us, xdp_us in zip(*found.values()))
+        print(f"af_xdp / udp: {ratio:.2f}")
+        self.assertLess(ratio, 1)
 
 
 if __name__ == "__main__":
