@@ -12,7 +12,7 @@ bench_sources = files(
   'verify/log_client.c', 'verify/log_file.c', 'verify/verifier.c', 'verify/verify.c', 'verify/verify_logs.c',
   'readers/reader.c', 'readers/readers.c', 'readers/tally.c',
   'floor/floor.c', 'floor/floor_addresses.c', 'floor/floor_client.c', 'floor/floor_frame.c',
-  'floor/floor_nodes.c', 'floor/floor_run.c', 'floor/floor_server.c',
+  'floor/floor_nodes.c', 'floor/floor_payload.c', 'floor/floor_run.c', 'floor/floor_server.c',
   'processes/node_processes.c', 'processes/run_folder.c',
   'targets/flush_call.c', 'targets/flush_trace.c', 'targets/line_client.c', 'targets/line_stream.c',
   'targets/programs.c', 'targets/proof.c', 'targets/servers.c', 'targets/target_sender.c', 'targets/tcp_meter.c',

@@ -5,6 +5,7 @@
 #define _DEFAULT_SOURCE /* mkstemp */
 #include "bench/commands/floor_command.h"
 #include "bench/floor/floor_disk.h"
+#include "bench/floor/floor_payload.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 #include "engine/node/poll_loop.h"
@@ -19,11 +20,11 @@
 #define FILE_BYTES (64u * 1024u * 1024u)
 #define FILE_NAME  "thole-floor-XXXXXX"
 
-static _Alignas(PAGE_BYTES) uint8_t payload[ENTRY_BYTES_MAX];
-
 /* Keep `row->depth` writes in flight for the time of a row. */
-static void
-measure_row(struct floor_disk *disk, const struct floor_options *options, struct floor_row *row)
+static void measure_row(struct floor_disk *disk,
+                        const uint8_t *payload,
+                        const struct floor_options *options,
+                        struct floor_row *row)
 {
     ASSERT(row->depth <= FLOOR_DEPTH_MAX);
     struct idle idle;
@@ -59,19 +60,25 @@ static int measure_file(const struct floor_options *options,
 {
     static const uint32_t sizes[] = {PAGE_BYTES, ENTRY_BYTES_MAX};
     static const uint32_t depths[] = {1, 4};
+    struct mem mem;
+    if (mem_open_huge(&mem, floor_payload_memory_bytes()) != 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the floor");
+    }
     struct floor_disk *disk = NULL;
     if (disk_file_create(path, FILE_BYTES, fault) != 0 ||
         floor_disk_open(&disk, path, -1, fault) != 0) {
+        mem_close(&mem);
         return fault_errno(fault);
     }
-    memset(payload, 0xa5, ENTRY_BYTES_MAX);
+    const uint8_t *payload = floor_payload_alloc(&mem);
     for (rows->count = 0; rows->count < FLOOR_ROWS_MAX; rows->count++) {
         struct floor_row *row = &rows->rows[rows->count];
         row->bytes = sizes[rows->count / 2];
         row->depth = depths[rows->count % 2];
-        measure_row(disk, options, row);
+        measure_row(disk, payload, options, row);
     }
     floor_disk_close(disk);
+    mem_close(&mem);
     return 0;
 }
 

@@ -6,11 +6,10 @@
  */
 #include "bench/floor/floor.h"
 
+#include "bench/floor/floor_payload.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
-
-#include <string.h>
 
 /* The cookie of a write has the id of its first round or probe, their count, and its owner: the
  * number of the node that leads the rounds, or OWNER_PROBE. */
@@ -21,7 +20,7 @@
 
 uint64_t floor_memory_bytes(void)
 {
-    return FLOOR_REQUESTS_MAX * sizeof(struct floor_request) + ENTRY_BYTES_MAX + 4 * PAGE_BYTES;
+    return floor_payload_memory_bytes() + FLOOR_REQUESTS_MAX * sizeof(struct floor_request);
 }
 
 void floor_init(struct floor *floor, struct mem *mem, const struct floor_config *config)
@@ -31,8 +30,7 @@ void floor_init(struct floor *floor, struct mem *mem, const struct floor_config 
     ASSERT(config->leader < config->node_count);
     ASSERT(floor_head_bytes(FLOOR_REPLY) <= floor_head_bytes(FLOOR_REQUEST));
     *floor = (struct floor){.config = *config};
-    floor->payload = mem_alloc(mem, "floor: payload", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
-    memset(floor->payload, 0xa5, ENTRY_BYTES_MAX);
+    floor->payload = floor_payload_alloc(mem);
     floor->requests =
         mem_alloc(mem, "floor: requests", FLOOR_REQUESTS_MAX, sizeof(struct floor_request), 64);
     for (uint32_t i = 0; i < config->node_count; i++) {

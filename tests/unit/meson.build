@@ -48,6 +48,7 @@ unit_tests = {
   'bench': {
     'bench_arithmetic': [bench],
     'bench_cost': [bench],
+    'bench_floor': [bench],
     'bench_intervals': [bench],
     'bench_ledger': [bench],
     'bench_load': [bench],
