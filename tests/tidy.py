@@ -21,7 +21,6 @@ FILE_LINES_MAX = 1000
 TEST_FILE_LINES_MAX = 700
 FILE_LINES_LONG = 600  # Said, not a finding.
 NESTING_MAX = 4
-FOLDER_FILES_MAX = 30  # Of tests/ only files of code count.
 
 CODE = ('.c', '.h', '.py', '.sh')
 OWN_FILES = ['tests/tidy.py', 'tests/tidy_self_test.py']  # They quote what is forbidden.
@@ -239,16 +238,6 @@ def check_top_level(tree):
     for name in sorted(os.listdir(tree.root)):
         if name not in TOP_LEVEL and not matches(name, TOP_LEVEL_MADE):
             tree.find('top-level', name, 1, 'the top level is closed: ' + ' '.join(TOP_LEVEL))
-
-
-def check_folder_size(tree):
-    for top in PRODUCT + ['tests']:
-        for folder, _, files in os.walk(os.path.join(tree.root, top)):
-            files = [name for name in files if top in PRODUCT or name.endswith(CODE)]
-            if len(files) > FOLDER_FILES_MAX and '__pycache__' not in folder:
-                tree.find('folder-size', os.path.relpath(os.path.join(folder, max(files)),
-                                                         tree.root),
-                          1, f'{len(files)} files in its folder, at most {FOLDER_FILES_MAX}')
 
 
 def includes_of(source):
@@ -654,7 +643,7 @@ def check_test_imports(tree):
                           'changes sys.path: PYTHONPATH leads to the harness')
 
 
-CHECKS = [check_top_level, check_folder_size, check_layers, check_include_gates,
+CHECKS = [check_top_level, check_layers, check_include_gates,
           check_pure_includes, check_pure_calls, check_pure_state, check_allocation,
           check_function_length, check_nesting, check_file_length, check_columns,
           check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,

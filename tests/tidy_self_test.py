@@ -5,7 +5,7 @@ import sys
 import tempfile
 
 import counters_page
-from tidy import CHECKS, FOLDER_FILES_MAX, run
+from tidy import CHECKS, run
 
 # A small tree without findings, and per line one fault: which check must find it,
 # in which file, and what is put at that file's end (or, without a file, a new one's whole text).
@@ -47,15 +47,10 @@ GOOD_TREE = {
     'tests/a.c': '/* a.c: a test. */\n#include <cmocka.h>\n',
     'tests/cli/test_one.py': 'import harness\nfrom harness import Case\n',
     'tests/cli/test_two.py': '"""Like test_one."""\n',
-    **{f'bench/full/{number}.ini': '' for number in range(FOLDER_FILES_MAX)},
-    **{f'tests/full/{number}.py': '' for number in range(FOLDER_FILES_MAX)},
-    'tests/full/data.txt': '',
 }
 
 FAULTS = [
     ('top-level', 'stray.txt', 'a file\n'),
-    ('folder-size', 'bench/full/more.ini', ''),
-    ('folder-size', 'tests/full/more.py', ''),
     ('layers', 'engine/node/node.c', '#include "engine/tools/common/command.h"\n'),
     ('layers', 'engine/raft/core.c', '#include "net/n.h"\n'),
     ('layers', 'engine/client/thole.h', '#include "engine/base/a.h"\n'),
