@@ -54,6 +54,7 @@ PARTS = {
         "power cuts, real processes with faults, DPDK ports, the commands, the library, and what "
         "released versions stored",
         {GCC: ["default", "heavy_unit"], ASAN: ["unit", "hashes"]}),
+    "ci": Part(1, "further cases for continuous integration"),
     "lint": Part(
         3, "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
     "commands": Part(6, "slow cases of the commands and of the benchmark, and the quick start"),

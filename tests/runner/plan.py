@@ -88,7 +88,7 @@ def jobs(chosen):
     for choice in chosen:
         for build in builds_of(choice):
             targets.setdefault(build, set()).update(choice.test.targets)
-    first = min(targets, key=BUILDS.index)  # Every test waits for a build, so this one hurries.
+    first = min(targets, key=BUILDS.index, default=None)  # Every test waits for it.
     built = {
         build: Job(f"build with {build.name}", builds.build_command(build, targets[build]),
                    timeout_s=BUILD_TIMEOUT_S, computes=True, every_cpu=True, is_build=True,
