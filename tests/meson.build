@@ -42,7 +42,7 @@ endforeach
 # assert_fail() by a function that ends a seed and not the program, and needs no DPDK.
 sim = executable(
   'sim',
-  'sim/chaos.c', 'sim/disk.c', 'sim/link.c', 'sim/main.c', 'sim/node.c', 'sim/queue.c', 'sim/run.c', 'sim/swarm.c',
+  'sim/faults/chaos.c', 'sim/disk.c', 'sim/link.c', 'sim/main.c', 'sim/node.c', 'sim/queue.c', 'sim/run.c', 'sim/swarm.c',
   'sim/upgrade.c',
   'sim/checks/answer.c', 'sim/checks/check.c', 'sim/checks/checkpoint.c', 'sim/checks/ledger.c',
   'sim/checks/final_disks.c', 'sim/checks/members_check.c',
@@ -52,10 +52,10 @@ sim = executable(
   'sim/commands/commands.c', 'sim/commands/examinations.c', 'sim/commands/requests.c',
   'sim/latency/application.c', 'sim/latency/events.c', 'sim/latency/measure.c', 'sim/latency/of_clients.c',
   'sim/latency/of_nodes.c',
-  'sim/modes/behind.c', 'sim/modes/corruption.c', 'sim/modes/full.c', 'sim/modes/keys.c', 'sim/modes/members.c',
-  'sim/modes/minority.c', 'sim/modes/mistakes.c', 'sim/modes/rollback.c', 'sim/modes/rot.c',
-  'sim/modes/stray_node.c',
-  'sim/time/age.c', 'sim/time/clocks.c', 'sim/time/time_check.c',
+  'sim/faults/behind.c', 'sim/faults/corruption.c', 'sim/faults/full.c', 'sim/faults/keys.c', 'sim/faults/members.c',
+  'sim/faults/minority.c', 'sim/faults/mistakes.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
+  'sim/faults/stray_node.c',
+  'sim/faults/age.c', 'sim/time/clocks.c', 'sim/time/time_check.c',
   view_sources,
   include_directories: root,
   link_with: [engine_lib, thole_objects, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],

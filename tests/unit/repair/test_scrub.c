@@ -1,5 +1,5 @@
 /* test_scrub.c: damaged ranges, and replicas whose disks are damaged while they run.
- * tests/sim/modes/rot.c has random damage. */
+ * tests/sim/faults/rot.c has random damage. */
 #include "engine/log/damaged_ranges.h"
 #include "engine/repair/scrub.h"
 #include "storage/layout/snapshot.h"
