@@ -146,8 +146,26 @@ int log_repair_recover(struct log_repair *repair, struct fault *fault)
     return 0;
 }
 
-/* Extend the prefix over the restored entries, and find the next hole. After the last one only a
- * recovery can judge the log. */
+/* Whether some of the damage that the last recovery found is left. If none is, a hole may be an
+ * interrupted write, which no node has. */
+static bool damage_remains(struct log_repair *repair)
+{
+    const struct recovery *found = &repair->found;
+    if (found->kind == RECOVER_DAMAGED) {
+        return found->mismatch_index != 0 || found->end_position < found->durable_position;
+    }
+    repair->scan.buffer_bytes = 0; /* The disk has newer bytes. */
+    for (uint64_t at = found->end_position; at < found->suspect_end; at += PAGE_BYTES) {
+        const uint8_t *page = scan_pages(&repair->scan, at, PAGE_BYTES);
+        if (scan_page_judge(&repair->scan.log, at, page).state == PAGE_BAD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Extend the prefix over the restored entries, and find the next hole. When the damage is gone,
+ * only a recovery can judge the log. */
 static int prefix_extend(struct log_repair *repair, struct fault *fault)
 {
     struct recovery *found = &repair->found;
@@ -170,10 +188,9 @@ static int prefix_extend(struct log_repair *repair, struct fault *fault)
     repair->scan.log.chunk_bytes = ENTRY_BYTES_MAX;
     repair->scan.buffer_bytes = 0;
     missing_find(repair);
+    bool continues = repair->state == LOG_REPAIR_WANTS && damage_remains(repair);
     int unavailable = disk_check(repair->disk, fault);
-    return unavailable != 0 || repair->state == LOG_REPAIR_WANTS
-               ? unavailable
-               : log_repair_recover(repair, fault);
+    return unavailable != 0 || continues ? unavailable : log_repair_recover(repair, fault);
 }
 
 /* Add this node's header. Its durable position is at most the one that recovery has proven: a
@@ -243,7 +260,7 @@ int log_repair_write(struct log_repair *repair, uint8_t *entry, struct fault *fa
     bool first = below.index <= found->start.last.index;
     bool joins =
         entry_id_compare(below, found->last) == 0 && header->position == found->end_position;
-    if (written > 0 && !first && !joins) {
+    if (written > 0 && !first && !joins && damage_remains(repair)) {
         want_entry(repair, below, header->position);
         return 0;
     }

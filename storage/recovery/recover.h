@@ -86,6 +86,7 @@ struct recovery {
     bool beyond_repair;
     uint32_t bad_pages;
     uint64_t bad_position; /* Of the first one; T if there is none. */
+    uint64_t suspect_end;  /* Of the last one that may have been acknowledged; 0: none. */
     uint64_t window_end;   /* No readable entry at or above it counts. */
     /* With recover_config.inspect: the code of the fault with which a node refuses this log; 0:
      * none. */

@@ -21,6 +21,7 @@ struct evidence {
 /* The pages from T to R, whose entries may have been acknowledged. */
 struct maybe_acked {
     struct entry_id last; /* Of the entries whose headers can be read. */
+    uint64_t bad_end;     /* Of the last bad page. */
     uint32_t bad_pages;
     uint32_t hidden_entries; /* Bad pages after `last` that may have begun an entry. */
 };

@@ -162,6 +162,7 @@ static void maybe_acked_extend(struct recover_run *run,
         run->r_is_found = true;
     } else if (judged.state == PAGE_BAD) {
         run->maybe_acked.bad_pages++;
+        run->maybe_acked.bad_end = position + PAGE_BYTES;
         run->maybe_acked.hidden_entries += !within_entry && may_begin_entry(run, position, page);
     }
 }

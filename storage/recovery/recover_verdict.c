@@ -112,6 +112,7 @@ void recover_judge(struct recover_run *run)
     found->window_end = recover_window_end(run);
     found->bad_pages = run->bad_below + run->bad_above;
     found->bad_position = found->bad_pages > 0 ? run->first_bad : found->end_position;
+    found->suspect_end = run->maybe_acked.bad_end;
     bool durable_gone = found->end_position < found->durable_position;
     if (durable_gone || found->mismatch_index != 0 || found->beyond_repair) {
         found->kind = RECOVER_DAMAGED;

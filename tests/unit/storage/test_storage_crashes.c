@@ -10,11 +10,13 @@
  *   1  A power cut alone leaves neither a suspect nor a damaged log.
  *   2  The prefix has no entry that was truncated or never written.
  *   3  A whole log has every acknowledged entry. Of any other log the true last entry, the vote
- * threshold and every known entry are right. 4  Recovery gives the same result twice and never an
- * older superblock than the replica has acted on. A damaged log is refused without a write. 5  A
- * superblock is refused only if both copies of a slot are corrupt. 6  A repair ends, and its
- * beginning changes only the incarnation. 7  The vote threshold covers every acknowledged entry
- * that an opening truncated.
+ *      threshold and every known entry are right.
+ *   4  Recovery gives the same result twice and never an older superblock than the replica has
+ *      acted on. A damaged log is refused without a write.
+ *   5  A superblock is refused only if both copies of a slot are corrupt.
+ *   6  A repair ends, at the latest when the log is whole. Its beginning changes only the
+ *      incarnation.
+ *   7  The vote threshold covers every acknowledged entry that an opening truncated.
  *
  * A whole log is opened and continues. Any other log is repaired with entries that some node had,
  * and then checked again. If no entry can repair it, it is opened with a vote threshold, or its
@@ -438,12 +440,27 @@ static enum check open_with_threshold(struct world *world, struct log_repair *lo
     return CHECK_OPEN;
 }
 
+static bool log_is_whole(struct world *world)
+{
+    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    const struct recover_config any = {.buffer = buffer};
+    struct recovery found;
+    struct fault fault = {0};
+    int result = recover(&world->model.disk, &any, &found, &fault);
+    ASSERT(result == 0);
+    return recover_is_whole(&found);
+}
+
 /* Give the repair the entries that it requests, if any node had them. */
 static enum check repair_entries(struct world *world, struct log_repair *log_repair)
 {
     static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     struct fault fault = {0};
     for (uint32_t i = 0; i < 4 * ENTRIES_MAX && log_repair->state == LOG_REPAIR_WANTS; i++) {
+        if (i > 0 && world->model.writes_until_death > 0 && log_is_whole(world)) {
+            violated(world, "6 the repair requests an entry although the log is whole");
+            return CHECK_VIOLATED;
+        }
         if (world->mix->lost_ppm == 0 && world_percent(world, 5)) {
             /* Whether it was committed or not, the vote threshold must be right. */
             log_repair_give_up(log_repair);
