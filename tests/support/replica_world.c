@@ -127,7 +127,7 @@ static void world_begin(struct world *w,
     assert_int_equal(result, 0);
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
         w->inner[i] = disk_memory_open(&w->disks, disk_bytes[i]);
-        world_format(w, i, 1000 + i);
+        world_format(w, i, WORLD_FIRST_STORE + i);
         replica_begin(w, i, retention_bytes);
     }
 }
@@ -259,6 +259,8 @@ static void client_receive(struct world *w)
         } else if (frame.header.kind == WIRE_CHANGE_REPLY) {
             w->change_reply = frame.change_reply;
             w->change_replies++;
+        } else if (frame.header.kind == WIRE_MEMBERS_REPLY) {
+            w->members_reply = frame.members_reply;
         } else if (frame.header.kind == WIRE_TRIM_REPLY) {
             w->trim_reply = frame.trim_reply;
         } else if (frame.header.kind == WIRE_POSITION_REPLY) {
@@ -439,12 +441,15 @@ struct wire_upgrade_reply world_ask_upgrade(struct world *w, uint32_t node, uint
     return w->upgrade_reply;
 }
 
-uint8_t world_ask_move(
-    struct world *w, uint32_t node, uint8_t member, const char *text, struct nic_address address)
+static uint8_t ask_change(struct world *w,
+                          uint32_t node,
+                          struct raft_change change,
+                          const char *text,
+                          struct nic_address address)
 {
     struct wire_frame frame = {
         .header = {.kind = WIRE_CHANGE, .token = 1},
-        .change = {.what = {.kind = RAFT_MOVE, .node = member},
+        .change = {.what = change,
                    .base_index = raft_configuration(replica_raft(w->replica[node]))->index,
                    .address = address},
         .payload = (const uint8_t *)text,
@@ -455,6 +460,34 @@ uint8_t world_ask_move(
     world_run(w, 1);
     assert_int_equal(w->change_replies, before + 1);
     return w->change_reply.outcome;
+}
+
+uint8_t world_ask_move(
+    struct world *w, uint32_t node, uint8_t member, const char *text, struct nic_address address)
+{
+    return ask_change(w, node, (struct raft_change){RAFT_MOVE, .node = member}, text, address);
+}
+
+void world_propose_change(struct world *w, struct raft_change change)
+{
+    char text[NIC_ADDRESS_BYTES] = "";
+    struct nic_address address = {0};
+    if (change.kind == RAFT_ADD) {
+        address = w->net.ports[change.node - 1].nic.self;
+        (void)nic_address_text(address, text);
+    }
+    uint32_t leader = world_wait_leader(w);
+    for (uint32_t i = 0; ask_change(w, leader, change, text, address) != RAFT_CHANGE_OK; i++) {
+        assert_true(i < 1000);
+        world_run_by(w, 1, WORLD_MS);
+    }
+}
+
+void world_change(struct world *w, struct raft_change change)
+{
+    world_propose_change(w, change);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_true(raft_accepts_configurations(replica_raft(w->replica[world_wait_leader(w)])));
 }
 
 uint64_t world_commit_index(struct world *w, uint32_t node)

@@ -7,13 +7,14 @@
 #include "storage/disks/disk_memory.h"
 #include "tests/support/loop_nic.h"
 
-#define WORLD_NODES      3u
-#define WORLD_CLUSTER    0x9f3c0a4e5b6d7788ull
-#define WORLD_STEP_NS    10000u
-#define WORLD_MS         1000000u
-#define WORLD_DISK_BYTES (16ull << 20)
-#define WORLD_DATE_NS    INT64_C(1800000000000000000)
-#define WORLD_CLIENT_ID  77u
+#define WORLD_NODES       3u
+#define WORLD_CLUSTER     0x9f3c0a4e5b6d7788ull
+#define WORLD_STEP_NS     10000u
+#define WORLD_MS          1000000u
+#define WORLD_DISK_BYTES  (16ull << 20)
+#define WORLD_DATE_NS     INT64_C(1800000000000000000)
+#define WORLD_CLIENT_ID   77u
+#define WORLD_FIRST_STORE 1000u /* Of node 1. The other nodes have the next ids. */
 
 /* A disk that returns no completions while it is held. */
 struct held_disk {
@@ -60,6 +61,7 @@ struct world {
     uint32_t upgrade_replies;
     struct wire_change_reply change_reply;
     uint32_t change_replies;
+    struct wire_members_reply members_reply;
     struct wire_trim_reply trim_reply;
     struct wire_position_reply position_reply;
     uint32_t open_replies;
@@ -146,6 +148,12 @@ struct wire_upgrade_reply world_ask_upgrade(struct world *w, uint32_t node, uint
  * as typed. */
 uint8_t world_ask_move(
     struct world *w, uint32_t node, uint8_t member, const char *text, struct nic_address address);
+
+/* Repeat the request for a change of the members until the leader has proposed it. */
+void world_propose_change(struct world *w, struct raft_change change);
+
+/* The same, and run for a second, in which the change must commit. */
+void world_change(struct world *w, struct raft_change change);
 
 uint64_t world_commit_index(struct world *w, uint32_t node);
 

@@ -142,6 +142,7 @@ unit_tests = {
     'replica_hostile': [engine],
     'replica_leadership': [engine],
     'replica_level': [engine],
+    'replica_old_disk': [engine],
     'replica_paths': [engine],
     'replica_pauses': [engine],
     'replica_reads': [engine],

@@ -149,6 +149,24 @@ static void send_list(struct replica *r,
     (void)outbox_flush(&r->outbox); /* The payload is on the stack. */
 }
 
+/* Whether a request comes from a member of `committed`, or from any other node that this one would
+ * follow. That configuration may lack a node that was added again, or its store id. */
+static bool is_from_node(const struct replica *r,
+                         const struct raft_configuration *committed,
+                         uint64_t store,
+                         struct nic_address from)
+{
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        uint32_t slot = configuration_slot(committed, node);
+        bool is_named = slot < committed->member_count && committed->members[slot].store == store;
+        if ((is_named || replica_knows(r, (struct raft_member){node, store})) &&
+            replica_is_address_of(r, node, from)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A member may run on an old disk, and only a committed configuration of this log proves that to
  * it. So it also gets the newest such one, unless that is `list`. */
 static void send_committed(struct replica *r,
@@ -160,15 +178,9 @@ static void send_committed(struct replica *r,
     if (!replica_is_committed(r, &own->core)) {
         own = replicated_configuration_before(&r->replicated);
     }
-    if (own == NULL || own == list->own || own->log_id == 0) {
-        return;
-    }
-    for (uint32_t i = 0; i < own->core.member_count; i++) {
-        const struct raft_member *member = &own->core.members[i];
-        if (member->store == frame->header.from_store &&
-            replica_is_address_of(r, member->id, from)) {
-            send_list(r, frame, from, &(struct member_list){&own->core, own, own->log_id, true});
-        }
+    if (own != NULL && own != list->own && own->log_id != 0 &&
+        is_from_node(r, &own->core, frame->header.from_store, from)) {
+        send_list(r, frame, from, &(struct member_list){&own->core, own, own->log_id, true});
     }
 }
 

@@ -70,6 +70,12 @@ struct node_addresses {
     uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
 };
 
+/* The only voter waits for a learner that has reported later members; see own_log.c. */
+struct learner_wait {
+    uint64_t left_ns;     /* 0: the learner has reported none. */
+    uint64_t answered_ns; /* When it last answered. */
+};
+
 /* What other nodes have reported about the members; see discovery.c. */
 struct discovery {
     struct raft_report report; /* The accepted one; no members: none. */
@@ -80,9 +86,9 @@ struct discovery {
     uint64_t round_ns;         /* When the next round of queries is due. */
     uint64_t alone_ns;         /* When the only voter asks the other nodes next. */
     raft_set unanswered; /* Learners of the only voter that have not answered since it started. */
-    uint64_t wait_end_ns[NODE_ID_MAX + 1]; /* A second after one first reported later members. */
-    uint64_t query_ns[NODE_ID_MAX + 1];    /* When an unknown sender may be queried again. */
-    uint64_t verify_ns[NODE_ID_MAX + 1];   /* The same for replica_verify_addresses(). */
+    struct learner_wait waits[NODE_ID_MAX + 1];
+    uint64_t query_ns[NODE_ID_MAX + 1];  /* When an unknown sender may be queried again. */
+    uint64_t verify_ns[NODE_ID_MAX + 1]; /* The same for replica_verify_addresses(). */
 };
 
 /* The newest frame with a peer's id that came from another address than the configured one. */

@@ -115,17 +115,23 @@ void replica_check_superseded(struct replica *r, const struct log_claim *claim)
 }
 
 /* A later configuration that stays uncommitted may be one that a crash has taken from this log. The
- * learner's report of the one before it follows, and must not end the wait. */
+ * learner's report of the one before it follows, and must not end the wait. If that one is later
+ * too, no crash explains it, and the wait begins again. That report may be lost, so the wait takes
+ * several answers, however long the learner is silent between them. */
 void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim)
 {
-    uint64_t *wait_end_ns = &r->members->discovery.wait_end_ns[learner];
+    struct learner_wait *wait = &r->members->discovery.waits[learner];
     if (!set_has(r->members->discovery.unanswered, learner)) {
         return;
     }
-    if (is_later(r, claim) && *wait_end_ns == 0) {
-        *wait_end_ns = r->context.now_ns + IDENTITY_PATIENCE_NS;
-    }
-    if (r->context.now_ns >= *wait_end_ns && !(is_later(r, claim) && claim->committed)) {
+    uint64_t silent_ns = r->context.now_ns - wait->answered_ns;
+    uint64_t counted_ns = silent_ns < IDENTITY_WAIT_MAX_NS ? silent_ns : IDENTITY_WAIT_MAX_NS;
+    wait->answered_ns = r->context.now_ns;
+    if (is_later(r, claim) && (claim->committed || wait->left_ns == 0)) {
+        wait->left_ns = IDENTITY_PATIENCE_NS;
+    } else if (counted_ns < wait->left_ns) {
+        wait->left_ns -= counted_ns;
+    } else {
         r->members->discovery.unanswered &= ~set_of(learner);
     }
 }

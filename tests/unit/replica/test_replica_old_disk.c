@@ -1,0 +1,153 @@
+/* test_replica_old_disk.c: node 1 starts on a disk from the time when it was the only voter, and
+ * node 2 its learner. It must not replicate to a node 2 that has followed later leaders. */
+#include "engine/raft/quorum.h"
+#include "engine/wire/layout.h"
+#include "tests/support/log_space.h"
+
+#define PATIENCE_MS (IDENTITY_PATIENCE_NS / WORLD_MS)
+
+static _Alignas(PAGE_BYTES) uint8_t old_disk[WORLD_DISK_BYTES];
+
+/* Frames between the nodes since node 1 has its old disk. */
+static struct traffic {
+    uint32_t append_count; /* From node 1. */
+    uint32_t list_count;   /* Lists of members that have reached node 1, ... */
+    uint32_t list_max;     /* ... and how many may. */
+} traffic;
+
+static bool
+watch_frames(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    const struct world *w = context;
+    const struct nic_address first = w->net.ports[0].nic.self;
+    uint8_t kind = data[offsetof(struct header_layout, kind)];
+    traffic.append_count += kind == WIRE_APPEND && nic_address_equal(from, first);
+    bool is_list = kind == WIRE_MEMBERS_REPLY && nic_address_equal(to, first);
+    bool is_lost = is_list && traffic.list_count == traffic.list_max;
+    traffic.list_count += is_list && !is_lost;
+    return is_lost;
+}
+
+/* Read node 1's disk into `old_disk`, or write it back. */
+static void copy_disk(struct world *w, enum disk_op op)
+{
+    struct disk_done done;
+    while (w->inner[0]->in_flight > 0) {
+        world_run(w, 1);
+    }
+    for (uint64_t at = 0; at < WORLD_DISK_BYTES; at += PAGE_BYTES) {
+        const struct disk_io io = {
+            .op = op, .offset = at, .buffer = old_disk + at, .bytes = PAGE_BYTES};
+        assert_int_equal(disk_submit(w->inner[0], &io, 1), 1);
+        assert_int_equal(disk_poll(w->inner[0], &done, 1), 1);
+    }
+}
+
+static int open_with_a_learner(void **state)
+{
+    const raft_set files[WORLD_NODES] = {set_of(1), set_of(1) | set_of(2), set_of(2) | set_of(3)};
+    struct world *w = world_open_members(files);
+    isolate(w, 0); /* Before its first record it refuses appends if other nodes send to it. */
+    (void)world_wait_leader(w);
+    isolate(w, WORLD_NODES);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
+    copy_disk(w, DISK_READ);
+    *state = w;
+    return 0;
+}
+
+static int close_world(void **state)
+{
+    world_close(*state);
+    return 0;
+}
+
+/* Node 2 replaces node 1, and adds it again with this store id. The promotion of node 1 stays
+ * uncommitted, so only node 2's configuration before it shows that the disk is old. */
+static void exchange_roles(struct world *w, uint64_t store)
+{
+    world_change(w, (struct raft_change){RAFT_REPLACE, .node = 2, .old = 1});
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 1, .store = store});
+    world_propose_change(w, (struct raft_change){RAFT_PROMOTE, .node = 1});
+    isolate(w, 0);
+    world_run_by(w, 10, WORLD_MS);
+}
+
+static void start_on_the_old_disk(struct world *w, uint32_t list_max)
+{
+    const struct raft *second = replica_raft(w->replica[1]);
+    assert_true(raft_configuration(second)->index > raft_commit_index(second));
+    copy_disk(w, DISK_WRITE);
+    traffic = (struct traffic){.list_max = list_max};
+    w->net.lose = watch_frames;
+    w->net.context = w;
+    world_restart(w, 0);
+    world_run_by(w, 3 * PATIENCE_MS, WORLD_MS);
+}
+
+static void old_disk_gets_its_proof_from_a_configuration_without_its_store(void **state)
+{
+    struct world *w = *state;
+    exchange_roles(w, 0);
+    start_on_the_old_disk(w, UINT32_MAX);
+    assert_int_equal(traffic.append_count, 0);
+    assert_true(status_of(w, 0).is_superseded);
+}
+
+/* Each request gets two lists, and the proof is the second one. */
+static void silence_of_a_learner_does_not_end_the_wait_for_a_proof(void **state)
+{
+    struct world *w = *state;
+    exchange_roles(w, WORLD_FIRST_STORE);
+    start_on_the_old_disk(w, 1);
+    traffic.list_max = 2;
+    world_run_by(w, PATIENCE_MS, WORLD_MS);
+    assert_int_equal(traffic.list_count, 2);
+    assert_false(status_of(w, 0).is_superseded);
+    traffic.list_max = UINT32_MAX;
+    world_run_by(w, PATIENCE_MS, WORLD_MS);
+    assert_int_equal(traffic.append_count, 0);
+    assert_true(status_of(w, 0).is_superseded);
+}
+
+/* Node 2 was a voter before the copy, so node 1 cannot tell which of them has the old disk. */
+static void learner_that_reports_later_committed_members_is_never_led(void **state)
+{
+    struct world *w = *state;
+    world_change(w, (struct raft_change){RAFT_PROMOTE, .node = 2});
+    world_change(w, (struct raft_change){RAFT_REMOVE, .node = 2});
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
+    copy_disk(w, DISK_READ);
+    exchange_roles(w, WORLD_FIRST_STORE);
+    start_on_the_old_disk(w, UINT32_MAX);
+    assert_int_equal(status_of(w, 0).role, RAFT_LEADER);
+    assert_int_equal(traffic.append_count, 0);
+}
+
+/* The disk lacks only a write that had not completed, as after a power cut. */
+static void learner_is_led_again_after_a_crash_has_taken_its_promotion(void **state)
+{
+    struct world *w = *state;
+    world_propose_change(w, (struct raft_change){RAFT_PROMOTE, .node = 2});
+    isolate(w, 0);
+    world_run_by(w, 10, WORLD_MS);
+    start_on_the_old_disk(w, UINT32_MAX);
+    assert_int_equal(raft_configuration(replica_raft(w->replica[1]))->learners, set_of(2));
+    assert_int_equal(world_commit_index(w, 1), world_commit_index(w, 0));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            old_disk_gets_its_proof_from_a_configuration_without_its_store, open_with_a_learner,
+            close_world),
+        cmocka_unit_test_setup_teardown(silence_of_a_learner_does_not_end_the_wait_for_a_proof,
+                                        open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(learner_that_reports_later_committed_members_is_never_led,
+                                        open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(learner_is_led_again_after_a_crash_has_taken_its_promotion,
+                                        open_with_a_learner, close_world),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
