@@ -147,6 +147,7 @@ unit_tests = {
     'replica_pauses': [engine],
     'replica_reads': [engine],
     'replica_recovery': [engine],
+    'replica_removal': [engine],
     'replica_report': [engine],
     'replica_retention': [engine],
     'replica_short_polls': [engine],

@@ -227,6 +227,24 @@ static void client_keeps_a_forwarded_port_also_while_the_node_is_silent(void **s
     assert_true(is_at(3, 3));
 }
 
+/* The node at host 3 looks like a forwarded port of host 5, but runs on a copy of the disk. */
+static void client_leaves_a_silent_copy_if_the_leader_runs_where_its_log_expects_it(void **state)
+{
+    (void)state;
+    char text[NIC_ADDRESS_BYTES];
+    hosts[3] = 5;
+    reply(3, 3);
+    search();
+    list.leader = 1;
+    logged = nic_address_text(nic_of(1)->self, text);
+    reply(1, 1);
+    search();
+    assert_int_equal(receive_requests(5), 1u << 3);
+    logged = nic_address_text(nic_of(5)->self, text);
+    reply(3, 5);
+    assert_true(is_at(3, 5));
+}
+
 static void client_does_not_presume_a_removed_node_to_lead(void **state)
 {
     (void)state;
@@ -344,6 +362,9 @@ int main(void)
             close_client),
         cmocka_unit_test_setup_teardown(client_keeps_a_forwarded_port_also_while_the_node_is_silent,
                                         open_confirmed, close_client),
+        cmocka_unit_test_setup_teardown(
+            client_leaves_a_silent_copy_if_the_leader_runs_where_its_log_expects_it, open_confirmed,
+            close_client),
         cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead,
                                         open_confirmed, close_client),
         cmocka_unit_test_setup_teardown(older_list_counts_only_from_the_leader_if_that_answers,

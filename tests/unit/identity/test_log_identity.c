@@ -108,6 +108,18 @@ static void nodes_without_a_log_are_not_waited_for_and_do_not_vote(void **state)
     assert_int_equal(log_identity_standing(&identity, 2), LOG_EMPTY);
 }
 
+static void first_choice_waits_for_nodes_that_were_empty_in_an_earlier_round(void **state)
+{
+    (void)state;
+    list.empty = true;
+    answer(1, 0, OURS, OURS);
+    list.empty = false;
+    (void)report(1, THEIRS);
+    assert_uses(0, 0, 0);
+    answer(1, 0, OURS, OURS);
+    assert_uses(1, OURS, 0x0c);
+}
+
 static void nodes_that_disagree_are_named_until_a_majority_decides(void **state)
 {
     (void)state;
@@ -312,6 +324,8 @@ int main(void)
         cmocka_unit_test_setup(majority_decides_at_once_and_the_first_reply_does_not, begin),
         cmocka_unit_test_setup(one_node_is_enough_a_second_after_its_first_reply, begin),
         cmocka_unit_test_setup(nodes_without_a_log_are_not_waited_for_and_do_not_vote, begin),
+        cmocka_unit_test_setup(first_choice_waits_for_nodes_that_were_empty_in_an_earlier_round,
+                               begin),
         cmocka_unit_test_setup(nodes_that_disagree_are_named_until_a_majority_decides, begin),
         cmocka_unit_test_setup(minority_never_replaces_the_log, begin),
         cmocka_unit_test_setup(majority_replaces_the_log_only_when_no_member_answers, begin),

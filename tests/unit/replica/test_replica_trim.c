@@ -1,5 +1,6 @@
 /* test_replica_trim.c: an operator trims a log that has no retention. */
 #include "engine/base/level.h"
+#include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
 
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
@@ -229,6 +230,39 @@ static void trim_below_one_that_has_just_committed_reports_the_new_start(void **
     world_close(w);
 }
 
+/* The nodes get each other's reports, but cannot elect a leader. */
+static bool
+lose_votes(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context;
+    (void)from;
+    (void)to;
+    return data[offsetof(struct header_layout, kind)] == WIRE_PRE_VOTE;
+}
+
+/* It may be the last node that has all sessions, and so the last one that can lead. */
+static void voter_with_a_full_log_discards_nothing_while_no_node_leads(void **state)
+{
+    (void)state;
+    const uint64_t disks[WORLD_NODES] = {WORLD_DISK_BYTES, SMALL_DISK_BYTES, WORLD_DISK_BYTES};
+    struct world *w = world_open_sizes(8192, 0, disks);
+    isolate_second(w);
+    uint32_t count = fill(w, 1000);
+    isolate(w, WORLD_NODES);
+    world_run_by(w, 3000, WORLD_MS); /* Node 2 fills its log. */
+    isolate_second(w);
+    assert_int_equal(trim(w, count), WIRE_TRIM_DONE);
+    w->net.lose = lose_votes;
+    world_restart(w, 0);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_true(status_of(w, 0).log_start_position > 0);
+    assert_int_equal(status_of(w, 1).log_start_position, 0);
+    w->net.lose = NULL;
+    world_run_by(w, 3000, WORLD_MS);
+    check_in_step(w);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +275,7 @@ int main(void)
         cmocka_unit_test(trim_commits_with_a_follower_whose_smaller_log_is_full),
         cmocka_unit_test(trim_is_refused_at_a_level_without_snapshots),
         cmocka_unit_test(leader_that_filled_its_log_as_a_follower_trims),
+        cmocka_unit_test(voter_with_a_full_log_discards_nothing_while_no_node_leads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
