@@ -27,8 +27,8 @@ packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
 # What each part of tests/run.sh needs beside the first two groups.
 packages_clang=(clang libclang-rt-dev lld)
 packages_processes=(dpdk e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
-packages_part_default=("${packages_clang[@]}" "${packages_processes[@]}" patch python3-dissononce)
-packages_part_ci=("${packages_processes[@]}" valgrind)
+packages_part_default=("${packages_processes[@]}" patch python3-dissononce)
+packages_part_ci=("${packages_clang[@]}" "${packages_part_default[@]}" valgrind)
 packages_part_lint=(
     "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
 )

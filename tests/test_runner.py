@@ -3,12 +3,14 @@ import contextlib
 import io
 import os
 import re
+import signal
 import subprocess
 import sys
 
 import harness
 from runner import ROOT, catalog, parts, plan
 from runner.job import Job
+from runner.load import Processes
 from runner.report import Report
 from runner.scheduler import Scheduler
 
@@ -86,6 +88,7 @@ class Verdicts(RunnerCase):
         code, lines = self.run_jobs(*(shell(f"job{number}", "true") for number in range(7)))
         self.assertEqual((code, lines[-1]), (0, "7 passed, 0 failed, 0 skipped"))
         self.assertEqual(sum(line.startswith("    job") for line in lines), 5)
+        self.assertRegex(lines[-2], r"\d+ min \d+ s, with \d+ s of CPU time")
 
     def test_job_that_hangs_fails(self):
         code, lines = self.run_jobs(shell("hangs", "exec sleep 1000", timeout_s=0.1))
@@ -111,10 +114,29 @@ class Verdicts(RunnerCase):
 
 
 class Order(RunnerCase):
-    def test_only_parts_that_compare_times_run_their_cases_alone(self):
-        for part, alone in [("measure", True), ("key_cost", True), ("faults", False)]:
-            chosen = plan.choose([self.program(part)], [part], [], once=False)
-            self.assertEqual({plan.job_of(choice).alone for choice in chosen}, {alone})
+    def test_job_that_computes_keeps_the_priority_of_the_runner(self):
+        script = "import os; print(os.sched_getscheduler(0), os.nice(0))"
+        job = Job("computes", [sys.executable, "-c", script], computes=True)
+        self.run_jobs(job)
+        self.assertEqual(job.output(), f"{os.sched_getscheduler(0)} {os.nice(0)}\n")
+
+    def test_load_has_the_children_of_a_job_and_no_other_process(self):
+        busy, quiet = shell("busy", "(while :; do :; done) & wait"), shell("quiet", "sleep 1000")
+        for job in busy, quiet:
+            job.start(self.folder)
+            self.addCleanup(job.reap, 0)
+            self.addCleanup(job.signal, signal.SIGKILL)
+        processes = Processes()
+        harness.wait_for(lambda: len(processes.descendants([busy.pid])) == 2, "the loop runs")
+        harness.wait_for(
+            lambda: [processes.runnable_threads([job.pid]) for job in (busy, quiet)] == [1, 0],
+            "the loop counts for its own job only")
+
+    def test_jobs_that_compute_use_every_cpu(self):
+        os.mkfifo(self.path("meet"))
+        code, _ = self.run_jobs(shell("reads", "cat meet", computes=True),
+                                shell("writes", "echo >meet", computes=True))
+        self.assertEqual(code, 0)
 
     def test_job_that_computes_runs_beside_one_that_waits(self):
         os.mkfifo(self.path("meet"))
@@ -137,13 +159,31 @@ class Order(RunnerCase):
 
 
 class Choosing(RunnerCase):
-    def names(self, test, in_parts, *words, once=False):
+    def names(self, test, in_parts, *words, once=False, without=()):
         return [f"{choice.title} {choice.case.name}"
-                for choice in plan.choose([test], in_parts, words, once)]
+                for choice in plan.choose([test], in_parts, words, once, without)]
 
     def test_mark_moves_a_case_but_not_one_of_a_variant(self):
         self.assertEqual(self.names(self.program("default"), ["measure"]), ["some Some.test_fails"])
         self.assertEqual(self.names(self.program("faults", parts.VARIANT), ["measure"]), [])
+
+    def test_case_that_moves_to_ci_stays_with_the_sanitizers(self):
+        self.assertEqual(parts.suites_after_mark({"default", "asan"}, "ci"), {"ci", "asan"})
+        self.assertEqual(parts.suites_after_mark({"default", "asan"}, "faults"), {"faults"})
+
+    def test_every_part_is_either_in_all_or_in_platforms(self):
+        self.assertCountEqual(parts.with_included(["all"]) + parts.with_included(["platforms"]),
+                              parts.PARTS)
+
+    def test_runs_without_the_earlier_part_add_up_to_all_and_repeat_nothing(self):
+        test = self.program("unit", "faults", "tsan")
+        steps = [self.names(test, ["default"]), self.names(test, ["ci"], without=["default"]),
+                 self.names(test, ["all"], without=["ci"])]
+        self.assertEqual(steps, [
+            ["some Shared", "some Some.test_passes"],
+            ["asan/some Shared", "asan/some Some.test_passes"],
+            ["some Some.test_fails", "tsan/some Shared", "tsan/some Some.test_passes"]])
+        self.assertEqual(sum(steps, []), self.names(test, ["all"]))
 
     def test_word_chooses_a_program_a_case_or_a_member_of_a_class(self):
         test = self.program("default")
@@ -164,17 +204,17 @@ class CommandLine(harness.Case):
         return subprocess.run([os.path.join(ROOT, "tests", "run.sh"), *arguments], text=True,
                               capture_output=True, check=False)
 
-    def test_help_has_every_part_with_at_most_20_minutes(self):
-        minutes = dict(re.findall(r"^  (\w+) +(\d+)  \S", self.run_sh("--help").stdout, re.M))
-        self.assertEqual(list(minutes), list(parts.PARTS))
-        self.assertLessEqual(max(map(int, minutes.values())), 20)
+    def test_help_has_every_part(self):
+        self.assertEqual(re.findall(r"^  ([a-z_]+)  ", self.run_sh("--help").stdout, re.M),
+                         list(parts.PARTS))
 
     def test_wrong_arguments_exit_with_2(self):
-        for arguments in (["lnit"], ["--al"], ["-k"], ["-k", " "]):
+        for arguments in (["lnit"], ["--al"], ["-k"], ["-k", " "], ["--without", "lnit"],
+                          ["lint", "--without", "ci"]):
             self.assert_exit(self.run_sh(*arguments), 2)
 
     def test_every_part_has_its_packages(self):
-        for name in parts.PARTS:
+        for name in filter(parts.runs_of, parts.PARTS):
             script = f"source tests/packages.sh; declare -p packages_part_{name}"
             subprocess.run(["bash", "-c", script], cwd=ROOT, check=True, capture_output=True)
 

@@ -1,8 +1,8 @@
 """What tests/run.sh does.
 
 parts.py says what each part runs in which build. catalog.py reads the tests from Meson, plan.py
-makes jobs of the chosen ones, scheduler.py decides when each starts, job.py runs it, and report.py
-prints the results.
+makes jobs of the chosen ones, scheduler.py decides from load.py when each starts, job.py runs it,
+and report.py prints the results.
 """
 import os
 

@@ -1,5 +1,6 @@
 """The command line of tests/run.sh."""
 import argparse
+import functools
 import os
 import signal
 import subprocess
@@ -8,26 +9,30 @@ import tempfile
 import textwrap
 
 from . import CPUS, ROOT, Failure, catalog, plan
-from .parts import PARTS
+from .parts import PARTS, runs_of, with_included
 from .report import Report
 from .scheduler import Scheduler
 
 DPKG_STATUS = "/var/lib/dpkg/status"
 DESCRIPTION = """\
 Install the Debian packages that the named parts lack, build their tests and run them. Without a
-part it runs `default`, which must pass before a change is done."""
+part it runs `default`, which must pass before each commit."""
 RESULTS = """\
-Each result is printed when it is known. Failures follow once more, then the five slowest tests, and
-last `N passed, N failed, N skipped`. The exit code is 1 if anything failed, 2 for a wrong argument,
-and 3 if packages cannot be installed. docs/internals/testing.md has the details."""
+Each result is printed when it is known. Failures follow once more, then the five slowest tests, the
+wall and CPU time, and last `N passed, N failed, N skipped`. The exit code is 1 if anything failed,
+2 for a wrong argument, and 3 if packages cannot be installed. docs/internals/testing.md has the
+details."""
 
 
 def parts_table():
-    lines = ["parts, with about the minutes that each takes on two cores from a fresh clone:"]
+    main_parts = ["parts, with the minutes that each aims at on two cores from a fresh clone:"]
+    others = ["", "the parts that they include:"]
     for name, part in PARTS.items():
-        lines.append(textwrap.fill(part.covers, 100, subsequent_indent=" " * 19,
-                                   initial_indent=f"  {name:<12}{part.minutes:>3}  "))
-    return "\n".join(lines)
+        text = part.covers + (f"; includes {', '.join(part.includes)}" if part.includes else "")
+        (main_parts if part.minutes else others).append(textwrap.fill(
+            text, 100, initial_indent=f"  {name:<12}{part.minutes or '':>3}  ",
+            subsequent_indent=" " * 19))
+    return "\n".join(main_parts + others)
 
 
 def parse(words):
@@ -35,7 +40,9 @@ def parse(words):
         prog="tests/run.sh", description=DESCRIPTION, epilog=f"{parts_table()}\n\n{RESULTS}",
         formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
     parser.add_argument("parts", metavar="PART", nargs="*", type=str.lower, help="a part to run")
-    parser.add_argument("--all", action="store_true", help="run every part")
+    parser.add_argument("--all", action="store_true", help="run everything but `platforms`")
+    parser.add_argument("--without", metavar="PART", action="append", default=[], type=str.lower,
+                        help="leave out what PART runs; may be repeated")
     parser.add_argument("-k", dest="words", metavar="WORD", action="append", default=[],
                         type=str.lower, help="run only the programs and cases whose name contains "
                         "WORD, from the named parts or else from any; may be repeated")
@@ -44,7 +51,8 @@ def parse(words):
     parser.add_argument("-v", "--verbose", action="store_true",
                         help="also print the output of cases that pass, such as measured figures")
     arguments = parser.parse_intermixed_args(words)
-    for name in arguments.parts:
+    arguments.parts += ["all"] if arguments.all else []
+    for name in arguments.parts + arguments.without:
         if name not in PARTS:
             parser.error(f"there is no part `{name}`. The parts are: {', '.join(PARTS)}. "
                          f"To choose cases by name, use -k {name}")
@@ -55,7 +63,7 @@ def parse(words):
 
 def install(parts):
     """Install what every test needs, and what these parts need. Returns whether any was missing."""
-    groups = ["build", "test", *(f"part_{name}" for name in parts)]
+    groups = ["build", "test", *(f"part_{name}" for name in parts if runs_of(name))]
     names = " ".join(f'"${{packages_{group}[@]}}"' for group in groups)
     script = f"source tests/packages.sh && packages_install {names}"
     before = installed_when()
@@ -70,18 +78,26 @@ def installed_when():
 
 def choose(arguments, scratch):
     """The cases that the command line asks for, with their packages installed."""
-    named = list(PARTS) if arguments.all else list(dict.fromkeys(arguments.parts))
+    named = list(dict.fromkeys(arguments.parts))
     parts = named or (list(PARTS) if arguments.words else ["default"])
-    install([] if arguments.words or arguments.list else parts)
+    where = " without ".join([", ".join(parts) if named or not arguments.words else "any part",
+                              *arguments.without])
+    remaining = set(with_included(parts)) - set(with_included(arguments.without))
+    if not remaining:
+        raise Failure(2, f"{where} has no case")
+    install([] if arguments.words or arguments.list else remaining)
     tests = catalog.read(scratch)
+    cases_of = functools.partial(plan.choose, parts=parts, without=arguments.without,
+                                 words=arguments.words, once=not named)
     for word in arguments.words:
-        if not plan.choose(tests, parts, [word], once=True):
-            raise Failure(2, f"no name in {', '.join(named) or 'any part'} contains `{word}`; "
-                          "`--all --list` prints the names")
-    chosen = plan.choose(tests, parts, arguments.words, once=not named)
+        if not cases_of(tests, words=[word]):
+            raise Failure(2, f"no name in {where} contains `{word}`; "
+                          "`--all platforms --list` prints the names")
+    chosen = cases_of(tests)
+    if not chosen:
+        raise Failure(2, f"{where} has no case")
     if arguments.words and not arguments.list and install({choice.part for choice in chosen}):
-        # A new package can add to what Meson builds.
-        chosen = plan.choose(catalog.read(scratch), parts, arguments.words, once=not named)
+        chosen = cases_of(catalog.read(scratch))  # A new package can add to what Meson builds.
     return chosen
 
 

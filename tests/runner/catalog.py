@@ -7,7 +7,7 @@ import re
 
 from . import ROOT, Failure, builds
 from .job import Job, run_all
-from .parts import GCC, VARIANT, suites_that_run
+from .parts import GCC, suites_after_mark, suites_that_run
 
 CMOCKA_CASE = re.compile(r"\bcmocka_unit_test\w*\(\s*(\w+)")
 
@@ -93,8 +93,7 @@ def list_cases(tests, scratch):
             raise Failure(1, f"{test.name} cannot list its cases:\n{job.output()}")
         whole = test.cases[0]
         test.cases = [
-            Case(case["name"],
-                 {case["part"]} if case["part"] and VARIANT not in test.suites else test.suites,
+            Case(case["name"], suites_after_mark(test.suites, case["part"]),
                  whole.alone or bool(case["alone"]), case["members"])
             for case in json.loads(listed[0])]
 

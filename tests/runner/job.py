@@ -9,9 +9,7 @@ import dataclasses
 import functools
 import glob
 import importlib.machinery
-import math
 import os
-import resource
 import signal
 import sys
 import tempfile
@@ -25,7 +23,6 @@ from . import CPUS, ROOT
 PRELOADED = ["base64", "concurrent.futures.thread", "ctypes", "hashlib", "pathlib", "random",
              "shutil", "socket", "statistics", "subprocess", "tarfile", "unittest"]
 CANNOT_START = 127
-IDLE_PATIENCE = 10
 
 
 @dataclasses.dataclass(eq=False)
@@ -41,7 +38,6 @@ class Job:
     alone: bool = False
     computes: bool = False
     every_cpu: bool = False
-    urgent: bool = False  # It computes at normal priority.
     sanitized: bool = False
     needs: list = dataclasses.field(default_factory=list)  # Jobs that must pass first.
 
@@ -58,15 +54,6 @@ class Job:
     def kind(self):
         """All that decides whether it can start."""
         return (self.alone, self.computes, self.every_cpu, *self.needs)
-
-    @property
-    def is_idle(self):
-        return self.computes and not self.urgent
-
-    @property
-    def wall_limit_s(self):
-        """At idle priority the timeout limits CPU time, because other jobs may take all of that."""
-        return self.timeout_s * (IDLE_PATIENCE if self.is_idle else 1)
 
     def start(self, scratch):
         descriptor, self.log = tempfile.mkstemp(dir=scratch)
@@ -113,11 +100,6 @@ class Job:
         os.environ.update(self.env)
         if self.sanitized:
             os.environ.update(sanitizer_options(self.log))
-        if self.is_idle:
-            limit_s = math.ceil(self.timeout_s)
-            if resource.getrlimit(resource.RLIMIT_CPU)[1] == resource.RLIM_INFINITY:
-                resource.setrlimit(resource.RLIMIT_CPU, (limit_s, limit_s))
-            os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
     def signal(self, number):
         with contextlib.suppress(ProcessLookupError, PermissionError):

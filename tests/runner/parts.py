@@ -1,7 +1,7 @@
 """The builds and the parts.
 
-A test names its suites in its meson.build, and a part runs some suites in some builds. The packages
-of part NAME are `packages_part_NAME` of tests/packages.sh.
+A test names its suites in its meson.build. A part runs some suites in some builds, and may include
+other parts. The packages of part NAME are `packages_part_NAME` of tests/packages.sh.
 """
 import dataclasses
 import os
@@ -42,55 +42,77 @@ BUILDS = [GCC, ASAN, TSAN, CLANG]
 
 @dataclasses.dataclass(frozen=True)
 class Part:
-    minutes: int
     covers: str
     runs: dict = None  # Suites by build. Without it: the suite of the part's name, with gcc.
-    alone: bool = False  # Nothing else runs beside one of its cases.
+    includes: tuple = ()
+    minutes: int = 0  # The aim of each of the four main parts. No test checks it.
 
 
 PARTS = {
     "default": Part(
-        8, "every layer once: unit tests and saved fuzz inputs under sanitizers, the simulator, "
-        "power cuts, real processes with faults, DPDK ports, the commands, the library, and what "
-        "released versions stored",
-        {GCC: ["default", "heavy_unit"], ASAN: ["unit", "hashes"]}),
-    "ci": Part(1, "further cases for continuous integration"),
+        "every layer once, with gcc: unit tests, saved fuzz inputs, the simulator, and the quick "
+        "cases of real processes, of power cuts and of released data",
+        {GCC: ["default", "unit", "heavy_unit"]}, minutes=5),
+    "ci": Part(
+        "unit tests and fuzz inputs under sanitizers, slower cases of real processes, the budgets "
+        "of instructions, and the simulated bounds of latency",
+        {GCC: ["ci"], ASAN: ["unit", "hashes"]}, ("default", "lint"), minutes=15),
+    "all": Part(
+        "the same as --all", {},
+        ("ci", "commands", "faults", "network", "measure", "key_cost", "compat", "tools", "peers",
+         "sanitizers", "sim", "modes", "mutants"), minutes=60),
+    "platforms": Part(
+        "not within --all: Debian 13, which needs root, and aarch64 under qemu-user",
+        includes=("packages", "vm", "compilers", "analyzer"), minutes=55),
+
     "lint": Part(
-        3, "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
-    "commands": Part(6, "slow cases of the commands and of the benchmark, and the quick start"),
-    "faults": Part(8, "long runs of clusters with faults, and 100,000 images of power cuts"),
-    "network": Part(6, "every port and the lab, with faults; most cases skip without root"),
-    "measure": Part(
-        19, "comparisons of rates and times, one at a time; needs an idle machine", alone=True),
-    "key_cost": Part(
-        7, "rates and times with and without keys; needs an idle machine", alone=True),
-    "compat": Part(3, "clients, mixed clusters and upgrades with the released programs"),
-    "tools": Part(2, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
-    "peers": Part(3, "other systems, the examples of all help texts, the report in Chromium"),
+        "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
+    "commands": Part("slow cases of the commands and of the benchmark, and the quick start"),
+    "faults": Part("long runs of clusters with faults, and 100,000 images of power cuts"),
+    "network": Part("every port and the lab, with faults; most cases skip without root"),
+    "measure": Part("the tools that measure, under real loads"),
+    "key_cost": Part("the measurements with and without keys"),
+    "compat": Part("clients, mixed clusters and upgrades with the released programs"),
+    "tools": Part("shells, systemd, Meson subprojects, Wireshark and filesystems"),
+    "peers": Part("other systems, the examples of all help texts, the report in Chromium"),
     "sanitizers": Part(
-        14, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
+        "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
         {ASAN: ["asan", "heavy_unit"], TSAN: ["tsan"]}),
+    "sim": Part("long runs of the simulator, every corruption, and crash histories"),
+    "modes": Part("long runs of the simulator that each force a kind of fault"),
+    "mutants": Part("faulty patches that the tests must find"),
+    "packages": Part("the Debian packages in a clean Debian; needs root"),
+    "vm": Part("clusters in QEMU guests with emulated cards and disks, which lose power"),
     "compilers": Part(
-        5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
+        "unit tests with gcc and with plain clang, and the targets of libFuzzer",
         {GCC: ["unit", "heavy_unit"], CLANG: ["unit", "heavy_unit", "compilers"]}),
-    "analyzer": Part(16, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
-    "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
-    "modes": Part(13, "12,000 seeds with changes of members, mistakes, damage, keys and ages"),
-    "mutants": Part(10, "faulty patches that the simulator and the power cuts must find"),
-    "packages": Part(6, "the Debian packages in a clean Debian; needs root"),
-    "vm": Part(12, "clusters in QEMU guests with emulated cards and disks, which lose power"),
-    "platforms": Part(20, "Debian 13, which needs root, and aarch64 under qemu-user"),
+    "analyzer": Part("clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
 }
 
 # Suites that say how a test runs, and not in which part.
-COMPUTES = "computes"  # It needs only CPU time, so it runs at idle priority.
+COMPUTES = "computes"  # It needs only CPU time, and never waits.
 EVERY_CPU = "every_cpu"  # It computes on all CPUs at once.
 AGAINST_GCC = "against_gcc"  # It also gets its last argument as the gcc build has it.
 VARIANT = "variant"  # It repeats a program with other arguments, so marks do not move its cases.
 
 
 def runs_of(name):
-    return PARTS[name].runs or {GCC: [name]}
+    return {GCC: [name]} if PARTS[name].runs is None else PARTS[name].runs
+
+
+def with_included(names):
+    """These parts, each after those that it includes, and each once."""
+    return list(dict.fromkeys(
+        part for name in names for part in [*with_included(PARTS[name].includes), name]))
+
+
+def suites_after_mark(suites, mark):
+    """The suites of a case, from those of its program and the part that its mark names."""
+    if not mark or VARIANT in suites:
+        return suites
+    if mark in ("default", "ci"):  # Cases of other parts are too slow for the sanitizers.
+        return {mark} | suites & {"asan", "tsan"}
+    return {mark}
 
 
 def suites_that_run():

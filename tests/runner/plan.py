@@ -1,12 +1,13 @@
 """From parts and words to jobs: which cases run in which build, and what is built for them."""
 import dataclasses
+import itertools
 import os
 import re
 
 from . import builds
 from .catalog import Case, Test
 from .job import Job
-from .parts import AGAINST_GCC, BUILDS, COMPUTES, EVERY_CPU, GCC, PARTS, Build, runs_of
+from .parts import AGAINST_GCC, BUILDS, COMPUTES, EVERY_CPU, GCC, Build, runs_of, with_included
 
 # A time limit only ends a test that hangs, so it leaves room for a slow and busy host.
 TIMEOUT_FACTOR = 5
@@ -39,10 +40,12 @@ def matching(title, case, words):
             for member in case.members if is_named(member)]
 
 
-def choose(tests, parts, words, once):
-    """The cases of these parts. With `once`, a case runs only in the first build that has it."""
+def choose(tests, parts, words, once, without=()):
+    """The cases of these parts, except for what the parts `without` run. With `once`, a case runs
+    only in the first build that has it."""
     chosen = {}
-    for part in parts:
+    left_out = with_included(without)
+    for part in with_included([*without, *parts]):  # The first part that has a case keeps it.
         for build, suites in runs_of(part).items():
             cases = [(test, found) for test in tests for case in test.cases
                      if case.suites & set(suites)
@@ -50,7 +53,7 @@ def choose(tests, parts, words, once):
             for test, case in cases:
                 key = (test.name, case.name, None if once else build)
                 chosen.setdefault(key, Choice(part, build, test, case))
-    return list(chosen.values())
+    return [choice for choice in chosen.values() if choice.part not in left_out]
 
 
 def job_of(choice):
@@ -73,7 +76,7 @@ def job_of(choice):
     return Job(
         f"{choice.title} {case.name}".rstrip(), command, env=env, workdir=moved(test.workdir),
         is_python=test.is_unittest, timeout_s=test.timeout_s * TIMEOUT_FACTOR,
-        priority=test.priority, alone=case.alone or PARTS[choice.part].alone,
+        priority=test.priority, alone=case.alone,
         computes=bool(test.suites & {COMPUTES, EVERY_CPU}), every_cpu=EVERY_CPU in test.suites,
         sanitized=bool(build.sanitizer))
 
@@ -83,19 +86,20 @@ def builds_of(choice):
 
 
 def jobs(chosen):
-    """One job for each build that is needed, then one for each case."""
-    targets = {}
-    for choice in chosen:
-        for build in builds_of(choice):
-            targets.setdefault(build, set()).update(choice.test.targets)
-    first = min(targets, key=BUILDS.index, default=None)  # Every test waits for it.
-    built = {
-        build: Job(f"build with {build.name}", builds.build_command(build, targets[build]),
-                   timeout_s=BUILD_TIMEOUT_S, computes=True, every_cpu=True, is_build=True,
-                   urgent=build == first)
-        for build in BUILDS if build in targets}
-    cases = []
-    for choice in chosen:
-        cases.append(job_of(choice))
-        cases[-1].needs = [built[build] for build in builds_of(choice)]
-    return [*built.values(), *sorted(cases, key=lambda job: -job.priority)]
+    """The jobs that build, then one for each case. Each build has two steps. The first is for the
+    tests that mostly wait, which then run while the second step compiles."""
+    cases = [job_of(choice) for choice in chosen]
+    steps = []
+    for build, computes in itertools.product(BUILDS, (False, True)):
+        served = [(choice, job) for choice, job in zip(chosen, cases)
+                  if build in builds_of(choice) and job.computes == computes]
+        if not served:
+            continue
+        targets = {target for choice, _ in served for target in choice.test.targets}
+        steps.append(Job(
+            f"build of the {'tests' if computes else 'programs'} with {build.name}",
+            builds.build_command(build, targets), timeout_s=BUILD_TIMEOUT_S, computes=True,
+            every_cpu=True, is_build=True))
+        for _, job in served:
+            job.needs.append(steps[-1])
+    return [*steps, *sorted(cases, key=lambda job: -job.priority)]

@@ -26,7 +26,7 @@ def times(job):
 
 def why_failed(job, reports):
     if job.timed_out:
-        return f"it had not ended after {job.wall_limit_s:g} s"
+        return f"it had not ended after {job.timeout_s:g} s"
     if reports:
         return "a sanitizer reported a fault"
     return f"exit code {job.code}" if job.code > 0 else f"signal {-job.code}"

@@ -1,25 +1,23 @@
 """When each job starts.
 
 Most tests of real processes wait most of the time. Several of them run for each CPU, and another
-one starts only while few threads wait for a CPU. Builds and tests that only compute run at idle
-priority, on the time that those leave. So all CPUs stay busy, and a slow host gets fewer clusters
-at once.
+one starts only while few of their threads want a CPU. So a slow host gets fewer clusters at once.
+Builds and tests that only compute fill the remaining CPUs, and one of them always runs.
+
+All jobs have the normal priority, and only their own load counts. So a run gets its share of a
+machine that other programs keep busy.
 """
 import signal
 import time
 
-TICK_S = 0.1
+from .load import Processes
+
+TICK_S = 0.2
 WAITING_PER_CPU_MAX = 5
 LOAD_PER_CPU_MAX = 1.5  # No further job starts above this average of runnable threads.
-SMOOTHING = 0.25  # The weight of one tick in that average.
+SMOOTHING = 0.4  # The weight of one tick in that average.
 START_LOAD = 0.4  # What a new job is assumed to add to that average.
 GRACE_S = 10  # For a job to clean up after SIGINT.
-
-
-def runnable_threads():
-    """Of the whole machine, without the calling one."""
-    with open("/proc/loadavg", encoding="ascii") as file:
-        return int(file.read().split()[3].split("/")[0]) - 1
 
 
 class Scheduler:
@@ -29,14 +27,18 @@ class Scheduler:
         self.report = report
         self.scratch = scratch
         self.cpus = cpus
-        self.load = 0.0  # Runnable threads at normal priority, on average.
+        self.load = 0.0  # Runnable threads of the jobs that mostly wait, on average.
+        self.sampled = time.monotonic()
+        self.processes = Processes()
 
     def run(self):
         before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
         try:
             while self.pending or self.running:
                 self.start_what_fits()
-                if self.running and signal.sigtimedwait([signal.SIGCHLD], TICK_S) is None:
+                if self.running:
+                    signal.sigtimedwait([signal.SIGCHLD], TICK_S)
+                if time.monotonic() - self.sampled >= TICK_S:
                     self.sample_load()
                 self.collect()
         finally:
@@ -44,8 +46,9 @@ class Scheduler:
             signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
     def sample_load(self):
-        computing = sum(self.cpus if job.every_cpu else 1 for job in self.running if job.computes)
-        self.load += SMOOTHING * (max(0, runnable_threads() - computing) - self.load)
+        waiting = [job.pid for job in self.running if not job.computes]
+        self.load += SMOOTHING * (self.processes.runnable_threads(waiting) - self.load)
+        self.sampled = time.monotonic()
 
     def fits(self, job):
         if any(other.alone for other in self.running):
@@ -54,8 +57,9 @@ class Scheduler:
             return not self.running and all(other.alone for other in self.pending)
         alike = [other for other in self.running if other.computes == job.computes]
         if job.computes:
-            return len(alike) < self.cpus and not (
-                job.every_cpu and any(other.every_cpu for other in alike))
+            if job.every_cpu and any(other.every_cpu for other in alike):
+                return False
+            return not alike or len(alike) + self.load < self.cpus
         return len(alike) < self.cpus or (len(alike) < self.cpus * WAITING_PER_CPU_MAX
                                           and self.load < self.cpus * LOAD_PER_CPU_MAX)
 
@@ -77,7 +81,7 @@ class Scheduler:
 
     def collect(self):
         for job in list(self.running):
-            overdue_s = time.monotonic() - job.begin - job.wall_limit_s
+            overdue_s = time.monotonic() - job.begin - job.timeout_s
             if job.reap():
                 self.running.remove(job)
                 self.report.ended(job)
