@@ -54,7 +54,7 @@ void replica_write_snapshot(struct replica *r)
     }
 }
 
-/* Entries that are adjacent in memory are one write. */
+/* Entries that are adjacent in memory are one write, as far as the log's window allows. */
 uint32_t replica_write_log(struct replica *r)
 {
     uint32_t writes = 0;
@@ -68,10 +68,12 @@ uint32_t replica_write_log(struct replica *r)
         while (last < r->store->write_last) {
             const struct log_entry *next = log_entry(&r->log, last + 1);
             bool follows = log_slot(&r->log, next->position) == slot + bytes;
-            if (!follows || bytes + log_entry_bytes(next) > WRITE_BYTES_MAX) {
+            uint32_t joined_bytes = bytes + log_entry_bytes(next);
+            if (!follows || joined_bytes > WRITE_BYTES_MAX ||
+                joined_bytes > r->found.window_bytes) {
                 break;
             }
-            bytes += log_entry_bytes(next);
+            bytes = joined_bytes;
             at = next;
             last++;
         }
