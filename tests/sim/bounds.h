@@ -7,7 +7,6 @@
 #include "tests/sim/checks/ledger.h"
 
 #define SIM_NODES_MAX   7u
-#define SIM_NODES_DRAWN 5u /* The most that swarm.c draws; a mode may use more. */
 #define SIM_CLIENTS_MAX 4u
 /* Endpoints: the nodes, then the scripted clients, the programs, and the unknown sender. */
 #define SIM_FIRST_PROGRAM      (SIM_NODES_MAX + SIM_CLIENTS_MAX)
@@ -18,7 +17,7 @@
 #define SIM_FRAMES_MAX         16384u /* In flight in the network, late ones included. */
 #define SIM_LATE_MAX           256u   /* Late duplicates in flight. */
 #define SIM_RX_MAX             2048u  /* In the receive queue of one port. */
-#define SIM_RX_FRAMES          256u   /* The same in the modes with faults. */
+#define SIM_RX_FRAMES          256u   /* The same in a run with faults. */
 #define SIM_EVENTS_MAX         32768u /* Planned at the same time. */
 #define SIM_INDEX_MAX          65536u /* Entries of one seed. */
 #define SIM_CONFIGURATIONS_MAX 4096u
@@ -39,7 +38,7 @@
 #define SIM_CLUSTER            0x9f3c0a4e5b6d7788ull
 #define SIM_GROUP              0u
 #define SIM_NEVER              UINT64_MAX
-#define SIM_FLAG_BYTES         64u /* The words that choose a mode. */
+#define SIM_FLAG_BYTES         512u /* The flags that repeat a seed. */
 #define SIM_SECTOR_BYTES       512u
 #define SIM_START_NS           1000000000ull
 

@@ -57,6 +57,22 @@ bool sim_disk_holds(const struct sim_disk *disk, uint64_t index, uint64_t term)
     return true;
 }
 
+bool sim_disk_read(const struct sim *sim, uint32_t node, uint64_t index, uint8_t *bytes)
+{
+    const struct sim_disk *disk = &sim->nodes[node].disk;
+    const struct sim_entry *entry = &disk->entries[index];
+    if (!sim_disk_holds(disk, index, sim->committed[index].term)) {
+        return false;
+    }
+    for (uint32_t number = 0; number < entry->pages; number++) {
+        uint64_t position = entry->position + (uint64_t)number * PAGE_BYTES;
+        memcpy(bytes + number * PAGE_BYTES,
+               disk->image + disk->geometry.ring_offset + position % disk->geometry.ring_bytes,
+               PAGE_BYTES);
+    }
+    return entry_check(bytes, SIM_CLUSTER) == NULL;
+}
+
 bool sim_disk_is_rotten(const struct sim_disk *disk, uint64_t index)
 {
     ASSERT(index < SIM_INDEX_MAX);
@@ -209,17 +225,6 @@ static int32_t io_execute(struct sim_disk *disk, const struct disk_io *io)
     return 0;
 }
 
-bool sim_disk_may_damage(const struct sim *sim, uint32_t node)
-{
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        bool spared = (sim->swarm.damage_set >> i & 1) == 0;
-        if (spared && sim->nodes[i].disk.superblock.bootstrapped == 0) {
-            return false;
-        }
-    }
-    return !sim->calm && (sim->swarm.damage_set >> node & 1) != 0;
-}
-
 /* A write fails. `mode` 0: all pages are absent, 1: all are whole, 2: each is whole, absent or
  * torn. */
 static void io_fail(struct sim_disk *disk, const struct disk_io *io, uint32_t mode)
@@ -227,7 +232,7 @@ static void io_fail(struct sim_disk *disk, const struct disk_io *io, uint32_t mo
     struct sim *sim = disk->sim;
     struct sim_node *node = &sim->nodes[disk->node];
     bool log = is_log(disk, io->offset);
-    bool tears = !log || (sim->swarm.tears && sim_disk_may_damage(sim, disk->node));
+    bool tears = !log || (sim_has(sim, FAULT_TEAR) && decay_is_allowed(sim, disk->node));
     for (uint32_t at = 0; at < io->bytes; at += PAGE_BYTES) {
         uint64_t draw = mode < 2 ? mode : prng_below(&sim->random_disk, tears ? 3 : 2);
         const uint8_t *bytes = (const uint8_t *)io->buffer + at;
@@ -238,7 +243,8 @@ static void io_fail(struct sim_disk *disk, const struct disk_io *io, uint32_t mo
             page_write(disk, io->offset + at, bytes);
         } else {
             sim->totals->faults.write_torn++;
-            node->damaged = node->damaged || log;
+            node->damaged |= log;
+            node->decayed |= log;
             page_tear(disk, io->offset + at, bytes);
         }
     }
@@ -613,6 +619,7 @@ static void page_flip(struct sim_disk *disk, uint64_t page, struct prng *prng)
 static void rot_count(struct sim *sim, struct sim_node *node, bool superblock)
 {
     node->damaged = true;
+    node->decayed = true;
     sim->totals->faults.rot_superblock += superblock;
     sim->totals->faults.rot_up += node->state == SIM_UP;
     sim->totals->faults.rot_down += node->state != SIM_UP;
@@ -622,9 +629,7 @@ static void rot_count(struct sim *sim, struct sim_node *node, bool superblock)
  * start must refuse. */
 static void rot_slot(struct sim *sim, struct sim_node *node)
 {
-    if (node->state == SIM_UP || node->state == SIM_REPAIRING) {
-        node_crash(sim, node->disk.node, chaos_down_ns(sim));
-    }
+    node_kill(sim, node->disk.node);
     uint32_t slot = (uint32_t)prng_below(&sim->random_disk, SUPERBLOCK_SLOTS);
     for (uint32_t copy = 0; copy < SUPERBLOCK_COPIES; copy++) {
         page_flip(&node->disk, layout_superblock_at(slot, copy) / PAGE_BYTES, &sim->random_disk);

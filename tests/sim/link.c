@@ -42,7 +42,7 @@ bool link_decode_reply(const struct sim_frame *frame,
 
 static bool is_operator(const struct sim *sim, uint32_t endpoint)
 {
-    return sim->has_commands && endpoint == SIM_OPERATOR;
+    return sim_has(sim, FAULT_COMMANDS) && endpoint == SIM_OPERATOR;
 }
 
 static uint32_t frame_allocate(struct sim *sim)

@@ -102,9 +102,11 @@ struct sim_node {
     bool write_failed; /* A write error was injected since the start. */
     bool discards;     /* Its next start has --discard-damaged. */
     bool damaged;      /* Its log was corrupted or torn at some time. */
+    bool decayed;      /* decay.c damaged it: it may never start again. */
     bool rotted;       /* rot.c damaged it: other nodes can repair it. */
     uint64_t frozen_until_ns;
     int64_t drift_ppm;
+    int64_t usual_drift_ppm; /* Unless slow_clock.c slows its clock. */
     uint64_t clock_offset_ns;
     uint64_t opened_ns;
     /* Since the start of this life. */
@@ -125,5 +127,10 @@ struct sim_node {
     uint64_t promised_term;       /* Term of its latest promise; a lower one must not follow. */
     uint8_t votes[SIM_TERMS_MAX]; /* By term: the node that this store voted for. */
 };
+
+static inline bool node_runs(const struct sim_node *node)
+{
+    return node->state == SIM_UP || node->state == SIM_REPAIRING;
+}
 
 #endif

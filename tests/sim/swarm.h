@@ -4,6 +4,7 @@
 
 #include "engine/base/prng.h"
 #include "tests/sim/bounds.h"
+#include "tests/sim/faults/faults.h"
 
 /* A node runs for `run_ns` of each period, the first of which begins at `shift_ns`. If period_ns is
  * 0, it always runs. */
@@ -51,7 +52,7 @@ struct sim_swarm {
     uint64_t scrub_every_ns;
     uint64_t small_entries_per_s;
     uint64_t window_bytes;
-    uint64_t chaos_events; /* Faults occur until so many events have happened. */
+    uint64_t fault_events; /* Faults occur until so many events have happened. */
     uint64_t poll_gap_ns;  /* Longest time until a node polls after an event. */
 
     uint32_t loss_ppm;
@@ -71,19 +72,14 @@ struct sim_swarm {
     uint64_t disk_slow_max_ns;
     uint32_t write_error_ppm;
 
-    uint64_t fault_gap_ns; /* Mean time between faults; 0: none. */
-    uint32_t weight_crash;
-    uint32_t weight_power_cut;
-    uint32_t weight_partition;
-    uint32_t weight_stall;
-    uint32_t weight_freeze;
-    uint32_t weight_rot;
+    uint32_t forced; /* Faults (bit = kind) that the command line names. */
+    uint32_t weights[FAULT_KINDS];
+    uint64_t fault_period_ns;
     uint32_t promise_crash_ppm; /* A crash just after a vote or an acknowledgement left. */
     uint32_t recovery_crash_ppm;
     uint64_t damage_set; /* Nodes (bit = number) whose log may be damaged: fewer than half. */
-    uint32_t rot_node;   /* The one among them that is damaged most often. */
-    bool tears;          /* Log pages of these nodes may tear at 512 bytes. */
     bool drifts;
+    bool upgrades_early;
     uint64_t upgraded_set; /* Nodes (bit = number) that try the new version early. */
 
     uint64_t request_gap_ns; /* Mean gap between the requests of one client. */
@@ -121,6 +117,14 @@ struct sim_swarm {
 };
 
 void swarm_draw(struct sim_swarm *swarm, struct prng *prng);
+/* Each log gets its own number of segments. */
+void swarm_draw_logs(struct sim_swarm *swarm, struct prng *prng, uint32_t segments_max);
+/* Some logs get few, large segments. */
+void swarm_enlarge_segments(struct sim_swarm *swarm, struct prng *prng);
+/* A retention by size, if the seed has one, keeps one or two segments. */
+void swarm_shorten_retention(struct sim_swarm *swarm, struct prng *prng);
+/* No node has a retention by size. */
+void swarm_drop_retention(struct sim_swarm *swarm);
 void swarm_print(const struct sim_swarm *swarm);
 
 #endif

@@ -17,8 +17,8 @@
     X(program_cut) X(program_freeze) X(clock_step)
 COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
 
-/* States that the seeds reached; main.c lists those that --covered requires. The names are keys of
- * the JSON output. */
+/* States that the seeds reached; coverage.c checks those that --covered requires. The names are
+ * keys of the JSON output. */
 #define SIM_COVERS(X)                                                                              \
     X(elections) X(cuts) X(fragment_repairs) X(crashes_in_flight) X(commits) X(acked)              \
     X(unanswered) X(refused) X(reads) X(restarts) X(trims) X(wraps) X(staged) X(disk_fetches)      \
@@ -38,6 +38,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(rot_serving) X(scrub_passes) X(scrub_bad) X(scrub_waited) X(repairs) X(crash_in_repair)      \
     X(checkpoints) X(quick_starts) X(unread_damage) X(sessions_saved_early)                        \
     X(went_back) X(lacking) X(regressions) X(regressed_ignored) X(regained)                      \
+    X(clocks_slowed) X(links_kept_broken) X(short_recoveries) X(short_recoveries_with_bad_pages)   \
     X(kept_down) X(needs_snapshot) X(quota_pauses) X(snapshots_installed) X(crash_in_install)      \
     X(levels_begun) X(levels_raised) X(levels_refused) X(restated) X(tables_partial)               \
     X(trims_requested) X(additions) X(promotions) X(removals) X(replacements) X(leaders_removed)  \
@@ -77,6 +78,7 @@ struct sim_totals {
     uint64_t replies[WIRE_STATUS_COUNT];
     struct sim_fault_counters faults;
     struct sim_cover_counters covers;
+    struct sim_cover_counters seeds_with; /* How many seeds reached each state. */
     struct sim_refusal_counters refusals;
     uint64_t corruptions; /* Tests of corruption.c. */
 };

@@ -11,7 +11,8 @@
 
 #include "engine/base/level.h"
 
-#define ELECTIONS_MAX 100u /* Latest start of the upgrade. */
+#define ELECTIONS_MAX       100u /* Latest start of the upgrade. */
+#define EARLY_ELECTIONS_MAX 12u  /* The same if a fault needs the new version. */
 
 static void plan(struct sim *sim, uint64_t from_ns)
 {
@@ -22,14 +23,7 @@ static void plan(struct sim *sim, uint64_t from_ns)
 void upgrade_from(struct sim *sim, uint64_t at_ns)
 {
     sim->upgrade_ns = at_ns;
-    plan(sim, at_ns);
-}
-
-void upgrade_for_checkpoints(struct sim *sim)
-{
-    if (sim->swarm.checkpoint_every_bytes != 0) {
-        sim->upgrade_ns = 0;
-    }
+    plan(sim, at_ns > sim->now_ns ? at_ns : sim->now_ns);
 }
 
 bool upgrade_is_done(const struct sim *sim)
@@ -42,7 +36,12 @@ void upgrade_begin(struct sim *sim)
     uint64_t draw = prng_below(&sim->random_upgrade, 8);
     static const uint32_t old_levels[] = {LEVEL_MEMBERS, LEVEL_FIRST, LEVEL_FIRST, LEVEL_TIME};
     sim->old_level = old_levels[prng_below(&sim->random_upgrade, 4)];
-    if (sim->swarm.herd_named && draw % 2 == 1) {
+    if (sim->swarm.upgrades_early) {
+        uint64_t most_ns = EARLY_ELECTIONS_MAX * sim->swarm.election_max_ns;
+        /* Also from the start, because a late founder makes the cluster begin at the first level.
+         */
+        upgrade_from(sim, draw < 6 ? 0 : sim->now_ns + prng_below(&sim->random_upgrade, most_ns));
+    } else if (sim->swarm.herd_named && draw % 2 == 1) {
         sim->old_level = LEVEL_FIRST; /* Only at this level does a name evict another. */
     } else if (draw < 4) {
         sim->upgrade_ns = 0;
@@ -90,11 +89,11 @@ static bool restart_one(struct sim *sim)
 
 void upgrade_act(struct sim *sim)
 {
-    if (sim->calm || upgrade_is_done(sim)) {
+    if (upgrade_is_done(sim)) {
         return;
     }
     plan(sim, sim->now_ns);
-    if (prng_below(&sim->random_upgrade, 2) == 0 && restart_one(sim)) {
+    if (sim->calm || (prng_below(&sim->random_upgrade, 2) == 0 && restart_one(sim))) {
         return;
     }
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {

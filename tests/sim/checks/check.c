@@ -407,6 +407,18 @@ static void install_check(struct sim *sim, struct sim_node *node)
     sim->totals->covers.snapshots_installed++;
 }
 
+/* Without a retention in the log, only an operator removes records. */
+static void log_start_check(struct sim *sim, const struct sim_node *node)
+{
+    uint64_t offset = node->disk.superblock.start_offset;
+    if (sim->swarm.retention_bytes == 0 && sim->swarm.retention_age_ns == 0 &&
+        offset > sim->trim_offset) {
+        sim_violation(sim,
+                      "the log of node %u begins at offset %lu; the operator trimmed below %lu",
+                      node->disk.node + 1, offset, sim->trim_offset);
+    }
+}
+
 void check_polled(struct sim *sim, uint32_t number)
 {
     struct sim_node *node = &sim->nodes[number];
@@ -423,6 +435,7 @@ void check_polled(struct sim *sim, uint32_t number)
     members_check_node(sim, node);
     commit_check(sim, node);
     members_note_node(sim, node);
+    log_start_check(sim, node);
     log_end_check(sim, node);
     uint64_t durable = raft_durable_index(raft);
     if (durable > node->promised_index && durable <= node->last_index) {
@@ -566,30 +579,14 @@ static void first_apply_check(struct sim *sim, const struct sim_node *node, cons
     ledger_apply(sim, entry);
 }
 
-/* Copy an entry from the image of a disk. False: the disk lacks it, or its pages are corrupt. */
-static bool image_read(const struct sim *sim, uint32_t node, uint64_t index, uint8_t *bytes)
-{
-    const struct sim_disk *disk = &sim->nodes[node].disk;
-    const struct sim_entry *entry = &disk->entries[index];
-    if (!sim_disk_holds(disk, index, sim->committed[index].term)) {
-        return false;
-    }
-    for (uint32_t number = 0; number < entry->pages; number++) {
-        uint64_t position = entry->position + (uint64_t)number * PAGE_BYTES;
-        memcpy(bytes + number * PAGE_BYTES,
-               disk->image + disk->geometry.ring_offset + position % disk->geometry.ring_bytes,
-               PAGE_BYTES);
-    }
-    return entry_check(bytes, SIM_CLUSTER) == NULL;
-}
-
 void check_repaired(struct sim *sim, uint32_t number)
 {
     static uint8_t bytes[ENTRY_BYTES_MAX] __attribute__((aligned(8)));
     const struct raft *raft = replica_raft(sim->nodes[number].replica);
     uint64_t last = raft_last(raft).index;
     for (uint64_t i = raft_start(raft).index + 1; i <= last && i <= sim->applied_index; i++) {
-        if (image_read(sim, number, i, bytes) && check_entry_crc(bytes) != sim->committed[i].crc) {
+        if (sim_disk_read(sim, number, i, bytes) &&
+            check_entry_crc(bytes) != sim->committed[i].crc) {
             sim_violation(sim, "node %u has repaired entry %lu with other bytes", number + 1, i);
         }
     }
@@ -608,7 +605,7 @@ static void skipped_check(struct sim *sim, const struct sim_node *node, uint64_t
         }
         /* The node's pages may have become corrupt since it read them. */
         uint32_t from = disk->node;
-        for (uint32_t i = 0; !image_read(sim, from, index, bytes) && i < sim->swarm.node_count;
+        for (uint32_t i = 0; !sim_disk_read(sim, from, index, bytes) && i < sim->swarm.node_count;
              i++) {
             from = i;
         }

@@ -49,6 +49,14 @@ bool members_include(const struct sim *sim, uint32_t number)
            !members_is_misplaced(sim, number);
 }
 
+bool members_trust(const struct sim *sim, uint32_t number)
+{
+    const struct raft_configuration *applied = &sim->members.applied.core;
+    uint32_t place = configuration_slot(applied, (uint8_t)(number + 1));
+    return members_include(sim, number) &&
+           (place >= applied->member_count || applied->members[place].store != 0);
+}
+
 /* Those of the nodes (bit = number) that count in a configuration. */
 static raft_set
 counted(const struct sim *sim, const struct raft_configuration *configuration, uint64_t nodes)

@@ -92,20 +92,6 @@ static uint32_t deposed_leader(const struct sim *sim)
     return number < sim->swarm.node_count ? number : SIM_NODES_MAX;
 }
 
-/* The leader of the newest term, or `otherwise` if there is none. */
-static uint32_t newest_leader(const struct sim *sim, uint32_t otherwise)
-{
-    uint64_t term = 0;
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-        if (node->state == SIM_UP && node->leads && node->term > term) {
-            term = node->term;
-            otherwise = i;
-        }
-    }
-    return otherwise;
-}
-
 /* Clients send more often while a deposed leader does not know of its successor. */
 static uint64_t gap_ns(struct sim *sim)
 {
@@ -184,6 +170,11 @@ static void read_send(struct sim *sim, uint32_t number)
     };
 }
 
+void operator_send_to_all(struct sim *sim, struct wire_frame frame)
+{
+    scripted_send(sim, 0, sim->clients[0].plain, &frame, sim->swarm.node_count);
+}
+
 void operator_stop_node(struct sim *sim, uint32_t number)
 {
     SIM_TRACE(sim, "node %u is stopped", number + 1);
@@ -248,7 +239,7 @@ void scripted_act(struct sim *sim, uint32_t number)
         read_send(sim, number);
         return;
     }
-    uint32_t target = deposed ? newest_leader(sim, client->target) : client->target;
+    uint32_t target = deposed ? sim_newest_leader(sim, client->target) : client->target;
     if (sim_happens(&sim->random_client, sim->swarm.plain_ppm) ||
         (deposed && prng_below(&sim->random_client, 2) == 0)) {
         uint32_t count = (uint32_t)prng_between(&sim->random_client, sim->swarm.records_min,

@@ -99,7 +99,14 @@ static void plan_turn(struct sim *sim)
                &(struct sim_event){.at_ns = sim->now_ns + gap_ns, .kind = SIM_COMMAND});
 }
 
-void commands_begin(struct sim *sim)
+/* The program takes the endpoint of the last scripted client. */
+static void prepare(struct sim_swarm *swarm, struct prng *prng)
+{
+    (void)prng;
+    swarm->client_count -= swarm->node_count + swarm->client_count > SIM_OPERATOR;
+}
+
+static void begin(struct sim *sim)
 {
     program.nic.rx_count = 0; /* Those frames were of the previous seed. */
     start(sim);
@@ -289,7 +296,8 @@ static void run_until(struct sim *sim, uint64_t until_ns)
     }
 }
 
-void commands_end(struct sim *sim)
+/* An examination must find the truth. */
+static void verify(struct sim *sim)
 {
     cancel_requests(sim);
     run_until(sim, program.frozen_until_ns);
@@ -318,3 +326,23 @@ void commands_end(struct sim *sim)
     sim->totals->covers.verdicts_healthy += program.view.health.healthy;
     sim->totals->covers.verdicts_unhealthy += !program.view.health.healthy;
 }
+
+/* clang-format off */
+static const char *const states[] = {
+    "examinations", "examinations_cancelled", "leaders_named", "verdicts_healthy",
+    "groups_confirmed", "groups_refused", "asks_cancelled", "asks_timed_out", "asked_reports",
+    "asked_histograms", "asked_sessions", "asked_ends", "asked_positions",
+    "asked_trims", "asked_transfers", "asked_upgrades", "asked_long_lists", "asked_changes",
+    "verdicts_unhealthy", NULL,
+};
+/* clang-format on */
+
+const struct sim_fault commands_fault = {
+    .flag = "--commands",
+    .help = "an operator runs the requests of the commands, and cancels them",
+    .percent = 15,
+    .prepare = prepare,
+    .begin = begin,
+    .verify = verify,
+    .states = states,
+};

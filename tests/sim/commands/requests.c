@@ -209,6 +209,7 @@ static void begin_trim(struct sim *sim, struct sim_request *request, struct ask_
         uint64_t start = node->disk.entries[first].position;
         request->floor = start < request->floor ? start : request->floor;
     }
+    trim_note(sim, before);
     exchange(request, target, (struct wire_frame){.header.kind = WIRE_TRIM, .trim.before = before});
 }
 

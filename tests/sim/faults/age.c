@@ -1,16 +1,18 @@
-/* age.c: the mode --age. The nodes have a retention by age, mostly without one by bytes, and the
+/* age.c: the nodes have a retention by age, mostly without one by bytes, and the
  * programs look for offsets by time. After the faults all records must be gone within twice the
  * age, also those of the last segment.
  */
 #include "tests/sim/sim.h"
 
-#define EXPIRY_ELECTIONS                                                                           \
-    2u /* Beyond twice the age, which is hardly longer than the commits take. */
+/* Beyond twice the age, which is hardly longer than the commits take. */
+#define EXPIRY_ELECTIONS 2u
 
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
     swarm->retention_age_ns = prng_between(prng, 2, 12) * swarm->election_min_ns;
-    swarm->retention_bytes = prng_below(prng, 4) == 0 ? swarm->retention_bytes : 0;
+    if (prng_below(prng, 4) > 0) {
+        swarm_drop_retention(swarm);
+    }
     swarm->fetch_ppm = 100000;
     swarm->seek_ppm = 700000;
 }
@@ -19,15 +21,14 @@ static bool all_keep_up(const struct sim *sim)
 {
     bool all = true;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        all = all && sim_node_keeps_up(sim, i);
+        all = all && (sim_node_keeps_up(sim, i) || !members_include(sim, i));
     }
     return all;
 }
 
-static void play(struct sim *sim)
+static void verify(struct sim *sim)
 {
-    chaos_mode.play(sim);
-    if (!upgrade_is_done(sim) || !all_keep_up(sim)) {
+    if (!sim->is_live || !upgrade_is_done(sim) || !all_keep_up(sim)) {
         return;
     }
     uint64_t goal = sim->clocks.end_offset;
@@ -41,4 +42,17 @@ static void play(struct sim *sim)
     }
 }
 
-const struct sim_mode age_mode = {.prepare = prepare, .play = play};
+/* clang-format off */
+static const char *const states[] = {
+    "expiries", "expiries_hastened", "times_found", "clocks_outvoted", "restarts", NULL,
+};
+/* clang-format on */
+
+const struct sim_fault age_fault = {
+    .flag = "--age",
+    .help = "the log has a retention by age, and programs search by time",
+    .percent = 15,
+    .prepare = prepare,
+    .verify = verify,
+    .states = states,
+};

@@ -98,14 +98,6 @@ static bool is_idle(const struct sim *sim)
     return sim->commit_index > 0;
 }
 
-static void run_for(struct sim *sim, uint64_t length_ns)
-{
-    uint64_t until_ns = sim->now_ns + length_ns;
-    while (sim->now_ns < until_ns) {
-        sim_step(sim);
-    }
-}
-
 /* Stop the clients and wait until every node has committed and written everything. */
 static void idle_await(struct sim *sim)
 {
@@ -143,7 +135,7 @@ static void load_small(struct corruption *run)
         sim_step(sim);
     }
     idle_await(sim);
-    run_for(sim, CORRUPTION_QUIET_NS);
+    sim_run_for(sim, CORRUPTION_QUIET_NS);
     run->victim = follower(sim);
     run->first_index = 1;
     run->last_index = sim->commit_index;
@@ -183,7 +175,7 @@ static void load_wrapped(struct corruption *run)
     }
     run->older_image = older_image;
     idle_await(sim);
-    run_for(sim, CORRUPTION_QUIET_NS);
+    sim_run_for(sim, CORRUPTION_QUIET_NS);
     run->last_index = sim->commit_index;
     run->first_index = run->last_index;
     while (disk->entries[run->first_index - 1].position >= ring_bytes &&

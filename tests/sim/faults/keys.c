@@ -1,9 +1,8 @@
-/* keys.c: every host has a key, and every frame crosses the network sealed (--keys).
+/* keys.c: every host has a key, and every frame crosses the network sealed.
  *
  * The shipped layer stands between the checks of link.c, which read plain frames, and the network.
  * The nodes have workers for their handshakes, and clients have none.
- * Sessions are short, and hosts differ in encryption and AES instructions. A seed has the faults of
- * the plain run, of --back or of --mistakes, so nodes restart and run on copied disks. A forger
+ * Sessions are short, and hosts differ in encryption and AES instructions. A forger
  * without a key repeats, changes and invents frames, also from the addresses of other hosts.
  *
  * Invariants: no key and nonce are used twice. A layer accepts only what the layer at the sender's
@@ -41,7 +40,6 @@ struct host {
 /* libsodium's functions have no context, so this is not a part of struct sim. */
 static struct {
     struct sim *sim;
-    const struct sim_mode *mode;
     struct prng prng;
     struct sodium sodium;
     struct seal_key keys[KEY_COUNT];
@@ -425,18 +423,22 @@ void keys_begin(struct sim *sim)
 
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
-    const struct sim_mode *modes[] = {&chaos_mode, &chaos_mode, &rollback_mode, &mistakes_mode};
     prng_init(&world.prng, prng_next(prng));
-    world.mode = modes[draw(sizeof modes / sizeof modes[0])];
-    if (world.mode->prepare != NULL) {
-        world.mode->prepare(swarm, prng);
-    }
     swarm->has_keys = true;
 }
 
-static void play(struct sim *sim)
-{
-    world.mode->play(sim);
-}
+/* clang-format off */
+static const char *const states[] = {
+    "handshakes", "sealed_by_chacha", "held_frames", "keys_rotated", "replays_dropped",
+    "wrong_tags", "forged_refusals", "forged_changes", "forged_inventions", "forged_repeats",
+    NULL,
+};
+/* clang-format on */
 
-const struct sim_mode keys_mode = {.prepare = prepare, .play = play};
+const struct sim_fault keys_fault = {
+    .flag = "--keys",
+    .help = "frames are sealed, and a sender without a key forges them",
+    .percent = 8,
+    .prepare = prepare,
+    .states = states,
+};

@@ -1,10 +1,9 @@
-/* members.c: beside all other faults, an operator changes the members all the time (--members).
+/* members.c: an operator changes the members all the time.
  *
  * Clusters begin with 1 to 5 of the 7 nodes. The operator adds, promotes, removes, replaces and
- * moves nodes, wipes disks, trims the log and stores positions of readers. It does not wait for
- * replies, so requests overlap, and many are refused. Removed nodes may keep running, and may come
- * back with their old logs. The logs are small, so new nodes need snapshots. An eighth of the
- * clusters begin at the first feature level.
+ * moves nodes, and wipes disks. It does not wait for replies, so requests overlap, and many are
+ * refused. Removed nodes may keep running, and may come back with their old logs. The logs are
+ * small, so new nodes need snapshots.
  */
 #include "tests/sim/sim.h"
 
@@ -14,22 +13,21 @@
 
 #define QUIET_ELECTIONS 6u /* Removed nodes must not disturb a leader for so long. */
 
+/* mistakes.c may have chosen the founders and the logs. */
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
     swarm->node_count = SIM_NODES_MAX;
-    swarm->founder_count = (uint32_t)prng_between(prng, 1, 5);
-    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        swarm->segments[i] = SIM_SEGMENTS_MIN + (uint32_t)prng_below(prng, 2);
-        swarm->frame_bytes[i] =
-            i < SIM_NODES_DRAWN ? swarm->frame_bytes[i] : swarm->frame_bytes_max;
+    swarm->fault_events /= 2;
+    if (swarm->founder_count == 0) {
+        swarm->founder_count = (uint32_t)prng_between(prng, 1, 5);
+        swarm_draw_logs(swarm, prng, SIM_SEGMENTS_MIN + 1);
+        swarm_shorten_retention(swarm, prng);
     }
-    swarm->retention_bytes =
-        prng_below(prng, 8) == 0 ? 0 : prng_between(prng, SIM_SEGMENT_BYTES, 2 * SIM_SEGMENT_BYTES);
-    swarm->scrub_bytes_per_s = 0;
-    swarm->chaos_events /= 2;
-    swarm->weight_rot = 0; /* Wiped disks are all the loss that these clusters tolerate. */
-    swarm->damage_set = 0;
-    swarm->tears = false;
+}
+
+static bool can_change(const struct sim *sim)
+{
+    return sim->committed[sim->applied_index].level >= LEVEL_MEMBERS;
 }
 
 static uint32_t draw(struct sim *sim, uint32_t count)
@@ -51,13 +49,6 @@ static uint8_t draw_id(struct sim *sim, raft_set nodes)
 
 /* ---- Machines. ---- */
 
-static void stop(struct sim *sim, uint32_t number)
-{
-    if (sim->nodes[number].state == SIM_UP || sim->nodes[number].state == SIM_REPAIRING) {
-        node_crash(sim, number, chaos_down_ns(sim));
-    }
-}
-
 /* The file of a node lists itself and the members, with their present addresses. */
 static void write_file(struct sim *sim, uint32_t number)
 {
@@ -75,7 +66,7 @@ static void wipe(struct sim *sim, uint32_t number)
     SIM_TRACE(sim, "node %u gets an empty log", number + 1);
     sim->totals->covers.wipes += node->store != 0;
     *lost_index = node->acked_index > *lost_index ? node->acked_index : *lost_index;
-    stop(sim, number);
+    node_kill(sim, number);
     node_format(sim, number);
     write_file(sim, number);
 }
@@ -94,45 +85,32 @@ static void start(struct sim *sim, uint32_t number)
 /* Until the founders know of the first commit, the cluster needs all of them. */
 static bool has_begun(const struct sim *sim)
 {
-    for (uint32_t i = 0; i < sim->swarm.founder_count; i++) {
+    const struct sim_swarm *swarm = &sim->swarm;
+    uint32_t founders = swarm->founder_count != 0 ? swarm->founder_count : swarm->node_count;
+    for (uint32_t i = 0; i < founders; i++) {
         if (sim->nodes[i].configuration.index == 1 && !sim->nodes[i].disk.superblock.bootstrapped) {
             return false;
         }
     }
-    return true;
-}
-
-/* Whether the node serves with a corrupt entry, which a start from a checkpoint does not read. */
-static bool hides_damage(const struct sim *sim, const struct sim_node *node)
-{
-    if (!node->rotted || node->state != SIM_UP) {
-        return false;
-    }
-    const struct raft *raft = replica_raft(node->replica);
-    for (uint64_t index = raft_start(raft).index + 1;
-         index <= node->commit_index && index <= raft_durable_index(raft); index++) {
-        if (!sim_disk_holds(&node->disk, index, sim->committed[index].term)) {
-            return true;
-        }
-    }
-    return false;
+    return sim->applied_index > 0;
 }
 
 /* Whether the node may lack entries that it has acknowledged. */
-static bool is_impaired(const struct sim *sim, const struct sim_node *node)
+static bool is_impaired(const struct sim *sim, uint32_t number)
 {
-    if (hides_damage(sim, node)) {
-        return true;
-    }
-    return node->damaged &&
-           (node->state != SIM_UP || raft_vote_threshold(replica_raft(node->replica)).index != 0);
+    const struct sim_node *node = &sim->nodes[number];
+    bool had_loss =
+        node->damaged || node->rotted || set_has(sim->rolled_back, (uint8_t)(number + 1));
+    return rot_is_present(sim, number) ||
+           (had_loss &&
+            (node->state != SIM_UP || raft_vote_threshold(replica_raft(node->replica)).index != 0));
 }
 
 bool members_can_lose(const struct sim *sim, uint32_t number)
 {
     uint64_t others = ~(1ull << number);
-    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        others &= ~((uint64_t)is_impaired(sim, &sim->nodes[i]) << i);
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        others &= ~((uint64_t)is_impaired(sim, i) << i);
     }
     return sim->nodes[number].store != 0 && has_begun(sim) && members_allow_quorum(sim, others);
 }
@@ -153,7 +131,7 @@ static void restart_all(struct sim *sim, uint16_t port_step)
     SIM_TRACE(sim, "all nodes get new files");
     sim->totals->covers.all_moved += port_step > 0;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        stop(sim, i);
+        node_kill(sim, i);
         sim->nodes[i].port += port_step;
     }
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
@@ -183,7 +161,7 @@ removes_last_intact_log(const struct sim *sim, uint32_t leader, struct raft_chan
     raft_set remaining = voters & ~set_of(change.kind == RAFT_REPLACE ? change.old : change.node);
     remaining |= change.kind == RAFT_REPLACE ? set_of(change.node) : 0;
     for (raft_set rest = remaining; rest != 0; rest &= rest - 1) {
-        if (!hides_damage(sim, &sim->nodes[set_first(rest) - 1])) {
+        if (!rot_is_present(sim, set_first(rest) - 1u)) {
             return false;
         }
     }
@@ -193,6 +171,12 @@ removes_last_intact_log(const struct sim *sim, uint32_t leader, struct raft_chan
 static void request(struct sim *sim, uint32_t leader, struct raft_change change)
 {
     if (removes_last_intact_log(sim, leader, change)) {
+        return;
+    }
+    const struct sim_node *subject = &sim->nodes[change.node - 1];
+    if (change.kind == RAFT_ADD && node_runs(subject) &&
+        subject->level < sim->nodes[leader].configuration.level) {
+        node_kill(sim, change.node - 1u); /* `thole member add` demands the new version. */
         return;
     }
     char text[NIC_ADDRESS_BYTES];
@@ -234,7 +218,7 @@ static void move(struct sim *sim, uint32_t leader, uint8_t id)
 {
     struct sim_node *node = &sim->nodes[id - 1];
     if (members_allow_quorum(sim, ~(1ull << (id - 1)))) {
-        stop(sim, id - 1u);
+        node_kill(sim, id - 1u);
         node->listed_ports[id - 1] = ++node->port;
     }
     request(sim, leader, (struct raft_change){RAFT_MOVE, id});
@@ -279,20 +263,6 @@ static void change_members(struct sim *sim, uint32_t leader)
     }
 }
 
-static void trim_or_store_position(struct sim *sim, uint32_t leader)
-{
-    uint64_t offset = prng_between(&sim->random_mode, sim->offset_end / 2, sim->offset_end + 1);
-    struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = {.before = offset}};
-    if (draw(sim, 2) == 0) {
-        frame = (struct wire_frame){
-            .header = {.kind = WIRE_POSITION},
-            .position = {.action = WIRE_POSITION_SET,
-                         .reader = {offset, {(uint8_t)('a' + draw(sim, 4))}}},
-        };
-    }
-    scripted_send(sim, 0, sim->clients[0].plain, &frame, leader);
-}
-
 /* Whether a configuration that may be in force has the node. */
 static bool is_needed(const struct sim *sim, uint32_t number)
 {
@@ -308,7 +278,7 @@ static bool is_needed(const struct sim *sim, uint32_t number)
 static void switch_off(struct sim *sim, uint32_t number)
 {
     sim->kept_down |= 1ull << number;
-    stop(sim, number);
+    node_kill(sim, number);
 }
 
 /* Start a member that is not running, or switch off a node that was removed. */
@@ -353,6 +323,9 @@ void members_readmit(struct sim *sim, uint32_t number)
 
 static void operate(struct sim *sim)
 {
+    if (!can_change(sim)) {
+        return;
+    }
     raft_set leaders = find_leaders(sim);
     tend(sim, draw(sim, SIM_NODES_MAX));
     if (leaders == 0) {
@@ -369,22 +342,12 @@ static void operate(struct sim *sim)
         restart_all(sim, 100);
     } else if (choice < 25) {
         operator_act(sim);
-    } else if (choice < 80) {
-        trim_or_store_position(sim, leader);
     } else {
         change_members(sim, leader);
     }
 }
 
 /* ---- The end. ---- */
-
-static void run_for(struct sim *sim, uint64_t elections)
-{
-    uint64_t until_ns = sim->now_ns + elections * sim->swarm.election_max_ns;
-    while (sim->now_ns < until_ns) {
-        sim_step(sim);
-    }
-}
 
 /* Without faults and changes, nodes outside of the members must not end a term (rule I11). */
 static void require_quiet(struct sim *sim)
@@ -397,7 +360,7 @@ static void require_quiet(struct sim *sim)
         !raft_accepts_configurations(replica_raft(leader->replica))) {
         return;
     }
-    run_for(sim, QUIET_ELECTIONS);
+    sim_run_for(sim, QUIET_ELECTIONS * sim->swarm.election_max_ns);
     bool is_changed = count != sim->members.count ||
                       stops != sim->totals->covers.clean_stops + sim->totals->covers.restarts;
     if (!is_changed && (leader->term != term || !leader->leads)) {
@@ -406,32 +369,12 @@ static void require_quiet(struct sim *sim)
     }
 }
 
-void members_operate(struct sim *sim, void (*also_act)(struct sim *sim))
+static void settle(struct sim *sim)
 {
-    uint32_t steps_per_act = (uint32_t)prng_between(&sim->random_mode, 20, 400);
-    sim->upgrade_ns = 0;
-    if (draw(sim, 8) == 0) {
-        upgrade_from(sim, sim->now_ns + draw(sim, 4) * sim->swarm.election_max_ns);
-    }
-    while (sim_faults_go_on(sim)) {
-        sim_step(sim);
-        if (draw(sim, steps_per_act) != 0 || !upgrade_is_done(sim)) {
-            continue;
-        }
-        operate(sim);
-        if (also_act != NULL) {
-            also_act(sim);
-        }
-    }
-}
-
-void members_settle(struct sim *sim)
-{
-    chaos_heal(sim);
-    run_for(sim, 1); /* Requests arrive. */
+    sim_run_for(sim, sim->swarm.election_max_ns); /* Requests arrive. */
     /* A sole founder refuses its first record while other nodes list it. */
     bool is_alone = sim->members.applied.core.member_count == 1 && sim->offset_end == 0;
-    for (uint32_t i = 0; i < SIM_NODES_MAX && upgrade_is_done(sim); i++) {
+    for (uint32_t i = 0; i < SIM_NODES_MAX && can_change(sim); i++) {
         if (is_alone && !is_needed(sim, i)) {
             switch_off(sim, i);
         } else {
@@ -441,16 +384,37 @@ void members_settle(struct sim *sim)
     if (find_misplaced(sim) != 0) {
         restart_all(sim, 0);
     }
-    sim_prove_liveness(sim);
-    if (sim->commit_index > 0 && members_allow_quorum(sim, UINT64_MAX)) {
+}
+
+static void verify(struct sim *sim)
+{
+    if (sim->is_live) {
         require_quiet(sim);
     }
 }
 
-static void play(struct sim *sim)
-{
-    members_operate(sim, NULL);
-    members_settle(sim);
-}
+/* clang-format off */
+static const char *const states[] = {
+    "additions", "promotions", "removals", "replacements", "leaders_removed", "moves", "all_moved",
+    "wipes", "voters_lost", "readditions", "changes_refused", "changes_truncated",
+    "joint_inherited", "removals_noticed", "positions_stored", "transfers", "trims",
+    "trims_requested", "snapshots_installed", "crash_in_install", "registrations", "levels_raised",
+    NULL,
+};
+/* clang-format on */
 
-const struct sim_mode members_mode = {.prepare = prepare, .play = play};
+const struct sim_fault members_fault = {
+    .flag = "--members",
+    .help = "changes of the members overlap, and disks are wiped",
+    .percent = 15,
+    .implies = 1u << FAULT_TRIM,
+    .needs_new_version = true,
+    .period = SIM_BY_STEPS,
+    .weight_min = 50,
+    .weight_max = 1000,
+    .prepare = prepare,
+    .act = operate,
+    .settle = settle,
+    .verify = verify,
+    .states = states,
+};

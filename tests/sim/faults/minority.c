@@ -1,135 +1,95 @@
-/* minority.c: when all other faults end, a minority of the nodes stays down, and the rest must make
- * progress (--minority).
- *
- * Clusters have 2 to 7 nodes. Logs may differ in size and in retention, and nodes may run for only
- * a part of the time, also after the faults. The nodes that stay down and one node with a damaged
- * log are together as many as the cluster tolerates.
+/* minority.c: when the other faults have ended, a minority of the nodes stays down or keeps broken
+ * links. The rest must make progress without it.
  */
 #include "tests/sim/sim.h"
 
-#include "engine/raft/quorum.h"
+#define CHOICE_TRIES 16u
 
-/* How many nodes may fail while the others keep a quorum. */
-static uint32_t tolerated(const struct sim_swarm *swarm)
-{
-    return (swarm->node_count - 1) / 2;
-}
+/* These nodes (bit = number) were down while faults occurred. The final quorum should need them. */
+static uint64_t were_absent;
 
-static void draw_damage(struct sim_swarm *swarm, struct prng *prng)
+/* Choose as many nodes as the cluster can spare beside the impaired ones, often with the leader.
+ * Before the first commit it can spare none. */
+static uint64_t choose(struct sim *sim, uint64_t spared)
 {
-    bool damaged = tolerated(swarm) >= 2 && prng_below(prng, 2) == 0;
-    swarm->rot_node = (uint32_t)prng_below(prng, swarm->node_count);
-    swarm->damage_set = damaged ? 1ull << swarm->rot_node : 0;
-    swarm->weight_rot = damaged ? swarm->weight_rot : 0;
-    swarm->tears = damaged && swarm->tears;
-}
-
-/* Draw logs of different sizes: some nodes may keep more than the smallest log can. */
-static void draw_logs(struct sim_swarm *swarm, struct prng *prng)
-{
-    bool differ = prng_below(prng, 2) == 0;
-    for (uint32_t i = 0; differ && i < swarm->node_count; i++) {
-        swarm->segments[i] = (uint32_t)prng_between(prng, SIM_SEGMENTS_MIN, SIM_SEGMENTS);
+    uint64_t impaired = sim->absent;
+    uint64_t chosen = 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        impaired |= (uint64_t)sim->nodes[i].decayed << i;
     }
+    for (uint32_t i = 0; i < CHOICE_TRIES && sim->applied_index > 0; i++) {
+        uint64_t number = i == 0 ? faults_choose_victim(sim)
+                                 : prng_below(&sim->random_mode, sim->swarm.node_count);
+        uint64_t more = chosen | (1ull << number & ~spared);
+        chosen = members_allow_quorum(sim, ~(more | impaired)) ? more : chosen;
+    }
+    return chosen;
+}
+
+/* Some nodes may keep more than the smallest log can. */
+static void prepare(struct sim_swarm *swarm, struct prng *prng)
+{
+    were_absent = 0;
     uint64_t draw = prng_below(prng, 3);
     if (swarm->retention_bytes != 0 && draw == 0) {
-        swarm->retention_bytes = prng_between(prng, SIM_SEGMENT_BYTES, 2 * SIM_SEGMENT_BYTES);
+        swarm_shorten_retention(swarm, prng);
     } else if (swarm->retention_bytes != 0 && draw == 1) {
         swarm->retention_bytes = UINT64_MAX; /* As much as each log allows. */
     }
 }
 
-/* Draw how the nodes pause. Nodes on one host pause together, for any time. Otherwise each node has
- * its own quota or none, and pauses for less than an election timeout, because longer pauses would
- * deny a quorum to every leader. */
-static void draw_quotas(struct sim_swarm *swarm, struct prng *prng)
+static void leave_early(struct sim *sim)
 {
-    if (prng_below(prng, 2) == 0) {
-        return;
+    if (sim->absent == 0 && prng_below(&sim->random_mode, 4) == 0) {
+        were_absent = choose(sim, 0);
+        nodes_set_absent(sim, were_absent);
     }
-    bool together = prng_below(prng, 3) == 0;
-    uint64_t most_ns = together ? 4 * swarm->election_max_ns : swarm->election_min_ns / 4 * 3;
-    for (uint32_t i = 0; i < swarm->node_count; i++) {
-        uint64_t pause_ns = prng_between(prng, swarm->election_min_ns / 8, most_ns);
-        uint64_t run_ns = pause_ns / 100 * prng_between(prng, 10, 200);
-        struct sim_quota own = {run_ns, pause_ns + run_ns, prng_below(prng, pause_ns)};
-        if (together) {
-            swarm->quotas[i] = i > 0 ? swarm->quotas[0] : own;
-        } else if (prng_below(prng, 3) > 0) {
-            swarm->quotas[i] = own;
+}
+
+/* With --links, half of the seeds leave the minority to that fault. */
+static void stay_down(struct sim *sim)
+{
+    if (!sim_has(sim, FAULT_LINKS) || prng_below(&sim->random_mode, 2) == 0) {
+        nodes_set_absent(sim, choose(sim, were_absent));
+        sim->totals->covers.kept_down += sim->absent != 0;
+    }
+}
+
+const struct sim_fault minority_fault = {
+    .flag = "--minority",
+    .help = "a minority stays down when the other faults end",
+    .percent = 20,
+    .needs_three_nodes = true,
+    .period = SIM_BY_STEPS,
+    .weight_min = 1,
+    .weight_max = 4,
+    .prepare = prepare,
+    .act = leave_early,
+    .persist = stay_down,
+    .states = (const char *const[]){"kept_down", NULL},
+};
+
+/* Each direction of a link fails by itself. */
+static void break_links(struct sim *sim)
+{
+    sim->cut_off = choose(sim, 0);
+    for (uint32_t from = 0; from < sim->swarm.node_count; from++) {
+        for (uint32_t to = 0; to < sim->swarm.node_count; to++) {
+            bool is_of_minority = ((sim->cut_off >> from | sim->cut_off >> to) & 1) != 0;
+            if (is_of_minority && from != to && prng_below(&sim->random_mode, 2) == 0) {
+                SIM_TRACE(sim, "the link from node %u to node %u stays broken", from + 1, to + 1);
+                sim->totals->covers.links_kept_broken++;
+                sim->partitioned_until_ns[from][to] = SIM_NEVER;
+            }
         }
     }
 }
 
-static void prepare(struct sim_swarm *swarm, struct prng *prng)
-{
-    static const uint32_t counts[] = {2, 3, 3, 3, 4, 5, 5, 6, 7};
-    swarm->node_count = counts[prng_below(prng, sizeof counts / sizeof counts[0])];
-    for (uint32_t i = SIM_NODES_DRAWN; i < swarm->node_count; i++) {
-        swarm->frame_bytes[i] = swarm->frame_bytes_max;
-    }
-    draw_damage(swarm, prng);
-    draw_logs(swarm, prng);
-    draw_quotas(swarm, prng);
-}
-
-/* Choose the nodes that stay down: as many as the cluster tolerates besides the damaged one, none
- * of `spared`, half of the time a leader. None before the first commit, which needs every node. */
-static uint64_t minority_choose(struct sim *sim, uint64_t spared)
-{
-    struct prng *prng = &sim->random_mode;
-    uint32_t left = tolerated(&sim->swarm) - (sim->swarm.damage_set != 0 ? 1 : 0);
-    bool leader = prng_below(prng, 2) == 0;
-    uint64_t chosen = 0;
-    for (uint32_t i = 0; i < sim->swarm.node_count && leader && left > 0; i++) {
-        if (sim->nodes[i].state == SIM_UP && sim->nodes[i].leads && (spared >> i & 1) == 0) {
-            chosen |= 1ull << i;
-            left--;
-        }
-    }
-    while (left > 0) {
-        uint64_t node = 1ull << prng_below(prng, sim->swarm.node_count);
-        bool fresh = ((chosen | spared) & node) == 0;
-        left -= fresh;
-        chosen |= fresh ? node : 0;
-    }
-    return sim->commit_index == 0 ? 0 : chosen;
-}
-
-/* Stop these nodes for good. Nodes that were kept down before may start again. */
-static void keep_down(struct sim *sim, uint64_t nodes)
-{
-    sim->kept_down = nodes;
-    for (uint64_t rest = nodes; rest != 0; rest &= rest - 1) {
-        uint32_t number = (uint32_t)__builtin_ctzll(rest);
-        enum sim_node_state state = sim->nodes[number].state;
-        SIM_TRACE(sim, "node %u stays down", number + 1);
-        sim->totals->covers.kept_down++;
-        if (state == SIM_UP || state == SIM_REPAIRING) {
-            node_crash(sim, number, 1);
-        }
-    }
-}
-
-/* In half of the seeds another minority is down before, for a part of the time: the final quorum
- * then depends on nodes that must catch up. */
-static void play(struct sim *sim)
-{
-    bool was_absent = prng_below(&sim->random_mode, 2) == 0;
-    uint64_t leave_events = prng_below(&sim->random_mode, sim->swarm.chaos_events);
-    uint64_t absent = 0;
-    upgrade_begin(sim);
-    while (sim_faults_go_on(sim)) {
-        sim_step(sim);
-        if (!was_absent && sim->commit_index > 0 && sim->events >= leave_events) {
-            absent = minority_choose(sim, 0);
-            keep_down(sim, absent);
-            was_absent = true;
-        }
-    }
-    keep_down(sim, minority_choose(sim, absent));
-    chaos_heal(sim);
-    sim_prove_liveness(sim);
-}
-
-const struct sim_mode minority_mode = {.prepare = prepare, .play = play};
+const struct sim_fault links_fault = {
+    .flag = "--links",
+    .help = "links of a minority stay broken when the other faults end",
+    .percent = 20,
+    .needs_three_nodes = true,
+    .persist = break_links,
+    .states = (const char *const[]){"links_kept_broken", NULL},
+};

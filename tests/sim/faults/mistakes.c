@@ -1,4 +1,4 @@
-/* mistakes.c: the operator of members.c also makes mistakes, and disks are damaged (--mistakes).
+/* mistakes.c: the operator of members.c also makes mistakes, and disks are damaged.
  *
  * The logs differ in size, segments and retention. One stray node at a time (stray_node.h) runs for
  * a while, often at first without contact to the members. Pages of committed entries become
@@ -23,14 +23,12 @@ static uint64_t stray_until_ns;
 
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
-    members_mode.prepare(swarm, prng);
     swarm->has_strays = true;
-    swarm->founder_count = prng_below(prng, 2) == 0 ? 1 : swarm->founder_count;
+    swarm->founder_count = prng_below(prng, 2) == 0 ? 1 : (uint32_t)prng_between(prng, 1, 5);
+    swarm_draw_logs(swarm, prng, SIM_SEGMENTS);
+    swarm_enlarge_segments(swarm, prng);
+    swarm_shorten_retention(swarm, prng);
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        swarm->large_segments[i] = prng_below(prng, 6) == 0;
-        swarm->segments[i] = swarm->large_segments[i]
-                                 ? SEGMENTS_MIN
-                                 : SIM_SEGMENTS_MIN + (uint32_t)prng_below(prng, 4);
         bool differs = swarm->retention_bytes != 0 && prng_below(prng, 4) == 0;
         swarm->own_retention_bytes[i] = differs ? 2 * swarm->retention_bytes : 0;
     }
@@ -55,7 +53,7 @@ static void damage(struct sim *sim)
     }
     node->damaged = true;
     node->discards = draw(sim, DISCARD_TURNS) == 0;
-    node_crash(sim, number, chaos_down_ns(sim));
+    node_crash(sim, number, faults_down_ns(sim));
 }
 
 /* ---- Stray nodes. ---- */
@@ -74,8 +72,9 @@ static bool can_be_copied(const struct sim *sim, uint32_t number)
             return false; /* The copy would admit any empty log at that address. */
         }
     }
-    return node->state == SIM_UP && !node->damaged && members_include(sim, number) &&
-           node->disk.disk.in_flight == 0 && node->disk.superblock.bootstrapped != 0 &&
+    return node->state == SIM_UP && !node->damaged && !rot_is_present(sim, number) &&
+           members_include(sim, number) && node->disk.disk.in_flight == 0 &&
+           node->disk.superblock.bootstrapped != 0 &&
            node->configuration.index == sim->members.applied.core.index &&
            node->disk.superblock.members.committed_index == node->configuration.index;
 }
@@ -107,7 +106,7 @@ static void take_copy(struct sim *sim)
         }
     } else if (kind == SIM_OLD_MACHINE && can_be_copied(sim, number) &&
                members_can_lose(sim, number)) {
-        node_crash(sim, number, chaos_down_ns(sim));
+        node_crash(sim, number, faults_down_ns(sim));
         stray_node_copy(sim, number, kind);
         sim->nodes[number].port++;
         members_lose(sim, number);
@@ -171,7 +170,7 @@ static void start_stray(struct sim *sim)
         draw(sim, draw(sim, 4) == 0 ? STRAY_LONG_NS : STRAY_ELECTIONS * sim->swarm.election_max_ns);
     if (nic_address_equal(stray_node_address(sim), node_address(sim, number)) &&
         (state == SIM_UP || state == SIM_REPAIRING)) {
-        node_crash(sim, number, chaos_down_ns(sim));
+        node_crash(sim, number, faults_down_ns(sim));
     }
     (*counters[sim->stray.kind])++;
     stray_until_ns = sim->now_ns + run_ns;
@@ -211,8 +210,12 @@ static void tend_stray(struct sim *sim)
 
 /* ---- The run. ---- */
 
+/* Older versions promise less. */
 static void make_mistake(struct sim *sim)
 {
+    if (!upgrade_is_done(sim)) {
+        return;
+    }
     tend_stray(sim);
     if (draw(sim, DAMAGE_TURNS) == 0) {
         damage(sim);
@@ -221,10 +224,9 @@ static void make_mistake(struct sim *sim)
 
 /* The stray node goes on running unless a member needs its address. Clients must find a new node
  * with the id of an old machine, so that node should lead. */
-static void play(struct sim *sim)
+static void settle(struct sim *sim)
 {
     struct sim_stray_node *stray = &sim->stray;
-    members_operate(sim, make_mistake);
     if (stray->state == SIM_STRAY_OFF && stray->kind == SIM_OLD_MACHINE && may_start(sim)) {
         start_stray(sim);
     }
@@ -237,7 +239,27 @@ static void play(struct sim *sim)
                                    .transfer = {.to = (uint8_t)(stray->number + 1)}};
         scripted_send(sim, 0, sim->clients[0].plain, &frame, SIM_NODES_MAX);
     }
-    members_settle(sim);
 }
 
-const struct sim_mode mistakes_mode = {.prepare = prepare, .play = play};
+/* clang-format off */
+static const char *const states[] = {
+    "new_logs", "old_machines", "old_founders", "test_beds", "test_bed_clients", "strays_led",
+    "strays_superseded", "stray_claims", "programs_misled", "discards_refused", "mended",
+    "promotions", "removals", "replacements", "snapshots_installed", "locks_acquired",
+    "locks_broken", NULL,
+};
+/* clang-format on */
+
+const struct sim_fault mistakes_fault = {
+    .flag = "--mistakes",
+    .help = "stray nodes run on old or copied disks while the members change",
+    .percent = 15,
+    .implies = 1u << FAULT_MEMBERS | 1u << FAULT_TRIM,
+    .period = SIM_BY_STEPS,
+    .weight_min = 50,
+    .weight_max = 1000,
+    .prepare = prepare,
+    .act = make_mistake,
+    .settle = settle,
+    .states = states,
+};

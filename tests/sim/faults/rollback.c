@@ -1,7 +1,6 @@
-/* rollback.c: an older copy replaces the disk of one node, and the cluster notices (--back).
+/* rollback.c: an older copy replaces the disk of one node, and the cluster notices.
  *
- * Network, disk speed and crashes are as drawn. In addition the simulator replaces the disk of one
- * follower by an older copy. The copy lacks entries that the follower had acknowledged to the
+ * The copy has the present members, and lacks entries that the node had acknowledged to the
  * current leader. No cluster survives several such losses at once, so no other fault occurs until
  * the leader has noticed and the follower has its vote threshold on disk. After that all faults are
  * possible again, and every later leader must have all committed entries.
@@ -12,7 +11,6 @@
 
 #include <string.h>
 
-#define COPY_GAP_ELECTIONS    4u   /* Mean time from a copy to the next attempt to use it. */
 #define QUIET_ELECTIONS       4u   /* Frames in flight arrive, and leadership is settled. */
 #define SETTLE_ELECTIONS      40u  /* Without faults: until then a node leads. */
 #define NOTICE_ELECTIONS      400u /* Until then the leader must notice the lost entries. */
@@ -21,6 +19,9 @@
 /* An older copy of a disk. */
 struct copy {
     bool saved;
+    uint32_t number; /* Of the node. */
+    uint64_t store;
+    uint64_t configuration_index;
     uint64_t durable_index;
     struct superblock superblock;
     struct sim_page pages[SIM_DISK_PAGES];
@@ -30,21 +31,23 @@ struct copy {
 
 static struct copy copy;
 
-/* No other damage to disks, and no frames from an earlier life of a node. */
-static void prepare(struct sim_swarm *swarm, struct prng *prng)
+/* The node repeats incarnations, so no frames of its earlier lives may arrive. */
+static void begin(struct sim *sim)
 {
-    (void)prng;
-    swarm->node_count = swarm->node_count < 3 ? 3 : swarm->node_count;
-    swarm->weight_rot = 0;
-    swarm->damage_set = 0;
-    swarm->tears = false;
-    swarm->late_ppm = 0;
+    const struct sim_swarm *swarm = &sim->swarm;
+    uint32_t founders = swarm->founder_count != 0 ? swarm->founder_count : swarm->node_count;
+    copy.saved = false;
+    copy.number = (uint32_t)prng_below(&sim->random_chaos, founders);
+    sim->swarm.late_ppm = 0;
+    sim->unknown_sender.ppm = 0;
 }
 
 static void copy_save(struct sim *sim, const struct sim_node *node)
 {
     const struct sim_disk *disk = &node->disk;
     copy.saved = true;
+    copy.store = node->store;
+    copy.configuration_index = node->configuration.index;
     copy.durable_index = raft_durable_index(replica_raft(node->replica));
     copy.superblock = disk->superblock;
     memcpy(copy.pages, disk->pages, sizeof copy.pages);
@@ -77,7 +80,7 @@ static bool follows(const struct sim_node *node, uint64_t term)
            raft_term(replica_raft(node->replica)) == term && node->disk.superblock.term == term;
 }
 
-/* The leader, if leadership is settled: all nodes run, a majority besides `number` follows, and no
+/* The leader, if leadership is settled: all members run, a quorum besides `number` follows, and no
  * node is in a newer term. Otherwise NULL. A node that starts again could end the leadership, and
  * so could a stalled disk of the leader; the next leader would not know what `number` acknowledged.
  */
@@ -85,10 +88,10 @@ static const struct raft *settled_leader(const struct sim *sim, uint32_t number)
 {
     const struct raft *leader = NULL;
     uint64_t term = 0;
-    uint32_t followers = 0;
+    uint64_t followers = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *node = &sim->nodes[i];
-        if (node->state != SIM_UP && i != number) {
+        if (node->state != SIM_UP && i != number && members_include(sim, i)) {
             return NULL;
         }
         uint64_t own_term = node->state == SIM_UP ? raft_term(replica_raft(node->replica)) : 0;
@@ -100,10 +103,17 @@ static const struct raft *settled_leader(const struct sim *sim, uint32_t number)
             const struct raft *raft = replica_raft(node->replica);
             bool leads = raft_accepts_proposals(raft) && node->disk.stalled_until_ns <= sim->now_ns;
             leader = leads ? raft : leader;
-            followers += i != number;
+            followers |= (uint64_t)(i != number) << i;
         }
     }
-    return followers > sim->swarm.node_count / 2 ? leader : NULL;
+    return members_allow_quorum(sim, followers) ? leader : NULL;
+}
+
+/* With other members on its disk, the node could elect a leader together with removed nodes. */
+static bool copy_is_current(const struct sim *sim)
+{
+    return copy.saved && copy.store == sim->nodes[copy.number].store &&
+           copy.configuration_index == sim->members.created[sim->members.count - 1].core.index;
 }
 
 /* Whether the leader knows of acknowledged entries that the copy lacks, and everything is
@@ -112,7 +122,9 @@ static bool may_roll_back(const struct sim *sim, uint32_t number)
 {
     const struct raft *leader = settled_leader(sim, number);
     const struct sim_node *node = &sim->nodes[number];
-    if (leader == NULL || node->state != SIM_UP || raft_is_leader(replica_raft(node->replica))) {
+    if (leader == NULL || node->state != SIM_UP || raft_is_leader(replica_raft(node->replica)) ||
+        !copy_is_current(sim) || !members_include(sim, number) || !members_can_lose(sim, number) ||
+        sim->stray.state == SIM_STRAY_RUNS) {
         return false;
     }
     struct raft_replication held = raft_replication(leader, (uint8_t)(number + 1));
@@ -121,14 +133,6 @@ static bool may_roll_back(const struct sim *sim, uint32_t number)
     return raft_silent_members(leader, sim->swarm.election_min_ns) == 0 && held.active &&
            held.match_index > copy.durable_index && raft_commit_index(leader) >= held.match_index &&
            raft_commit_index(leader) == raft_last(leader).index;
-}
-
-static void run_for(struct sim *sim, uint64_t elections)
-{
-    uint64_t until_ns = sim->now_ns + elections * sim->swarm.election_max_ns;
-    while (sim->now_ns < until_ns) {
-        sim_step(sim);
-    }
 }
 
 /* Whether the rollback has no more effect on votes: the node has a durable vote threshold that
@@ -178,10 +182,12 @@ static bool leads(const struct sim_node *node)
  * as a bit set. */
 static uint64_t followers_stall(struct sim *sim, uint32_t number)
 {
-    uint32_t remaining = prng_below(&sim->random_chaos, 3) == 0 ? 0 : sim->swarm.node_count / 2;
+    raft_set voters = sim->members.applied.core.voters;
+    uint32_t remaining = prng_below(&sim->random_chaos, 3) == 0 ? 0 : (set_count(voters) - 1) / 2;
     uint64_t stalled = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count && remaining > 0; i++) {
-        if (i != number && sim->nodes[i].state == SIM_UP && !leads(&sim->nodes[i])) {
+        if (i != number && set_has(voters, (uint8_t)(i + 1)) && sim->nodes[i].state == SIM_UP &&
+            !leads(&sim->nodes[i])) {
             sim->nodes[i].disk.stalled_until_ns =
                 sim->now_ns + 2 * NOTICE_ELECTIONS * sim->swarm.election_max_ns;
             stalled |= 1ull << i;
@@ -201,7 +207,7 @@ static void stalled_crash(struct sim *sim, uint64_t stalled, uint32_t number)
         if (leads(&sim->nodes[i])) {
             node_crash(sim, i, LEADER_DOWN_ELECTIONS * sim->swarm.election_max_ns);
         } else if (chosen && sim->nodes[i].state == SIM_UP) {
-            node_crash(sim, i, chaos_down_ns(sim));
+            node_crash(sim, i, faults_down_ns(sim));
         }
     }
 }
@@ -218,9 +224,10 @@ static void roll_back(struct sim *sim, uint32_t number)
     for (uint32_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         *faults[i] = 0;
     }
-    chaos_pause(sim);
+    memset(sim->swarm.quotas, 0, sizeof sim->swarm.quotas);
+    faults_pause(sim);
     uint64_t stalled = followers_stall(sim, number);
-    run_for(sim, QUIET_ELECTIONS);
+    sim_run_for(sim, QUIET_ELECTIONS * sim->swarm.election_max_ns);
     if (may_roll_back(sim, number)) {
         const struct raft *leader = settled_leader(sim, number);
         uint64_t index = raft_replication(leader, (uint8_t)(number + 1)).match_index;
@@ -232,38 +239,47 @@ static void roll_back(struct sim *sim, uint32_t number)
     stalled_crash(sim, stalled, number);
     sim->swarm = drawn;
     sim->calm = false;
-    if (!sim->fault_planned) {
-        chaos_plan(sim);
-    }
 }
 
-static void play(struct sim *sim)
+static void act(struct sim *sim)
 {
-    upgrade_for_checkpoints(sim);
-    uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
-    uint64_t gap_ns = COPY_GAP_ELECTIONS * sim->swarm.election_max_ns;
-    uint64_t next_ns = sim->now_ns;
-    copy.saved = false;
-    sim->unknown_sender.ppm = 0;
-    while (sim_faults_go_on(sim)) {
-        sim_step(sim);
-        if (sim->now_ns < next_ns) {
-            continue;
-        }
-        next_ns = sim->now_ns + prng_between(&sim->random_chaos, 1, 2 * gap_ns);
-        if (copy.saved && may_roll_back(sim, number)) {
-            roll_back(sim, number);
-        } else if (sim->nodes[number].state == SIM_UP && !copy.saved) {
-            copy_save(sim, &sim->nodes[number]);
-        }
+    const struct sim_node *node = &sim->nodes[copy.number];
+    if (may_roll_back(sim, copy.number)) {
+        roll_back(sim, copy.number);
+    } else if (node->state == SIM_UP && !copy_is_current(sim) && node->configuration.index > 0 &&
+               node->configuration.index <= node->promised_index &&
+               !rot_is_present(sim, copy.number)) {
+        copy_save(sim, node);
     }
-    chaos_heal(sim);
-    /* An operator restarts the node once a leader can readmit it. */
-    run_for(sim, SETTLE_ELECTIONS);
-    if (sim->nodes[number].state == SIM_UP) {
-        node_crash(sim, number, sim->swarm.election_min_ns);
-    }
-    sim_prove_liveness(sim);
 }
 
-const struct sim_mode rollback_mode = {.prepare = prepare, .play = play};
+/* An operator restarts the node once a leader can readmit it. */
+static void settle(struct sim *sim)
+{
+    if (sim->rolled_back == 0) {
+        return;
+    }
+    sim_run_for(sim, SETTLE_ELECTIONS * sim->swarm.election_max_ns);
+    if (sim->nodes[copy.number].state == SIM_UP) {
+        node_crash(sim, copy.number, sim->swarm.election_min_ns);
+    }
+}
+
+/* clang-format off */
+static const char *const states[] = {
+    "went_back", "lacking", "regressions", "regressed_ignored", "regained", "bounds_met", NULL,
+};
+/* clang-format on */
+
+const struct sim_fault rollback_fault = {
+    .flag = "--back",
+    .help = "an older copy replaces a follower's disk",
+    .percent = 15,
+    .needs_three_nodes = true,
+    .weight_min = 15,
+    .weight_max = 60,
+    .begin = begin,
+    .act = act,
+    .settle = settle,
+    .states = states,
+};

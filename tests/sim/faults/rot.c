@@ -1,11 +1,10 @@
-/* rot.c: pages of running nodes become corrupt, and every log is repaired without a restart
- * (--rot).
+/* rot.c: pages of running nodes become corrupt, and every log is repaired without a restart.
  *
- * Network, disk speed and crashes are as drawn. In addition pages of committed entries become
- * corrupt or unreadable on running nodes: single pages, whole entries, ranges of entries, and node
- * headers. Another running node always keeps each such entry. A later entry shows that it was
- * durable, so that recovery after a crash finds corruption and not a torn end. Power also fails
- * during repairs, and just after a corruption, which a start from a checkpoint then does not read.
+ * Pages of committed entries become corrupt or unreadable on running nodes: single pages, whole
+ * entries, ranges of entries, and node headers. Another running node always keeps each such entry.
+ * A later entry shows that it was durable, so that recovery after a crash finds corruption and not
+ * a torn end. Power also fails during repairs, and just after a corruption, which a start from a
+ * checkpoint then does not read.
  *
  * After all faults the scrubber of every running node goes on until no damaged range is left. Then
  * check_end() must find every log complete and equal.
@@ -16,10 +15,9 @@
 
 #include <string.h>
 
-#define ROT_GAP_NS     20000000u /* Mean time between corruptions. */
-#define ROT_RANGE_MAX  6u        /* Entries in a range. */
-#define ROT_CRASH_PPM  100000u   /* Of the corruptions. */
-#define ROT_PASSES     2u        /* Complete passes of each scrubber after the last corruption. */
+#define ROT_RANGE_MAX  6u      /* Entries in a range. */
+#define ROT_CRASH_PPM  100000u /* Of the corruptions. */
+#define ROT_PASSES     2u      /* Complete passes of each scrubber after the last corruption. */
 #define ROT_TIMEOUT_NS 30000000000ull
 
 enum rot_kind {
@@ -32,14 +30,9 @@ enum rot_kind {
     ROT_KINDS
 };
 
-/* No other damage to disks. */
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
     (void)prng;
-    swarm->node_count = swarm->node_count < 3 ? 3 : swarm->node_count;
-    swarm->weight_rot = 0;
-    swarm->damage_set = 0;
-    swarm->tears = false;
     swarm->scrub_bytes_per_s = 64ull << 20;
     swarm->scrub_every_ns = 50000000;
 }
@@ -72,7 +65,8 @@ static bool another_node_has(const struct sim *sim, uint32_t number, uint64_t in
 {
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *other = &sim->nodes[i];
-        if (i != number && other->state == SIM_UP &&
+        if (i != number && other->state == SIM_UP && members_trust(sim, i) &&
+            (sim->swarm.damage_set >> i & 1) == 0 &&
             index > raft_start(replica_raft(other->replica)).index &&
             index <= raft_durable_index(replica_raft(other->replica)) &&
             sim_disk_holds(&other->disk, index, sim->committed[index].term)) {
@@ -82,13 +76,31 @@ static bool another_node_has(const struct sim *sim, uint32_t number, uint64_t in
     return false;
 }
 
-/* Whether the entry may become corrupt on this node. */
+static uint64_t rotten_bytes(const struct sim_disk *disk)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < SIM_DISK_PAGES; i++) {
+        bytes += disk->pages[i].rot_end > disk->superblock.start_position ? PAGE_BYTES : 0;
+    }
+    return bytes;
+}
+
+bool rot_is_present(const struct sim *sim, uint32_t number)
+{
+    const struct sim_node *node = &sim->nodes[number];
+    return node->decayed || (node->rotted && rotten_bytes(&node->disk) > 0);
+}
+
+/* Whether the entry may become corrupt on this node. More than a window of zeros may look like the
+ * end of the log (docs/internals/storage.md, "Limits"). */
 static bool may_rot(const struct sim *sim, uint32_t number, uint64_t index)
 {
     const struct sim_node *node = &sim->nodes[number];
     return index > raft_start(replica_raft(node->replica)).index && index < node->commit_index &&
            sim_disk_holds(&node->disk, index, sim->committed[index].term) &&
            end_of(&node->disk.entries[index]) <= evidence_position(sim, node) &&
+           rotten_bytes(&node->disk) + node->disk.entries[index].pages * PAGE_BYTES <=
+               sim->swarm.window_bytes &&
            another_node_has(sim, number, index);
 }
 
@@ -182,7 +194,7 @@ bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped)
 {
     struct sim_node *node = &sim->nodes[number];
     enum rot_kind kind = (enum rot_kind)prng_below(&sim->random_chaos, ROT_KINDS);
-    if (node->state != SIM_UP || node->commit_index < 2) {
+    if (node->state != SIM_UP || node->commit_index < 2 || node->decayed) {
         return false;
     }
     trimmed_clear(node);
@@ -199,21 +211,31 @@ bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped)
     return true;
 }
 
-static bool all_logs_are_intact(const struct sim *sim, const uint64_t *passes)
+/* An only voter could not start with a damaged log. */
+static void act(struct sim *sim)
+{
+    uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
+    if (members_include(sim, number) && members_allow_quorum(sim, ~(1ull << number)) &&
+        rot_entry(sim, number, prng_next(&sim->random_chaos)) &&
+        sim_happens(&sim->random_mode, ROT_CRASH_PPM)) {
+        node_crash(sim, number, sim->swarm.heartbeat_ns);
+    }
+}
+
+/* The id of a node whose scrubber is not done, or 0. A node that stays behind cannot repair what
+ * the others have trimmed. */
+static uint32_t find_unfinished(const struct sim *sim, const uint64_t *passes)
 {
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-        if (node->state != SIM_UP) {
+        if (!sim_node_keeps_up(sim, i)) {
             continue;
         }
-        const struct replica_counters *counters = replica_counters(node->replica);
-        /* A node that needs a snapshot cannot repair what the others have trimmed. */
-        bool waits = counters->scrub_waiting > 0 && !sim_is_behind(sim, node);
-        if (counters->scrub_passes < passes[i] + ROT_PASSES || waits) {
-            return false;
+        const struct replica_counters *counters = replica_counters(sim->nodes[i].replica);
+        if (counters->scrub_passes < passes[i] + ROT_PASSES || counters->scrub_waiting > 0) {
+            return i + 1;
         }
     }
-    return true;
+    return 0;
 }
 
 static void scrub_await(struct sim *sim)
@@ -224,42 +246,48 @@ static void scrub_await(struct sim *sim)
         const struct sim_node *node = &sim->nodes[i];
         passes[i] = node->state == SIM_UP ? replica_counters(node->replica)->scrub_passes : 0;
     }
-    while (!all_logs_are_intact(sim, passes)) {
-        sim_step(sim);
+    while (find_unfinished(sim, passes) != 0) {
         if (sim->now_ns >= until_ns) {
-            sim_violation(sim, "after all faults ended the scrubbers left damaged ranges");
+            sim_violation(sim, "after all faults ended the scrubber of node %u left damaged ranges",
+                          find_unfinished(sim, passes));
         }
+        sim_step(sim);
+    }
+}
+
+/* check_end() passes over the logs that stay damaged. */
+static void verify(struct sim *sim)
+{
+    bool can_repair = sim->is_live && !liveness_lacks_entry(sim);
+    if (can_repair) {
+        scrub_await(sim);
     }
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node->state == SIM_UP) {
             trimmed_clear(node);
-            /* Only a node that needs a snapshot still waits, at a level without snapshots. */
-            node->damaged = replica_counters(node->replica)->scrub_waiting > 0 &&
-                            sim_is_behind(sim, node) &&
-                            sim->committed[sim->applied_index].level < LEVEL_SNAPSHOTS;
         }
+        node->damaged |= node->rotted && !(can_repair && sim_node_keeps_up(sim, i));
     }
 }
 
-static void play(struct sim *sim)
-{
-    upgrade_for_checkpoints(sim);
-    uint64_t fault_ns = sim->now_ns;
-    while (sim_faults_go_on(sim)) {
-        sim_step(sim);
-        if (sim->now_ns >= fault_ns) {
-            uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
-            if (rot_entry(sim, number, prng_next(&sim->random_chaos)) &&
-                sim_happens(&sim->random_mode, ROT_CRASH_PPM)) {
-                node_crash(sim, number, sim->swarm.heartbeat_ns);
-            }
-            fault_ns = sim->now_ns + prng_between(&sim->random_chaos, 1, 2 * ROT_GAP_NS);
-        }
-    }
-    chaos_heal(sim);
-    sim_prove_liveness(sim);
-    scrub_await(sim);
-}
+/* clang-format off */
+static const char *const states[] = {
+    "rot_serving", "scrub_passes", "scrub_bad", "scrub_waited", "repairs", "crash_in_repair",
+    "mend_denials", "mended", "trims", "entries_mended", "unread_damage", NULL,
+};
+/* clang-format on */
 
-const struct sim_mode rot_mode = {.prepare = prepare, .play = play};
+const struct sim_fault rot_fault = {
+    .flag = "--rot",
+    .help = "committed entries become corrupt or unreadable on running nodes",
+    .percent = 15,
+    .needs_three_nodes = true,
+    .period = SIM_BY_STEPS,
+    .weight_min = 10,
+    .weight_max = 400,
+    .prepare = prepare,
+    .act = act,
+    .verify = verify,
+    .states = states,
+};

@@ -1,7 +1,7 @@
 /* stray_node.h: a machine that runs the shipped replica under the id of a node, but is not that
  * member of the cluster. mistakes.c starts one at a time. */
-#ifndef TESTS_SIM_MODES_STRAY_NODE_H
-#define TESTS_SIM_MODES_STRAY_NODE_H
+#ifndef TESTS_SIM_FAULTS_STRAY_NODE_H
+#define TESTS_SIM_FAULTS_STRAY_NODE_H
 
 #include "tests/sim/machine.h"
 

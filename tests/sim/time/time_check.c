@@ -158,7 +158,7 @@ void time_check_entry(struct sim *sim, const uint8_t *entry)
     sim->totals->covers.times_stood += header->record_count > 0 && header->time_ns == before_ns;
     bounds_check(sim, header, creation);
     if (header->kind == ENTRY_TRIM && sim->swarm.retention_age_ns != 0 &&
-        sim->swarm.retention_bytes == 0) {
+        sim->swarm.retention_bytes == 0 && start_of_trim(entry).offset > sim->trim_offset) {
         expiry_check(sim, entry, creation->at_ns);
     }
 }

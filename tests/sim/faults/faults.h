@@ -1,0 +1,134 @@
+/* faults.h: the faults that a seed draws from. Any set of them can occur in one seed.
+ *
+ * A seed gives each fault a weight, which is 0 if the seed lacks that fault. It then has these
+ * phases, and calls the functions of its faults in the order of enum sim_fault_kind:
+ *
+ *     prepare      the seed draws its parameters
+ *     act, watch   faults occur, each as often as its weight says
+ *     settle       all faults have ended, and an operator does what they need
+ *     persist      some faults remain, and the cluster must make progress in spite of them
+ *     verify       these have ended too, and the cluster has had to make progress again
+ */
+#ifndef TESTS_SIM_FAULTS_FAULTS_H
+#define TESTS_SIM_FAULTS_FAULTS_H
+
+#include "engine/base/prng.h"
+
+#include <stdbool.h>
+
+struct sim;
+struct sim_swarm;
+
+/* A later fault may override the parameters that an earlier one has prepared. */
+enum sim_fault_kind {
+    FAULT_CRASH,
+    FAULT_POWER,
+    FAULT_PARTITION,
+    FAULT_STALL,
+    FAULT_FREEZE,
+    FAULT_PROGRAMS,
+    FAULT_STORM,
+    FAULT_SLOW_CLOCK,
+    FAULT_TRIM,
+    FAULT_BEHIND,
+    FAULT_MISTAKES,
+    FAULT_MEMBERS,
+    FAULT_DECAY,
+    FAULT_TEAR,
+    FAULT_ROT,
+    FAULT_BACK,
+    FAULT_AGE,
+    FAULT_FULL,
+    FAULT_QUOTA,
+    FAULT_MINORITY,
+    FAULT_LINKS,
+    FAULT_WINDOW,
+    FAULT_KEYS,
+    FAULT_COMMANDS,
+    FAULT_KINDS
+};
+
+_Static_assert(FAULT_KINDS <= 32, "a set of faults has one bit for each");
+
+/* A weight is the mean number of actions in one period. */
+enum sim_period {
+    SIM_BY_TIME,  /* swarm.fault_period_ns: for faults that race with timeouts. */
+    SIM_BY_STEPS, /* SIM_PERIOD_STEPS: for those that race with the load. */
+};
+#define SIM_PERIOD_STEPS 20000u
+
+/* Each of the functions may be NULL. */
+struct sim_fault {
+    const char *flag;
+    const char *help;
+    uint32_t percent; /* Of the seeds that draw it. */
+    uint32_t implies; /* Faults (bit = kind) that come with it. */
+    bool needs_three_nodes;
+    bool needs_new_version; /* The nodes get that early. */
+    enum sim_period period;
+    uint32_t weight_min; /* Both 0: it has no action, and the weight 1. */
+    uint32_t weight_max;
+    void (*prepare)(struct sim_swarm *swarm, struct prng *prng);
+    void (*begin)(struct sim *sim);
+    void (*act)(struct sim *sim);
+    void (*watch)(struct sim *sim); /* After each step. */
+    void (*settle)(struct sim *sim);
+    void (*persist)(struct sim *sim);
+    void (*verify)(struct sim *sim);
+    const char *const *states; /* Counters of SIM_COVERS that --covered requires; ends with NULL. */
+};
+
+extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_fault, freeze_fault,
+    programs_fault, storm_fault, slow_clock_fault, trim_fault, behind_fault, mistakes_fault,
+    members_fault, decay_fault, tear_fault, rot_fault, rollback_fault, age_fault, full_fault,
+    quota_fault, minority_fault, links_fault, window_fault, keys_fault, commands_fault;
+
+/* faults.c */
+extern const struct sim_fault *const sim_faults[FAULT_KINDS];
+/* End the faults of networks, machines and disks. None occurs until `calm` is false again. */
+void faults_pause(struct sim *sim);
+/* The node for the next fault: half of the time a leader, because most known bugs need that. */
+uint32_t faults_choose_victim(struct sim *sim);
+/* A random time, in percent of the longest election timeout. */
+uint64_t faults_draw_ns(struct sim *sim, uint64_t least_percent, uint64_t most_percent);
+uint64_t faults_down_ns(struct sim *sim);
+
+/* machines.c */
+void machine_stall_disk(struct sim *sim, uint32_t number, uint64_t most_ns);
+/* How many times slower the node with the smallest quota runs. */
+uint64_t quota_slowdown(const struct sim_swarm *swarm);
+
+/* partitions.c */
+/* These nodes (bit = number) and the others lose each other. */
+void partition_split(struct sim *sim, uint64_t nodes, uint64_t duration_ns);
+/* See struct sim_echo. */
+void partition_echo(struct sim *sim, uint32_t number, uint64_t lag_ns);
+
+/* slow_clock.c */
+void slow_clock_end(struct sim *sim);
+
+/* trim.c */
+void trim_request(struct sim *sim, uint64_t before);
+/* Another program of the operator requests a trim. */
+void trim_note(struct sim *sim, uint64_t before);
+
+/* decay.c */
+/* Whether any page of the node's disk may be damaged now. */
+bool decay_is_allowed(const struct sim *sim, uint32_t number);
+
+/* rot.c */
+/* Corrupt one of the node's committed entries, the one after `skipped` others modulo their number.
+ * False: that entry must stay intact. */
+bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped);
+/* Whether the node's disk has damage that the node may not know of. */
+bool rot_is_present(const struct sim *sim, uint32_t number);
+
+/* members.c */
+/* Whether the undamaged other nodes are a quorum. */
+bool members_can_lose(const struct sim *sim, uint32_t number);
+/* Request the next step that makes the node a voter with its present log. */
+void members_readmit(struct sim *sim, uint32_t number);
+/* The node gets an empty log, if the cluster can lose it. */
+void members_lose(struct sim *sim, uint32_t number);
+
+#endif
