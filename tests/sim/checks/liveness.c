@@ -157,7 +157,7 @@ static bool holds_promised(const struct sim_node *node)
 static bool is_able(const struct sim *sim, uint32_t number, bool with_snapshots)
 {
     const struct sim_node *node = &sim->nodes[number];
-    if ((sim->cut_off >> number & 1) != 0) {
+    if ((sim->cut_off >> number & 1) != 0 || rollback_excludes(sim, number)) {
         return false;
     }
     switch (node->state) {

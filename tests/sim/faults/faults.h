@@ -123,6 +123,10 @@ bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped);
 /* Whether the node's disk has damage that the node may not know of. */
 bool rot_is_present(const struct sim *sim, uint32_t number);
 
+/* rollback.c */
+/* Whether a member does not count the node's votes, because it is not readmitted yet. */
+bool rollback_excludes(const struct sim *sim, uint32_t number);
+
 /* members.c */
 /* Whether the undamaged other nodes are a quorum. */
 bool members_can_lose(const struct sim *sim, uint32_t number);

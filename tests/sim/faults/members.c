@@ -101,7 +101,7 @@ static bool is_impaired(const struct sim *sim, uint32_t number)
     const struct sim_node *node = &sim->nodes[number];
     bool had_loss =
         node->damaged || node->rotted || set_has(sim->rolled_back, (uint8_t)(number + 1));
-    return rot_is_present(sim, number) ||
+    return rot_is_present(sim, number) || rollback_excludes(sim, number) ||
            (had_loss &&
             (node->state != SIM_UP || raft_vote_threshold(replica_raft(node->replica)).index != 0));
 }

@@ -253,6 +253,18 @@ static void act(struct sim *sim)
     }
 }
 
+bool rollback_excludes(const struct sim *sim, uint32_t number)
+{
+    for (uint32_t i = 0; i < sim->swarm.node_count && sim->rolled_back != 0; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        if (node->state == SIM_UP && members_include(sim, i) &&
+            set_has(raft_rolled_back(replica_raft(node->replica)), (uint8_t)(number + 1))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* An operator restarts the node once a leader can readmit it. */
 static void settle(struct sim *sim)
 {
@@ -262,6 +274,9 @@ static void settle(struct sim *sim)
     sim_run_for(sim, SETTLE_ELECTIONS * sim->swarm.election_max_ns);
     if (sim->nodes[copy.number].state == SIM_UP) {
         node_crash(sim, copy.number, sim->swarm.election_min_ns);
+    }
+    for (uint32_t i = 0; i < SETTLE_ELECTIONS && rollback_excludes(sim, copy.number); i++) {
+        sim_run_for(sim, sim->swarm.election_max_ns);
     }
 }
 
