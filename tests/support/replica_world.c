@@ -267,6 +267,8 @@ static void client_receive(struct world *w)
             w->position_reply = frame.position_reply;
         } else if (frame.header.kind == WIRE_OPEN_REPLY) {
             w->open_replies++;
+        } else if (frame.header.kind == WIRE_SESSIONS_REPLY) {
+            w->sessions_reply = frame.sessions_reply;
         } else if (frame.header.kind == WIRE_PATH_REPLY) {
             w->path_reply = frame.path_reply;
         } else if (frame.header.kind == WIRE_STATS_REPLY) {

@@ -199,6 +199,18 @@ static void leadership_is_not_transferred_to_a_peer_with_a_threshold(void **stat
     assert_int_equal(raft_transfer_check(core.raft, RAFT_NO_NODE), RAFT_TRANSFER_NO_VOTER_HEARD);
 }
 
+/* The leader may not have received any earlier reply, and would take the loss for a rollback. */
+static void acknowledgements_carry_a_threshold_that_was_met_in_this_term(void **state)
+{
+    (void)state;
+    heartbeat(1, id(2, 3), 1, 0);
+    append_entry(id(3, 4), 2);
+    heartbeat(2, id(3, 4), 4, 9);
+    assert_int_equal(raft_vote_threshold(core.raft).index, 0);
+    heartbeat(3, id(3, 4), 4, 9);
+    assert_id(core_sent(RAFT_APPEND_REPLY, 2)->append_reply.threshold, 2, 6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +228,8 @@ int main(void)
         CORE_TEST(commit_index_of_an_earlier_leader_does_not_meet_the_threshold,
                   core_with_threshold),
         CORE_TEST(leadership_is_not_transferred_to_a_peer_with_a_threshold, core_three_nodes),
+        CORE_TEST(acknowledgements_carry_a_threshold_that_was_met_in_this_term,
+                  core_with_threshold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

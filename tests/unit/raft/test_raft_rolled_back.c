@@ -14,14 +14,20 @@ static void acknowledge(uint8_t peer, uint64_t incarnation, uint64_t index)
     reply_as(incarnation, core_ack(&append, true, index));
 }
 
-/* `incarnation` of node 2 replies to the next heartbeat that its log ends with entry 3. */
-static void reply_without_entry_4(uint64_t incarnation, struct entry_id threshold)
+/* `incarnation` of node 2 replies to the next heartbeat that its log ends with `last`. */
+static void
+reply_with_log_end(uint64_t incarnation, struct entry_id last, struct entry_id threshold)
 {
     struct raft_message append = core_heartbeat(2);
     struct raft_message reply = core_ack(&append, false, 0);
     reply.append_reply.threshold = threshold;
-    reply.append_reply.hint = id(2, 3);
+    reply.append_reply.hint = last;
     reply_as(incarnation, reply);
+}
+
+static void reply_without_entry_4(uint64_t incarnation, struct entry_id threshold)
+{
+    reply_with_log_end(incarnation, id(2, 3), threshold);
 }
 
 /* Node 1 leads. Node 2 has acknowledged entry 4, restarts as incarnation 2, and lacks that entry.
@@ -424,6 +430,53 @@ static void newer_report_readmits_the_vote_of_a_node(void **state)
     assert_int_equal(raft_role(core.raft), RAFT_CANDIDATE);
 }
 
+/* Node 2 acknowledges entry 1 or 2, both of term 1. Then the leader commits and trims entry 4.
+ * Returns the last APPEND that node 2 has received. */
+static struct raft_message trim_ahead_of_node_2(uint64_t acknowledged_index)
+{
+    core_lead();
+    reply_with_log_end(1, id(1, 1), id(0, 0));
+    struct raft_message append = core_heartbeat(2);
+    core_answer(&append, true, acknowledged_index);
+    acknowledge(3, 1, 4);
+    core_settle();
+    core_trim(id(3, 4));
+    return append;
+}
+
+static void restart_without_entry_2(struct entry_id threshold)
+{
+    for (uint32_t i = 0; i < 2; i++) { /* The restart begins a new session. */
+        reply_with_log_end(2, id(1, 1), threshold);
+    }
+}
+
+static void peer_may_report_the_loss_of_an_entry_that_was_trimmed_since(void **state)
+{
+    (void)state;
+    (void)trim_ahead_of_node_2(2);
+    restart_without_entry_2(id(1, 2));
+    assert_int_equal(raft_rolled_back(core.raft), 0);
+}
+
+static void peer_may_report_the_loss_of_an_entry_that_it_acknowledged_after_a_trim(void **state)
+{
+    (void)state;
+    struct raft_message append = trim_ahead_of_node_2(1);
+    core_answer(&append, true, 2);
+    restart_without_entry_2(id(1, 2));
+    assert_int_equal(raft_rolled_back(core.raft), 0);
+}
+
+static void peer_whose_threshold_is_below_a_trimmed_entry_is_rolled_back(void **state)
+{
+    (void)state;
+    struct raft_message append = trim_ahead_of_node_2(1);
+    core_answer(&append, true, 2);
+    restart_without_entry_2(id(1, 1));
+    assert_int_equal(raft_rolled_back(core.raft), set_of(2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -451,6 +504,10 @@ int main(void)
         CORE_TEST(candidate_adopts_the_newest_report_of_its_voters, core_three_nodes),
         CORE_TEST(new_leader_waits_for_a_restart_that_it_sees, core_three_nodes),
         CORE_TEST(newer_report_readmits_the_vote_of_a_node, core_three_nodes),
+        CORE_TEST(peer_may_report_the_loss_of_an_entry_that_was_trimmed_since, core_three_nodes),
+        CORE_TEST(peer_may_report_the_loss_of_an_entry_that_it_acknowledged_after_a_trim,
+                  core_three_nodes),
+        CORE_TEST(peer_whose_threshold_is_below_a_trimmed_entry_is_rolled_back, core_three_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

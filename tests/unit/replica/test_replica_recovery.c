@@ -1,6 +1,7 @@
 /* test_replica_recovery.c: after a restart a majority elects a leader if its logs hold every
  * acknowledged entry, whatever else is on the disks. */
 #include "storage/layout/segment.h"
+#include "storage/layout/superblock.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -181,6 +182,68 @@ static void a_damaged_node_accepts_repairs_only_with_the_role_node(void **state)
     world_close(w);
 }
 
+/* That entry has the first configuration, and so the feature level. */
+static void a_node_whose_first_entry_is_damaged_reports_no_level(void **state)
+{
+    (void)state;
+    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    struct world *w = world_open(8192, 0);
+    append(w, 1, 100);
+    isolated = 1;
+    memset(page, 0x5a, PAGE_BYTES);
+    page_move(w, isolated, 0, page, DISK_WRITE);
+    w->net.lose = lose_isolated;
+    w->net.context = w;
+    world_restart(w, 0);
+    assert_true(world_ask_status(w, isolated).faulty);
+    assert_int_equal(report_number(world_ask_report(w, isolated), REPORT_level), 0);
+    w->net.lose = NULL;
+    world_run_by(w, 1000, WORLD_MS);
+    assert_int_not_equal(report_number(world_ask_report(w, isolated), REPORT_level), 0);
+    world_close(w);
+}
+
+/* As if the node had lost its last entry and got it back, but had seen no commit since. */
+static void store_threshold(struct world *w, uint32_t node)
+{
+    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    struct superblock_set set;
+    struct hard_state hard;
+    struct fault fault = {0};
+    drain(w->inner[node]);
+    assert_int_equal(superblock_load(w->inner[node], buffer, &set, &fault), 0);
+    superblock_get_hard_state(&set.newest, &hard);
+    hard.vote_threshold = raft_last(replica_raft(w->replica[node]));
+    superblock_set_hard_state(&set.newest, &hard);
+    set.newest.sequence++;
+    assert_int_equal(superblock_store(w->inner[node], buffer, &set.newest, &fault), 0);
+}
+
+/* Clients drop the status of a leader that reports one. */
+static void a_new_leader_reports_no_vote_threshold_before_its_first_commit(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    append(w, 1, 100);
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        store_threshold(w, node);
+    }
+    world_restart(w, 0);
+    for (uint32_t i = 0; world_leader(w) == WORLD_NODES; i++) {
+        assert_true(i < 3000);
+        world_run_by(w, 1, WORLD_MS);
+    }
+    uint32_t leader = world_leader(w);
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        w->disk[node].held = true;
+    }
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        assert_int_equal(world_ask_status(w, node).has_threshold, node != leader);
+        assert_int_not_equal(raft_vote_threshold(replica_raft(w->replica[node])).index, 0);
+    }
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +251,8 @@ int main(void)
         cmocka_unit_test(two_whole_logs_elect_a_leader_though_free_space_is_damaged),
         cmocka_unit_test(a_large_entry_torn_on_two_disks_does_not_exclude_the_third),
         cmocka_unit_test(repair_gives_up_an_entry_that_was_never_committed),
+        cmocka_unit_test(a_node_whose_first_entry_is_damaged_reports_no_level),
+        cmocka_unit_test(a_new_leader_reports_no_vote_threshold_before_its_first_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

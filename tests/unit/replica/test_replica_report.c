@@ -1,6 +1,7 @@
-/* test_replica_report.c: what replicas report about their elections and commits. */
+/* test_replica_report.c: what replicas report about their elections, commits and sessions. */
 #include "engine/wire/layout.h"
 #include "tests/support/cmocka.h"
+#include "tests/support/log_space.h"
 #include "tests/support/replica_world.h"
 
 static uint64_t sum_of(struct world *w, enum report_item item)
@@ -86,12 +87,27 @@ static void leader_reports_for_how_long_nothing_has_committed(void **state)
     world_close(w);
 }
 
+static void page_of_sessions_fits_into_the_smallest_frames(void **state)
+{
+    (void)state;
+    struct world *w = world_open(ENTRY_FRAME_BYTES_MIN, 0);
+    uint32_t leader = settled_leader(w);
+    open_names(w, WIRE_SESSIONS_MAX);
+    struct wire_frame request = {.header.kind = WIRE_SESSIONS};
+    world_ask(w, leader, &request);
+    world_run(w, 1);
+    assert_int_equal(w->sessions_reply.named, WIRE_SESSIONS_MAX);
+    assert_in_range(w->sessions_reply.count, 1, WIRE_SESSIONS_MAX - 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(planned_elections_are_no_failovers),
         cmocka_unit_test(isolated_leader_causes_a_lost_quorum_and_a_failover),
         cmocka_unit_test(leader_reports_for_how_long_nothing_has_committed),
+        cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

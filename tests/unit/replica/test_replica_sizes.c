@@ -278,6 +278,28 @@ static void large_log_of_unknown_size_does_not_delay_trims_for_a_small_one(void 
     world_close(w);
 }
 
+/* Entries without records may lie between two places of one offset. So only the index of the
+ * peers' start shows that they have trimmed the whole segment. */
+static void voter_with_a_full_log_starts_it_exactly_where_its_peers_do(void **state)
+{
+    (void)state;
+    struct world *w = open_behind(0);
+    isolate(w, WORLD_NODES);
+    world_run_by(w, 3000, WORLD_MS);
+    isolate_second(w);
+    struct wire_frame trim = {.header = {.kind = WIRE_TRIM, .token = 1},
+                              .trim = {2 * SEGMENT_BYTES_MIN / LARGE_RECORD}};
+    world_ask(w, world_wait_leader(w), &trim);
+    world_run_by(w, 3000, WORLD_MS);
+    uint64_t start_position = status_of(w, 0).log_start_position;
+    assert_true(start_position > status_of(w, 1).log_start_position);
+    world_restart(w, 0); /* The leader forgets the request, which names that index too. */
+    isolate(w, WORLD_NODES);
+    world_run_by(w, 3000, WORLD_MS);
+    assert_int_equal(status_of(w, 1).log_start_position, start_position);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +312,7 @@ int main(void)
         cmocka_unit_test(small_log_that_was_full_has_room_to_lead),
         cmocka_unit_test(log_too_small_to_restate_all_sessions_neither_counts_nor_leads),
         cmocka_unit_test(large_log_of_unknown_size_does_not_delay_trims_for_a_small_one),
+        cmocka_unit_test(voter_with_a_full_log_starts_it_exactly_where_its_peers_do),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

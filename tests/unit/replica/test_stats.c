@@ -20,7 +20,7 @@ static int set_up(void **state)
 {
     (void)state;
     host = (struct replica_host){0};
-    sent = (struct report){.incarnation = 1};
+    sent = (struct report){.store = 1, .incarnation = 1};
     for (uint32_t item = 0; item < REPORT_ITEMS; item++) {
         enum report_type type = report_rows[item].type;
         if (type == REPORT_TYPE_TEXT) {
@@ -41,9 +41,10 @@ static int set_up(void **state)
 
 static struct wire_frame empty_reply(void)
 {
-    return (struct wire_frame){
-        .header = {.kind = WIRE_STATS_REPLY, .from_incarnation = sent.incarnation},
-        .payload = payload};
+    return (struct wire_frame){.header = {.kind = WIRE_STATS_REPLY,
+                                          .from_store = sent.store,
+                                          .from_incarnation = sent.incarnation},
+                               .payload = payload};
 }
 
 static struct wire_frame exchange(void)
@@ -129,19 +130,32 @@ static void a_report_begins_again_when_items_are_renumbered(void **state)
     assert_null(report_list_find(&list, "keys.outdated"));
 }
 
-static void a_report_begins_again_when_the_node_restarts(void **state)
+/* The node's store or incarnation, `origin`, changes after each reply in turn. */
+static void expect_report_of_one(uint64_t *origin)
 {
-    (void)state;
     for (uint32_t before = complete() - 1; before > 0; before--) {
         report_begin(&report, REPORT_ALL);
         for (uint32_t i = 0; i < before; i++) {
             (void)exchange();
         }
-        report_set(&sent, REPORT_level, ++sent.incarnation);
+        report_set(&sent, REPORT_level, ++*origin);
         (void)complete();
         assert_int_equal(report.incarnation, sent.incarnation);
-        assert_int_equal(report_number(&report, REPORT_level), sent.incarnation);
+        assert_int_equal(report_number(&report, REPORT_level), *origin);
     }
+}
+
+static void a_report_begins_again_when_the_node_restarts(void **state)
+{
+    (void)state;
+    expect_report_of_one(&sent.incarnation);
+}
+
+/* A new store counts its incarnations from the start, so the number may be the same. */
+static void a_report_begins_again_when_the_node_has_another_store(void **state)
+{
+    (void)state;
+    expect_report_of_one(&sent.store);
 }
 
 static void unknown_items_and_malformed_texts_are_only_listed(void **state)
@@ -249,17 +263,17 @@ static void a_time_counts_in_the_bucket_that_is_named_after_its_end(void **state
     assert_int_equal(report_list_find(&list, "below.1152")->value, 1);
 }
 
-static void a_histogram_arrives_from_one_incarnation(void **state)
+/* The node's store or incarnation, `origin`, changes after two replies. */
+static void expect_histogram_of_one(uint64_t *origin)
 {
-    (void)state;
     struct latency latency = {0};
     struct stats_histogram histogram;
     stats_histogram_begin(&histogram, STATS_LATENCY_COMMIT);
     for (uint32_t replies = 0; !histogram.is_complete; replies++) {
-        sent.incarnation += replies == 2;
-        latency.sum_ns = sent.incarnation;
+        *origin += replies == 2;
+        latency.sum_ns = *origin;
         for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
-            latency.counts[i] = i + sent.incarnation;
+            latency.counts[i] = i + *origin;
         }
         const struct wire_stats request = stats_histogram_request(&histogram);
         assert_int_equal(request.histogram, STATS_LATENCY_COMMIT);
@@ -268,8 +282,21 @@ static void a_histogram_arrives_from_one_incarnation(void **state)
             stats_write_latency("commit", &latency, request.first, payload, &reply.stats_reply);
         stats_histogram_receive(&histogram, &reply);
     }
-    assert_int_equal(histogram.incarnation, 2);
+    assert_int_equal(*origin, 2);
+    assert_int_equal(histogram.incarnation, sent.incarnation);
     assert_memory_equal(&histogram.latency, &latency, sizeof latency);
+}
+
+static void a_histogram_arrives_from_one_incarnation(void **state)
+{
+    (void)state;
+    expect_histogram_of_one(&sent.incarnation);
+}
+
+static void a_histogram_arrives_from_one_store(void **state)
+{
+    (void)state;
+    expect_histogram_of_one(&sent.store);
 }
 
 int main(void)
@@ -280,12 +307,14 @@ int main(void)
         cmocka_unit_test_setup(a_list_is_requested_only_if_the_node_announces_it, set_up),
         cmocka_unit_test_setup(a_report_begins_again_when_items_are_renumbered, set_up),
         cmocka_unit_test_setup(a_report_begins_again_when_the_node_restarts, set_up),
+        cmocka_unit_test_setup(a_report_begins_again_when_the_node_has_another_store, set_up),
         cmocka_unit_test_setup(unknown_items_and_malformed_texts_are_only_listed, set_up),
         cmocka_unit_test_setup(the_host_is_asked_only_for_a_reply_that_reaches_its_item, set_up),
         cmocka_unit_test_setup(keys_are_listed_by_their_names_as_typed, set_up),
         cmocka_unit_test_setup(no_item_follows_the_last_number, set_up),
         cmocka_unit_test_setup(a_time_counts_in_the_bucket_that_is_named_after_its_end, set_up),
         cmocka_unit_test_setup(a_histogram_arrives_from_one_incarnation, set_up),
+        cmocka_unit_test_setup(a_histogram_arrives_from_one_store, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/layout/layout.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/stream_pair.h"
 
@@ -431,6 +432,30 @@ static void repeated_frames_and_those_of_an_older_session_change_nothing(void **
     pair_assert_same(&pair);
 }
 
+/* The scrubber cannot repair a page while a read covers it. */
+static void leader_reports_an_unreadable_page_and_waits_before_it_reads_again(void **state)
+{
+    (void)state;
+    (void)fall_behind();
+    for (uint32_t i = 0; pair.out.fetch.state != FETCH_WANTED; i++) {
+        assert_true(i < 100);
+        pair.now_ns += MS;
+        pair_receive(&pair);
+        pair_ack(&pair);
+        (void)pair_send(&pair);
+    }
+    uint64_t position = pair.out.fetch.position;
+    memset(pair.leader.image + position, UNREADABLE_BYTE, PAGE_BYTES);
+    assert_int_equal(pair_fetch(&pair), 1);
+    (void)pair_send(&pair);
+    assert_int_equal(pair_fetch(&pair), 0);
+    struct damaged_range range;
+    assert_true(damaged_ranges_first(&pair.leader.damaged_ranges, &range));
+    assert_int_equal(range.position, position);
+    pair_run(&pair, 1, STREAM_POLL_MAX_NS);
+    assert_int_equal(pair.leader.counters.fetches_failed, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -466,6 +491,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             repeated_frames_and_those_of_an_older_session_change_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            leader_reports_an_unreadable_page_and_waits_before_it_reads_again, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -558,6 +558,32 @@ static void an_unreadable_page_hides_no_other(void **state)
     assert_int_equal(wal_failed(log->wal), 0);
 }
 
+static void a_write_waits_for_a_read_of_what_was_truncated_in_its_place(void **state)
+{
+    struct log_fixture *log = *state;
+    static _Alignas(PAGE_BYTES) uint8_t bytes[PAGE_BYTES];
+    log_append(log, 1, 1);
+    log_append(log, 1, 4);
+    hold(log);
+    assert_true(wal_read(log->wal, pages(3), PAGE_BYTES, bytes, 1));
+    uint64_t epoch = wal_epoch(log->wal);
+    log->last.index = 1;
+    log->position = pages(1);
+    wal_truncate(log->wal, log->last, log->position);
+    log_poll(log);
+    while (wal_epoch(log->wal) == epoch) { /* The read is the first request. */
+        assert_int_equal(log->model.flight_count, 2);
+        disk_model_complete(&log->model, 1, &log->prng, 0);
+        log_poll(log);
+    }
+    struct wal_write below = log_entry(log, 1, 1);
+    assert_true(wal_write(log->wal, &below));
+    struct wal_write overlapping = log_entry(log, 1, 2);
+    assert_false(wal_write(log->wal, &overlapping));
+    complete_at(log, ring_page_offset(&log->geometry, pages(3)));
+    assert_true(wal_write(log->wal, &overlapping));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -584,6 +610,7 @@ int main(void)
         LOG_TEST(an_unreadable_page_hides_no_other),
         LOG_TEST(a_write_waits_for_a_read_of_what_was_trimmed_in_its_place),
         LOG_TEST(a_read_is_refused_when_the_queue_is_full),
+        LOG_TEST(a_write_waits_for_a_read_of_what_was_truncated_in_its_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
