@@ -581,3 +581,14 @@ void world_reset(struct world *world, uint64_t seed)
     ASSERT(result == 0);
     ASSERT(world->geometry.segment_count == SEGMENTS);
 }
+
+bool world_log_is_whole(struct world *world)
+{
+    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    const struct recover_config any = {.buffer = buffer};
+    struct recovery found;
+    struct fault fault = {0};
+    int result = recover(&world->model.disk, &any, &found, &fault);
+    ASSERT(result == 0);
+    return recover_is_whole(&found);
+}

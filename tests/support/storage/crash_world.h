@@ -186,6 +186,9 @@ bool world_entry(struct world *world, struct entry_id id, uint8_t *entry);
 /* Whether this superblock copy was not written since its last corruption. */
 bool world_copy_is_corrupt(struct world *world, uint32_t slot, uint32_t copy);
 
+/* Whether a recovery would find the log whole now. The disk must be alive. */
+bool world_log_is_whole(struct world *world);
+
 uint64_t world_below(struct world *world, uint64_t bound);
 bool world_percent(struct world *world, uint32_t chance);
 

@@ -440,24 +440,13 @@ static enum check open_with_threshold(struct world *world, struct log_repair *lo
     return CHECK_OPEN;
 }
 
-static bool log_is_whole(struct world *world)
-{
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
-    const struct recover_config any = {.buffer = buffer};
-    struct recovery found;
-    struct fault fault = {0};
-    int result = recover(&world->model.disk, &any, &found, &fault);
-    ASSERT(result == 0);
-    return recover_is_whole(&found);
-}
-
 /* Give the repair the entries that it requests, if any node had them. */
 static enum check repair_entries(struct world *world, struct log_repair *log_repair)
 {
     static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     struct fault fault = {0};
     for (uint32_t i = 0; i < 4 * ENTRIES_MAX && log_repair->state == LOG_REPAIR_WANTS; i++) {
-        if (i > 0 && world->model.writes_until_death > 0 && log_is_whole(world)) {
+        if (i > 0 && world->model.writes_until_death > 0 && world_log_is_whole(world)) {
             violated(world, "6 the repair requests an entry although the log is whole");
             return CHECK_VIOLATED;
         }
