@@ -5,13 +5,14 @@ It builds them beside THOLE. At each feature level of the release a cluster is f
 has wrapped and is trimmed; then come records of all sizes, sessions with names, refused appends,
 and several terms. From level 2 on there are more names than level 1 keeps, and an ended session.
 Level 3 adds positions of readers, a trim by command, and a voter and a learner that joined from a
-snapshot. The archive has
+snapshot. Level 5 adds a batch. The archive has
 
     n1/log n2/log n3/log  the logs of the stopped nodes at level 1
     records.bak           a backup of that cluster
     told.json             what the release said of all that, and the keys of its other JSON
     level2/ level3/ ...   the same three at the further levels
-    keyed/                from level 4 on: key files, and two groups with checkpoints and an age
+    keyed/                from level 4 on: key files, and two groups with checkpoints and an age;
+                          from level 5 on also their set of backups
     frames.pcap           frames of every kind, as its encoder wrote them
     options.bash          the commands and their options
     thole.h thole[.py]    the library's header and binding, and its examples
@@ -133,6 +134,9 @@ def write_sessions(made, level):
         change_members(made)
     command(made, "leader", "transfer")
     append(made, ["gr\u00fc\u00dfe", "tab\there"])
+    if level >= 5:
+        append(made, [json.dumps({"data": data, "continues": data != "end"})
+                      for data in ("batch", "middle", "end")], "--from-json")
     sessions["billing"] = ["paid", "owed"]
     append(made, sessions["billing"][:1], "--session", "billing")
     leader = made.wait_healthy()["leader"]
@@ -227,7 +231,7 @@ def fill_group(made, number):
     return {words: objects(made.folder, words, *group) for words in ("read", "position")}
 
 
-def keep_keyed(folder):
+def keep_keyed(release, folder):
     """Put the key files, the logs and told.json of one node with two groups into a folder."""
     os.makedirs(folder)
     with mock.patch.dict(os.environ, THOLE_KEYS=write_keys(folder)), contextlib.closing(
@@ -238,6 +242,8 @@ def keep_keyed(folder):
         made.start()
         made.wait_healthy()
         told = [fill_group(made, group.number) for group in made.groups]
+        if release.level >= 5:
+            command(made, "backup", "--output", folder / "set.bak")
         made.stop()
         shutil.copytree(made[1].data, folder / "n1")
     (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
@@ -291,7 +297,7 @@ def main():
         for level in release.levels:
             keep_level(release, level, folder / released.level_folder(level))
         if release.level >= 4:
-            keep_keyed(folder / "keyed")
+            keep_keyed(release, folder / "keyed")
         refuse_private(folder)
         pack(folder, output)
     print(f"{output}: {os.path.getsize(output)} bytes")

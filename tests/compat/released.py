@@ -157,7 +157,11 @@ V0_3_0 = Release(
     "0.3.0", "29887bd37a8f6bfa2d7d83bfc1c7939c8d6ac7f8", level=4, frame_kinds=44,
     commands=V0_2_0.commands, client_files=("thole.h", "thole", "example.c", "example_kv.c"),
     library_file="libthole.so.0.3.0")
-RELEASES = (V0_1_0, V0_2_0, V0_3_0)
+V0_4_0 = Release(
+    "0.4.0", "fae84737cf0f70bd4ad321b1d0d4057f01743a09", level=5, frame_kinds=44,
+    commands=V0_3_0.commands, client_files=(*V0_3_0.client_files, "thole_compat.h"),
+    library_file="libthole.so.0.4.0")
+RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 
@@ -180,22 +184,29 @@ def each_release(template):
         define(template, release)
 
 
+def each_with_keys(template):
+    """The same for the releases that have keys and groups."""
+    for release in RELEASES[RELEASES.index(V0_3_0):]:
+        define(template, release)
+
+
 def each_interface(template):
-    """The same, but the default run has only the oldest and the newest release. The newest one
-    offers all that those between them did."""
+    """Like each_release(), but the default run has only the newest release, and `ci` also the
+    oldest. The newest one offers all that those between them did."""
+    parts = {RELEASES[0]: "ci", RELEASES[-1]: None}
     for release in RELEASES:
-        is_default = release in (RELEASES[0], RELEASES[-1])
-        define(template, release, mark_part=None if is_default else "compat")
+        define(template, release, mark_part=parts.get(release, "compat"))
 
 
 def each_level(template):
     """One class for each feature level of each release, which is its `level`: NAME_0_2_0_level3.
-    The default run has each level once, from the release that brought it."""
+    `ci` has each level once, from the release that brought it, and the default run the newest."""
     earlier_level = 0
     for release in RELEASES:
         for level in release.levels:
+            first_part = None if level == RELEASES[-1].level else "ci"
             define(template, release, f"_level{level}", level=level,
-                   mark_part=None if level > earlier_level else "compat")
+                   mark_part=first_part if level > earlier_level else "compat")
         earlier_level = release.level
 
 

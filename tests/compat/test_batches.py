@@ -33,12 +33,17 @@ class Batches(cluster.Light):
                     list(map(log.submit, BATCH))
             log.flush(check=True)
             rows = zip(*[log.read() for _ in range(3)])
+            marks = self.release.level >= 5
             self.assertTrue([{(one.data, one.continues) for one in row} for row in rows] ==
-                            [{(data, False)} for data in BATCH * 30])
+                            [{(data, marks and data != BATCH[-1])} for data in BATCH * 30])
             self.assertEqual(log.group_count(), 1)
-            with self.assertRaises(thole.Error) as caught:
-                log.rewind_position("reader", 0)
-            self.assertEqual(caught.exception.errno, errno.ENOTSUP)
+            if self.release.level >= 5:
+                log.set_position("reader", 3)
+                self.assertEqual(log.rewind_position("reader", 0), 0)
+            else:
+                with self.assertRaises(thole.Error) as caught:
+                    log.rewind_position("reader", 0)
+                self.assertEqual(caught.exception.errno, errno.ENOTSUP)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
-"""Released programs use any group through the file that `thole config --group G` prints. Version
-0.3.0 has groups itself."""
+"""Released programs use any group through the file that `thole config --group G` prints. From
+0.3.0 on they have groups themselves."""
 import json
 import os
 
@@ -51,12 +51,13 @@ class Groups(cluster.Light):
                              [(0, 4), (1, 4)])
 
 
+@released.each_with_keys
 class Crowded(crowded.Case):
-    def test_commands_of_today_find_all_facts_of_nodes_of_0_3_0(self):
-        self.check_and_replace(nodes=released.V0_3_0.build().thole)
+    def test_commands_of_today_find_all_facts_of_its_nodes(self):
+        self.check_and_replace(nodes=self.release.build().thole)
 
-    def test_commands_of_0_3_0_find_their_facts_in_the_first_reply_of_today(self):
-        self.check_and_replace(command=released.V0_3_0.build().thole)
+    def test_its_commands_find_their_facts_in_the_first_reply_of_today(self):
+        self.check_and_replace(command=self.release.build().thole)
 
 
 if __name__ == "__main__":

@@ -20,9 +20,10 @@ class Plain(keys.Case):
         self.assertEqual(thole("read", "-c", made.path).stdout, records)
 
 
+@released.each_with_keys
 class Protection(keys.Case):
     def test_a_released_log_learns_its_keys_and_can_return_to_its_release(self) -> None:
-        old = released.V0_3_0.build().thole
+        old = self.release.build().thole
         made = self.cluster(1)
         keys.configure(made, keys.ALL + ["encrypt"])
         made[1].program = old

@@ -12,6 +12,9 @@ from harness import BUILD, cluster, help_texts
 
 LIBRARIES = os.path.join(BUILD, "engine", "client")
 COMPILER = os.environ.get("CC", "cc").split()
+# thole.h lets later versions add members to these structures.
+GROWING = ("thole_settings", "thole_range", "thole_item", "thole_bounds", "thole_query",
+           "thole_answer")
 thole = harness.thole
 
 # Every key of the configuration, as version 0.1.0 described it.
@@ -110,6 +113,16 @@ with thole.Client(path, group=0) as log:
     assert time_ns is None or log.offset_at(time_ns) <= 102
 """
 
+# And for those since 0.4.0.
+BINDING_OF_0_4_0 = """
+    assert [one.continues for one in log.read(102)] == [True, False]
+    assert [(a.offset, b.offset) for a, b in zip(log.read(0, 2), log.read(5))] == [(0, 5), (1, 6)]
+    assert log.group_count() == 1
+    assert log.rewind_position("reader", 3) == 3
+    assert log.forget_position("reader") and log.position("reader") is None
+    assert log.end_session("old")
+"""
+
 # Last for every release: its binding understands an outcome that the session has forgotten.
 FORGOTTEN = """
 for outcome in ("refused", "unknown"):
@@ -162,8 +175,9 @@ class Library(Programs):
             self.assertEqual(said.split()[-1], "42")
 
     def declared(self):
-        """The header without its comments."""
-        return re.sub(r"/\*.*?\*/", "", self.kept("thole.h"), flags=re.S)
+        """The headers without their comments."""
+        text = "".join(self.kept(name) for name in self.release.client_files if name.endswith(".h"))
+        return re.sub(r"/\*.*?\*/", "", text, flags=re.S)
 
     def test_every_function_is_still_there(self):
         names = set(re.findall(r"\b(thole_\w+)\(", self.declared()))
@@ -183,8 +197,9 @@ class Library(Programs):
         lines = [f'printf("{name} %llu\\n", (unsigned long long){name});'
                  for name in dict.fromkeys(constants)]
         for name, members in structures:
-            lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
-            for member in re.findall(r"(\w+)(?:\[\w+\])?;", members):
+            if name not in GROWING:
+                lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
+            for member in re.findall(r"(\w+)(?:\[\w+\])*;", members):
                 place = f"offsetof(struct {name}, {member})"
                 lines.append(f'printf("{name}.{member} %zu\\n", {place});')
         source = self.path("layout.c")
@@ -198,7 +213,7 @@ class Library(Programs):
 
     def run_python(self, binding):
         made, _ = self.healthy(size="8MiB")
-        parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0)
+        parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0, BINDING_OF_0_4_0)
         script = "".join(parts[:released.RELEASES.index(self.release) + 1]) + FORGOTTEN
         self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
                          THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))

@@ -13,9 +13,11 @@ import struct
 import harness
 import released
 from harness import cluster, keys
+from harness.records import renamed
 from released import append
 
 thole = harness.thole
+BACKUP_FORMATS = {1: 1, 2: 1, 3: 1, 4: 2, 5: 3}  # By feature level.
 
 
 def payload(record):
@@ -23,6 +25,12 @@ def payload(record):
     if "data" in record:
         return record["data"].encode()
     return base64.b64decode(record["data_base64"], validate=True)
+
+
+def restorable(records):
+    """What a backup keeps of records in JSON."""
+    return [(one["offset"], payload(one), one.get("time_ns"), one.get("continues", False))
+            for one in records]
 
 
 class Stored(cluster.Case):
@@ -90,6 +98,9 @@ class Logs(Stored):
             self.assertGreater(len(self.told["names"][0]["sessions"]), 256)
         if self.level >= 3:
             self.assert_members_and_readers(entries)
+        if self.level >= 5:
+            self.assertEqual([one["data"] for one in self.told["read"] if one.get("continues")],
+                             ["batch", "middle"])
 
     def assert_members_and_readers(self, entries):
         self.assertIn("positions", {entry["kind"] for entry in entries})
@@ -192,19 +203,40 @@ class Folders(Stored):
         self.assert_exit(thole("config", "-c", shared), 2, "~ is not expanded")
 
 
-class Keyed(Stored):
+class WithKeys(Stored):
     @classmethod
     def setUpClass(cls):
-        cls.folder = released.V0_3_0.extract(cls.addClassCleanup, "keyed/")
+        cls.folder = cls.release.extract(cls.addClassCleanup, "keyed/")
         with open(os.path.join(cls.folder, "told.json"), encoding="ascii") as file:
             cls.told = json.load(file)
 
+
+class BackupSet(WithKeys):
+    release = released.V0_4_0
+
+    def test_the_kept_set_is_restored_and_requires_its_keys(self):
+        made = renamed(self.cluster(1, size="16MiB", groups=2))
+        self.assert_exit(thole("restore", "-c", made.path, self.path("set.bak")), 0)
+        self.assert_exit(thole("start", "-c", made.path, "--node", "1"), 2, "key forget")
+        made.write_group_files(made.path)
+        shutil.copy(self.path("cluster.keys"), keys.configure(made, []))
+        made.start()
+        self.assertEqual(made.wait_healthy()["level"], self.release.level)
+        for group, told in zip(made.groups, self.told, strict=True):
+            now = self.objects("read", "-c", group.path)
+            self.assertTrue(restorable(now) == restorable(told["read"]), "the copy differs")
+
+
+@released.each_with_keys
+class Keyed(WithKeys):
     def test_a_node_with_keys_and_groups_starts_from_its_checkpoints(self):
         storage = released.KEYED_STORAGE
         made = self.cluster(1, size=storage["size"], segment=storage["segment"], groups=2,
                             storage=f"retention_age = {storage['retention_age']}\n")
         shutil.copy(self.path("cluster.keys"), keys.configure(made, []))
         shutil.copytree(self.path("n1"), made[1].data)
+        if self.release.level >= 5:
+            self.assert_exit(thole("start", "-c", made.plain_path, "--node", "1"), 2, "key forget")
         made.start()
         made.wait_healthy()
         for group, told in zip(made.groups, self.told, strict=True):
@@ -231,15 +263,15 @@ class Backups(Stored):
         path = os.path.join(self.folder, "records.bak")
         restored = self.objects("restore", "-c", made.path, path)[0]
         with open(path, "rb") as file:
-            self.assertEqual(struct.unpack("<8xH", file.read(10))[0], 2 if self.level >= 4 else 1)
+            self.assertEqual(struct.unpack("<8xH", file.read(10))[0], BACKUP_FORMATS[self.level])
         then = self.told["backup"][0]
         for key in ("records", "first_offset", "end_offset"):
             self.assertEqual(restored[key], then[key], key)
         made.start()
         made.wait_healthy()
         self.assertEqual(self.read(made, "--linearizable"), self.records)
-        self.assertEqual([one.get("time_ns") for one in self.objects("read", "-c", made.path)],
-                         [one.get("time_ns") for one in self.told["read"]])
+        now = self.objects("read", "-c", made.path)
+        self.assertEqual(restorable(now), restorable(self.told["read"]))
         self.assertEqual(append(made, ["more"]), [self.records[-1][0] + 1])
 
     def test_a_backup_of_the_kept_logs_is_the_kept_backup(self):

@@ -172,9 +172,8 @@ class Upgrade(Versions):
         self.finish()
 
 
+@released.each_with_keys
 class KeysAndGroups(Versions):
-    release = released.V0_3_0
-
     def test_nodes_and_clients_of_both_versions_share_groups_with_keys_and_an_age(self):
         for mode in ([], ["encrypt"]):
             self.serve([self.old, self.new, self.old], key_lines=keys.ALL + mode, groups=2,
