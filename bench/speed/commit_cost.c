@@ -35,7 +35,7 @@
 #define ROUNDS_MAX       10000000u
 #define OUTCOMES_MAX     256u
 
-/* The compiler neither inlines nor renames such a function. */
+/* The compiler neither inlines nor renames such a function. meson.build forbids copies of it. */
 #define NAMED __attribute__((noinline, used))
 
 struct rig {

@@ -1,4 +1,4 @@
-# The programs of bench/library_speed.py and bench/bypass.
+# The programs of bench/figures and bench/bypass.
 speed_programs = [
   executable(
     'library-load', 'library_load.c', include_directories: root, dependencies: base,
@@ -11,7 +11,9 @@ speed_programs = [
 ]
 
 # The program of bench/cost. It is linked like thole and libthole.so, so it runs the same code.
+# With -O3 gcc would copy the functions that callgrind counts, and give the copies other names.
 commit_cost = executable(
   'commit-cost', 'commit_cost.c', include_directories: root, dependencies: [engine, net], link_with: thole_objects,
+  c_args: cc.get_supported_arguments('-fno-ipa-cp-clone'),
   link_args: [commit_path_link_args, '-Wl,--wrap=clock_gettime'], build_by_default: false,
 )

@@ -1,5 +1,8 @@
 """bench/cost: no role executes more instructions than its budget allows."""
+import json
 import os
+import re
+import shlex
 import subprocess
 
 import harness
@@ -48,6 +51,18 @@ class Budgets(harness.Case):
         for role, budget in budgets.items():
             for factor, code in [(1.029, 0), (1.031, 1)]:
                 self.assert_exit(self.cost_with(**{**budgets, role: budget * factor})[0], code)
+
+    def test_a_release_build_keeps_the_names_that_callgrind_counts(self):
+        """With -O3 gcc would call copies with names such as cost_leader.constprop.0."""
+        with open(os.path.join(harness.BUILD, "compile_commands.json"), encoding="utf-8") as file:
+            unit, = (one for one in json.load(file) if one["file"].endswith("/commit_cost.c"))
+        words = shlex.split(unit["command"])
+        assembly = subprocess.check_output(
+            [*words[:words.index("-MD")], "-O3", "-g0", "-S", "-o", "-", unit["file"]],
+            cwd=unit["directory"], text=True)
+        self.assertEqual(set(re.findall(r"(?m)^((?:cost_|begin_counting)\S*)(?<!cold):", assembly)),
+                         {"begin_counting", "cost_client", "cost_leader", "cost_follower",
+                          "cost_disk"})
 
 
 if __name__ == "__main__":
