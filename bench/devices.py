@@ -8,63 +8,31 @@ on CPUs 1 and 0), and commits at depth one beside the floor over the same device
 --local 3 --closed`), each repeated in turn, the median and the spread of the repetitions printed. A
 pair of vhost and virtio_user has two ends and no segment, and so no cluster: its echo alone. What
 needs root is left out without it, and said. Virtual cards stand in namespaces that end with the
-commands; nothing is left behind.
+commands; nothing is left behind. `bench/figures ports` runs the same measurements.
 """
 import argparse
 import contextlib
 import json
 import os
 import statistics
-import subprocess
 import sys
 import tempfile
 
-from library_speed import call, running
-from peers_programs import BUILD
+from comparisons.ports import VHOST, commit_flags, echo
+from comparisons.processes import Failed, call, call_json
+from peers_programs import BUILD, Unavailable
 
-SERVER_CPU, CLIENT_CPU = "1", "0"
 DEVICES = [  # As the user writes it, what it needs, root or not.
     ("ring", "nothing; one process", False),
     ("udp", "nothing; loopback here", False),
     ("af_packet", "a user namespace", False),
     ("af_xdp", "root", True),
 ]
-VHOST = "vdev:net_vhost0 / net_virtio_user0"
-ADDRESSES = ("198.18.2.1:7000", "198.18.2.2:7000")
-
-
-def run(command):
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, check=False)
-    if done.returncode not in (0, 1) or not done.stdout:
-        raise RuntimeError(f"{' '.join(command)}: {done.stderr.strip()[-500:]}")
-    return json.loads(done.stdout)
-
-
-def echo_of(options, net):
-    return run([options.thole, "floor", "net", "--net", net, "--size", "64", "--duration",
-                options.duration, "--idle", "spin", "--cpu", f"{SERVER_CPU},{CLIENT_CPU}",
-                "--json"])
 
 
 def commit_of(options, net):
-    return run([options.thole, "bench", "run", "--local", "3", "--net", net, "--closed",
-                "--clients", "1", "--warmup", "300ms", "--duration", options.duration,
-                "--log-size", "64MiB", "--json"])
-
-
-def vhost_echo(options):
-    """Two processes, the two ends of a link in shared memory."""
-    socket = "v"  # In the folder: a spec is short.
-    with running(options.thole, "floor", "net", "--serve", "--net",
-                 f"vdev:net_vhost0,iface={socket}", "--address", ADDRESSES[0], "--idle", "spin",
-                 "--cpu", SERVER_CPU, stderr=subprocess.PIPE) as server:
-        if b"serving" not in server.stderr.readline():
-            raise RuntimeError("the server of the vhost pair does not start")
-        return run([options.thole, "floor", "net", "--to", ADDRESSES[0], "--net",
-                    f"vdev:net_virtio_user0,path={socket}", "--address", ADDRESSES[1], "--size",
-                    "64", "--duration", options.duration, "--idle", "spin", "--cpu", CLIENT_CPU,
-                    "--json"])
+    return call_json(options.thole, "bench", "run", *commit_flags(net).split(), "--duration",
+                     options.duration, "--json", good=(0, 1))
 
 
 class Row:
@@ -147,11 +115,11 @@ def measure(options):
     env = None
     for _ in range(options.repeats):
         for row in rows:
-            found = echo_of(options, row.name)
+            found = echo(options.thole, row.name, options.duration)
             env = found["env"]
             row.add_echo(found)
             row.add_commit(commit_of(options, row.name))
-        pair.add_echo(vhost_echo(options))
+        pair.add_echo(echo(options.thole, VHOST, options.duration))
     return rows + [pair], env, left_out
 
 
@@ -168,7 +136,7 @@ def main():
         with tempfile.TemporaryDirectory(prefix="thole-devices-", dir=options.dir) as folder, \
                 contextlib.chdir(folder):
             rows, env, left_out = measure(options)
-    except RuntimeError as why:
+    except (Failed, Unavailable, OSError) as why:
         print(f"devices: {why}", file=sys.stderr)
         return 3
     if options.json:

@@ -1,4 +1,4 @@
-/* library_load.c: the loads of bench/library_speed.py and bench/bypass.
+/* library_load.c: the loads of bench/figures and bench/bypass.
  *
  * Its clients use thole.h alone, with the default settings, in one event loop. It prints one JSON
  * object for each load.

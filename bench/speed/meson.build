@@ -10,6 +10,11 @@ speed_programs = [
   ),
 ]
 
+floor_probe = executable(
+  'floor-probe', '../floor/floor_probe.c', include_directories: root, dependencies: [base, uring],
+  link_with: bench_uring_lib, override_options: gnu11, build_by_default: get_option('tests'),
+)
+
 # The program of bench/cost. It is linked like thole and libthole.so, so it runs the same code.
 # With -O3 gcc would copy the functions that callgrind counts, and give the copies other names.
 commit_cost = executable(

@@ -1,6 +1,7 @@
 # The benchmark. Each folder has the tests of one of its commands.
 foreach name, parts : {
   'compare': ['report/test_compare.py', ['default', 'asan']],
+  'comparisons': ['load/test_comparisons.py', ['measure']],
   'failover': ['failover/test_failover.py', ['default', 'asan']],
   'failover_long': ['failover/test_failover_long.py', ['measure']],
   'failover_running': ['failover/test_running.py', ['commands']],

@@ -68,11 +68,6 @@ test(
   suite: ['network', 'asan'], timeout: 120,
 )
 
-floor_probe = executable(
-  'floor_probe', 'floor_probe.c',
-  include_directories: root, dependencies: [base, uring], link_with: bench_uring_lib,
-  override_options: gnu11,
-)
 python_tests += {
   'floor_disk': {'file': files('test_floor_disk.py'), 'args': [floor_probe], 'suite': ['measure']},
   'echo_compare': {'file': files('test_echo_compare.py'), 'suite': ['measure'], 'timeout': 600},

@@ -1,6 +1,6 @@
 /* floor_probe.c: measures bench/floor/floor_disk.c alone, for a comparison with fio.
  *
- * floor_probe PATH DEPTH BYTES SECONDS -> {"writes": N, "mean_ns": N}
+ * floor-probe PATH DEPTH BYTES SECONDS -> {"writes": N, "mean_ns": N}
  *
  * PATH must be written in its whole length. As with fio, DEPTH writes are in flight, each from a
  * buffer of its own, and the thread sleeps between completions.
@@ -16,7 +16,7 @@
 int main(int argc, char **argv)
 {
     if (argc != 5) {
-        (void)fprintf(stderr, "usage: floor_probe PATH DEPTH BYTES SECONDS\n");
+        (void)fprintf(stderr, "usage: floor-probe PATH DEPTH BYTES SECONDS\n");
         return FAULT_USAGE;
     }
     uint32_t depth = (uint32_t)strtoul(argv[2], NULL, 10);

@@ -1,0 +1,85 @@
+"""The comparisons, and what each one needs besides `thole`."""
+import os
+import pathlib
+import shutil
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from peers_programs import Unavailable, find_server, output_of
+
+from . import (built, catch_up, commands, engine, failover, floor, keys, library, model, overhead,
+               ports, python, storm, testpmd)
+from .setup import Setup
+from .table import Table
+
+PACKAGES = {"ip": "iproute2", "tc": "iproute2"}  # Of the tools whose package has another name.
+
+
+class Comparison(NamedTuple):
+    about: str
+    measure: Callable[[Setup], Table]
+    targets: Sequence[str] = ()
+    tools: Sequence[str] = ()
+    servers: Sequence[str] = ()
+
+
+COMPARISONS = {
+    "library": Comparison("writers and readers of libthole, beside fio and TCP", library.measure,
+                          [built.LOAD, built.RELAY], ["fio", "ip", "tc"]),
+    "python": Comparison("appends from Python's tasks and threads", python.measure, [built.LOAD]),
+    "model": Comparison("latencies in the simulator, in virtual time", model.measure,
+                        [built.SIMULATOR]),
+    "iterations": Comparison("the longest iterations of a replica", model.measure_iterations,
+                             [built.ITERATIONS]),
+    "bypass": Comparison("a program on udp, AF_XDP, vhost and memif", commands.measure_bypass,
+                         [built.LOAD, built.DPDK_LIBRARY], ["ip"]),
+    "writers": Comparison("the same load from 1, 8 and 64 writers", engine.measure_writers),
+    "peers": Comparison("thole beside libraft, etcd and Redis", commands.measure_peers,
+                        ["thole-libraft"], servers=["etcd", "redis"]),
+    "engine": Comparison("three replicas in one process", engine.measure_one_process),
+    "instructions": Comparison("the counts of bench/cost", commands.count_instructions,
+                               [built.COMMIT_COST], ["valgrind"]),
+    "keys": Comparison("clusters with keys beside one without", keys.measure, [built.LOAD]),
+    "groups": Comparison("two groups in one process beside two processes", engine.measure_groups),
+    "scrape": Comparison("a load with and without scrapes of the metrics", overhead.measure_scrape),
+    "catch-up": Comparison("an empty learner, and a client beside it", catch_up.measure,
+                           [built.LOAD]),
+    "readers": Comparison("a reader at the end of the log, and a late one", engine.measure_readers),
+    "failover": Comparison("the outage after each kind of fault", failover.measure),
+    "slow-disk": Comparison("commits while one disk of three is slow", engine.measure_slow_disk),
+    "idle": Comparison("the CPU time of idle nodes", overhead.measure_idle),
+    "storm": Comparison("a client in a storm of invalid datagrams", storm.measure, [built.STORM],
+                        ["ip"]),
+    "ports": Comparison("echoes and commits over each kind of port", ports.measure),
+    "client-port": Comparison("a client on AF_XDP beside one on a socket", ports.measure_client,
+                              tools=["ip"]),
+    "testpmd": Comparison("a node's echo beside that of dpdk-testpmd", testpmd.measure,
+                          tools=["ip"]),
+    "floor": Comparison("thole beside its floor", floor.measure_thole),
+    "floor-peers": Comparison("other systems beside their floors", floor.measure_peers,
+                              ["thole-libraft", "thole-nats"], servers=["etcd", "redis", "nats"]),
+    "fio": Comparison("the floor's writes beside fio's", floor.measure_disk, [built.FLOOR_PROBE],
+                      ["fio"]),
+}
+
+
+def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:
+    """Find or build the programs. A server may need a download, and so the host's network."""
+    for tool in comparison.tools:
+        if shutil.which(tool) is None:
+            raise Unavailable(f"{tool} is missing: run `apt install {PACKAGES.get(tool, tool)}`")
+    for target in "thole", *comparison.targets:
+        if builds and is_known(setup.build, target):
+            output_of("ninja", "-C", setup.build, target)
+        if not os.path.isfile(setup.build / target):
+            command = f"ninja -C {setup.build} {target}"
+            if target.startswith("tests/"):
+                command = f"meson configure {setup.build} -Dtests=true && {command}"
+            elif target.startswith("thole-"):
+                command = f"bench/peers --prepare {target.removeprefix('thole-')}"
+            raise Unavailable(f"{setup.build / target} is missing: run `{command}`")
+    setup.servers = {name: find_server(name) for name in comparison.servers}
+
+
+def is_known(build: pathlib.Path, target: str) -> bool:
+    return f"\n{target}: " in output_of("ninja", "-C", build, "-t", "targets", "all")

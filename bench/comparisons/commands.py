@@ -1,0 +1,62 @@
+"""The tables of bench/bypass, bench/peers and bench/cost, from the results of these commands."""
+import json
+import pathlib
+import sys
+from typing import Any
+
+from peers_programs import REPOSITORY
+
+from .processes import call_json
+from .setup import FLOOR, P50, RATE, Setup
+from .table import Figure, Goal, Table, numbers
+
+
+def result_of(command: str, *words: object) -> Any:
+    return call_json(sys.executable, REPOSITORY / "bench" / command, "--json", *words, good=(0, 1))
+
+
+def measure_bypass(setup: Setup) -> Table:
+    names = setup.permitted(["udp-waiting", "udp-polling", "af_xdp", "vhost", "memif"])
+    table = Table(["row", "a commit, p50", "ratio to `udp-polling`", "records of 1 KiB"])
+    for row in result_of("bypass", *names, "--build", setup.build, "--seconds", 0.1, "--rounds",
+                         setup.rounds(15))["rows"]:
+        if row["failure"]:
+            setup.failures.append(f"{row['name']}: {row['failure']}")
+            continue
+        found = row["figures"]
+        table.add(f"`{row['name']}`", Figure([ns / 1e3 for ns in found["commit_p50_ns"]], "us"),
+                  Figure(found.get("commit_p50_ratio", []),
+                         goal=Goal(high=0.5) if row["name"] == "memif" else None),
+                  Figure([per_s * 1024 / 1e6 for per_s in found["large_per_s"]], "MB/s"))
+    return table
+
+
+def measure_peers(setup: Setup) -> Table:
+    found = result_of("peers", "thole", "libraft", *setup.servers, "--thole", setup.thole,
+                      "--clients", "1,256", "--rounds", setup.rounds(), "--out", "runs",
+                      "--duration", f"{setup.seconds(3)}s", "--warmup", f"{setup.seconds(1)}s")
+    if not found["complete"]:
+        setup.failures.append("bench/peers has not made all runs")
+    table = Table(["load", "system", "thousand records/s", "p50", "floor",
+                   "CPU time of all servers for a record"])
+    for row in found["rows"]:
+        setup.failures += [f"{row['system']}, {row['load']}: {why}" for why in
+                           [row["durability_why"], *(run["why"] for run in row["runs"])] if why]
+        runs = [json.loads(pathlib.Path("runs", run["folder"], "result.json").read_bytes())
+                for run in row["runs"] if run["verdict"] == "valid"]
+        table.add(row["load"], f"{row['system']} {row['version'] or ''}".strip(),
+                  Figure(numbers(runs, RATE, 1e3)),
+                  *(Figure(numbers(runs, path, 1e3), "us")
+                    for path in (P50, FLOOR, "cost_per_record.servers_cpu_ns")))
+    return table
+
+
+def count_instructions(setup: Setup) -> Table:
+    found = result_of("cost", "--build", setup.build, *(["poll"] if setup.is_quick else []))
+    if found["over_budget"] is None:
+        setup.left_out.append(f"there are no budgets for {found['build']}")
+    setup.failures += found["over_budget"] or []
+    table = Table(["instructions for", "client", "leader", "each follower"])
+    for name, counts in found["instructions"].items():
+        table.add(found["titles"][name], *(Figure([round(count)]) for count in counts.values()))
+    return table

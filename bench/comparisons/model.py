@@ -1,0 +1,56 @@
+"""The latencies of the simulator's model, and the real iterations that its assumptions rest on."""
+import re
+
+from .built import ITERATIONS, SIMULATOR
+from .processes import call, call_json
+from .setup import Setup
+from .table import Figure, Goal, Table, numbers, ratios
+
+# For the events whose names leave out a condition.
+TITLES = {
+    "follower_pauses_once": "a follower pauses for 50 ms",
+    "follower_pauses_under_bulk": "a follower pauses for 50 ms at 480 MB/s",
+    "follower_is_slow": "a follower's disk takes 100 ms",
+    "follower_hangs_in_a_tight_log":
+        "a follower hangs, the retention is near the log's size, and records have 60 KB",
+    "loss_with_all_nodes": "0.1 % loss, one record at a time",
+    "loss_beside_a_dead_node": "0.1 % loss, one record at a time, with a dead follower",
+    "one_reader_replays": "one reader of old records, at 10 Gbit/s",
+    "three_readers_replay": "three readers of old records, at 10 Gbit/s",
+    "many_readers_follow": "100 readers follow 5,000 records a second",
+    "writer_was_idle": "a writer was idle for 110 ms",
+    "batches_stream": "16 writers stream batches to disks that take 10 ms",
+    "small_entries_are_unlimited": "`small_entries` is `0`",
+    "small_entries_are_limited": "`small_entries` is `10k`",
+    "checkpoint_of_many_sessions": "a checkpoint of 16,000 sessions",
+}
+
+
+def measure(setup: Setup) -> Table:
+    """The simulator fails if a figure is beyond its bound, which may depend on the seed."""
+    output = call(setup.build / SIMULATOR, "--seeds", f"1:{setup.rounds()}", "--latency",
+                  "nothing_happens" if setup.is_quick else "all")
+    seen: dict[tuple[str, str, str, str], list[tuple[int, int]]] = {}
+    for event, lines in re.findall(r"(?m)^(\w+), seed \d+\n((?:    .*\n)*)", output):
+        for what, value, unit, kind, bound in re.findall(
+                r"(?m)^    (.*?) +(\d+) (us|) +at (most|least) (\d+)$", lines):
+            seen.setdefault((event, what, unit, kind), []).append((int(value), int(bound)))
+    table = Table(["event", "figure", "seen", "bound"])
+    for (event, what, unit, kind), pairs in seen.items():
+        value, bound = max(pairs) if kind == "most" else min(pairs)
+        table.add(TITLES.get(event, event.replace("_", " ")), what, Figure([value], unit),
+                  f"at {kind} {bound:,} {unit}".strip())
+    return table
+
+
+def measure_iterations(setup: Setup) -> Table:
+    runs = [call_json(setup.build / ITERATIONS, "time", setup.rounds())
+            for _ in range(setup.rounds(3))]
+    table = Table(["a replica with 18,192 sessions", "CPU time of its longest iteration",
+                   "ratio to large records"])
+    bases_us = numbers(runs, "large records.longest_ns", 1e3)
+    for phase in runs[0]:
+        longest_us = numbers(runs, f"{phase}.longest_ns", 1e3)
+        table.add(phase, Figure(longest_us, "us"),
+                  Figure(ratios(longest_us, bases_us), goal=Goal(high=2)))
+    return table

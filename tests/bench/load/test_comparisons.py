@@ -1,0 +1,121 @@
+"""bench/figures: its verdicts and its page, on saved results. No figure of a machine is judged."""
+import json
+import os
+import re
+import signal
+from pathlib import Path
+
+import harness
+
+harness.import_file("bench", "peers_table.py")  # The next file imports it.
+table = harness.import_file("bench", "comparisons", "table.py")
+SCRIPT = os.path.join(harness.REPOSITORY, "bench", "figures")
+MANUAL = Path(harness.REPOSITORY, "docs", "performance.md").read_text("utf-8")
+# Stands for thole: a run with a slow disk prints the next saved result.
+THOLE = """#!/bin/sh
+case "$*" in
+version) echo thole 9.9.9 ;;
+*--slow-disk*) head -n 1 "$0.saved" && sed -i 1d "$0.saved" ;;
+*) echo '{"valid": true, "achieved_per_s": 1000}' ;;
+esac
+"""
+
+
+def runs(*rates):
+    return [{"valid": True, "achieved_per_s": rate} for rate in rates]
+
+
+class Figures(harness.Case):
+    def setUp(self):
+        self.build = Path(harness.scratch_folder(self.addCleanup))
+        (self.build / "thole").write_text(THOLE, "ascii")
+        (self.build / "thole").chmod(0o755)
+        self.page = self.build / "page.md"
+        self.page.write_text(MANUAL, "utf-8")
+
+    def start(self, *words):
+        return self.background("--build", self.build, "--write", "--page", self.page, *words,
+                               program=SCRIPT)
+
+    def figures(self, code, *words, saved=()):
+        (self.build / "thole.saved").write_text("".join(f"{json.dumps(one)}\n" for one in saved))
+        done = self.finished(self.start(*words))
+        if "cannot create a network namespace" in done.stdout:
+            self.skipTest("this user cannot create a network namespace")
+        self.assert_exit(done, code)
+        self.assertEqual(os.listdir(self.folder), [])
+        return done.stdout + done.stderr
+
+    def only_change(self, name):
+        pattern = rf"<!-- (?:end of )?figures: {name} -->"
+        old, new = (re.split(pattern, text) for text in (MANUAL, self.page.read_text("utf-8")))
+        self.assertEqual(old[::2], new[::2])
+        return new[1]
+
+    def test_the_manual_has_a_place_for_each_comparison(self):
+        names = [line.split()[0] for line in self.figures(0, "--list").splitlines()]
+        self.assertEqual(re.findall(r"<!-- (?:end of )?figures: (.*) -->", MANUAL),
+                         [name for name in names for _ in range(2)])
+
+    def test_a_part_writes_only_its_table_with_spread_goal_command_and_machine(self):
+        printed = self.figures(0, "Slow_Disk,", saved=runs(900, 500, 800, 1100, 700))
+        written = self.only_change("slow-disk")
+        for text in printed, written:
+            self.assertIn("0.80 (0.50..1.10); goal: at least 0.7", text)
+            self.assertIn(os.uname().release, text)
+        self.assertIn("`bench/figures slow-disk`, with thole 9.9.9", written)
+
+    def test_a_missed_goal_is_marked_and_fails_the_command(self):
+        printed = self.figures(1, "slow-disk", saved=runs(690, 690, 690, 900, 900))
+        for text in printed, self.only_change("slow-disk"):
+            self.assertIn("MISSED goal: at least 0.7", text)
+
+    def test_one_bad_run_fails_the_comparison_and_keeps_the_table(self):
+        invalid = {**runs(900)[0], "valid": False, "invalid_reasons": ["3 lost"]}
+        for last, cause in [([invalid], "3 lost"), (runs(None), "MISSING"), ([], "no result"),
+                            ([{}], "valid")]:
+            printed = self.figures(1, "slow-disk", saved=runs(900) * 4 + last)
+            self.assertIn(cause, printed)
+            self.assertEqual(printed.splitlines()[-1], "FAILED: slow-disk")
+            self.assertEqual(self.page.read_text("utf-8"), MANUAL)
+
+    def test_a_skipped_comparison_keeps_its_table_and_the_next_one_runs(self):
+        printed = self.figures(3, "model", "slow-disk", saved=runs(900) * 5)
+        self.assertIn("-Dtests=true", printed)
+        self.assertEqual(printed.splitlines()[-2:], ["ok: slow-disk", "SKIPPED: model"])
+        self.assertIn("0.90", self.only_change("slow-disk"))
+
+    def test_wrong_arguments_and_markers_are_refused_before_any_run(self):
+        manual = os.path.join(harness.REPOSITORY, "docs", "performance.md")
+        for words, cause in [(["disk"], "slow-disk"), ([""], "slow-disk"),
+                             (["--dir", "missing"], "no folder"),
+                             (["model", "--quick", "--page", manual], "too short")]:
+            self.assertIn(cause, self.figures(2, *words))
+        for text in MANUAL.replace("end of figures: keys", ""), MANUAL + "<!-- figures: keys -->":
+            self.page.write_text(text, "utf-8")
+            self.assertIn("figures: keys", self.figures(3, "slow-disk", "keys", saved=runs(9) * 5))
+            self.assertEqual(self.page.read_text("utf-8"), text)
+
+    def test_an_interrupt_leaves_no_process_no_file_and_the_old_page(self):
+        self.figures(1, "slow-disk")  # It skips the test where no comparison can run.
+        (self.build / "thole").write_text("#!/bin/sh\nexec sleep 1000\n", "ascii")
+        process = self.start("slow-disk")
+        harness.wait_for(lambda: "sleep" in harness.processes_in(self.folder).values(), "a run")
+        process.send_signal(signal.SIGTERM)
+        self.assert_exit(self.finished(process), 130)
+        self.assertEqual((harness.processes_in(self.folder), os.listdir(self.folder)), ({}, []))
+        self.assertEqual(self.page.read_text("utf-8"), MANUAL)
+
+    def test_the_spreads_of_a_hundred_rounds(self):
+        for spread, ends in ("range", "1..100"), ("quartiles", "26..75"), ("confidence", "40..61"):
+            self.assertIn(f"({ends})", str(table.Figure(range(100, 0, -1), spread=spread)))
+
+    def test_real_nodes_give_a_table(self):
+        self.figures(1, "slow-disk")
+        done = self.finished(self.start("idle", "--quick", "--build", harness.BUILD))
+        self.assert_exit(done, int("MISSED" in done.stdout))
+        self.assertRegex(self.only_change("idle"), r"(?s)\d %; .*`bench/figures idle --quick`")
+
+
+if __name__ == "__main__":
+    harness.main()
