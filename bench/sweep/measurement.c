@@ -1,8 +1,11 @@
 /* measurement.c: see measurement.h. */
 #include "bench/sweep/measurement.h"
 
+#include "bench/sweep/search.h"
+
 #include <math.h>
 
+#define QUEUED_RATIO     1.1 /* Of two service times, from which the longer one includes a queue. */
 #define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
 #define FULL_SHARE       0.7 /* Of the window. A median is often below the mean. */
 
@@ -51,4 +54,19 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
         measurement->refused += (uint64_t)json_integer_value(json_object_iter_value(at));
     }
     return true;
+}
+
+/* A single run cannot tell varying service times from a queue, but a search can: a system without
+ * a queue serves a full window as fast as a lower load. */
+void measurement_note_window(const struct measurement *run, struct search *search)
+{
+    double *lowest_ns = run->fills_window ? &search->held_service_ns : &search->free_service_ns;
+    if ((!run->fills_window || run->is_overloaded) && run->service_ns > 0 &&
+        (*lowest_ns == 0 || run->service_ns < *lowest_ns)) {
+        *lowest_ns = run->service_ns;
+    }
+    search->is_generator_limited |=
+        run->is_generator_limited ||
+        (search->held_service_ns > 0 &&
+         search->held_service_ns < QUEUED_RATIO * search->free_service_ns);
 }

@@ -50,4 +50,8 @@ struct measurement {
  * invalid. Returns false if the object is not the result of a run. */
 MUST_USE bool measurement_read(struct measurement *measurement, json_t *result, bool strict);
 
+/* Note in a search whether the generator's window, and not the system, has limited this run. */
+struct search;
+void measurement_note_window(const struct measurement *run, struct search *search);
+
 #endif

@@ -10,8 +10,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define QUEUED_RATIO 1.1 /* Of two service times, from which the longer one includes a queue. */
-
 /* ---- Rows. ---- */
 
 uint32_t sweep_row_count(const struct sweep *sweep)
@@ -106,21 +104,6 @@ static uint32_t searches_runs_left(const struct sweep *sweep)
     return runs;
 }
 
-/* A single run cannot tell varying service times from a queue, but a search can: a system without
- * a queue serves a full window as fast as a lower load. */
-static void note_window(struct search *search, const struct measurement *run)
-{
-    double *lowest_ns = run->fills_window ? &search->held_service_ns : &search->free_service_ns;
-    if ((!run->fills_window || run->is_overloaded) && run->service_ns > 0 &&
-        (*lowest_ns == 0 || run->service_ns < *lowest_ns)) {
-        *lowest_ns = run->service_ns;
-    }
-    search->is_generator_limited |=
-        run->is_generator_limited ||
-        (search->held_service_ns > 0 &&
-         search->held_service_ns < QUEUED_RATIO * search->free_service_ns);
-}
-
 static void run_searches(struct sweep *sweep, const struct runner *runner)
 {
     const struct plan *plan = sweep->plan;
@@ -139,7 +122,7 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
             return;
         }
         const struct measurement *found = &run->measurement;
-        note_window(&sweep->searches[i], found);
+        measurement_note_window(found, &sweep->searches[i]);
         enum search_outcome miss = found->is_overloaded ? SEARCH_OVERLOADED : SEARCH_MISSED;
         search_record(&sweep->searches[i], run->is_met ? SEARCH_MET : miss,
                       found->figures[FIGURE_ACHIEVED] / found->groups);

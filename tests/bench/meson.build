@@ -35,7 +35,7 @@ foreach name, parts : {
   'workloads': ['sweep/test_workloads.py', ['default', 'asan']],
   'writers': ['load/test_writers.py', ['commands']],
 }
-  drivers = 'peers' in parts[1] or name == 'floor_bound' ? [libraft_driver, nats_driver] : []
+  drivers = 'peers' in parts[1] ? [libraft_driver, nats_driver] : []
   python_tests += {
     'bench_' + name: {
       'file': files(parts[0]), 'suite': parts[1],
@@ -44,7 +44,7 @@ foreach name, parts : {
   }
 endforeach
 python_tests += {
-  'bench_instructions': {'file': files('load/test_instructions.py'), 'suite': ['measure'], 'depends': [commit_cost]},
+  'bench_instructions': {'file': files('load/test_instructions.py'), 'suite': ['measure', 'ci'], 'depends': [commit_cost]},
 }
 python_tests += {
   'bench_bypass': {

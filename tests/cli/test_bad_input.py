@@ -318,9 +318,12 @@ class Load(CommandCase):
         return found
 
     def run_in_time(self, *arguments):
-        """Only a quiet host can promise that no record waits for 10 s."""
-        found = self.run_load(lambda found: True, *arguments, first_ms=1000)
-        self.assertEqual(found["counts"]["unanswered"], 0)
+        """The client gives a record up after 10 s. Without a disk only a hang takes so long."""
+        self.expected_reasons = LATE.pattern + ("|the log was full" * ("--retention" in arguments))
+        found = self.run_json("demo", *QUICK, "--rate", "max", "--durability", "memory",
+                              "--duration", "300ms", *arguments)
+        counts = found["counts"]
+        self.assertEqual(counts["sent"], counts["acked"] + sum(counts["refused"].values()))
         return found
 
     def test_a_client_faster_than_the_log_waits_and_nothing_is_refused(self):

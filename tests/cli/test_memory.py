@@ -14,7 +14,6 @@ HUGE_PAGE_KIB = 2048
 PROGRAM_KIB = 32 * 1024  # Code, libraries and EAL's own: what the table at start does not tell.
 
 
-@harness.alone  # It keeps the CPUs and the disk as busy as it can.
 class Memory(Case):
     def resident_kib(self, process):
         try:

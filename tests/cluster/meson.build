@@ -70,7 +70,7 @@ foreach name, part : {
 endforeach
 python_tests += {'cluster_catch_up': {'file': cluster_files['catch_up'], 'suite': ['measure']}}
 python_tests += {
-  'cluster_key_cost': {'file': cluster_files['key_cost'], 'depends': speed_programs, 'suite': ['key_cost']},
+  'cluster_key_cost': {'file': cluster_files['key_cost'], 'suite': ['key_cost']},
 }
 python_tests += {'cluster_alerts': {'file': cluster_files['alerts'], 'suite': ['tools']}}
 foreach name : ['findings', 'group_count', 'largest']
@@ -91,11 +91,11 @@ python_tests += {
 
 # Some of them once more, with more rounds and records.
 foreach name, part : {
-  'faults': 'faults', 'kv': 'faults', 'lock': 'faults', 'partitions': 'faults', 'storm': 'measure',
+  'faults': 'faults', 'kv': 'faults', 'lock': 'faults', 'partitions': 'faults',
 }
   python_tests += {
     'cluster_' + name + '_long': {
-      'file': cluster_files[name], 'args': ['--long'], 'depends': [storm, example_kv],
+      'file': cluster_files[name], 'args': ['--long'], 'depends': [example_kv],
       'suite': [part, 'variant'], 'timeout': 900, 'priority': 30,
     },
   }

@@ -1,8 +1,9 @@
 """A run of the benchmark ends after a time, but a test needs an amount of work from it."""
 import re
+import time
 
 from .processes import thread_names
-from .waiting import wait_for
+from .waiting import PATIENCE_S, wait_for
 
 DURATION_MAX_MS = 30000
 
@@ -14,6 +15,19 @@ def longer_and_longer(first_ms=100):
         yield ["--duration", f"{duration_ms}ms"]
         duration_ms *= 2
     raise AssertionError(f"no run of up to {duration_ms // 2} ms did the work that the test needs")
+
+
+def later_and_later(lead_s):
+    """Times for --start-at, twice as far ahead each time. The caller stops unless began_late()."""
+    while lead_s <= PATIENCE_S:
+        yield int(time.time()) + lead_s
+        lead_s *= 2
+    raise AssertionError(f"the generators were not ready within {lead_s // 2} s")
+
+
+def began_late(messages):
+    """Whether one of these generators has said that it was not ready in time."""
+    return any(re.search(r"--start-at.* (too early|ago)", text) for text in messages)
 
 
 def none_was_answered(process):

@@ -14,7 +14,6 @@ import harness
 from harness import GROUPS, HERE, NET, PATIENCE_S, free_ports, thole, thread_states
 from harness.network import Network
 from harness.ports import GROUP_STEP
-from harness.processes import stat_fields
 
 CLUSTER_ID = "9f3c0a4e5b6d7788"
 PORT = 7001  # Of every node that has a namespace of its own.
@@ -97,9 +96,9 @@ class Node:
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
 
-    def cpu_seconds(self):
-        fields = stat_fields(f"/proc/{self.process.pid}")
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    def wait_asleep(self):
+        """Until all its threads wait in the kernel. One that polls is runnable on any host."""
+        self.cluster.wait(lambda: thread_states(self.process.pid) == {"S"}, "it sleeps")
 
 
 class Group:

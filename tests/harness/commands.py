@@ -20,6 +20,15 @@ LATE = re.compile("of the scheduled sends|the sender's own delay|of a closed loo
                   "|the leader changed")
 
 
+def assert_report_at_worst_late(case, report):
+    """For the text of a durable run. Returns the exit code that its verdict demands."""
+    case.assertRegex(report, r"[1-9]\d* acknowledged.*, 0 lost, 0 doubled, 0 out of order, 0 dam")
+    verdict, = re.findall(r"(?m)^RESULT: (.*)", report)
+    for reason in verdict.split("; ") if verdict != "VALID" else []:
+        case.assertRegex(reason, LATE)
+    return int(verdict != "VALID")
+
+
 def is_optimized_at_link_time(program):
     """gcc calls the language of such code GIMPLE. meson.build has it record that."""
     switches = subprocess.run(["readelf", "--string-dump=.GCC.command.line", program], text=True,

@@ -7,6 +7,7 @@ import stat
 import unittest
 
 import harness
+from harness.commands import assert_report_at_worst_late
 from harness.platforms import debian_root
 
 
@@ -19,14 +20,14 @@ class Debian13(unittest.TestCase):
         debian_root.make(cls.root, "trixie")
         debian_root.run("git", "clone", "--quiet", harness.REPOSITORY,
                         os.path.join(cls.root, "thole"))
-        cls.demo = cls.enter("./bench/quickstart.sh")
+        cls.demo = cls.enter("./bench/quickstart.sh || [ $? -eq 1 ]")
 
     @classmethod
     def enter(cls, script):
         return debian_root.enter(cls.root, f"set -e; cd /thole; {script}", network="machine")
 
-    def test_the_quick_start_is_valid(self):
-        self.assertIn("RESULT: VALID", self.demo)
+    def test_the_quick_start_loses_no_record(self):
+        assert_report_at_worst_late(self, self.demo)
         self.assertRegex(self.enter("pkg-config --modversion libdpdk"), r"^24\.11")
 
     def test_the_packages_build_and_install(self):

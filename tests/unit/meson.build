@@ -46,7 +46,7 @@ unit_tests = {
     'base_units': [base],
   },
   'bench': {
-    'bench_arithmetic': [bench],
+    'bench_arithmetic': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
     'bench_cost': [bench],
     'bench_floor': [bench],
     'bench_intervals': [bench],
@@ -139,6 +139,7 @@ unit_tests = {
     'replica_bootstrap': [engine],
     'replica_checkpoint': [engine, crowd, checkpoint_watched],
     'replica_clocks': [engine],
+    'replica_failover': [engine, crowd],
     'replica_hostile': [engine],
     'replica_leadership': [engine],
     'replica_level': [engine],
@@ -235,7 +236,6 @@ endforeach
 
 subdir('seal')
 
-# It measures the pauses of a busy thread. Beside other tests most of its time would be pauses.
 bench_watcher = executable('test_bench_watcher', 'bench/test_bench_watcher.c', dependencies: [bench, unit_test])
 test('bench_watcher', bench_watcher, suite: 'measure', timeout: 120)
 

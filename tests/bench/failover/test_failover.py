@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`thole bench failover`: short runs. test_failover_long.py has the bound on the outage."""
+"""`thole bench failover`: short runs. test_failover_long.py has further faults."""
 import json
 import os
 import resource

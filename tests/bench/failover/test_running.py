@@ -35,7 +35,7 @@ class Running(Light):
         done = self.failover(made, f"kill -STOP $(echo {pids} | cut -d' ' -f$THOLE_NODE)",
                              f"kill -STOP {pids}; sleep 8; kill -CONT {pids}", "--repeat", "1")
         found = json.loads(done.stdout)
-        self.assertGreater(found["outage_ns"]["worst"], found["repetitions"][0]["failover_ns"])
+        self.assertGreater(found["outage_ns"]["worst"], 7e9)
 
     def test_an_outage_that_lasts_to_the_end_of_the_run_is_the_worst(self):
         made, _ = self.healthy(size="32MiB")
@@ -45,7 +45,7 @@ class Running(Light):
         found = json.loads(self.failover(made, fault, f"kill -CONT {pids}", "--repeat", "2").stdout)
         self.assertEqual((found["valid"], found["bound_met"]), (False, False))
         self.assertEqual(found["outage_ns"]["worst"], found["unfinished"]["outage_ns"])
-        self.assertGreater(found["outage_ns"]["worst"], found["repetitions"][0]["outage_ns"])
+        self.assertGreater(found["outage_ns"]["worst"], 7e9)
         self.assertGreater(found["unfinished"]["acked"], 0)
 
     def test_a_fault_command_that_fails_or_does_nothing_is_invalid_and_healed(self):

@@ -6,6 +6,7 @@ import time
 
 import harness
 from harness import cluster, thole
+from harness.benchmark import began_late, later_and_later
 
 LOAD = ["--rate", "1000", "--duration", "1s", "--warmup", "100ms", "--no-floor"]
 
@@ -13,13 +14,14 @@ LOAD = ["--rate", "1000", "--duration", "1s", "--warmup", "100ms", "--no-floor"]
 class Generators(cluster.Light):
     def generate(self, made, *delays_s):
         """The results of generators that begin so long after a common time."""
-        start_s = int(time.time()) + 5
-        processes = [
-            self.background("bench", "run", "-c", made.path, *LOAD, "--json", "--out",
-                            f"runs/{number}", "--generator", f"{number}/{len(delays_s)}",
-                            "--start-at", str(start_s + delay_s))
-            for number, delay_s in enumerate(delays_s, 1)]
-        return [self.object_of(self.finished(process)) for process in processes]
+        for start_s in later_and_later(5):
+            ended = list(map(self.finished, [
+                self.background("bench", "run", "-c", made.path, *LOAD, "--json", "--out",
+                                f"runs/{number}", "--generator", f"{number}/{len(delays_s)}",
+                                "--start-at", str(start_s + delay_s))
+                for number, delay_s in enumerate(delays_s, 1)]))
+            if not began_late(done.stderr for done in ended):
+                return list(map(self.object_of, ended))
 
     def reported(self, *paths):
         """The one run of the page, and the rest of its data."""

@@ -1,12 +1,12 @@
 """`bench run` and `bench sweep` over several groups: each group's figures, and their sum."""
 import json
 import os
-import statistics
 import unittest
 
 import harness
 from harness import thole
 from harness.commands import QUICK, SMALL, CommandCase
+from harness.processes import of_each_thread, stat_fields
 
 RUN = ["bench", "run", "--closed", "--clients", "4"]
 MEMORY = ["--durability", "memory"]
@@ -97,32 +97,19 @@ class Groups(CommandCase):
             self.assert_exit(thole(*RUN, "-c", path, flag, value), 2, "has 1 group;")
 
     @harness.part("measure")
-    def test_two_groups_in_one_process_keep_up_with_two_processes(self):
-        cpus = [str(cpu) for cpu in sorted(os.sched_getaffinity(0))[:2]]
+    def test_two_groups_have_a_cpu_each_to_keep_up_with_two_processes(self):
+        cpus = sorted(os.sched_getaffinity(0))[:2]
         if len(cpus) < 2:
             raise unittest.SkipTest("two groups need two CPUs")
-        load = ["bench", "run", "--rate", "max", *MEMORY, "--no-floor", "--duration", "400ms",
-                "--warmup", "100ms", "--log-size", "32MiB"]
+        run = self.background(*RUN, *QUICK, *MEMORY, "--duration", "10min", "--groups", "2",
+                              "--cpu", f"{cpus[0]},{cpus[1]}")
 
-        def cpu_ns(result):
-            cost = result["cost_per_record"]
-            return cost["servers_cpu_ns"] + cost["client_cpu_ns"]
-
-        rates, costs, costs_apart, sums = [], [], [], []
-        for _ in range(21):  # The ratio of one round varies by a fifth.
-            both = self.run_json(*load, "--groups", "2", "--cpu", ",".join(cpus))
-            apart = harness.together(lambda cpu: self.run_json(*load, "--cpu", cpu), cpus)
-            one = self.run_json(*load, "--cpu", cpus[0])
-            sums.append(both["achieved_per_s"])
-            rates.append(both["achieved_per_s"] / sum(run["achieved_per_s"] for run in apart))
-            costs.append(cpu_ns(both) / cpu_ns(one))
-            # Separate processes show how much a second busy CPU costs on this machine.
-            costs_apart.append(statistics.mean(map(cpu_ns, apart)) / cpu_ns(one))
-        for name, values in [("records/s", sums), ("rate", rates), ("CPU time", costs),
-                             ("CPU time of separate processes", costs_apart)]:
-            print(f"{name}: {statistics.median(values):.3g} ({min(values):.3g}..{max(values):.3g})")
-        self.assertGreaterEqual(statistics.median(rates), 0.9)
-        self.assertLessEqual(statistics.median(costs), 1.1)
+        def is_each_cpu_in_use():
+            self.assertIsNone(run.poll())
+            allowed = of_each_thread(run.pid, lambda folder: stat_fields(folder)[0] == "R" and
+                                     os.sched_getaffinity(int(os.path.basename(folder))))
+            return all({cpu} in allowed for cpu in cpus)
+        harness.wait_for(is_each_cpu_in_use, "a pinned thread runs on each CPU")
 
 
 if __name__ == "__main__":

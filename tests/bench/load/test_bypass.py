@@ -1,9 +1,9 @@
 """bench/bypass: its rows, its failures, and what it leaves behind."""
 import glob
 import os
+import re
 import shutil
 import signal
-import statistics
 from pathlib import Path
 
 import harness
@@ -69,13 +69,24 @@ class Bypass(harness.Case):
         self.assertEqual([*filter(os.path.exists, [folder, *children]), *os.listdir(self.folder)],
                          [])
 
+    def sends_for_a_commit(self, row):
+        """The system calls with which node and program send. A run has a few for its start."""
+        path = os.path.join(harness.scratch_folder(self.addCleanup), "calls")
+        for _, duration in harness.longer_and_longer(50):
+            seconds = int(duration.removesuffix("ms")) / 1000
+            rows = self.rows_of(self.finished(self.background(
+                "-f", "--seccomp-bpf", "-o", path, "-e", "trace=/^send,write", SCRIPT, row,
+                "--build", harness.BUILD, "--rounds", "1", "--seconds", str(seconds), "--json",
+                program="strace")))
+            commits = rows[row]["figures"]["commit_per_s"][0] * seconds
+            if commits >= 100:
+                return len(re.findall(r"(?m)^\d+ +\w+\(", Path(path).read_text("ascii"))) / commits
+
     @harness.part("measure")
-    def test_a_commit_over_memif_takes_less_than_half_of_one_over_udp(self):
-        if len(os.sched_getaffinity(0)) < 2:
-            self.skipTest("node and program need a CPU each")
-        rows = self.rows_of(self.finished(
-            self.start("udp-polling", "memif", "--seconds", "0.1", "--json")))
-        self.assertLess(statistics.median(rows["memif"]["figures"]["commit_p50_ratio"]), 0.5)
+    def test_a_commit_needs_system_calls_over_udp_and_none_over_memif(self):
+        harness.need_programs("strace")
+        self.assertGreaterEqual(self.sends_for_a_commit("udp-polling"), 2)
+        self.assertLess(self.sends_for_a_commit("memif"), 1)
 
 
 if __name__ == "__main__":

@@ -81,11 +81,12 @@ class OtherSystem(harness.Case):
 
     @harness.part("measure")
     def test_a_sweep_settles_below_the_capacity_whatever_its_objective_allows(self):
-        done = harness.thole("bench", "sweep", *queue("capacity=400"), "--duration", "2s",
-                             "--rate", "100", "--objective", "p50<1min", "--json",
-                             cwd=self.folder)
-        self.assert_exit(done, 0)
-        self.assertIn(self.object_of(done)["searches"][0]["highest_rate_per_s"], range(300, 401))
+        done = harness.thole("bench", "sweep", *queue("capacity=100"), "--duration", "600ms",
+                             "--rate", "300", "--precision", "50", "--objective", "p50<1min",
+                             "--json", cwd=self.folder)
+        found = self.object_of(done)
+        self.assertIs(found["points"][0]["meets_objective"], False)
+        self.assertLessEqual(found["searches"][0]["highest_rate_per_s"] or 0, 100)
 
 
 class Cluster(Light):

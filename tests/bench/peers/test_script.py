@@ -44,11 +44,9 @@ class Table(harness.Case):
 
 class Script(PeersCase):
     @harness.part("commands")
-    @harness.alone  # Every run must be valid.
     def test_systems_alternate_and_the_table_has_the_figures_of_their_runs(self):
-        process = self.peers(SMALL_THOLE, f"one file={EXAMPLE}", "--clients", " 4, ", "--rounds",
-                             "2", "--seed", "5", "--", "--no-floor")
-        self.assert_exit(process, 0)
+        process = self.peers_until([], SMALL_THOLE, f"one file={EXAMPLE}", "--clients", " 4, ",
+                                   "--rounds", "2", "--seed", "5", "--", "--no-floor")
         paths = sorted(glob.glob(self.path("out", "*", "result.json")))
         results = [json.loads(self.read(path)) for path in paths]
         self.assertEqual([(result["name"], result["config"]["seed"]) for result in results],

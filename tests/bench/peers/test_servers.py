@@ -184,12 +184,9 @@ class Redis(Server, PeersCase):
         self.assert_says(process, "shorter --duration")
 
 
-@harness.alone  # Every run must be valid, and have enough records for its figures.
 class AllSystems(PeersCase):
     def test_thole_and_etcd_get_a_table_and_a_page_under_the_default_loads(self):
-        process = self.peers("thole", "etcd", "--rounds", "1", "--duration", "300ms", "--",
-                             "--no-floor")
-        self.assert_exit(process, 0)
+        process = self.peers_until(["p50_ns"], "thole", "etcd", "--rounds", "1", "--", "--no-floor")
         page = os.path.realpath(self.path("out", "report.html"))
         self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
         data = re.search(r'<script id="data".*?>(.*?)</script>', self.read(page))[1]
@@ -203,15 +200,17 @@ class AllSystems(PeersCase):
         self.assert_nothing_is_left()
 
     def test_one_command_measures_all_four_systems_beside_their_floors(self):
-        process = self.peers(SMALL_THOLE, "libraft,etcd,redis", "--clients", "16", "--rounds", "1",
-                             "--duration", "500ms", "--json")
-        self.assert_exit(process, 0)
+        process = self.peers_until(["records_per_s", "p50_ns", "servers_cpu_ns"], SMALL_THOLE,
+                                   "libraft,etcd,redis", "--clients", "16", "--rounds", "1",
+                                   "--json")
         summary = self.object_of(process)
         self.assertEqual([(row["system"], row["nodes"], row["durable"]) for row in summary["rows"]],
                          [(name, 3, True) for name in ["thole", "libraft", "etcd", "redis"]])
         for row in summary["rows"]:
-            for figure in ["records_per_s", "p50_ns", "floor_p50_ns", "servers_cpu_ns"]:
-                self.assertGreater(row[figure]["median"], 0)
+            result = json.loads(self.read("out", row["runs"][0]["folder"], "result.json"))
+            self.assertIsNone(result["floors_why"])
+            self.assertEqual(row["floor_p50_ns"] and row["floor_p50_ns"]["median"],
+                             result["floors_ns"]["commit_p50"] if result["floor_valid"] else None)
         self.assertIn("etcd", self.read(summary["page"]))
         self.assert_nothing_is_left()
 

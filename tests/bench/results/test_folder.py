@@ -127,8 +127,10 @@ class Folder(CommandCase):
         _, found = self.bench(*SHORT, "--duration", "300ms")
         cost, acked = found["cost_per_record"], found["counts"]["acked"]
         # With the floor's half second the client would have had more than all of the load's time.
-        self.assertLess(cost["client_cpu_ns"] * acked,
-                        1.2 * found["pauses"]["total_ns"] + 1.2e9 * acked / found["achieved_per_s"])
+        # No host gives a thread more CPU time than has passed.
+        load_s = sum(interval["length_s"] for interval in map(
+            json.loads, self.read("out/intervals.ndjson").splitlines()))
+        self.assertLess(cost["client_cpu_ns"] * acked, 1.2e9 * load_s)
         self.assertLess(cost["wire_bytes"], 8 * 1024)
         written = found["writes"]["count"] * found["writes"]["mean_pages"] * 4096
         self.assertAlmostEqual(cost["disk_bytes"] * acked / written, 1, delta=0.25)

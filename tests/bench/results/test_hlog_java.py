@@ -8,7 +8,6 @@ from harness import Case, thole
 JAR = "/usr/share/java/hdrhistogram.jar"  # Of Debian's libhdrhistogram-java.
 
 
-@harness.alone  # A late end of the load changes the intervals.
 class Java(Case):
     def rows(self, name):
         with open(self.path(name), encoding="ascii") as file:
@@ -25,8 +24,8 @@ class Java(Case):
                        cwd=self.folder, check=True, timeout=120)
         intervals = self.rows("java")
         self.assertEqual(len(intervals), len(self.rows("response.hlog")))
-        self.assertGreaterEqual(len(intervals), 100)  # A pause at the end of the load adds some.
-        self.assertAlmostEqual(float(intervals[0][0]), 0.005, delta=0.002)
+        start_s, length_s = map(float, self.rows("response.hlog")[0][:2])
+        self.assertAlmostEqual(float(intervals[0][0]), start_s + length_s, delta=0.002)
         # The columns from the sixth on are totals: count, p50, p90, p99, p99.9, p99.99, max.
         self.assertEqual(int(intervals[-1][5]), response["count"])
         self.assertEqual(float(intervals[-1][6]), response["p50"])

@@ -38,7 +38,10 @@ class Nodes(Light):
         with open(made.path, encoding="ascii") as config, open(path, "w", encoding="ascii") as out:
             out.writelines(line for line in config if not line.startswith("data"))
         self.bench(path)  # Its commits must not count in the next run.
-        found = self.bench(path, "--out", os.path.join(self.folder, "run"))
+        for duration in harness.longer_and_longer(1000):
+            found = self.bench(path, *duration, "--out", os.path.join(self.folder, "run"))
+            if found["latency_ns"]["service"]["p50"]:
+                break
         acked = found["counts"]["acked"]
         self.assertEqual(found["lacks"], [])
         for node in found["nodes"]:

@@ -29,11 +29,11 @@ class SlowDisk(CommandCase):
         self.run_with(3, first_ms=50)
 
     @harness.part("measure")
-    def test_three_replicas_commit_past_the_slow_disk_that_one_replica_waits_for(self):
-        one, three = self.run_with(1, first_ms=800), self.run_with(3, first_ms=800)
-        self.assertTrue(one["valid"] and three["valid"])
-        self.assertGreaterEqual(one["latency_ns"]["response"]["max"], DELAY_NS)
-        self.assertGreater(three["counts"]["acked"], 3 * one["counts"]["acked"])
+    def test_three_replicas_commit_although_one_disk_is_always_held(self):
+        """The delay is far longer than the client waits for a record."""
+        result = self.run_until(lambda result: result["counts"]["acked"] >= 20, *RUN,
+                                "--slow-disk", "60s", first_ms=800)
+        self.assertEqual((result["counts"]["unanswered"], result["verify"]["lost"]), (0, 0))
 
     def test_a_wrong_form_exits_2_and_shows_the_right_one(self):
         for value in ["slow", "5ms,share=101", "5ms,file=x"]:

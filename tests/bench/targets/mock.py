@@ -72,8 +72,8 @@ def start_follower(folder, number):
     os.close(0)
     os.close(1)
     log = open_log(folder, number)
-    while os.read(requests[0], 1):
-        if BEHAVIOUR == "follower_dies":
+    while request := os.read(requests[0], 1):
+        if request == b"!":
             complain("the follower's disk is on fire")
             os._exit(9)
         if number < FLUSHING:
@@ -149,10 +149,17 @@ def main():
             hanging = followers.pop()[0]
             os.kill(hanging, signal.SIGSTOP)
             os.waitpid(hanging, os.WUNTRACED)
+        if BEHAVIOUR == "follower_dies" and sequence == 1:  # The run has acknowledged a record.
+            dying, requests, _ = followers.pop()
+            os.write(requests, b"!")
+            os.waitid(os.P_PID, dying, os.WEXITED | os.WNOWAIT)
         for _, requests, answers in followers:
             os.write(requests, b".")
             os.read(answers, 1)
         store(log, folder, bytes.fromhex(arguments[1]))
+        if BEHAVIOUR == "flushes_in_pairs" and sequence % 2 == 1:
+            os.fdatasync(log)
+            os.fdatasync(log)
         held += 1
         answer(sequence, postponed)
         if BEHAVIOUR == "flushes_late":

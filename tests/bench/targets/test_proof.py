@@ -48,10 +48,14 @@ class Proof(TargetCase):
                 neighbour.kill()
         self.assertEqual((proof["records"], proof["flushes"]), (48, [0]))
 
-    # Only the time between them distinguishes such a flush from that of the next record.
     @harness.part("measure")
     def test_a_flush_after_the_answer_does_not_count(self):
-        self.assertLess(self.proof_of(mock("flushes_late"), durable=False)["records_flushed"], 48)
+        proof = self.proof_of(mock("flushes_in_pairs"), durable=False)
+        self.assertEqual((proof["records_flushed"], proof["flushes"]), (24, [48]))
+        # Only the proof's first wait tells this flush from that of the next record. A pause of the
+        # host can hide that in one run, but a proof without the wait would pass in every run.
+        wait_for(lambda: not self.result_of(mock("flushes_late"), "--duration", "1ms")["durable"],
+                 "a proof that notices the late flush")
 
     def test_a_flush_of_something_else_does_not_count(self):
         self.assertEqual(self.proof_of(mock("folder_flush"), durable=False)["flushes"], [0])

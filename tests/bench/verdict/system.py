@@ -1,8 +1,7 @@
 """A system for `--target exec:` with unlimited capacity.
 
-Usage: system.py [delay=SECONDS] [varying=SECONDS] [worker=lasting|passing]
+Usage: system.py [delay=SECONDS] [worker=lasting|passing]
 
-`varying` is a delay that every tenth record skips.
 With a worker, a child process spends 10 ms of CPU time on each record.
 """
 import os
@@ -11,8 +10,7 @@ import sys
 import threading
 import time
 
-SETTINGS = {"delay": "0", "varying": "0", "worker": "",
-            **dict(word.split("=") for word in sys.argv[1:])}
+SETTINGS = {"delay": "0", "worker": "", **dict(word.split("=") for word in sys.argv[1:])}
 
 
 def work() -> None:
@@ -42,11 +40,7 @@ def serve() -> None:
                 work()
                 os._exit(0)
             os.wait()
-        varying = float(SETTINGS["varying"])
-        if varying and int(rest[0]) % 10 == 0:
-            os.write(1, f"ok {rest[0]}\n".encode())
-        else:
-            waiting.put((rest[0], time.monotonic() + float(SETTINGS["delay"]) + varying))
+        waiting.put((rest[0], time.monotonic() + float(SETTINGS["delay"])))
 
 
 if SETTINGS["worker"] == "lasting" and os.fork() != 0:

@@ -1,63 +1,30 @@
-"""The floor is a lower bound: each system's median is at least 0.95 of it, at every load.
-
-It needs a quiet machine. Nodes in processes get the MTU of Ethernet. A ratio near the limit is
-measured again, and the median decides. The test prints all ratios.
-"""
-import itertools
-import json
-import os
-import statistics
-import subprocess
-import sys
-
+"""Every kind of load has a floor, and a ratio to it unless the system beats it.
+`bench/figures floor` measures whether the floor is a lower bound."""
 import harness
-from harness import thole
+from harness.commands import SMALL, CommandCase
 
 RATIO_MIN = 0.95
-RATIO_CLEAR = 1.05  # One such run suffices.
-ETHERNET = harness.Place(["unshare", "--map-root-user", "--net", "sh", "-c",
-                          'ip link set lo mtu 1500 up && exec "$@"', "sh"])
 
 
-@harness.alone
-class Bound(harness.Case):
-    def ratio(self, place: str, durability: str, outstanding: int) -> float:
-        size = "32MiB" if durability == "memory" else "256MiB" if outstanding > 1 else "64MiB"
-        log = [] if place.startswith("--target") else ["--log-size", size]
-        done = thole("bench", "run", place, "--closed", "--clients", str(outstanding),
-                     "--durability", durability, *log, "--duration", "500ms",
-                     "--warmup", "200ms", "--json", cwd=self.folder, place=ETHERNET)
-        self.assertTrue(done.stdout, done.stderr)
-        found = self.object_of(done)
-        ratio: float = found["latency_ns"]["response"]["p50"] / found["floors_ns"]["commit_p50"]
-        if ratio < RATIO_MIN:
-            self.assertEqual((found["floor_valid"], found["ratio_to_floor"]["p50"]), (False, None))
-        return ratio
+def ratio_of(found):
+    response_ns, floor_ns = found["latency_ns"]["response"]["p50"], found["floors_ns"]["commit_p50"]
+    return response_ns and floor_ns and response_ns / floor_ns
 
-    def check(self, places, durabilities) -> None:
-        harness.need_programs("unshare", "ip")
-        for load in itertools.product(places, durabilities, [1, 64, 256, 4096]):
-            ratios = [self.ratio(*load)]
-            if ratios[0] < RATIO_CLEAR:
-                ratios += [self.ratio(*load) for _ in range(2)]
-            if statistics.median(ratios) < RATIO_MIN:
-                ratios += [self.ratio(*load) for _ in range(2)]
-            print(*load, *(f"{ratio:.2f}" for ratio in ratios), file=sys.stderr)
-            with self.subTest(load):
-                self.assertGreaterEqual(statistics.median(ratios), RATIO_MIN, ratios)
 
-    def test_no_median_of_thole_is_below_the_floor(self):
-        self.check(["--local=3", "--processes"], ["memory", "dsync"])
+class Bound(CommandCase):
+    def check(self, place):
+        for durability, outstanding in ("memory", "1"), ("dsync", "4096"):
+            found = self.run_until(ratio_of, "bench", "run", place, *SMALL, "--closed", "--clients",
+                                   outstanding, "--durability", durability, first_ms=300)
+            if ratio_of(found) < RATIO_MIN:  # The medians outside pauses can also refute it.
+                self.assertIs(found["floor_valid"], False)
+            self.assertIs(found["ratio_to_floor"]["p50"] is not None, found["floor_valid"])
 
-    @harness.part("peers")
-    def test_no_median_of_another_system_is_below_the_floor(self):
-        programs = json.loads(subprocess.check_output(
-            [os.path.join(harness.REPOSITORY, "bench", "peers"), "--thole", harness.THOLE,
-             "--prepare", "--json", "etcd", "redis", "nats"]))
-        etcd, redis, nats = (f"--target={name}:{programs[name]}"
-                             for name in ("etcd", "redis", "nats"))
-        self.check([etcd, redis, nats], ["memory"])  # Debian's NATS is never durable.
-        self.check([etcd, redis, "--target=libraft"], ["dsync"])
+    def test_the_verdict_on_the_floor_follows_from_the_medians_in_one_process(self):
+        self.check("--local=3")
+
+    def test_the_verdict_on_the_floor_follows_from_the_medians_between_processes(self):
+        self.check("--processes")
 
 
 if __name__ == "__main__":

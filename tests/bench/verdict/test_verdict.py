@@ -16,6 +16,7 @@ from typing import Any
 import harness
 from harness import command_line, network, thole, wait_for
 from harness.cluster import Case
+from harness.commands import LATE
 
 LOAD = ["--closed", "--warmup", "0", "--no-floor", "--idle", "block"]
 MOCK = Path(__file__).parent.parent / "targets" / "mock.py"
@@ -48,7 +49,8 @@ class Kind(Case):
             files = list(Path(self.folder, out).glob("**/result.json"))
             self.assertEqual(len(files), 1, done.stderr)
             result = json.loads(files[0].read_bytes())
-            if result["valid"] is (reason is None):
+            reasons = result["invalid_reasons"]
+            if re.search(reason or "^$", "; ".join(reasons)) or not all(map(LATE.search, reasons)):
                 return done, out, result
 
     def check(self, reason: str | None, *flags: str, fault: Fault | None = None, code: int = 1,

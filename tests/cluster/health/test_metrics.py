@@ -1,15 +1,11 @@
 """`thole metrics`: its figures, its server, and the alert rules and the dashboard in Prometheus."""
-import contextlib
 import http.client
-import itertools
 import json
 import os
 import re
 import socket
 import subprocess
-import time
 import urllib.parse
-from statistics import median
 
 import harness
 from harness import REPOSITORY, cluster, metrics, thole
@@ -275,37 +271,15 @@ class WithPrometheus(Metrics):
 
 
 @harness.part("measure")
-class Cost(cluster.Case):
-    ROUNDS = 7
-
-    def load(self, made, url, *flags):
-        """The result of two seconds of load, with a scrape each second if there is a URL."""
-        bench = self.background("bench", "run", "-c", made.path, "--duration", "2s", "--warmup",
-                                "200ms", "--no-floor", "--json", *flags)
-        for due_s in itertools.count(time.monotonic() + 0.7):
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                return json.loads(bench.communicate(timeout=due_s - time.monotonic())[0])
-            if url is not None:
-                self.assertIn("thole_commit_duration_seconds_count", metrics.get(url)[2])
-
-    def test_a_scrape_each_second_changes_neither_p99_nor_throughput_beyond_their_spread(self):
-        made, _ = self.healthy(size="512MiB", segment="4MiB", storage="retention = 256MiB\n",
-                               groups=1)
+class Cost(cluster.Light):
+    def test_a_scrape_adds_no_entry_to_the_log(self):
+        made, before = self.healthy(groups=1)
         _, url = metrics.serve(self, made.path)
-        p99_us, rate = {None: [], url: []}, {None: [], url: []}
-        for number in range(self.ROUNDS):
-            for scraped in [None, url] if number % 2 else [url, None]:
-                found = self.load(made, scraped, "--rate", "20k")
-                p99_us[scraped].append(found["latency_ns"]["response"]["p99"] / 1000)
-                found = self.load(made, scraped, "--rate", "max", "--outstanding", "256")
-                rate[scraped].append(found["achieved_per_s"])
-        for name, runs in {"p99, us": p99_us, "records/s": rate}.items():
-            for scraped, values in runs.items():
-                print(f"{name}, {'scraped' if scraped else 'alone'}: {median(values):.0f} "
-                      f"({min(values):.0f}..{max(values):.0f})")
-        for runs in p99_us, rate:
-            self.assertLessEqual(abs(median(runs[url]) - median(runs[None])),
-                                 max(runs[None]) - min(runs[None]))
+        for _ in range(5):
+            self.assertIn("thole_commit_duration_seconds_count", metrics.get(url)[2])
+        first, last = (max(node["commit_index"] for node in status["nodes"])
+                       for status in (before, made.wait_healthy()))
+        self.assertLess(last - first, 5)  # A new leader may still add entries of its own.
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import threading
 import time
 
 import harness
-from harness import cluster, network, thole
+from harness import network, thole
 from harness.cluster import CLUSTER_ID, Light
 from harness.records import Level, Records
 from harness.disks.sick import SlowDisk
@@ -335,7 +335,7 @@ class Cuts(Light):
 @harness.part("measure")
 class Restarts(Light):
     def test_check_blames_nothing_but_the_node_that_is_down(self):
-        made, _ = self.healthy(raft=cluster.HASTY)
+        made, _ = self.healthy()
         lines = []
         for number in [1, 2, 3, 1, 2, 3]:
             ended = threading.Event()

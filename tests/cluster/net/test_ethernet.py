@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 import tempfile
-import time
 
 import harness
 from harness import NOBODY, cluster, thole
@@ -124,11 +123,8 @@ class Serve(EthernetCase):
             made = self.rigged(["n1", "home"])
             made[1].start("--net", spec, "--idle", "block")
             made.wait_healthy()
-            before = made[1].cpu_seconds()
             self.append(made, LINES)
-            begin = time.monotonic()
-            time.sleep(2)
-            self.assertLess(made[1].cpu_seconds() - before, (time.monotonic() - begin) / 2)
+            made[1].wait_asleep()
             self.assertEqual(made[1].stop(), 0)
 
 

@@ -2,7 +2,7 @@
 virtual cards in a namespace that ends with the command.
 
 A busy machine may make a run invalid, and may leave its floor without rounds. Nothing may be lost
-even then. The cases of the part `measure` also need a valid run, and the floor's times in order.
+even then. The cases of the part `measure` run until the floor has enough rounds for its medians.
 """
 import json
 import os
@@ -15,10 +15,15 @@ import harness
 from harness import network
 from harness.cluster import Case
 
-SHORT = ["--warmup", "300ms", "--log-size", "64MiB", "--seed", "7", "--json"]
+SHORT = ["--warmup", "100ms", "--log-size", "32MiB", "--seed", "7", "--json"]
 BRIEF = ["--duration", "300ms", "--warmup", "0s", "--log-size", "16MiB", "--idle", "block",
          "--seed", "7", "--json"]
 ECHO = ["--duration", "100ms", "--json"]
+
+
+def has_floor(found):
+    response, floors = found["latency_ns"]["response"], found["floors_ns"]
+    return response["p50"] and floors["commit_p50"] and floors["peer_echo_p50"]
 
 
 class PortsCase(Case):
@@ -38,14 +43,14 @@ class PortsCase(Case):
 
 
 class Run(PortsCase):
-    def measured(self, net, before=(), flags=BRIEF, first_ms=300):
+    def measured(self, net, before=(), flags=BRIEF, enough=harness.has_records):
         """A run over these ports, with its floor over the same."""
-        for duration in harness.longer_and_longer(first_ms):
+        for duration in harness.longer_and_longer(300):
             done = self.run_here("bench", "run", "--local", "3", "--net", net, "--closed", *flags,
                                  *duration, before=before)
             self.assertIn(done.returncode, [0, 1], done.stderr)
             found = json.loads(done.stdout)
-            if harness.has_records(found):
+            if enough(found):
                 break
         self.assertIs(found["valid"], done.returncode == 0)
         self.assertEqual(found["config"]["net"], net)
@@ -56,18 +61,9 @@ class Run(PortsCase):
         self.assertEqual(os.listdir(self.folder), [])
         return found
 
-    def valid(self, net, before=()):
-        """One of a few runs is valid and has enough rounds of floor for its medians, whatever else
-        the machine and its disk do."""
-        for _ in range(4):
-            found = self.measured(net, before, SHORT, first_ms=1000)
-            floors = found["floors_ns"]
-            if found["valid"] and floors["commit_p50"] is not None:
-                self.assertIsNotNone(floors["peer_echo_p50"])
-                self.assertGreater(floors["commit_p50"], floors["peer_echo_p50"])
-                self.assertIs(found["ratio_to_floor"]["p50"] is not None, found["floor_valid"])
-                return
-        self.fail(f"{found['invalid_reasons']} {found['floors_ns']}")
+    def with_floor(self, net, before=()):
+        found = self.measured(net, before, SHORT, has_floor)
+        self.assertIs(found["ratio_to_floor"]["p50"] is not None, found["floor_valid"])
 
     def test_a_cluster_in_one_process_loses_nothing_over_sockets(self):
         self.measured("udp")
@@ -78,16 +74,16 @@ class Run(PortsCase):
 
     @harness.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_sockets(self):
-        self.valid("udp")
+        self.with_floor("udp")
 
     @harness.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_af_packet(self):
-        self.valid("af_packet", before=self.need_cards())
+        self.with_floor("af_packet", before=self.need_cards())
 
     @harness.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_af_xdp(self):
         self.need_root()
-        self.valid("af_xdp,mtu=3000")
+        self.with_floor("af_xdp,mtu=3000")
 
     def bridged(self):
         """Interfaces p0 to p3 on a bridge in a namespace, and how to run a command there."""
@@ -153,23 +149,22 @@ class Beside(PortsCase):
 
     def bench(self, made, net, *more):
         paths = ",".join(net.namespaces[name] for name in net.names[:3])
-        return harness.thole("bench", "run", "-c", made.path, "--closed", "--duration", "3s",
-                             "--warmup", "300ms", "--floor-ns", paths, *more, "--json",
+        return harness.thole("bench", "run", "-c", made.path, "--closed", "--duration", "100ms",
+                             "--warmup", "100ms", "--floor-ns", paths, *more, "--json",
                              place=made.place)
 
     def measured(self, kind):
         made, net = self.rigged(kind)
-        done = self.bench(made, net, "--floor-net", f"{kind}:fl0", "--floor-address", "10.77.0.201")
-        self.assertIn(done.returncode, [0, 1], done.stderr)
-        found = json.loads(done.stdout)
-        self.assertEqual(found["config"]["net"], f"{kind}:eth0")
-        self.assertIsNone(found["floors_why"])
-        self.assertGreater(found["counts"]["acked"], 0, found["invalid_reasons"])
-        self.assertEqual(found["verify"]["lost"], 0, found["verify"])
-        floors = found["floors_ns"]
-        self.assertGreater(floors["commit_count"], 0)
-        self.assertIsNotNone(floors["peer_echo_p50"])
-        self.assertGreater(floors["commit_p50"], floors["peer_echo_p50"])
+        for duration in harness.longer_and_longer(500):
+            done = self.bench(made, net, "--floor-net", f"{kind}:fl0", "--floor-address",
+                              "10.77.0.201", *duration)
+            self.assertIn(done.returncode, [0, 1], done.stderr)
+            found = json.loads(done.stdout)
+            self.assertEqual(found["config"]["net"], f"{kind}:eth0")
+            self.assertIsNone(found["floors_why"])
+            self.assertEqual(found["verify"]["lost"], 0, found["verify"])
+            if has_floor(found):
+                break
         self.assertIs(found["ratio_to_floor"]["p50"] is not None, found["floor_valid"])
         done = self.bench(made, net)
         self.assertIn("--floor-net", json.loads(done.stdout)["floors_why"])

@@ -13,6 +13,8 @@ from harness.cluster import Case, Light
 from harness.disks.sick import stopped_in
 
 SUPERBLOCK_SLOT_COPIES = [0, 128 << 10]  # Both copies of slot 0 (docs/reference/disk-format.md).
+HEARTBEAT_S = 0.1  # Of cluster.STEADY.
+WAKE_UPS_MAX = 10  # Of all nodes for one heartbeat, which causes five at most.
 
 
 class Refused(Light):
@@ -272,36 +274,50 @@ class End(Light):
 
 @harness.part("measure")
 class Cost(Case):
-    def test_three_idle_nodes_take_less_than_a_tenth_of_a_core(self):
-        made, _ = self.healthy(raft=cluster.HASTY)
-        time.sleep(1)
-        before = [node.cpu_seconds() for node in made.nodes]
-        begin = time.monotonic()
-        time.sleep(5)
-        wall = time.monotonic() - begin
-        shares = [100 * (node.cpu_seconds() - was) / wall
-                  for node, was in zip(made.nodes, before)]
-        print("CPU of each idle node, percent of a core: "
-              + ", ".join(f"{share:.1f}" for share in shares), flush=True)
-        self.assertLess(sum(shares), 10)
+    def trace(self, node):
+        """Returns a function that counts the node's waits and yields so far."""
+        harness.need_programs("strace")
+        path = self.path(f"calls{node.number}")
+        node.place = harness.Place(["strace", "-D", "-f", "--seccomp-bpf", "-o", path, "-e",
+                                    "trace=ppoll,sched_yield"])
+
+        def count(call):
+            with open(path, encoding="ascii") as file:
+                return file.read().count(f" {call}(")
+        return count
+
+    def test_idle_nodes_stop_polling_and_wake_up_only_for_heartbeats(self):
+        made = self.cluster(durability="memory")
+        counts = [self.trace(node) for node in made.nodes]
+        made.start()
+        made.wait_healthy()
+
+        def wake_ups_without_a_yield():
+            begin = time.monotonic()
+            before = [(count("ppoll"), count("sched_yield")) for count in counts]
+            made.wait(lambda: all(count("ppoll") >= waits + 20
+                                  for count, (waits, _) in zip(counts, before)), "each node waits")
+            waits, yields = (sum(count(call) for count in counts) - sum(earlier)
+                             for call, earlier in zip(["ppoll", "sched_yield"], zip(*before)))
+            return yields == 0 and waits / (1 + (time.monotonic() - begin) / HEARTBEAT_S)
+        wake_ups = made.wait(wake_ups_without_a_yield, "the nodes stop yielding")
+        print(f"    {wake_ups:.1f} wake-ups of three nodes for a heartbeat")
+        self.assertLess(wake_ups, WAKE_UPS_MAX)  # A slow host only lowers the count.
 
     def test_a_pinned_node_spins_but_leaves_its_cpu_to_another_program(self):
+        """A loop that spins yields now and then, and an idle one that blocks never does."""
         made = self.cluster(count=1, durability="memory")
+        count = self.trace(made[1])
         cpu = str(min(os.sched_getaffinity(0)))
         made[1].start("--cpu", cpu)
-
-        def share():
-            before, begin = made[1].cpu_seconds(), time.monotonic()
-            time.sleep(0.3)
-            return (made[1].cpu_seconds() - before) / (time.monotonic() - begin)
-
-        made.wait(lambda: share() > 0.7, "the node spins")
+        made.wait_healthy()
         with subprocess.Popen(["taskset", "-c", cpu, "yes"], stdout=subprocess.DEVNULL) as other:
             try:
-                made.wait(lambda: share() == 0, "the node sleeps")
+                made[1].wait_asleep()
             finally:
                 other.kill()
-        made.wait(lambda: share() > 0.7, "the node spins again")
+        yields = count("sched_yield")
+        made.wait(lambda: count("sched_yield") > yields, "the node spins again")
 
 
 if __name__ == "__main__":

@@ -1,20 +1,14 @@
 """Disks that a node cannot use as it would: no io_uring, stalls, no space, errors."""
 import json
 import resource
-import threading
-import time
 
 import harness
 from harness import cluster, thole
 from harness.disks.logfile import LogFile
-from harness.records import Records, Stream
+from harness.library import thole as binding
+from harness.records import Records
 from harness.disks.sick import Slowable, forbidden
 
-TRIES = 6  # Of a machine that others use too.
-STALL_S = 0.5
-RATE = 600  # Records a second: at most 300 pages while a disk stalls, a third of the ring of slots.
-GAP = 0.4  # Of the stall, at most, between two acknowledgements.
-KEPT = 0.7  # Of the rate, while it lasts.
 WATCHFUL = cluster.STEADY.replace("disk_stall = 5s", "disk_stall = 2s")
 HELD_S = 8  # Well beyond that limit, and less than the 10 s after which a node ends.
 
@@ -169,69 +163,22 @@ class Stalls(Slowable):
 
 @harness.part("measure")
 class Gap(Slowable):
-    """The longest time without an acknowledgement, while one disk of three stalls."""
-
-    def acknowledgements(self, made, seconds, at_s, event):
-        """Append at the rate for so long, `event()` happening on the way; when each came back."""
-        stream = Stream(self, "append", "-c", made.path)
-        seen = [(time.monotonic(), 0)]
-        done = threading.Event()
-
-        def watch():
-            while not done.wait(0.001):
-                if len(stream.lines) > seen[-1][1]:
-                    seen.append((time.monotonic(), len(stream.lines)))
-        watcher = threading.Thread(target=watch)
-        watcher.start()
-        begin = time.monotonic()
-        happened = 0
-        for number in range(int(seconds * RATE)):
-            due = begin + number / RATE
-            if happened < len(at_s) and due - begin >= at_s[happened]:
-                event(happened)
-                happened += 1
-            time.sleep(max(0, due - time.monotonic()))
-            stream.put(b"%d" % number)
-        code, said = stream.end()
-        done.set()
-        watcher.join()
-        self.assertEqual(code, 0, said)
-        self.assertEqual(len(stream.lines), int(seconds * RATE))
-        return seen
-
-    def longest(self, seen, begin, end):
-        """The longest gap that touches this time, and how many were acknowledged in it."""
-        gaps = [(before, after) for (before, _), (after, _) in zip(seen, seen[1:])
-                if after >= begin and before <= end]
-        counts = [count for moment, count in seen if begin <= moment <= end]
-        return (max(after - before for before, after in gaps),
-                counts[-1] - counts[0] if counts else 0)
-
     def goes_on_while_the_disk_stalls(self, of_leader):
-        tries = []
-        for _ in range(TRIES):
-            made, leader = self.slowable(size="32MiB")
-            sick = leader if of_leader else leader % 3 + 1
-            marks = []
-
-            def event(number, numbers=self.slow[sick], marks=marks):
-                numbers.set(60 if number == 0 else 0)
-                marks.append(time.monotonic())
-            seen = self.acknowledgements(made, 3, [1.5, 1.5 + STALL_S], event)
-            stall = marks[1] - marks[0]
-            usual, _ = self.longest(seen, marks[0] - stall, marks[0])
-            gap, count = self.longest(seen, *marks)
-            print(f"{'the leader' if of_leader else 'a follower'}'s disk stood still for "
-                  f"{stall * 1e3:.0f} ms; of {stall * RATE:.0f} records sent meanwhile {count} "
-                  f"were acknowledged meanwhile, and the longest time without one was "
-                  f"{gap * 1e3:.1f} ms; before, {usual * 1e3:.1f} ms", flush=True)
-            self.assertEqual(made.wait_healthy()["leader"], leader)
-            made.close()
-            tries.append((gap / stall, count / (stall * RATE)))
-            if tries[-1][0] < GAP and tries[-1][1] > KEPT:
-                return
-        self.fail(f"commits wait for a stalled disk: longest gap in parts of the stall, and share "
-                  f"of the records acknowledged meanwhile: {tries}")
+        """The appends return before the disk has written them, and without a new leader."""
+        made, leader = self.slowable(size="8MiB")
+        sick = leader if of_leader else leader % 3 + 1
+        with binding.Client(made.path) as log:
+            log.append(b"before")
+            self.slow[sick].set(60)
+            for _ in range(10):
+                log.append(b"while it stalls")
+        found = made.status()
+        self.slow[sick].set(0)
+        self.assertEqual(found["leader"], leader)
+        self.assertLessEqual(found["nodes"][sick - 1]["durable_index"],
+                             found["nodes"][leader - 1]["commit_index"] - 10)
+        made.wait_healthy()
+        self.read_everywhere(made, [b"before"] + [b"while it stalls"] * 10)
 
     def test_commits_go_on_while_the_leaders_disk_stalls(self):
         self.goes_on_while_the_disk_stalls(of_leader=True)

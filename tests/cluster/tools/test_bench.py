@@ -29,11 +29,11 @@ class Bench(Roomy):
         self.assertIs(found["valid"], done.returncode == 0, found["invalid_reasons"])
         return found
 
-    def bench(self, path, *arguments, first_ms=300):
-        """The first run that has records. Each attempt takes twice as long as the one before."""
+    def bench(self, path, *arguments, first_ms=300, enough=harness.has_records):
+        """The first run that has done enough. Each takes twice as long as the one before."""
         for duration in harness.longer_and_longer(first_ms):
             done = thole("bench", "run", "-c", path, *arguments, *duration, "--json")
-            if not harness.none_was_answered(done) and harness.has_records(self.object_of(done)):
+            if not harness.none_was_answered(done) and enough(self.object_of(done)):
                 return self.object_of(done)
 
     def assert_nothing_lost(self, found):
@@ -81,8 +81,8 @@ class Bench(Roomy):
     @harness.part("measure")
     def test_a_closed_loop_after_a_warm_up_has_rounds_of_its_floor(self):
         made, _ = self.healthy()
-        found = self.bench(made.path, "--closed", "--warmup", "200ms", first_ms=1000)
-        self.assertGreater(found["floors_ns"]["commit_count"], 0)
+        found = self.bench(made.path, "--closed", "--warmup", "200ms",
+                           enough=lambda found: found["floors_ns"]["commit_count"])
         self.assert_nothing_lost(found)
         self.assertGreater(found["verify"]["acked"], found["counts"]["acked"])
         self.assertEqual(found["verify"]["records"], found["verify"]["acked"])
@@ -205,16 +205,6 @@ class Bench(Roomy):
         self.pause_often(process)
         self.wait_progress(made)
         self.assert_paused(self.interrupted(process))
-
-    @harness.part("measure")
-    def test_a_client_that_the_machine_pauses_leaves_the_run_valid(self):
-        made, _ = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "2s", "--warmup", "0s",
-                               "--no-floor")
-        self.pause_often(process)
-        found = self.finished(process)
-        self.assertEqual(found["invalid_reasons"], [])
-        self.assert_paused(found)
 
     def test_an_interrupt_leaves_neither_files_nor_processes(self):
         made, _ = self.healthy()

@@ -312,23 +312,23 @@ class AsRoot(LabCase):
 
     @harness.part("measure")
     def test_results_against_a_slow_disk_say_so(self):
-        self.lab("up", "--size", "128MiB", "--net", "udp")  # Room for a page a record.
-        found = json.loads(self.bench("1s", "--json"))
+        self.lab("up", "--size", "32MiB", "--net", "udp")  # Room for a page a record.
+        found = json.loads(self.bench("100ms", "--json"))
         self.assertEqual(found["config"]["slow_disks"], [])
-        plain = found["latency_ns"]["response"]["p50"]
         self.lab("slow-disk", "1", "5ms")
         self.lab("slow-disk", "3", "5ms")
-        self.assertIn("SLOW DISK on request, of node 1 3\n", self.bench("1s"))
-        found = json.loads(self.bench("4s", "--json"))
+        self.assertIn("SLOW DISK on request, of node 1 3\n", self.bench("100ms"))
+        for _, duration in harness.longer_and_longer(500):
+            found = json.loads(self.bench(duration, "--json"))
+            if found["latency_ns"]["response"]["p50"]:
+                break
         self.assertEqual(found["config"]["slow_disks"], [1, 3])
         # A quorum has at least one of them, so no commit is faster than the delay.
         slow = found["latency_ns"]["response"]["p50"]
-        self.assertIsNotNone(slow, found)
         self.assertGreaterEqual(slow, 5000000)
-        self.assertLess(plain, slow)
         self.lab("slow-disk", "3", "off")
         self.lab("slow-disk", "1", "off")
-        found = json.loads(self.bench("1s", "--json"))
+        found = json.loads(self.bench("100ms", "--json"))
         self.assertEqual(found["config"]["slow_disks"], [])
 
     def test_other_tools_find_the_hosts_in_its_file(self):

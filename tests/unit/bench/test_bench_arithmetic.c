@@ -6,6 +6,7 @@
  */
 #include "bench/load/load_loop.h"
 #include "bench/result/result.h"
+#include "bench/sweep/measurement.h"
 #include "bench/sweep/search.h"
 #include "tests/support/cmocka.h"
 
@@ -373,6 +374,50 @@ static void search_never_settles_above_the_capacity(void **state)
     }
 }
 
+static void window_of_the_generator_is_not_the_capacity_of_the_system(void **state)
+{
+    (void)state;
+    struct load_config config = open_loop(200, 3 * SECOND);
+    config.outstanding_max = 40;
+    measure(config, (struct system){.delay_ns = 400 * MS});
+    assert_true(result_code(&result) != 0 && result_is_generator_limited(&result));
+    measure(config, (struct system){.service_ns = SECOND / 100});
+    assert_true(result_code(&result) != 0 && !result_is_generator_limited(&result));
+    config.closed = true;
+    measure(config, (struct system){.delay_ns = 400 * MS});
+    result.config.rate_max = true;
+    assert_true(result_code(&result) == 0 && result_is_generator_limited(&result));
+}
+
+static bool search_finds_the_window(struct system system)
+{
+    struct search search = {0};
+    for (uint32_t per_s = 100; per_s <= 800; per_s *= 2) {
+        struct load_config config = open_loop(per_s, 3 * SECOND);
+        config.outstanding_max = 60;
+        measure(config, system);
+        assert_false(result_is_generator_limited(&result));
+        json_t *saved = json_pack(
+            "{s:b, s:b, s:f, s:{s:i}, s:{s:{}, s:{s:I}}}", "valid", result_code(&result) == 0,
+            "backlog_grows", result.backlog_grows, "achieved_per_s", result_achieved_per_s(&result),
+            "config", "outstanding", (int)config.outstanding_max, "latency_ns", "response",
+            "service", "p50", (json_int_t)histogram_percentile(result.service, 50));
+        struct measurement run;
+        assert_true(measurement_read(&run, saved, false));
+        measurement_note_window(&run, &search);
+        json_decref(saved);
+    }
+    return search.is_generator_limited;
+}
+
+static void search_finds_the_window_although_service_times_vary(void **state)
+{
+    (void)state;
+    assert_true(
+        search_finds_the_window((struct system){.delay_ns = 150 * MS, .jitter_ns = 100 * MS}));
+    assert_false(search_finds_the_window((struct system){.service_ns = SECOND / 300}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -382,6 +427,8 @@ int main(void)
         cmocka_unit_test(system_that_acknowledges_little_during_the_run_is_invalid),
         cmocka_unit_test(backlog_grows_only_above_the_capacity),
         cmocka_unit_test(search_never_settles_above_the_capacity),
+        cmocka_unit_test(window_of_the_generator_is_not_the_capacity_of_the_system),
+        cmocka_unit_test(search_finds_the_window_although_service_times_vary),
     };
     return cmocka_run_group_tests(tests, NULL, close_load);
 }

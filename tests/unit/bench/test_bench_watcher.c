@@ -10,7 +10,7 @@
 #include <time.h>
 
 #define WORK_NS  20000000ull
-#define GAPS     20u
+#define GAPS_MAX 500u
 #define NAP_NS   1000000
 #define NAPS_MAX 10000u
 
@@ -34,11 +34,9 @@ static void collect_samples(void)
     }
 }
 
-/* Each iteration of the sender is 20 ms of work. Real pauses of the machine make the gaps longer. A
- * guest may count a stop of its host as work, so the test asks only for a quarter of the work. */
-static void work_of_the_sender_is_no_pause(void **state)
+/* Whether at least half of one iteration's work is outside the pauses. */
+static bool work_counts_as_work(void)
 {
-    (void)state;
     struct fault fault = {0};
     assert_int_equal(mem_open(&mem, watcher_memory_bytes() + pauses_memory_bytes()), 0);
     struct intervals intervals;
@@ -52,19 +50,10 @@ static void work_of_the_sender_is_no_pause(void **state)
     assert_int_equal(watcher_start(&watcher, 0, &fault), 0);
     uint64_t begin_ns = clock_now_ns();
     pauses_begin(&pauses, &effect, begin_ns);
-    uint64_t gaps_ns = 0;
-    uint64_t worked_ns = 0;
-    for (uint32_t i = 0; i < GAPS; i++) {
-        uint64_t from_ns = clock_now_ns();
-        uint64_t before_ns = ran_ns();
-        while (ran_ns() - before_ns < WORK_NS) {
-        }
-        worked_ns += ran_ns() - before_ns;
-        uint64_t to_ns = clock_now_ns();
-        pauses_gap(&pauses, from_ns, to_ns);
-        gaps_ns += to_ns - from_ns;
-        collect_samples();
+    for (uint64_t before_ns = ran_ns(); ran_ns() - before_ns < WORK_NS;) {
     }
+    uint64_t end_ns = clock_now_ns();
+    pauses_gap(&pauses, begin_ns, end_ns);
     for (uint32_t i = 0; i < NAPS_MAX && !pauses_are_settled(&pauses); i++) {
         struct timespec nap = {.tv_nsec = NAP_NS};
         (void)nanosleep(&nap, NULL);
@@ -74,10 +63,17 @@ static void work_of_the_sender_is_no_pause(void **state)
     pauses_end(&pauses, clock_now_ns());
     watcher_stop(&watcher);
     mem_close(&mem);
-    print_message("%u gaps of %.1f ms, %.1f ms of them work, %.1f ms pauses\n", GAPS,
-                  (double)gaps_ns / 1e6, (double)worked_ns / 1e6,
-                  (double)effect.sum.total_ns / 1e6);
-    assert_true(gaps_ns - effect.sum.total_ns >= worked_ns / 4);
+    return end_ns - begin_ns >= effect.sum.total_ns + WORK_NS / 2;
+}
+
+/* A real pause of the host may cover an iteration, so the test waits for one that it does not
+ * cover. A watcher that takes work for a pause never reports one. */
+static void work_of_the_sender_is_no_pause(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; !work_counts_as_work(); i++) {
+        assert_true(i < GAPS_MAX);
+    }
 }
 
 static void watcher_moves_with_the_sender(void **state)
