@@ -231,6 +231,22 @@ static int pages_write(struct log_repair *repair, uint8_t *entry, struct fault *
     return written;
 }
 
+/* Read an entry of this log into the buffer of the scan. NULL: it is not there, or not intact. */
+static const uint8_t *entry_read(struct log_repair *repair, const struct wanted_entry *wanted)
+{
+    const struct scan_log *log = &repair->scan.log;
+    uint64_t start = repair->found.start.position;
+    if (wanted->end_position <= start || wanted->end_position > log->limit ||
+        wanted->end_position % PAGE_BYTES != 0) {
+        return NULL;
+    }
+    uint64_t kept = wanted->end_position - start;
+    uint32_t bytes = kept < ENTRY_BYTES_MAX ? (uint32_t)kept : ENTRY_BYTES_MAX;
+    repair->scan.buffer_bytes = 0;
+    const uint8_t *read = scan_pages(&repair->scan, wanted->end_position - bytes, bytes);
+    return log_repair_find(wanted, repair->cluster, read, bytes);
+}
+
 static bool is_wanted(const struct log_repair *repair, const struct entry_header *header)
 {
     uint64_t end = header->position + (uint64_t)header->pages * PAGE_BYTES;
@@ -258,13 +274,17 @@ int log_repair_write(struct log_repair *repair, uint8_t *entry, struct fault *fa
     repair->pages_written += (uint64_t)written;
     struct entry_id below = {.term = header->previous_term, .index = header->index - 1};
     bool first = below.index <= found->start.last.index;
+    /* The entry has replaced what a lost write left in the prefix, so `found` is outdated. */
+    bool in_prefix = header->position < found->end_position;
     bool joins =
-        entry_id_compare(below, found->last) == 0 && header->position == found->end_position;
+        in_prefix
+            ? entry_read(repair, &(struct wanted_entry){below, header->position}) != NULL
+            : entry_id_compare(below, found->last) == 0 && header->position == found->end_position;
     if (written > 0 && !first && !joins && damage_remains(repair)) {
         want_entry(repair, below, header->position);
         return 0;
     }
-    int result = prefix_extend(repair, fault);
+    int result = in_prefix ? log_repair_recover(repair, fault) : prefix_extend(repair, fault);
     if (result == 0 && written == 0 && repair->state == LOG_REPAIR_WANTS &&
         entry_id_compare(wanted.id, repair->want.id) == 0) {
         /* All pages of the entry are intact, and recovery still does not accept it. */
@@ -302,17 +322,7 @@ const uint8_t *log_repair_find(const struct wanted_entry *wanted,
 
 bool log_repair_read(struct log_repair *repair, const struct wanted_entry *wanted, uint8_t *entry)
 {
-    const struct scan_log *log = &repair->scan.log;
-    uint64_t start = repair->found.start.position;
-    if (wanted->end_position <= start || wanted->end_position > log->limit ||
-        wanted->end_position % PAGE_BYTES != 0) {
-        return false;
-    }
-    uint64_t kept = wanted->end_position - start;
-    uint32_t bytes = kept < ENTRY_BYTES_MAX ? (uint32_t)kept : ENTRY_BYTES_MAX;
-    repair->scan.buffer_bytes = 0;
-    const uint8_t *read = scan_pages(&repair->scan, wanted->end_position - bytes, bytes);
-    const uint8_t *found = log_repair_find(wanted, repair->cluster, read, bytes);
+    const uint8_t *found = entry_read(repair, wanted);
     if (found == NULL) {
         return false;
     }

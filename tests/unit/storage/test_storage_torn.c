@@ -258,6 +258,24 @@ static void a_repair_does_not_request_an_interrupted_entry_below_a_bad_page(void
     assert_int_equal(repair.found.last.index, 4);
 }
 
+/* The disk has lost the write that replaced entry 4. Peers may have trimmed entry 3. */
+static void a_repair_does_not_request_the_intact_entry_below_a_lost_write(void **state)
+{
+    (void)state;
+    uint8_t replaced[PAGE_BYTES];
+    log_append(&fixture, 1, 1);
+    memcpy(replaced, log_page(&fixture, position_of(4)), PAGE_BYTES);
+    erase(position_of(4));
+    assert_int_equal(log_open(&fixture, &found, &fault), 0);
+    log_append(&fixture, 2, 1);
+    assert_int_equal(log_open(&fixture, &found, &fault), 0);
+    memcpy(log_page(&fixture, position_of(4)), replaced, PAGE_BYTES);
+    begin_repair();
+    assert_int_equal(repair.found.mismatch_index, 4);
+    restore(4);
+    assert_int_equal(repair.state, LOG_REPAIR_WHOLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +290,7 @@ int main(void)
         LOG_TEST(an_interrupted_entry_leaves_the_threshold_when_durable_ones_are_back),
         LOG_TEST(a_repair_of_many_holes_reads_the_log_again_only_twice),
         LOG_TEST(a_repair_does_not_request_an_interrupted_entry_below_a_bad_page),
+        LOG_TEST(a_repair_does_not_request_the_intact_entry_below_a_lost_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
