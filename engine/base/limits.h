@@ -411,6 +411,11 @@
 #define CLIENT_READ_TIMEOUT_NS 200000000u            /* Then the client repeats the READ. */
 #define CLIENT_OFFSET_MAX      0x7fffffffffffffffull /* A READ from here finds no record. */
 
+/* A client whose port has not been empty for this time empties it in one poll. That is sooner than
+ * any timeout. The number of frames only keeps a flood from blocking the poll. */
+#define CLIENT_BACKLOG_NS     1000000u
+#define CLIENT_BACKLOG_FRAMES 16384u
+
 /* A client repeats a request after CLIENT_RETRY_FIRST_NS. When it has measured a round trip, it
  * derives the time from that (engine/base/time/round_trip.h). */
 #define CLIENT_RETRY_FIRST_NS 50000000u

@@ -8,6 +8,10 @@
 #include <errno.h>
 #include <inttypes.h>
 
+/* Room in the port for each request of a reader: the answer, the four frames of the smallest
+ * window, and one frame for the rest of the client. */
+#define REQUEST_ROOM_BYTES (6u * FRAME_BYTES_USUAL)
+
 /* thole_compat.c counts the events of its own read. */
 static void note_event(struct thole_reader *reader)
 {
@@ -280,6 +284,20 @@ static bool waits(const struct thole_reader *reader)
     return !thole_reader_has_news(reader) && reader->state != READING_READY && !reader->is_paused;
 }
 
+/* Rotate the list, so that it ends with this reader. */
+static void make_last(struct thole *client, struct thole_reader *reader)
+{
+    struct thole_reader *last = reader;
+    while (last->next != NULL) {
+        last = last->next;
+    }
+    last->next = client->readers;
+    client->readers = reader->next;
+    reader->next = NULL;
+}
+
+/* A full port would always drop the replies to the same readers. So a step ends when it has asked
+ * for all that the port can hold, and the next one begins with the other readers. */
 uint32_t thole_readers_step(struct thole *client, uint64_t now_ns)
 {
     uint32_t sharers = 0;
@@ -287,10 +305,18 @@ uint32_t thole_readers_step(struct thole *client, uint64_t now_ns)
         sharers += reader->state != READING_OVER &&
                    (reader->state != READING_RANGE || !reader->fetch.stream.is_at_log_end);
     }
+    const struct client_counters *counters = client_counters(client->core);
+    uint64_t posts_before = counters->posts;
+    uint32_t port_bytes = client->nic->rx_buffer_bytes;
     uint32_t work = 0;
     for (struct thole_reader *reader = client->readers; reader != NULL; reader = reader->next) {
         reader->fetch.stream.sharers = sharers;
         work += waits(reader) ? step(reader, now_ns) : 0;
+        if (port_bytes != 0 &&
+            (counters->posts - posts_before) * REQUEST_ROOM_BYTES >= port_bytes) {
+            make_last(client, reader);
+            break;
+        }
     }
     return work;
 }

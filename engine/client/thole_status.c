@@ -40,7 +40,8 @@ int request_status(struct thole_request *request)
         return thole_fail_denied(client);
     }
     (void)survey_poll(survey, request->limit.polled_ns);
-    bool checks_groups = client->groups != NULL && client_is_held(client->core);
+    bool checks_groups =
+        client_is_held(client->core) || client_defers(client->core, request->begun_ns);
     if ((survey->is_active || checks_groups) && !wait_limit_is_over(&request->limit, 0)) {
         return -EINPROGRESS;
     }

@@ -27,6 +27,8 @@ client_watched = declare_dependency(
   link_with: thole_objects,
   link_args: ['-Wl,--wrap=ppoll,--wrap=clock_gettime,--wrap=preemptions_count,--wrap=setsockopt'],
 )
+# A test that says what the library's clock shows.
+library_clock_known = declare_dependency(link_with: thole_objects, link_args: '-Wl,--wrap=clock_gettime')
 crowd = declare_dependency(sources: files('replica/crowd.c'))
 # A test that counts the bytes that a checkpoint saves and checksums.
 checkpoint_watched = declare_dependency(link_args: ['-Wl,--wrap=wal_checkpoint_put,--wrap=crc32c_any'])
@@ -67,6 +69,7 @@ unit_tests = {
     'client_pipeline': [engine],
     'client_probes': [engine],
     'client_read': [engine],
+    'client_slow_polls': [engine, library_clock_known],
     'client_stream': [engine],
     'client_versions': [engine],
     'client_wait': [engine, client_watched],

@@ -260,7 +260,8 @@ void lock_acquire(struct lock *lock,
 {
     ASSERT(!lock_is_active(lock));
     ASSERT(writer_pending(config->writer) == 0);
-    *lock = (struct lock){.config = *config, .state = LOCK_WAITING, .changed_ns = now_ns};
+    *lock = (struct lock){
+        .config = *config, .state = LOCK_WAITING, .begun_ns = now_ns, .changed_ns = now_ns};
     (void)snprintf(lock->lock_name, sizeof lock->lock_name, LOCK_PREFIX "%s", name);
     (void)snprintf(lock->lease_name, sizeof lock->lease_name, LOCK_LEASE_PREFIX "%s", name);
     prng_init(&lock->prng, config->seed);
@@ -327,6 +328,9 @@ uint32_t lock_poll(struct lock *lock, uint64_t now_ns)
         finish(lock, LOCK_END_UNANSWERED);
         return 1;
     }
+    if (client_defers(lock->config.client, lock->begun_ns)) {
+        return has_reply;
+    }
     return has_reply + epoch_swap_poll(&lock->swap, lock->config.client, now_ns);
 }
 
@@ -340,7 +344,7 @@ uint64_t lock_deadline_ns(const struct lock *lock)
     uint64_t ready_ns = client_ready_ns(lock->config.client);
     uint64_t due_ns = epoch_swap_deadline_ns(&lock->swap, lock->config.client);
     due_ns = due_ns > ready_ns ? due_ns : ready_ns;
-    return due_ns < end_ns ? due_ns : end_ns;
+    return due_ns < end_ns && !client_defers(lock->config.client, lock->begun_ns) ? due_ns : end_ns;
 }
 
 void lock_deny(struct lock *lock)

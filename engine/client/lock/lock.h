@@ -84,6 +84,7 @@ struct lock {
     enum lock_step step;
     struct epoch_swap swap;
     struct wait_limit limit;
+    uint64_t begun_ns; /* Of lock_acquire(). */
     struct prng prng;
     uint32_t lock_epoch; /* The last ones that the client has seen. */
     uint32_t lease_epoch;

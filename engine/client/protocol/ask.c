@@ -11,6 +11,11 @@ static bool is_for_leader(const struct ask *ask)
     return ask->target.node.id == 0;
 }
 
+static bool is_deferred(const struct ask *ask)
+{
+    return is_for_leader(ask) && client_defers(ask->target.client, ask->begun_ns);
+}
+
 /* Send the request anew from `at_ns` on. Replies to earlier copies no longer count. */
 static void renew(struct ask *ask, uint64_t at_ns)
 {
@@ -95,11 +100,12 @@ static uint32_t send_to_leader(struct ask *ask, uint64_t now_ns)
 static uint32_t poll_ask(struct ask *ask, uint64_t now_ns)
 {
     if (ask->limit.polled_ns == 0) {
+        ask->begun_ns = now_ns;
         wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
     }
     wait_limit_poll(&ask->limit, now_ns);
     bool is_over = wait_limit_is_over(&ask->limit, 0);
-    uint32_t work = now_ns >= ask->send_ns && !is_over;
+    uint32_t work = now_ns >= ask->send_ns && !is_over && !is_deferred(ask);
     if (work > 0 && is_for_leader(ask)) {
         work = send_to_leader(ask, now_ns);
     } else if (work > 0) {
@@ -131,7 +137,7 @@ uint64_t asks_deadline_ns(const struct client *client)
         uint64_t ready_ns = is_for_leader(ask) ? client_ready_ns(client) : 0;
         uint64_t send_ns = ask->send_ns > ready_ns ? ask->send_ns : ready_ns;
         uint64_t limit_ns = ask->limit.polled_ns == 0 ? 0 : wait_limit_deadline_ns(&ask->limit, 0);
-        due_ns = send_ns < due_ns ? send_ns : due_ns;
+        due_ns = send_ns < due_ns && !is_deferred(ask) ? send_ns : due_ns;
         due_ns = limit_ns < due_ns ? limit_ns : due_ns;
     }
     return due_ns;

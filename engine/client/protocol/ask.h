@@ -57,6 +57,7 @@ struct ask {
     bool is_privileged; /* The role reader does not allow it. */
     uint8_t sent_to;    /* 0: the request has yet to be sent. */
     uint32_t page_count;
+    uint64_t begun_ns; /* Its first poll. */
     uint64_t send_ns;
     struct probes probes;
     struct wait_limit limit;

@@ -134,6 +134,9 @@ MUST_USE bool client_read(struct client *client, uint64_t now_ns, const struct c
 /* When to call client_poll() at the latest, for the next timeout. UINT64_MAX: there is none. */
 uint64_t client_deadline_ns(const struct client *client);
 
+/* The same for the read of one lane. */
+uint64_t client_lane_deadline_ns(const struct client *client, const struct read_lane *lane);
+
 uint8_t client_leader(const struct client *client); /* The presumed leader. Never 0. */
 void client_set_leader(struct client *client, uint8_t node);
 bool client_has_node(const struct client *client, uint8_t node); /* Once true, it stays true. */
@@ -178,6 +181,9 @@ uint64_t client_ready_ns(const struct client *client);
 
 /* Whether group_check.h forbids appends, reads and requests to the leader for now. */
 bool client_is_held(const struct client *client);
+
+/* Whether it allows only work that has begun before `begun_ns`. Its next round ends that wait. */
+bool client_defers(const struct client *client, uint64_t begun_ns);
 
 /* Whether the presumed leader was heard within IDENTITY_WINDOW_NS, so that it still serves this
  * log. If not, client_request_leader_status() requests a reply. */

@@ -144,6 +144,11 @@ bool client_is_held(const struct client *client)
     return client->is_held;
 }
 
+bool client_defers(const struct client *client, uint64_t begun_ns)
+{
+    return begun_ns > client->covered_ns;
+}
+
 uint64_t client_ready_ns(const struct client *client)
 {
     if (UNLIKELY(client->is_held)) {

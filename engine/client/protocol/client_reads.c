@@ -184,7 +184,7 @@ static bool is_read_outdated(const struct client *client, const struct read_lane
     return lane->read.to_leader && lane->read.successors != client->counters.successors;
 }
 
-static uint64_t read_deadline_ns(const struct client *client, const struct read_lane *lane)
+uint64_t client_lane_deadline_ns(const struct client *client, const struct read_lane *lane)
 {
     const struct open_read *read = &lane->read;
     if (!read->active) {
@@ -201,7 +201,7 @@ static uint64_t read_deadline_ns(const struct client *client, const struct read_
 static uint32_t poll_read(struct client *client, struct read_lane *lane, uint64_t now_ns)
 {
     struct open_read *read = &lane->read;
-    if (LIKELY(now_ns < read_deadline_ns(client, lane))) {
+    if (LIKELY(now_ns < client_lane_deadline_ns(client, lane))) {
         return 0;
     }
     if (!is_read_outdated(client, lane) &&
@@ -240,7 +240,7 @@ uint64_t client_deadline_ns(const struct client *client)
 {
     uint64_t due_ns = UINT64_MAX;
     for (const struct read_lane *lane = &client->lanes; lane != NULL; lane = lane->next) {
-        uint64_t read_ns = read_deadline_ns(client, lane);
+        uint64_t read_ns = client_lane_deadline_ns(client, lane);
         due_ns = read_ns < due_ns ? read_ns : due_ns;
     }
     return due_ns;

@@ -4,6 +4,8 @@
 #include "engine/client/protocol/client_internal.h"
 #include "engine/config/config.h"
 
+#define RENEWAL_NS (GROUPS_VALID_NS / 2)
+
 _Static_assert(GROUPS_MAX <= 64, "each number has a bit");
 
 static uint32_t reported_count(const struct report *report, enum report_item item)
@@ -131,7 +133,10 @@ static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
                  (group_tally_allows(tally, check->choice.count) && !has_majority_grown(check));
     if (is_majority || is_over) {
         client->is_held = !holds;
-        check->valid_ns = check->round_ns + GROUPS_VALID_NS;
+    }
+    if ((is_majority || is_over) && holds && check->confirmed_ns != check->round_ns) {
+        check->confirmed_ns = check->round_ns;
+        check->was_slow = now_ns - check->round_ns >= RENEWAL_NS;
     }
     check->is_refused =
         !holds && is_over && tally->node_count > 0 && (is_majority || !check->was_confirmed);
@@ -146,21 +151,46 @@ static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
     return is_over || was_held != client->is_held;
 }
 
+static bool is_void(const struct group_check *check, uint64_t now_ns)
+{
+    return now_ns >= check->again_ns ||
+           check->process_count != check->client->counters.processes_met;
+}
+
+/* Returns whether the client may not send everything. */
+static bool apply_expiry(struct group_check *check, uint64_t now_ns)
+{
+    struct client *client = check->client;
+    bool has_expired = now_ns >= check->confirmed_ns + GROUPS_VALID_NS;
+    client->is_held |= is_void(check, now_ns) || (has_expired && !check->was_slow);
+    client->covered_ns = has_expired && !client->is_held ? check->confirmed_ns : UINT64_MAX;
+    return client->is_held || has_expired;
+}
+
+/* A round takes a poll for each page of a report. So it goes on until it has a result, however far
+ * the polls are apart. */
+static bool needs_renewal(const struct group_check *check, uint64_t now_ns)
+{
+    return check->confirmed_ns == check->round_ns && check->again_ns == UINT64_MAX &&
+           now_ns >= check->round_ns + RENEWAL_NS;
+}
+
 uint32_t group_check_poll(struct group_check *check, uint64_t now_ns)
 {
     if (check->is_refused) {
         return 0;
     }
-    bool is_void =
-        now_ns >= check->again_ns || check->process_count != check->client->counters.processes_met;
-    check->client->is_held |= is_void || now_ns >= check->valid_ns;
-    uint64_t renew_ns =
-        check->round_ns + (check->node_count > 0 ? GROUPS_VALID_NS : GROUPS_VALID_NS / 2);
-    if (is_void || now_ns >= renew_ns) {
-        begin_round(check, now_ns);
-        return 1;
+    bool awaits_answers = apply_expiry(check, now_ns) && check->node_count > 0;
+    uint32_t work = awaits_answers ? client_poll(check->client, now_ns) : 0;
+    if (check->node_count > 0 && !is_void(check, now_ns)) {
+        work += judge_round(check, now_ns);
+        (void)apply_expiry(check, now_ns);
     }
-    return check->node_count > 0 ? judge_round(check, now_ns) : 0;
+    if (!check->is_refused && (is_void(check, now_ns) || needs_renewal(check, now_ns))) {
+        begin_round(check, now_ns);
+        work++;
+    }
+    return work;
 }
 
 uint64_t group_check_deadline_ns(const struct group_check *check)

@@ -9,6 +9,11 @@
  * A new group begins when all voters have restarted, or 3 s after a majority has. So a confirmation
  * ends when the client meets a new process, after GROUPS_VALID_NS, and sooner while the nodes
  * differ. A client that polls renews it in time. A refusal is final.
+ *
+ * A client that polls seldom gets each confirmation when it has ended, or nearly so. Until the next
+ * round has a result, such a confirmation still covers the work that the client had when its round
+ * began. The number held after the program asked for that work, so the work is merely late, as if
+ * the network had delayed it. Newer work waits for a newer round.
  */
 #ifndef ENGINE_CLIENT_PROTOCOL_GROUP_CHECK_H
 #define ENGINE_CLIENT_PROTOCOL_GROUP_CHECK_H
@@ -55,7 +60,8 @@ struct group_check {
     struct group_tally tally; /* Of the latest round. */
     uint64_t process_count;   /* The client's counter at its beginning. */
     uint64_t round_ns;        /* When it began. */
-    uint64_t valid_ns;        /* When the confirmation ends. */
+    uint64_t confirmed_ns;    /* When the latest round began that has confirmed the number. */
+    bool was_slow;            /* That round took half of GROUPS_VALID_NS or more. */
     uint64_t again_ns;        /* When the next round is due, also without a poll. */
     uint32_t node_count;      /* 0: no round is under way. */
     struct ask asks[NODES_MAX];
@@ -65,7 +71,7 @@ struct group_check {
 /* `check` is zeroed, and must not move afterwards. */
 void group_check_init(struct group_check *check, struct client *client, struct group_choice choice);
 
-/* Call this before everything that sends. Returns the amount of work. */
+/* Call this before everything that sends. It may call client_poll(). Returns the amount of work. */
 uint32_t group_check_poll(struct group_check *check, uint64_t now_ns);
 
 /* When to call group_check_poll() at the latest. */

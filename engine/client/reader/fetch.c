@@ -31,6 +31,7 @@ void fetch_init(struct fetch *fetch,
         .offset = CLIENT_OFFSET_MAX,
         .end = FETCH_NO_END,
         .view_only = true,
+        .begun_ns = now_ns,
         .source.old_records = config->old_records != 0 ? config->old_records : SOURCE_OLD_RECORDS,
     };
     wait_limit_begin(&fetch->limit, config->timeout_ns == 0 ? UINT64_MAX : config->timeout_ns,
@@ -528,6 +529,7 @@ uint32_t fetch_step(struct fetch *fetch, uint64_t now_ns)
     uint32_t work = fetch->stream.node != 0 ? poll_stream(fetch) : 0;
     if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
         now_ns < fetch->next_read_ns || client_is_held(fetch->client) ||
+        client_defers(fetch->client, fetch->begun_ns) ||
         (fetch_reads_leader(fetch) && !client_await_leader(fetch->client, now_ns))) {
         return work;
     }
@@ -552,7 +554,8 @@ static uint64_t next_poll_ns(const struct fetch *fetch)
     if (fetch->stream.node == 0) {
         bool may_wait = fetch_reads_leader(fetch) || client_is_held(fetch->client);
         uint64_t ready_ns = may_wait ? client_ready_ns(fetch->client) : 0;
-        return fetch->read_pending              ? client_deadline_ns(fetch->client)
+        ready_ns = client_defers(fetch->client, fetch->begun_ns) ? UINT64_MAX : ready_ns;
+        return fetch->read_pending ? client_lane_deadline_ns(fetch->client, fetch->stream.lane)
                : ready_ns > fetch->next_read_ns ? ready_ns
                                                 : fetch->next_read_ns;
     }

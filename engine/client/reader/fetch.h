@@ -94,6 +94,7 @@ struct fetch {
     struct wait_limit limit;
     uint64_t progress_mark; /* The time of the last progress, for `limit`. */
     uint64_t now_ns;        /* The time of the current poll. */
+    uint64_t begun_ns;
     uint64_t read_sent_ns;
     uint64_t next_read_ns; /* No read is sent earlier. */
     uint64_t pause_ns;     /* Behind the last read; 0: it brought records. */

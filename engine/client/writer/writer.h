@@ -101,6 +101,10 @@ void writer_open(struct writer *writer, uint64_t now_ns);
  * state WRITER_IDLE. */
 void writer_set_first(struct writer *writer, uint64_t sequence);
 
+/* Send no record from this one on; UINT64_MAX: send all. `number` is what writer_accepted() was at
+ * an earlier poll, or after writer_withdraw(). */
+void writer_defer_from(struct writer *writer, uint64_t number);
+
 /* Accept records, which writer_poll() sends in order. Payloads are copied, and only an empty one
  * may be NULL. Returns how many were accepted: fewer than `count` if there is no room, 0 if the
  * writer has stopped. The time limit of the records begins with the next writer_poll(). */

@@ -1,0 +1,265 @@
+/* test_client_slow_polls.c: the public library in a program that polls seldom, with three replicas.
+ *
+ * The linker replaces the clock. Between two polls the replicas run until they have answered, and
+ * the program's clock advances by the whole gap.
+ */
+#include "engine/base/clock.h"
+#include "engine/client/thole_embed.h"
+#include "tests/support/cmocka.h"
+#include "tests/support/replica_world.h"
+
+#include <errno.h>
+
+#define KIND_OFFSET 6u  /* In the frame header. */
+#define POLLS       16u /* Enough to find the leader, and to complete a request there. */
+#define SELDOM_MS   3000u
+#define TAILS       100u
+#define LEASE_POLLS 20u /* What thole.h asks of a holder. */
+
+static struct fixture {
+    struct world *world;
+    struct loop_port *port;
+    struct thole *client;
+    uint64_t now_ns;
+    uint64_t gap_ns;
+    uint32_t port_frames;         /* Further frames to the client are lost. */
+    bool loses_stats;             /* No further round confirms the number of groups. */
+    uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
+    uint32_t committed;
+} f;
+
+int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
+
+int virtual_clock(clockid_t clock, struct timespec *time)
+{
+    (void)clock;
+    time->tv_sec = (time_t)(f.now_ns / CLOCK_NS_PER_S);
+    time->tv_nsec = (long)(f.now_ns % CLOCK_NS_PER_S);
+    return 0;
+}
+
+static bool lose(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context;
+    if (nic_address_equal(from, f.port->nic.self)) {
+        f.sent[data[KIND_OFFSET]]++;
+        return f.loses_stats && data[KIND_OFFSET] == WIRE_STATS;
+    }
+    return nic_address_equal(to, f.port->nic.self) && f.port->head - f.port->tail >= f.port_frames;
+}
+
+static int open_world(void **state)
+{
+    (void)state;
+    f = (struct fixture){.now_ns = CLOCK_NS_PER_S, .port_frames = LOOP_FRAMES_MAX};
+    f.world = world_open(FRAME_BYTES_USUAL, 0);
+    (void)world_wait_leader(f.world);
+    f.port = &f.world->net.ports[WORLD_NODES];
+    f.world->net.lose = lose;
+    return 0;
+}
+
+static int close_world(void **state)
+{
+    (void)state;
+    thole_close(f.client);
+    world_close(f.world);
+    return 0;
+}
+
+/* Replace the client. With a `group_count` of 0 it chooses its group by number. */
+static void open_client(uint32_t group_count, uint64_t gap_ms)
+{
+    struct thole_port port = {&f.port->nic, WORLD_CLUSTER, .node_count = WORLD_NODES};
+    for (uint8_t i = 0; i < WORLD_NODES; i++) {
+        port.nodes[i] = (struct client_node){i + 1, f.world->net.ports[i].nic.self};
+    }
+    const struct thole_setup setup = {.port = &port, .seed = gap_ms, .by_key.count = group_count};
+    struct fault fault;
+    thole_close(f.client);
+    assert_int_equal(thole_open_with(&(struct thole_settings){0}, &setup, &f.client, &fault), 0);
+    f.gap_ns = gap_ms * WORLD_MS;
+    f.committed = 0;
+}
+
+static void poll_times(uint32_t count)
+{
+    for (; count > 0; count--) {
+        assert_true(thole_poll(f.client, 0) >= 0);
+        for (struct thole_completion done; thole_next(f.client, &done, 1) == 1; f.committed++) {
+            assert_int_equal(done.outcome, THOLE_COMMITTED);
+        }
+        for (uint32_t i = 0; i < 100 * WORLD_NODES; i++) {
+            f.world->now_ns += WORLD_STEP_NS;
+            (void)replica_poll(f.world->replica[i % WORLD_NODES], f.world->now_ns);
+        }
+        f.now_ns += f.gap_ns;
+    }
+}
+
+static void append(void)
+{
+    assert_int_equal(thole_append(f.client, "x", 1, 0), 0);
+}
+
+static int next_record(struct thole_reader *reader)
+{
+    const struct thole_item *item;
+    return thole_reader_next(reader, &item, THOLE_NO_POLL);
+}
+
+static struct thole_reader *open_tail(void)
+{
+    const struct thole_range range = {.size = sizeof range, .from = THOLE_START, .follow = true};
+    struct thole_reader *reader;
+    assert_int_equal(thole_reader_open(f.client, &range, &reader), 0);
+    assert_int_equal(next_record(reader), -EINPROGRESS);
+    return reader;
+}
+
+static struct thole_request *begin(enum thole_verb verb, uint64_t value)
+{
+    const struct thole_query query = {sizeof query, "name", value, .verb = verb};
+    struct thole_request *request;
+    assert_int_equal(thole_request_begin(f.client, &query, &request), 0);
+    return request;
+}
+
+/* ---- A client that chooses its group by key. ---- */
+
+static void client_by_key_works_at_any_gap_between_polls(void **state)
+{
+    (void)state;
+    static const uint64_t gaps_ms[] = {10, 400, 700, 1000, 1500, 2000, 2200, 7000, 3600000};
+    for (uint32_t i = 0; i < sizeof gaps_ms / sizeof gaps_ms[0]; i++) {
+        open_client(1, gaps_ms[i]);
+        struct thole_reader *tail = open_tail();
+        struct thole_request *request = begin(THOLE_SET_POSITION, 0);
+        for (uint32_t k = 0; k < 2 * POLLS; k++) {
+            append();
+            poll_times(1);
+        }
+        assert_in_range(f.committed, POLLS, 2 * POLLS);
+        assert_int_equal(next_record(tail), 1);
+        assert_int_equal(thole_request_wait(request, NULL, THOLE_NO_POLL), 0);
+    }
+}
+
+static void client_by_key_keeps_its_lock_with_twenty_polls_in_a_lease(void **state)
+{
+    (void)state;
+    open_client(1, SELDOM_MS);
+    struct thole_request *request = begin(THOLE_LOCK, LEASE_POLLS * f.gap_ns);
+    poll_times(4 * LEASE_POLLS);
+    assert_int_equal(thole_request_wait(request, NULL, THOLE_NO_POLL), 0);
+    assert_true(thole_lock_left_ms(f.client) > 0);
+}
+
+static void wrong_number_of_groups_is_refused_despite_seldom_polls(void **state)
+{
+    (void)state;
+    open_client(2, SELDOM_MS);
+    struct thole_reader *tail = open_tail();
+    poll_times(POLLS);
+    assert_int_equal(next_record(tail), -EACCES);
+}
+
+/* The cluster may have grown since the nodes answered. */
+static void late_confirmation_covers_no_newer_record(void **state)
+{
+    (void)state;
+    open_client(1, 2200);
+    for (uint32_t i = 0; i < 2 * POLLS; i++) {
+        append();
+        poll_times(1);
+    }
+    uint32_t unsent = thole_unsent(f.client);
+    assert_int_equal(thole_withdraw(f.client, unsent), 0);
+    f.loses_stats = true;
+    append();
+    poll_times(POLLS / 2);
+    assert_int_equal(f.committed, 2 * POLLS - unsent);
+    assert_int_equal(thole_unsent(f.client), 1);
+}
+
+static void late_confirmation_covers_no_newer_reader_or_request(void **state)
+{
+    (void)state;
+    static const enum thole_verb verbs[] = {THOLE_SET_POSITION, THOLE_CONNECT, THOLE_LOCK};
+    for (uint32_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
+        f.loses_stats = false;
+        open_client(1, SELDOM_MS + i);
+        poll_times(POLLS);
+        f.loses_stats = true;
+        (void)open_tail();
+        (void)begin(verbs[i], 0);
+        poll_times(POLLS / 2);
+        assert_int_equal(f.sent[WIRE_READ] + f.sent[WIRE_POSITION] + f.sent[WIRE_OPEN], 0);
+        assert_int_equal(thole_poll(f.client, 0), 0);
+        assert_true(thole_timeout_ns(f.client) > 0);
+    }
+}
+
+/* ---- Many readers. ---- */
+
+static void assert_idle_tails_get_a_record(uint64_t gap_ms, uint32_t poll_count)
+{
+    struct thole_reader *tails[TAILS];
+    open_client(0, gap_ms);
+    for (uint32_t i = 0; i < TAILS; i++) {
+        tails[i] = open_tail();
+    }
+    poll_times(10 * POLLS);
+    append();
+    poll_times(poll_count);
+    assert_int_equal(f.committed, 1);
+    for (uint32_t i = 0; i < TAILS; i++) {
+        assert_int_equal(next_record(tails[i]), 1);
+    }
+}
+
+static void many_tails_get_a_record_in_a_slow_loop(void **state)
+{
+    (void)state;
+    assert_idle_tails_get_a_record(50, POLLS);
+}
+
+static void more_tails_than_the_port_has_frames_get_a_record(void **state)
+{
+    (void)state;
+    f.port_frames = TAILS / 4;
+    f.port->nic.rx_buffer_bytes = f.port_frames * FRAME_BYTES_USUAL;
+    assert_idle_tails_get_a_record(250, 2 * TAILS); /* Each needs three turns. */
+}
+
+/* Otherwise the client's deadline costs the square of the number of readers. */
+static void deadline_of_a_reader_ignores_the_other_readers(void **state)
+{
+    (void)state;
+    open_client(0, 1);
+    poll_times(POLLS);
+    uint64_t deadlines_ns[2];
+    for (uint32_t i = 0; i < 2; i++, f.now_ns++) {
+        const struct thole_reader *tail = open_tail();
+        assert_int_equal(thole_poll(f.client, 0), 0);
+        deadlines_ns[i] = fetch_deadline_ns(thole_reader_fetch(tail));
+    }
+    assert_int_equal(deadlines_ns[1], deadlines_ns[0] + 1);
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CASE(client_by_key_works_at_any_gap_between_polls),
+        CASE(client_by_key_keeps_its_lock_with_twenty_polls_in_a_lease),
+        CASE(wrong_number_of_groups_is_refused_despite_seldom_polls),
+        CASE(late_confirmation_covers_no_newer_record),
+        CASE(late_confirmation_covers_no_newer_reader_or_request),
+        CASE(many_tails_get_a_record_in_a_slow_loop),
+        CASE(more_tails_than_the_port_has_frames_get_a_record),
+        CASE(deadline_of_a_reader_ignores_the_other_readers),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
