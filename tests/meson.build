@@ -50,6 +50,8 @@ sim = executable(
   'sim/clients/program_lock.c', 'sim/clients/program_writer.c', 'sim/clients/record.c', 'sim/clients/scripted.c',
   'sim/clients/stray.c', 'sim/clients/unknown_sender.c',
   'sim/commands/commands.c', 'sim/commands/examinations.c', 'sim/commands/requests.c',
+  'sim/library/appends.c', 'sim/library/library.c', 'sim/library/polls.c', 'sim/library/process.c',
+  'sim/library/queries.c', 'sim/library/readers.c',
   'sim/latency/application.c', 'sim/latency/events.c', 'sim/latency/measure.c', 'sim/latency/of_clients.c',
   'sim/latency/of_nodes.c',
   'sim/faults/age.c', 'sim/faults/behind.c', 'sim/faults/corruption.c', 'sim/faults/decay.c', 'sim/faults/faults.c',
@@ -60,7 +62,8 @@ sim = executable(
   view_sources,
   include_directories: root,
   link_with: [engine_lib, thole_objects, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],
-  link_args: '-Wl,--wrap=clock_gettime', dependencies: [isal, models, cc.find_library('m')],
+  link_args: '-Wl,--wrap=clock_gettime,--wrap=mem_open,--wrap=mem_close',
+  dependencies: [isal, models, cc.find_library('m')],
 )
 # The suites and the arguments of each run with fixed seeds.
 foreach name, run : {

@@ -8,9 +8,13 @@
 
 #define SIM_NODES_MAX   7u
 #define SIM_CLIENTS_MAX 4u
+/* Each scripted client has a program. One more program uses the public library. */
+#define SIM_LIBRARY_PROGRAM SIM_CLIENTS_MAX
+#define SIM_PROGRAMS_MAX    (SIM_CLIENTS_MAX + 1u)
 /* Endpoints: the nodes, then the scripted clients, the programs, and the unknown sender. */
 #define SIM_FIRST_PROGRAM      (SIM_NODES_MAX + SIM_CLIENTS_MAX)
-#define SIM_UNKNOWN_SENDER     (SIM_FIRST_PROGRAM + SIM_CLIENTS_MAX)
+#define SIM_LIBRARY_ENDPOINT   (SIM_FIRST_PROGRAM + SIM_LIBRARY_PROGRAM)
+#define SIM_UNKNOWN_SENDER     (SIM_FIRST_PROGRAM + SIM_PROGRAMS_MAX)
 #define SIM_ENDPOINTS_MAX      (SIM_UNKNOWN_SENDER + 1u)
 #define SIM_APPLICATIONS_MAX   128u   /* Of latency/. Their endpoints follow the others. */
 #define SIM_CAPTURED_MAX       32u    /* Frames that the unknown sender remembers. */
@@ -27,7 +31,7 @@
 #define SIM_OFFSETS_MAX        262144u
 #define SIM_ANSWERS_MAX        20000u /* Replies of one poll. */
 #define SIM_REQUEST_RECORDS    63u    /* In one request or call, apart from bursts. */
-#define SIM_PROGRAM_RECORDS    (SIM_STREAM_RECORDS / SIM_CLIENTS_MAX) /* Of one program. */
+#define SIM_PROGRAM_RECORDS    (SIM_STREAM_RECORDS / SIM_PROGRAMS_MAX) /* Of one program. */
 #define SIM_SEGMENTS_MIN       5u /* With fewer a log cannot be trimmed. */
 #define SIM_SEGMENTS           8u
 #define SIM_SEGMENT_BYTES      SEGMENT_BYTES_MIN

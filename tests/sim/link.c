@@ -34,8 +34,10 @@ bool link_decode_reply(const struct sim_frame *frame,
                        uint64_t incarnation,
                        struct wire_frame *decoded)
 {
-    const struct wire_self self = {
-        .cluster = SIM_CLUSTER, .group = SIM_GROUP, .incarnation = incarnation};
+    const struct wire_self self = {.cluster = SIM_CLUSTER,
+                                   .group = SIM_GROUP,
+                                   .incarnation = incarnation,
+                                   .lane_max = frame->to == SIM_LIBRARY_ENDPOINT ? UINT16_MAX : 0};
     struct wire_counters ignored = {0};
     return wire_decode(&self, frame->data, frame->bytes, decoded, &ignored) == WIRE_DROP_ok;
 }

@@ -58,6 +58,10 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)                    \
     X(handshakes) X(sealed_by_chacha) X(held_frames) X(keys_rotated) X(replays_dropped)            \
     X(clocks_outvoted) X(times_stood) X(expiries) X(expiries_hastened) X(times_found)              \
+    X(library_committed) X(library_refused) X(library_unknown) X(library_withdrawn)                \
+    X(library_reopened) X(library_killed) X(library_read) X(library_reads_ended)                   \
+    X(library_reads_closed) X(library_reads_timed_out) X(library_answers) X(library_cancelled)     \
+    X(library_slow_crowds) X(library_seldom_by_key)                                                \
     X(examinations) X(examinations_cancelled) X(leaders_named) X(verdicts_healthy)                 \
     X(verdicts_unhealthy) X(verdicts_repeated) X(groups_confirmed) X(groups_refused)               \
     X(asks_cancelled) X(asks_timed_out) X(asked_reports) X(asked_histograms) X(asked_sessions)     \

@@ -7,8 +7,20 @@
 
 #include <inttypes.h>
 
+/* An END gets an OPEN_REPLY too, which library/queries.c checks. The tokens of a client's ENDs are
+ * close to each other, and far from those of its OPENs. */
+static bool answers_end(const struct sim *sim, const struct wire_header *header)
+{
+    const struct sim_incarnation *client = ledger_incarnation(sim, header->to_incarnation);
+    return client != NULL && client->requests_end &&
+           header->token - client->end_token + INT32_MAX < UINT32_MAX;
+}
+
 void answer_note(struct sim *sim, uint32_t node, uint32_t to, const struct wire_frame *frame)
 {
+    if (frame->header.kind == WIRE_OPEN_REPLY && answers_end(sim, &frame->header)) {
+        return;
+    }
     if (sim->answer_count == SIM_ANSWERS_MAX) {
         sim_violation(sim, "node %u sends more replies in one poll than the simulator can hold",
                       node + 1);

@@ -40,6 +40,13 @@ bool ledger_is_nearly_full(const struct sim *sim)
            ledger->chunk_count + 1024 > SIM_CHUNKS_MAX;
 }
 
+bool ledger_has_room(const struct sim *sim, uint64_t number)
+{
+    return (number & UINT32_MAX) + REQUEST_RECORDS_MAX <= SIM_PROGRAM_RECORDS &&
+           sim->offset_end + SIM_OFFSETS_MAX / 4 <= SIM_OFFSETS_MAX &&
+           sim->commit_index + 4096 <= SIM_INDEX_MAX && !ledger_is_nearly_full(sim);
+}
+
 /* ---- Streams and records. ---- */
 
 /* A session's id is its position in the log, so the streams are sorted by it. */
@@ -158,6 +165,23 @@ void ledger_open(struct sim *sim, uint32_t number, uint32_t epoch)
 {
     sim->ledger.incarnations[number].open_epochs |=
         1ull << (epoch < OPEN_EPOCH_MAX ? epoch : OPEN_EPOCH_MAX);
+}
+
+void ledger_request_end(struct sim *sim, uint32_t number, uint64_t token)
+{
+    sim->ledger.incarnations[number].requests_end = true;
+    sim->ledger.incarnations[number].end_token = token;
+}
+
+bool ledger_may_end(const struct sim *sim, const struct sim_stream *stream)
+{
+    for (uint32_t i = 1; i < sim->ledger.incarnation_count; i++) {
+        const struct sim_incarnation *client = &sim->ledger.incarnations[i];
+        if (client->requests_end && ledger_name_is(stream, client->name, client->name_bytes)) {
+            return true;
+        }
+    }
+    return stream->end_is_requested;
 }
 
 const struct sim_register *
@@ -551,14 +575,14 @@ static void restated_apply(struct sim *sim,
     sim->totals->covers.restated++;
 }
 
-/* Unless an operator has requested it, this must be the replacement of a session without a name.
+/* Unless a client has requested it, this must be the replacement of a session without a name.
  * Only the leader knows which ones are idle. */
 static void ended_apply(struct sim *sim, const uint8_t *entry, const struct record_header *header)
 {
     uint32_t slot = UINT32_MAX;
     for (uint32_t i = 0; i < sim->ledger.slot_count; i++) {
         const struct sim_stream *stream = &sim->ledger.streams[sim->ledger.slots[i]];
-        if (stream->session == header->session && stream->end_is_requested) {
+        if (stream->session == header->session && ledger_may_end(sim, stream)) {
             slot_end(sim, i);
             return;
         }

@@ -77,8 +77,10 @@ struct sim_register {
 struct sim_incarnation {
     uint64_t owner;       /* The client's id. Its low half is the number of the incarnation. */
     uint64_t open_epochs; /* Bit n: it requested its session with epoch n (63: or a later one). */
+    uint64_t end_token;   /* Of its last END. */
     uint32_t endpoint;
-    bool contends; /* For the lock, which chooses ids and owners itself. */
+    bool requests_end; /* Of a session with its name. */
+    bool contends;     /* For the lock, which chooses ids and owners itself. */
     uint8_t name_bytes;
     uint8_t name[SESSION_NAME_MAX];
 };

@@ -24,6 +24,8 @@ void program_begin(struct sim *sim, uint32_t number)
     program->frozen_until_ns = 0;
     program->next_payload = (uint64_t)(SIM_CLIENTS_MAX + number + 1) << SIM_NUMBER_SHIFT;
     program->next_sequence = 1;
+    program->skipped_ns = 0;
+    program->spins = 0;
     program->herd_left = 0;
     program->restarts = false;
     program->history.count = 0;
@@ -44,7 +46,16 @@ uint64_t program_new_id(struct sim *sim, struct sim_program *program)
     return sim->ledger.incarnations[program->incarnation].owner;
 }
 
-/* Its configuration file lists the present members. */
+void program_list_members(const struct sim *sim, struct client_config *config)
+{
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if (members_include(sim, i)) {
+            config->nodes[config->node_count++] =
+                (struct client_node){(uint8_t)(i + 1), node_address(sim, i)};
+        }
+    }
+}
+
 static void
 client_configure(struct sim *sim, struct sim_program *program, struct client_config *config)
 {
@@ -59,15 +70,10 @@ client_configure(struct sim *sim, struct sim_program *program, struct client_con
     config->seed = prng_next(prng);
     program->is_older = prng_below(prng, 8) == 0;
     config->negotiates = !program->is_older;
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        if (members_include(sim, i)) {
-            config->nodes[config->node_count++] =
-                (struct client_node){(uint8_t)(i + 1), node_address(sim, i)};
-        }
-    }
+    program_list_members(sim, config);
 }
 
-static void program_start(struct sim *sim, struct sim_program *program)
+void program_open_port(struct sim *sim, struct sim_program *program)
 {
     static const uint32_t frames[] = {ENTRY_FRAME_BYTES_MIN, FRAME_BYTES_USUAL, FRAME_BYTES_USUAL,
                                       FRAME_BYTES_MAX};
@@ -76,6 +82,11 @@ static void program_start(struct sim *sim, struct sim_program *program)
         frame_bytes < sim->swarm.frame_bytes_max ? frame_bytes : sim->swarm.frame_bytes_max;
     link_drop(sim, &program->nic);
     link_open(sim, &program->nic, SIM_FIRST_PROGRAM + program->number, frame_bytes);
+}
+
+static void program_start(struct sim *sim, struct sim_program *program)
+{
+    program_open_port(sim, program);
     sim_memory_clear(program->memory, program->mem.used_bytes);
     mem_init(&program->mem, program->memory, SIM_MEMORY_BYTES);
     program->spins = 0;
@@ -110,6 +121,10 @@ static void wake_at(struct sim_program *program, uint64_t at_ns)
 
 void program_wake(struct sim *sim, struct sim_program *program)
 {
+    if (program->number == SIM_LIBRARY_PROGRAM) {
+        library_wake(sim);
+        return;
+    }
     wake_at(program, sim->now_ns + prng_below(&sim->random_net, sim->swarm.poll_gap_ns + 1));
 }
 
@@ -176,6 +191,9 @@ bool program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
     if (identity_is_misled(sim, program)) {
         return stray_node_is_at(sim, send->to);
     }
+    if (number == SIM_LIBRARY_PROGRAM) {
+        library_sent(sim, &frame);
+    }
     locking_note_id(sim, program);
     if (frame.header.kind == WIRE_OPEN && !program->locking.is_used) {
         ledger_open(sim, program->incarnation, frame.open.epoch);
@@ -186,8 +204,7 @@ bool program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
     return true;
 }
 
-/* Whether no running member is at an address that the client knows, or its test bed is gone. */
-static bool is_stranded(const struct sim *sim, const struct sim_program *program)
+bool program_is_stranded(const struct sim *sim, const struct sim_program *program)
 {
     if (program->knowledge.uses_test_bed) {
         return sim->stray.state != SIM_STRAY_RUNS || sim->stray.kind != SIM_TEST_BED;
@@ -206,12 +223,29 @@ static bool is_stranded(const struct sim *sim, const struct sim_program *program
     return any_runs;
 }
 
+void program_disturb(struct sim *sim,
+                     struct prng *prng,
+                     uint32_t endpoint,
+                     uint64_t *frozen_until_ns)
+{
+    uint64_t until_ns = sim->now_ns + prng_below(prng, 8 * sim->swarm.election_max_ns);
+    uint64_t node = prng_below(prng, sim->swarm.node_count);
+    uint64_t kind = prng_below(prng, 3);
+    if (kind == 0) {
+        *frozen_until_ns = until_ns;
+    } else if (kind == 1) {
+        sim->partitioned_until_ns[endpoint][node] = until_ns;
+    } else {
+        sim->partitioned_until_ns[node][endpoint] = until_ns;
+    }
+}
+
 void program_act(struct sim *sim, uint32_t number)
 {
     struct sim_program *program = &sim->programs[number];
     struct prng *prng = &sim->random_client;
     if (program->client == NULL || sim_happens(prng, sim->swarm.restart_ppm) || program->restarts ||
-        is_stranded(sim, program)) {
+        program_is_stranded(sim, program)) {
         program_start(sim, program);
     }
     if (stray_act(sim, program) || sim->now_ns < program->frozen_until_ns) {
@@ -229,7 +263,7 @@ void program_act_calmly(struct sim *sim, uint32_t number)
     if (program->client == NULL) {
         return;
     }
-    if (is_stranded(sim, program)) {
+    if (program_is_stranded(sim, program)) {
         program_restart(sim, program);
     }
     writing_pursue_goal(sim, program);

@@ -10,9 +10,18 @@
 #define SIM_PENDING_MAX    4096u /* Records of one writer without an outcome. */
 #define SIM_REMEMBERED_MAX 16u   /* Frames of one incarnation that stray.c may repeat. */
 
+/* The records that a program appends at once. */
+struct sim_call {
+    const struct client_record *records;
+    uint64_t expected_offset; /* SIM_NEVER: it has no condition. */
+    uint32_t count;
+    bool is_batch;
+};
+
 /* A record that the writer has accepted. */
 struct sim_accepted {
     uint64_t payload;
+    uint64_t first_payload; /* Of its call. */
     uint64_t expected_offset;
     uint64_t accepted_ns;
     uint64_t session; /* As in its request; 0: it was not sent. */
@@ -44,6 +53,13 @@ struct sim_writing {
     uint32_t name_bytes;
     char name[SESSION_NAME_MAX + 1];
     struct sim_accepted records[SIM_PENDING_MAX];
+};
+
+/* The offset that a client has found for a time, in a log with this end. */
+struct sim_search {
+    uint64_t time_ns;
+    uint64_t offset;
+    uint64_t end;
 };
 
 enum sim_fetch_phase { SIM_NO_FETCH, SIM_VIEWING, SIM_FETCHING, SIM_PAUSED };
@@ -113,6 +129,7 @@ struct sim_program {
     struct sim_nic nic;
     uint64_t wake_ns;
     uint64_t frozen_until_ns;
+    uint64_t skipped_ns; /* Its clock is ahead by so much: see library/polls.c. */
     uint32_t spins;
     uint32_t herd_left; /* stray.c: clients of a herd that have yet to open their sessions. */
     uint64_t next_payload;

@@ -77,6 +77,21 @@ batch_check(struct sim *sim, const struct sim_program *program, const struct fet
     record_queue_recycle(queue);
 }
 
+void fetching_check_record(struct sim *sim,
+                           const struct sim_program *program,
+                           const struct fetch_record *record)
+{
+    const struct sim_offset *known = &sim->offsets[record->offset];
+    if (record->session != known->session || record->sequence != known->sequence ||
+        record->term != known->term ||
+        record->time_ns != (program->is_older ? 0 : known->time_ns) ||
+        record->bytes != record_bytes(sim, known->payload) ||
+        !record_is(sim, known->payload, record->payload, record->bytes)) {
+        sim_violation(sim, "program %u gets a wrong record at offset %" PRIu64, program->number,
+                      record->offset);
+    }
+}
+
 static void record_check(void *context, const struct fetch_record *record)
 {
     struct sim_program *program = context;
@@ -93,15 +108,7 @@ static void record_check(void *context, const struct fetch_record *record)
                       program->number, record->offset, (int)fetching->phase, fetching->next,
                       sim->offset_end);
     }
-    const struct sim_offset *known = &sim->offsets[record->offset];
-    if (record->session != known->session || record->sequence != known->sequence ||
-        record->term != known->term ||
-        record->time_ns != (program->is_older ? 0 : known->time_ns) ||
-        record->bytes != record_bytes(sim, known->payload) ||
-        !record_is(sim, known->payload, record->payload, record->bytes)) {
-        sim_violation(sim, "program %u gets a wrong record at offset %" PRIu64, program->number,
-                      record->offset);
-    }
+    fetching_check_record(sim, program, record);
     batch_check(sim, program, record);
     struct sim_cover_counters *covers = &sim->totals->covers;
     covers->fetched++;
@@ -136,12 +143,11 @@ static void fetch_begin(struct sim *sim, struct sim_program *program)
     program_wake(sim, program);
 }
 
-static void view_check(struct sim *sim, const struct sim_program *program)
+void fetching_check_view(struct sim *sim,
+                         const struct sim_program *program,
+                         const struct fetch_view *view,
+                         uint64_t least)
 {
-    const struct sim_fetching *fetching = &program->fetching;
-    const struct fetch_view *view = &fetching->fetch.view;
-    const struct fetch_config *config = &fetching->fetch.config;
-    uint64_t least = config->linearizable ? fetching->floor : config->expected_end;
     if (view->end_offset < least || view->end_offset > sim->offset_end ||
         view->committed_offset > sim->offset_end) {
         sim_violation(sim,
@@ -156,14 +162,15 @@ static void view_check(struct sim *sim, const struct sim_program *program)
 }
 
 /* The record before the offset is earlier, unless a node has trimmed it. */
-static void seek_check(struct sim *sim, const struct sim_program *program)
+void fetching_check_search(struct sim *sim,
+                           const struct sim_program *program,
+                           struct sim_search search)
 {
-    const struct sim_fetching *fetching = &program->fetching;
-    uint64_t offset = fetching->fetch.found_offset;
-    uint64_t end = fetching->fetch.view.committed_offset;
-    bool is_early = offset < end && sim->offsets[offset].time_ns < fetching->sought_ns;
-    bool is_late = offset > sim->clocks.trimmed_offset &&
-                   sim->offsets[offset - 1].time_ns >= fetching->sought_ns;
+    uint64_t offset = search.offset;
+    uint64_t end = search.end;
+    bool is_early = offset < end && sim->offsets[offset].time_ns < search.time_ns;
+    bool is_late =
+        offset > sim->clocks.trimmed_offset && sim->offsets[offset - 1].time_ns >= search.time_ns;
     if (offset > end || is_early || is_late || divides_batch(sim, offset)) {
         sim_violation(sim, "program %u finds offset %" PRIu64 " for a time, which is too %s",
                       program->number, offset, is_early ? "early" : "late");
@@ -178,7 +185,9 @@ static bool seeks(struct sim *sim, struct sim_program *program)
     const struct fetch_view *view = &fetching->fetch.view;
     struct prng *prng = &sim->clocks.random;
     if (fetching->sought_ns != 0) {
-        seek_check(sim, program);
+        const struct sim_search search = {fetching->sought_ns, fetching->fetch.found_offset,
+                                          view->committed_offset};
+        fetching_check_search(sim, program, search);
     }
     if (program->is_older || view->start_offset >= view->committed_offset ||
         !sim_happens(prng, sim->swarm.seek_ppm)) {
@@ -283,7 +292,8 @@ uint32_t fetching_poll(struct sim *sim, struct sim_program *program)
         return work;
     }
     if (fetch_is_done(fetch) && fetching->phase == SIM_VIEWING && fetch->ended == FETCH_ACTIVE) {
-        view_check(sim, program);
+        uint64_t least = fetch->config.linearizable ? fetching->floor : fetch->config.expected_end;
+        fetching_check_view(sim, program, &fetch->view, least);
         if (!seeks(sim, program)) {
             range_begin(sim, program);
         }

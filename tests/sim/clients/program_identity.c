@@ -16,7 +16,7 @@ void identity_start(struct sim *sim, struct sim_program *program, struct client_
 {
     struct sim_knowledge *knowledge = &program->knowledge;
     const struct sim_stray_node *stray = &sim->stray;
-    *knowledge = (struct sim_knowledge){.member_heard_ns = sim->now_ns};
+    *knowledge = (struct sim_knowledge){.member_heard_ns = program_now_ns(sim, program)};
     knowledge->uses_test_bed = stray->state == SIM_STRAY_RUNS && stray->kind == SIM_TEST_BED &&
                                !sim->calm && prng_below(&sim->random_mode, 2) == 0;
     sim->totals->covers.test_bed_clients += knowledge->uses_test_bed;
@@ -36,7 +36,7 @@ note_member(struct sim *sim, struct sim_program *program, const struct wire_fram
     uint32_t number = frame->header.from - 1u;
     if (reply->count > 0 && reply->bootstrapped && !reply->empty && members_include(sim, number) &&
         frame->header.from_store == sim->nodes[number].store && number != sim->stray.number) {
-        knowledge->member_heard_ns = sim->now_ns;
+        knowledge->member_heard_ns = program_now_ns(sim, program);
         knowledge->silent_rounds = 0;
         knowledge->heard_members |= 1ull << number;
     } else if (reply->count == 0 || reply->empty) {
@@ -101,8 +101,9 @@ void identity_sent(struct sim *sim,
         sim_violation(sim, "program %u has the file of a test bed, and sends to the original",
                       program->number);
     }
-    if (kind == WIRE_MEMBERS && !is_to_stray && knowledge->asked_ns != sim->now_ns) {
-        knowledge->asked_ns = sim->now_ns;
+    if (kind == WIRE_MEMBERS && !is_to_stray &&
+        knowledge->asked_ns != program_now_ns(sim, program)) {
+        knowledge->asked_ns = program_now_ns(sim, program);
         knowledge->silent_rounds++;
     }
     if (is_to_stray && (kind == WIRE_OPEN || kind == WIRE_REQUEST) && !knowledge->is_misled &&
@@ -119,7 +120,7 @@ static const char *find_objection(const struct sim *sim, const struct sim_progra
     bool is_first = client_log_number(program->client) == 1;
     bool is_majority = __builtin_popcountll(knowledge->listed) == 1;
     bool has_waited = knowledge->silent_rounds >= SILENT_ROUNDS &&
-                      sim->now_ns - knowledge->member_heard_ns >= SILENT_NS;
+                      program_now_ns(sim, program) - knowledge->member_heard_ns >= SILENT_NS;
     if (!is_first && !is_majority) {
         return "that is no majority of its file";
     }

@@ -58,6 +58,18 @@ static void incarnation_begin(struct sim *sim, struct sim_program *program)
     }
 }
 
+void writing_attach(struct sim_program *program, struct writer *writer)
+{
+    struct sim_writing *writing = &program->writing;
+    writing->writer = writer;
+    writing->accepted = 0;
+    writing->reported = 0;
+    writing->offset_end = 0;
+    writing->goal = SIM_NEVER;
+    writing->call_is_refused = false;
+    writing->has_batched = false;
+}
+
 void writing_start(struct sim *sim, struct sim_program *program)
 {
     static const uint32_t records[] = {1, 16, 256, SIM_PENDING_MAX, SIM_PENDING_MAX};
@@ -76,14 +88,8 @@ void writing_start(struct sim *sim, struct sim_program *program)
     config.records_max = records[prng_below(prng, 5)];
     config.bytes_max = bytes[prng_below(prng, 3)];
     config.stops_at_refused = prng_below(prng, 8) == 0;
-    writing->writer = writer_init(&program->mem, &config);
+    writing_attach(program, writer_init(&program->mem, &config));
     writing->records_max = config.records_max;
-    writing->accepted = 0;
-    writing->reported = 0;
-    writing->offset_end = 0;
-    writing->goal = SIM_NEVER;
-    writing->call_is_refused = false;
-    writing->has_batched = false;
     incarnation_begin(sim, program);
 }
 
@@ -124,54 +130,86 @@ static uint32_t append_batch(struct sim_writing *writing,
     }
     bool is_accepted = writer_append_batch(writing->writer, records, taken,
                                            expected_offset == SIM_NEVER ? NULL : &expected_offset);
-    writing->has_batched |= is_accepted;
     return is_accepted ? taken : 0;
 }
 
 /* Batches stop a writer that meets an older node, so they are rare while there may be one. */
-static bool draws_batch(struct sim *sim)
+bool writing_draws_batch(struct sim *sim)
 {
     uint32_t ppm = sim->swarm.batch_ppm / (upgrade_is_done(sim) ? 1 : 20);
     return !sim->calm && ppm > 0 && sim_happens(&sim->random_client, ppm);
 }
 
-/* One call of the writer, with at most `count` records. `expected_offset`: SIM_NEVER for none. */
-static void
-append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t expected_offset)
+uint64_t writing_draw_condition(struct sim *sim, const struct sim_program *program)
+{
+    struct prng *prng = &sim->random_client;
+    if (!sim_happens(prng, sim->swarm.condition_ppm)) {
+        return SIM_NEVER;
+    }
+    /* Mostly the offset that the record gets if no other client writes. */
+    return prng_below(prng, 3) > 0 ? sim->offset_end + writer_pending(program->writing.writer)
+                                   : prng_below(prng, sim->offset_end + 2);
+}
+
+void writing_fill(const struct sim *sim, const struct sim_program *program, struct sim_call *call)
 {
     static uint8_t bytes[CALL_BYTES_MAX];
     static struct client_record records[SIM_PENDING_MAX];
-    struct sim_writing *writing = &program->writing;
-    bool conditional = expected_offset != SIM_NEVER;
-    uint32_t offered_max = writing->records_max - writer_pending(writing->writer) + 1;
-    count = count < offered_max ? count : offered_max;
     uint32_t filled = 0;
-    for (uint32_t at = 0; filled < count && at + RECORD_BYTES_MAX <= sizeof bytes; filled++) {
+    for (uint32_t at = 0; filled < call->count && at + RECORD_BYTES_MAX <= sizeof bytes; filled++) {
         uint64_t payload = program->next_payload + filled;
         records[filled] =
             (struct client_record){.payload = bytes + at, .bytes = record_bytes(sim, payload)};
         record_fill(sim, payload, bytes + at, records[filled].bytes);
         at += records[filled].bytes;
     }
-    bool is_batch = !program->is_older && draws_batch(sim);
-    uint32_t accepted =
-        is_batch      ? append_batch(writing, records, filled, expected_offset)
-        : conditional ? writer_append_expecting(writing->writer, records, filled, expected_offset)
-                      : writer_append(writing->writer, records, filled);
-    sim->totals->covers.writers_filled += accepted < filled;
-    for (uint32_t i = 0; i < accepted; i++) {
+    call->records = records;
+    call->count = filled;
+}
+
+void writing_note_call(struct sim *sim, struct sim_program *program, const struct sim_call *call)
+{
+    struct sim_writing *writing = &program->writing;
+    bool conditional = call->expected_offset != SIM_NEVER;
+    for (uint32_t i = 0; i < call->count; i++) {
         *accepted_at(writing, writing->accepted++) = (struct sim_accepted){
-            .payload = program->next_payload++,
-            .expected_offset = conditional ? expected_offset + i : 0,
-            .accepted_ns = sim->now_ns,
-            .batch_rest = (uint16_t)(is_batch ? accepted - i - 1 : 0),
+            .payload = program->next_payload + i,
+            .first_payload = program->next_payload,
+            .expected_offset = conditional ? call->expected_offset + i : 0,
+            .accepted_ns = program_now_ns(sim, program),
+            .batch_rest = (uint16_t)(call->is_batch ? call->count - i - 1 : 0),
             .conditional = conditional,
             .starts_call = i == 0,
         };
-        sim->totals->covers.large_records += records[i].bytes > sim->swarm.small_max;
+        sim->totals->covers.large_records += call->records[i].bytes > sim->swarm.small_max;
     }
-    if (accepted > 0) {
-        program_wake(sim, program);
+    program->next_payload += call->count;
+    writing->has_batched |= call->is_batch;
+    program_wake(sim, program);
+}
+
+/* One call of the writer, with at most `count` records. `expected_offset`: SIM_NEVER for none. */
+static void
+append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t expected_offset)
+{
+    struct sim_writing *writing = &program->writing;
+    uint32_t offered_max = writing->records_max - writer_pending(writing->writer) + 1;
+    struct sim_call call = {.expected_offset = expected_offset,
+                            .count = count < offered_max ? count : offered_max,
+                            .is_batch = !program->is_older && writing_draws_batch(sim)};
+    writing_fill(sim, program, &call);
+    uint32_t filled = call.count;
+    if (call.is_batch) {
+        call.count = append_batch(writing, call.records, filled, expected_offset);
+    } else if (expected_offset != SIM_NEVER) {
+        call.count =
+            writer_append_expecting(writing->writer, call.records, filled, expected_offset);
+    } else {
+        call.count = writer_append(writing->writer, call.records, filled);
+    }
+    sim->totals->covers.writers_filled += call.count < filled;
+    if (call.count > 0) {
+        writing_note_call(sim, program, &call);
     }
 }
 
@@ -187,14 +225,7 @@ void writing_act(struct sim *sim, struct sim_program *program)
     uint64_t count = sim_happens(prng, swarm->burst_ppm)
                          ? prng_between(prng, 1, swarm->burst_max)
                          : prng_between(prng, swarm->records_min, swarm->records_max);
-    uint64_t expected_offset = SIM_NEVER;
-    if (sim_happens(prng, swarm->condition_ppm)) {
-        /* Mostly the offset that the record gets if no other client writes. */
-        expected_offset = prng_below(prng, 3) > 0
-                              ? sim->offset_end + writer_pending(program->writing.writer)
-                              : prng_below(prng, sim->offset_end + 2);
-    }
-    append(sim, program, (uint32_t)count, expected_offset);
+    append(sim, program, (uint32_t)count, writing_draw_condition(sim, program));
 }
 
 void writing_pursue_goal(struct sim *sim, struct sim_program *program)
@@ -337,7 +368,7 @@ static const char *outcome_fault(struct sim *sim,
     return writer_is_stopped(writing->writer) ? NULL : "is given up by a writer that continues";
 }
 
-static void outcome_check(void *context, const struct writer_outcome *outcome)
+void writing_check_outcome(void *context, const struct writer_outcome *outcome)
 {
     static const char *const results[] = {"committed", "rejected", "unsent", "unknown"};
     struct sim_program *program = context;
@@ -441,26 +472,39 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     writing->reopen_ns = sim->now_ns + prng_below(&sim->random_client, most_ns);
 }
 
-uint32_t writing_poll(struct sim *sim, struct sim_program *program)
+bool writing_before_poll(const struct sim *sim, struct sim_program *program)
 {
     struct sim_writing *writing = &program->writing;
-    bool waits = writing->reported < writing->accepted;
-    uint64_t since_ns = waits ? accepted_at(writing, writing->reported)->accepted_ns : sim->now_ns;
-    bool may_time_out = sim->now_ns - since_ns >= writing->timeout_ns ||
-                        (sim->swarm.has_strays && client_has_conflict(program->client));
-    const struct writer_counters *counters = writer_counters(writing->writer);
-    const struct writer_counters before = *counters;
     if (writer_state(writing->writer) == WRITER_OPEN && !writer_log_changed(writing->writer)) {
         const struct log_identity *log = client_log(program->client);
         writing->log_lacks_id = log->log.log_id == 0;
         memcpy(writing->log_stores, &log->stores[1], sizeof writing->log_stores);
     }
-    uint32_t work = writer_poll(writing->writer, sim->now_ns, outcome_check, program);
-    sim->totals->covers.requests_repeated += counters->requests_repeated - before.requests_repeated;
-    sim->totals->covers.request_pieces += counters->pieces - before.pieces;
+    uint64_t now_ns = program_now_ns(sim, program);
+    bool waits = writing->reported < writing->accepted;
+    uint64_t since_ns = waits ? accepted_at(writing, writing->reported)->accepted_ns : now_ns;
+    return now_ns - since_ns >= writing->timeout_ns ||
+           (sim->swarm.has_strays && client_has_conflict(program->client));
+}
+
+void writing_after_poll(struct sim *sim, struct sim_program *program, bool may_time_out)
+{
+    const struct sim_writing *writing = &program->writing;
     if (writer_is_stopped(writing->writer) && writing->reopen_ns == 0 &&
         !identity_is_misled(sim, program)) {
         stop_check(sim, program, may_time_out);
     }
+}
+
+uint32_t writing_poll(struct sim *sim, struct sim_program *program)
+{
+    struct sim_writing *writing = &program->writing;
+    bool may_time_out = writing_before_poll(sim, program);
+    const struct writer_counters *counters = writer_counters(writing->writer);
+    const struct writer_counters before = *counters;
+    uint32_t work = writer_poll(writing->writer, sim->now_ns, writing_check_outcome, program);
+    sim->totals->covers.requests_repeated += counters->requests_repeated - before.requests_repeated;
+    sim->totals->covers.request_pieces += counters->pieces - before.pieces;
+    writing_after_poll(sim, program, may_time_out);
     return work;
 }

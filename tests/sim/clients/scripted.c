@@ -224,9 +224,7 @@ void scripted_act(struct sim *sim, uint32_t number)
         program_act_calmly(sim, number);
         return;
     }
-    if ((client->next_sequence & UINT32_MAX) + REQUEST_RECORDS_MAX > SIM_PROGRAM_RECORDS ||
-        sim->offset_end + SIM_OFFSETS_MAX / 4 > SIM_OFFSETS_MAX || ledger_is_nearly_full(sim) ||
-        sim->commit_index + 4096 > SIM_INDEX_MAX) {
+    if (!ledger_has_room(sim, client->next_sequence)) {
         return;
     }
     if (sim_happens(&sim->random_client, sim->swarm.operator_ppm)) {

@@ -228,20 +228,6 @@ static void cancel_requests(struct sim *sim)
     }
 }
 
-static void disturb(struct sim *sim)
-{
-    uint64_t until_ns = sim->now_ns + commands_draw(sim, 8 * sim->swarm.election_max_ns);
-    uint64_t node = commands_draw(sim, sim->swarm.node_count);
-    uint64_t kind = commands_draw(sim, 3);
-    if (kind == 0) {
-        program.frozen_until_ns = until_ns;
-    } else if (kind == 1) {
-        sim->partitioned_until_ns[SIM_OPERATOR][node] = until_ns;
-    } else {
-        sim->partitioned_until_ns[node][SIM_OPERATOR] = until_ns;
-    }
-}
-
 void commands_act(struct sim *sim)
 {
     plan_turn(sim);
@@ -258,7 +244,7 @@ void commands_act(struct sim *sim)
         start(sim);
         wake_at(sim, sim->now_ns);
     } else if (choice < 8) {
-        disturb(sim);
+        program_disturb(sim, &sim->random_commands, SIM_OPERATOR, &program.frozen_until_ns);
     } else if (choice < 12) {
         examination_cancel(sim, &program);
     } else if (choice < 40) {

@@ -108,7 +108,7 @@ static bool are_sessions_true(struct sim *sim, const struct sim_request *request
 {
     const struct session_page *page = &request->answer.sessions;
     const struct sim_stream *first = ledger_session(sim, request->floor);
-    if (first == NULL || first->end_is_requested) {
+    if (first == NULL || ledger_may_end(sim, first)) {
         return page->reply.leads;
     }
     sim->totals->covers.asked_sessions++;

@@ -283,7 +283,8 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
     host->sodium.aes_seal = aes_seal;
     host->sodium.chacha_seal = chacha_seal;
     host->keys.count = KEY_COUNT;
-    host->keys.own = is_node ? NODE_KEY : endpoint < SIM_FIRST_PROGRAM ? ADMIN_KEY : WRITER_KEY;
+    bool is_admin = endpoint < SIM_FIRST_PROGRAM || endpoint == SIM_LIBRARY_ENDPOINT;
+    host->keys.own = is_node ? NODE_KEY : is_admin ? ADMIN_KEY : WRITER_KEY;
     host->keys.encrypts = draw(4) == 0;
     memcpy(host->keys.keys, world.keys, sizeof world.keys);
     struct seal_config config = {
@@ -291,7 +292,7 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
         .cluster = SIM_CLUSTER,
         .node = is_node ? (uint8_t)(endpoint + 1) : 0,
         .destinations_max = SIM_NODES_MAX + 1,
-        .clients_max = 2 * SIM_CLIENTS_MAX * (2 * SEAL_ADDRESS_SESSIONS + 1),
+        .clients_max = 2 * SIM_PROGRAMS_MAX * (2 * SEAL_ADDRESS_SESSIONS + 1),
         .renew_frames = world.renew_frames,
         .renew_ns = world.renew_ns,
         .environment = {now_ns, fill_random, sim, &host->sodium},

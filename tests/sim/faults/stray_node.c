@@ -124,7 +124,7 @@ void stray_node_start(struct sim *sim, uint64_t isolated_ns)
     if (replica_open(stray->replica, sim->now_ns, &fault) != 0) {
         sim_violation(sim, "the stray node refuses to start: %s", fault.text);
     }
-    for (uint32_t i = 0; i < sim->swarm.client_count; i++) {
+    for (uint32_t i = 0; i < SIM_PROGRAMS_MAX; i++) {
         sim->programs[i].knowledge.has_stray_claim = false;
         sim->programs[i].knowledge.knows_later_voters = 0;
     }
@@ -195,7 +195,7 @@ void stray_node_poll(struct sim *sim)
     sim->totals->covers.strays_led += status.role == RAFT_LEADER && !stray->has_led;
     sim->totals->covers.strays_superseded += status.is_superseded && signs == 0 && stray->signs > 0;
     uint64_t own_index = raft_configuration(replica_raft(stray->replica))->index;
-    for (uint32_t i = 0; i < sim->swarm.client_count && own_index > stray->highest_index; i++) {
+    for (uint32_t i = 0; i < SIM_PROGRAMS_MAX && own_index > stray->highest_index; i++) {
         sim->programs[i].knowledge.knows_later_voters = 0; /* Those may not be later any more. */
     }
     stray->highest_index = own_index > stray->highest_index ? own_index : stray->highest_index;

@@ -6,7 +6,6 @@
  */
 #include "tests/sim/latency/latency.h"
 
-#include "engine/base/clock.h"
 #include "engine/wire/outbox.h"
 
 #include <errno.h>
@@ -21,27 +20,6 @@
 
 static struct application applications[SIM_APPLICATIONS_MAX];
 static uint32_t application_count;
-static const struct sim *clock_owner;
-
-/* ---- The clock. The linker passes all calls of clock_gettime() here. ---- */
-
-int real_clock(clockid_t clock, struct timespec *now) __asm__("__real_clock_gettime");
-int virtual_clock(clockid_t clock, struct timespec *now) __asm__("__wrap_clock_gettime");
-
-int virtual_clock(clockid_t clock, struct timespec *now)
-{
-    if (clock_owner == NULL || clock != CLOCK_MONOTONIC) {
-        return real_clock(clock, now);
-    }
-    uint64_t now_ns = clock_owner->now_ns;
-    *now = (struct timespec){(time_t)(now_ns / CLOCK_NS_PER_S), (long)(now_ns % CLOCK_NS_PER_S)};
-    return 0;
-}
-
-void application_set_clock(const struct sim *sim)
-{
-    clock_owner = sim;
-}
 
 /* ---- What the library reports. A record's tag and its first bytes are its due time. ---- */
 

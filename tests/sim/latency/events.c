@@ -1,6 +1,7 @@
 /* events.c: makes a mode of the simulator of each event, on the hardware of latency.h. */
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
 #include "tests/sim/latency/latency.h"
+#include "tests/sim/library/process.h"
 
 #include "tests/support/settings.h"
 
@@ -98,7 +99,7 @@ static void disks_clear(struct sim *sim)
 static void before(struct sim *sim)
 {
     applications_stop(); /* Those of a run that ended with a violation. */
-    application_set_clock(sim);
+    process_set_clock(&sim->now_ns);
     disks_clear(sim);
 }
 
@@ -113,7 +114,7 @@ static void play(struct sim *sim)
     }
     chosen->play(sim);
     applications_stop();
-    application_set_clock(NULL);
+    process_set_clock(NULL);
 }
 
 const struct sim_mode *latency_mode(uint32_t number)

@@ -75,9 +75,6 @@ void applications_stop(void);
 /* Forget what all applications have measured. */
 void applications_begin(void);
 
-/* The library reads the virtual time of `sim` from now on; NULL: the real one. */
-void application_set_clock(const struct sim *sim);
-
 /* ---- measure.c ---- */
 
 void latency_run(struct sim *sim, uint64_t duration_ns);

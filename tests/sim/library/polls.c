@@ -1,0 +1,83 @@
+/* polls.c: when the program on the library polls. See library.h.
+ *
+ * A prompt program polls only when thole.h asks an event loop to. So a missing deadline stops it,
+ * and one that is always over makes it spin. Any other program polls at a fixed gap, whatever
+ * arrives meanwhile.
+ *
+ * Seconds of heartbeats cost many events. So in most seeds only one election timeout of a gap
+ * passes for the cluster, and the program's clock skips the rest.
+ */
+#include "tests/sim/library/library.h"
+
+#define MS             UINT64_C(1000000)
+#define AGAIN_NS       1000u /* Until the next poll, if a deadline is over. */
+#define SPINS_MAX      1000u /* Polls in a row that are due at once, and move no frame. */
+#define GAP_HEARTBEATS 200u  /* A longer gap never passes in full. */
+
+void polls_choose_pace(struct library *library)
+{
+    const struct sim_swarm *swarm = &library->sim->swarm;
+    static const uint64_t gaps_ms[][2] = {{0, 0},    {0, 0},      {0, 0},      {1, 30},
+                                          {30, 120}, {120, 1000}, {900, 3000}, {2000, 30000}};
+    const uint64_t *range = gaps_ms[library_draw(library, sizeof gaps_ms / sizeof gaps_ms[0])];
+    library->gap_ns = prng_between(&library->prng, range[0] * MS, range[1] * MS);
+    bool is_real =
+        library_draw(library, 4) == 0 && library->gap_ns <= GAP_HEARTBEATS * swarm->heartbeat_ns;
+    library->gap_real_ns = is_real || library->gap_ns < swarm->election_min_ns
+                               ? library->gap_ns
+                               : swarm->election_min_ns;
+}
+
+void polls_plan(struct library *library, uint64_t after_ns)
+{
+    struct sim_program *program = library->program;
+    uint64_t at_ns = library->sim->now_ns + after_ns;
+    at_ns = at_ns > program->frozen_until_ns ? at_ns : program->frozen_until_ns;
+    if (at_ns < program->wake_ns) {
+        program->wake_ns = at_ns;
+        queue_push(
+            &library->sim->queue,
+            &(struct sim_event){.at_ns = at_ns, .kind = SIM_LIBRARY, .life = ++library->life});
+    }
+}
+
+void polls_run(struct library *library)
+{
+    struct sim *sim = library->sim;
+    struct sim_program *program = library->program;
+    const struct nic_counters *counters = &program->nic.nic.counters;
+    uint64_t frame_count = counters->rx_frames + counters->tx_frames;
+    SIM_TRACE(sim, "library: polls, with %u frames in its port", program->nic.rx_count);
+    bool may_time_out = writing_before_poll(sim, program);
+    int events = thole_poll(library->client, 0);
+    ASSERT(events >= 0);
+    appends_collect(library);
+    writing_after_poll(sim, program, may_time_out);
+    if (!identity_is_misled(sim, program)) {
+        const struct log_identity *log = client_log(program->client);
+        library->met_log_without_id |= log->number != 0 && log->log.log_id == 0;
+        readers_collect(library);
+        queries_collect(library);
+    }
+    if (events > 0 || counters->rx_frames + counters->tx_frames > frame_count) {
+        program->spins = 0;
+    }
+}
+
+void polls_plan_next(struct library *library)
+{
+    struct sim_program *program = library->program;
+    if (library->gap_ns != 0) {
+        program->skipped_ns += library->gap_ns - library->gap_real_ns;
+        polls_plan(library, library->gap_real_ns);
+        return;
+    }
+    int64_t left_ns = program->nic.rx_count > 0 ? 0 : thole_timeout_ns(library->client);
+    program->spins = left_ns == 0 ? program->spins + 1 : 0;
+    if (program->spins > SPINS_MAX) {
+        sim_violation(library->sim, "the library spins: its timeout is 0, and a poll does nothing");
+    }
+    if (left_ns >= 0) {
+        polls_plan(library, left_ns > 0 ? (uint64_t)left_ns : AGAIN_NS);
+    }
+}

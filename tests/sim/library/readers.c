@@ -1,0 +1,279 @@
+/* readers.c: the readers of the program on the library. Each must deliver exactly the records that
+ * thole.h promises for its range and its bounds, and may fail only with a cause. */
+#include "tests/sim/library/library.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#define NEAR_RECORDS 64u
+#define COPY_RECORDS 16u
+
+static uint64_t lower_of(uint64_t one, uint64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* ---- Opening and closing. ---- */
+
+static uint64_t draw_or_zero(struct library *library, uint64_t count)
+{
+    return library_draw(library, 2) == 0 ? 0 : library_draw(library, count);
+}
+
+/* The time of a record, or no limit. */
+static uint64_t draw_time(struct library *library)
+{
+    const struct sim *sim = library->sim;
+    return sim->offset_end == 0 || library_draw(library, 3) > 0
+               ? 0
+               : sim->offsets[library_draw(library, sim->offset_end)].time_ns;
+}
+
+static struct thole_range draw_range(struct library *library)
+{
+    const struct sim *sim = library->sim;
+    const uint64_t starts[] = {THOLE_START, THOLE_END, sim->offset_end + 1,
+                               library_draw(library, sim->offset_end + 1)};
+    struct thole_range range = {.size = sizeof range, .from = starts[library_draw(library, 4)]};
+    range.last = draw_or_zero(library, NEAR_RECORDS);
+    range.count = draw_or_zero(library, NEAR_RECORDS);
+    range.follow = library_draw(library, 2) == 0;
+    range.linearizable = library_draw(library, 2) == 0;
+    uint8_t node = (uint8_t)draw_or_zero(library, sim->swarm.node_count + 1);
+    range.node = client_has_node(library->program->client, node) ? node : 0;
+    if (!range.follow && range.node == 0) {
+        range.since_ns = draw_time(library);
+        range.until_ns = draw_time(library);
+    }
+    return range;
+}
+
+static void
+open_reader(struct library *library, struct library_reader *reader, struct thole_range range)
+{
+    *reader = (struct library_reader){.range = range,
+                                      .floor = library->sim->offset_end,
+                                      .opened_ns = library->now_ns,
+                                      .copies = library_draw(library, 2) == 0};
+    if (thole_reader_open(library->client, &range, &reader->handle) != 0) {
+        sim_violation(library->sim, "%s", thole_error_text(library->client));
+    }
+}
+
+static void close_reader(struct library_reader *reader)
+{
+    thole_reader_close(reader->handle);
+    reader->handle = NULL;
+}
+
+void readers_open_crowd(struct library *library)
+{
+    const struct thole_range tail = {.size = sizeof tail, .from = THOLE_END, .follow = true};
+    for (uint32_t i = LIBRARY_READERS_FEW; i < library->reader_count; i++) {
+        if (library->readers[i].handle == NULL) {
+            open_reader(library, &library->readers[i], tail);
+        }
+    }
+    library->has_crowd = library->reader_count > LIBRARY_READERS_FEW;
+}
+
+void readers_close_crowd(struct library *library)
+{
+    for (uint32_t i = LIBRARY_READERS_FEW; i < library->reader_count; i++) {
+        close_reader(&library->readers[i]);
+    }
+    library->has_crowd = false;
+}
+
+void readers_act(struct library *library)
+{
+    uint32_t count = !library->has_crowd || library_draw(library, 2) == 0 ? LIBRARY_READERS_FEW
+                                                                          : library->reader_count;
+    struct library_reader *reader = &library->readers[library_draw(library, count)];
+    uint64_t choice = library_draw(library, 8);
+    if (reader->handle == NULL) {
+        open_reader(library, reader, draw_range(library));
+    } else if (choice < 2) {
+        library->sim->totals->covers.library_reads_closed++;
+        close_reader(reader);
+    } else {
+        reader->is_paused = choice == 2;
+    }
+}
+
+/* ---- Checks. ---- */
+
+static void check_bounds(struct library *library,
+                         const struct library_reader *reader,
+                         const struct thole_bounds *bounds)
+{
+    const struct thole_range *range = &reader->range;
+    const struct fetch_view view = {.start_offset = bounds->start,
+                                    .committed_offset = bounds->period_end,
+                                    .end_offset = bounds->end};
+    uint64_t least = range->linearizable       ? reader->floor
+                     : range->from < THOLE_END ? lower_of(range->from, reader->floor)
+                                               : 0;
+    fetching_check_view(library->sim, library->program, &view, least);
+    const struct sim_search searches[] = {{range->since_ns, bounds->period_start, bounds->end},
+                                          {range->until_ns, bounds->period_end, bounds->end}};
+    for (uint32_t i = 0; i < 2; i++) {
+        if (searches[i].time_ns != 0) {
+            fetching_check_search(library->sim, library->program, searches[i]);
+        }
+    }
+    if (range->until_ns == 0 && (range->linearizable || range->node == 0) &&
+        bounds->period_end != bounds->end) {
+        sim_violation(library->sim, "a read of the library ends before the log does");
+    }
+}
+
+/* A trim may move the start of the bounds until the first record. Returns 0, or the error of a
+ * reader without bounds. */
+static int find_offsets(struct library *library, struct library_reader *reader)
+{
+    const struct thole_range *range = &reader->range;
+    struct thole_bounds bounds = {.size = sizeof bounds};
+    int result = thole_reader_bounds(reader->handle, &bounds, THOLE_NO_POLL);
+    if (result != 0) {
+        return result;
+    }
+    if (!reader->has_bounds) {
+        check_bounds(library, reader, &bounds);
+    }
+    bool is_offset = range->from < THOLE_END;
+    uint64_t from = is_offset ? range->from : range->from == THOLE_END ? bounds.period_end : 0;
+    uint64_t lowest = is_offset ? lower_of(from, bounds.start) : bounds.start;
+    lowest = bounds.period_start > bounds.start ? bounds.period_start : lowest;
+    reader->next = from > lowest + range->last ? from - range->last : lowest;
+    reader->end = lower_of(range->follow ? SIM_NEVER : bounds.period_end,
+                           range->count == 0 ? SIM_NEVER : reader->next + range->count);
+    reader->has_bounds = true;
+    return 0;
+}
+
+static void
+check_item(struct library *library, struct library_reader *reader, const struct thole_item *item)
+{
+    struct sim *sim = library->sim;
+    if (item->offset != reader->next || item->offset >= lower_of(reader->end, sim->offset_end) ||
+        item->continues != sim->offsets[item->offset].continues) {
+        sim_violation(sim,
+                      "a reader of the library gets offset %" PRIu64 " with the mark %d; it waits "
+                      "for those from %" PRIu64 " to before %" PRIu64,
+                      item->offset, item->continues, reader->next, reader->end);
+    }
+    const struct fetch_record record = {.offset = item->offset,
+                                        .term = item->term,
+                                        .session = item->session,
+                                        .sequence = item->sequence,
+                                        .time_ns = item->time_ns,
+                                        .payload = item->data,
+                                        .bytes = item->bytes};
+    fetching_check_record(sim, library->program, &record);
+    reader->next++;
+    reader->is_in_batch = item->continues;
+    reader->has_delivered = true;
+    reader->has_goal = false;
+    sim->totals->covers.library_read++;
+}
+
+static bool
+has_cause(const struct library *library, const struct library_reader *reader, int result)
+{
+    const struct thole_range *range = &reader->range;
+    bool may_be_beyond_end = range->from < THOLE_END && range->from > reader->floor &&
+                             !range->follow && !reader->has_delivered;
+    switch (result) {
+    case 0:
+        return reader->next >= reader->end;
+    case -EINPROGRESS:
+        return true;
+    case -ETIMEDOUT:
+        return library_may_time_out(library, reader->opened_ns,
+                                    library->program->writing.timeout_ns);
+    case -ERANGE:
+        return may_be_beyond_end || reader->next < library->sim->clocks.trimmed_offset;
+    case -EACCES:
+        return library_has_wrong_groups(library);
+    case -ESTALE: /* Only its stores identify such a log, and all may have been replaced. */
+        return library->met_log_without_id && library->sim->swarm.founder_count != 0;
+    default:
+        return false;
+    }
+}
+
+/* ---- Taking records. ---- */
+
+/* Returns how many records it has taken, or like thole_reader_next(). */
+static int take(struct library *library, struct library_reader *reader)
+{
+    static uint8_t data[THOLE_RECORD_BYTES_MAX];
+    static struct thole_item copies[COPY_RECORDS];
+    const struct thole_buffer buffer = {copies, data, sizeof copies[0], COPY_RECORDS, sizeof data};
+    const struct thole_item *items = copies;
+    uint64_t taken = reader->has_delivered ? reader->next : 0;
+    int count = reader->copies ? thole_reader_copy(reader->handle, taken, &buffer, THOLE_NO_POLL)
+                               : thole_reader_next(reader->handle, &items, THOLE_NO_POLL);
+    for (int i = 0; i < count; i++) {
+        check_item(library, reader, &items[i]);
+    }
+    return count;
+}
+
+static void collect(struct library *library, struct library_reader *reader)
+{
+    int result = reader->has_delivered ? 0 : find_offsets(library, reader);
+    for (bool has_more = result == 0; has_more; has_more = result > 0) {
+        result = take(library, reader);
+    }
+    if (!has_cause(library, reader, result) || (reader->is_in_batch && result != 0)) {
+        sim_violation(library->sim, "a reader of the library returns %d at offset %" PRIu64 "%s",
+                      result, reader->next, reader->is_in_batch ? ", within a batch" : "");
+    }
+    struct sim_cover_counters *covers = &library->sim->totals->covers;
+    covers->library_reads_ended += result == 0;
+    covers->library_reads_timed_out += result == -ETIMEDOUT;
+    if (result != -EINPROGRESS && result != -ETIMEDOUT) {
+        close_reader(reader);
+    }
+}
+
+void readers_collect(struct library *library)
+{
+    for (uint32_t i = 0; i < library->reader_count; i++) {
+        if (library->readers[i].handle != NULL && !library->readers[i].is_paused) {
+            collect(library, &library->readers[i]);
+        }
+    }
+}
+
+/* ---- Progress. ---- */
+
+void readers_set_goals(struct library *library)
+{
+    for (uint32_t i = 0; i < library->reader_count; i++) {
+        library->readers[i].is_paused = false;
+    }
+    readers_collect(library); /* Records that have arrived already are no progress. */
+    for (uint32_t i = 0; i < library->reader_count; i++) {
+        library->readers[i].has_goal = true;
+    }
+}
+
+uint32_t readers_waiting(const struct library *library, uint64_t offset)
+{
+    const struct sim *sim = library->sim;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < library->reader_count; i++) {
+        const struct library_reader *reader = &library->readers[i];
+        uint32_t node = reader->range.node;
+        bool has_all =
+            library->met_full_log && reader->has_bounds && reader->next >= sim->offset_end;
+        bool is_served =
+            node == 0 || (sim_node_keeps_up(sim, node - 1) && !members_is_misplaced(sim, node - 1));
+        count += reader->handle != NULL && reader->has_goal && is_served && !has_all &&
+                 reader->next >= offset;
+    }
+    return count;
+}
