@@ -242,8 +242,15 @@ subdir('seal')
 bench_watcher = executable('test_bench_watcher', 'bench/test_bench_watcher.c', dependencies: [bench, unit_test])
 test('bench_watcher', bench_watcher, suite: 'measure', timeout: 120)
 
-long_iterations = executable('test_long_iterations', 'replica/test_long_iterations.c', dependencies: [engine, crowd, unit_test])
-test('long_iterations', long_iterations, suite: 'measure', timeout: 300)
+if host_machine.cpu_family() == 'x86_64'
+  long_iterations = executable('long_iterations', 'replica/long_iterations.c', dependencies: [engine, crowd, unit_test])
+  python_tests += {
+    'long_iterations': {
+      'file': files('replica/test_long_iterations.py'), 'depends': [long_iterations], 'suite': ['measure'],
+      'timeout': 900,
+    },
+  }
+endif
 
 # With sanitizers a seed takes fourteen times as long, so they get a tenth of the seeds.
 raft_random = executable(

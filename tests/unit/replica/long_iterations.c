@@ -1,19 +1,27 @@
-/* test_long_iterations.c: with the most sessions that a cluster allows, no iteration of a replica
- * takes much longer than one that moves a large record.
+/* long_iterations.c: the iterations of replicas with the most sessions that a cluster allows.
  *
- * It measures the thread's CPU time without that of the disk. The same iterations run several
- * times, and the shortest time of each counts, so interrupts do not.
+ * long_iterations time RUNS         prints the longest iterations of each phase, as JSON
+ * long_iterations count NUMBER...   prints the instructions of these iterations, in their order
+ *
+ * Every run has the same iterations. Their time is the thread's CPU time without that of the disk.
+ * The shortest time of all runs counts, so interrupts do not.
+ *
+ * The trap flag of x86-64 counts the instructions. Callgrind would slow down the whole run.
  */
 #include "tests/support/cmocka.h"
 #include "tests/unit/replica/crowd.h"
 
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
-#define RUNS           5u
+#define LISTED         3u /* Iterations of each phase. */
 #define ITERATIONS_MAX (1u << 20)
-#define RATIO_MAX      2u
 #define CLIENTS        (SESSIONS_MAX + SESSIONS_UNNAMED_MAX)
 #define LARGE_BYTES    60000u
+#define TRAP_FLAG      0x100ull
 #define BURST          16u
 #define DISK_BYTES     (192u << 20)
 
@@ -31,25 +39,58 @@ static const char *const phase_names[PHASES] = {
 static struct iteration {
     uint32_t shortest_ns; /* 0: not measured yet. */
     enum phase phase;
+    bool is_counted;
 } iterations[ITERATIONS_MAX];
 static uint32_t iteration_count;
 static enum phase phase;
+static bool is_timed;
+static bool is_counting;
+static volatile sig_atomic_t instruction_count;
 static uint64_t disk_ns;
 static const struct disk_ops *memory_ops;
 
 static uint64_t cpu_ns(void)
 {
+    if (!is_timed || phase == SETUP) {
+        return 0;
+    }
     struct timespec now;
     assert_int_equal(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now), 0);
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
+static void count_instruction(int number)
+{
+    (void)number;
+    instruction_count++;
+}
+
+/* With the flag, each instruction raises SIGTRAP. */
+__attribute__((noinline)) static void set_trap_flag(bool is_set)
+{
+    __builtin_ia32_writeeflags_u64((__builtin_ia32_readeflags_u64() & ~TRAP_FLAG) |
+                                   (is_set ? TRAP_FLAG : 0));
+}
+
+static void counted_poll(struct replica *replica, uint64_t now_ns)
+{
+    instruction_count = 0;
+    is_counting = true;
+    set_trap_flag(true);
+    (void)replica_poll(replica, now_ns);
+    set_trap_flag(false);
+    is_counting = false;
+    printf("%d\n", instruction_count);
+}
+
 /* A real disk copies the bytes itself. */
 static uint32_t timed_submit(struct disk *disk, const struct disk_io *ios, uint32_t count)
 {
-    uint64_t begin_ns = phase == SETUP ? 0 : cpu_ns();
+    uint64_t begin_ns = cpu_ns();
+    set_trap_flag(false);
     uint32_t submitted = memory_ops->submit(disk, ios, count);
-    disk_ns += phase == SETUP ? 0 : cpu_ns() - begin_ns;
+    set_trap_flag(is_counting);
+    disk_ns += cpu_ns() - begin_ns;
     return submitted;
 }
 
@@ -59,15 +100,19 @@ static void timed_poll(struct replica *replica, uint64_t now_ns)
         (void)replica_poll(replica, now_ns);
         return;
     }
+    assert_true(iteration_count < ITERATIONS_MAX);
+    struct iteration *iteration = &iterations[iteration_count++];
+    if (iteration->is_counted) {
+        counted_poll(replica, now_ns);
+        return;
+    }
     disk_ns = 0;
     uint64_t begin_ns = cpu_ns();
     (void)replica_poll(replica, now_ns);
     uint32_t time_ns = (uint32_t)(cpu_ns() - begin_ns - disk_ns);
-    assert_true(iteration_count < ITERATIONS_MAX);
-    struct iteration *iteration = &iterations[iteration_count++];
     assert_true(iteration->shortest_ns == 0 || iteration->phase == phase);
     if (iteration->shortest_ns == 0 || time_ns < iteration->shortest_ns) {
-        *iteration = (struct iteration){time_ns, phase};
+        *iteration = (struct iteration){.shortest_ns = time_ns, .phase = phase};
     }
 }
 
@@ -165,29 +210,58 @@ static void run_phases(void)
     crowd_close(crowd);
 }
 
-static void no_iteration_is_long_with_the_most_sessions(void **state)
+/* Remove the longest iteration from a phase. Returns NULL if the phase has none left. */
+static const struct iteration *take_longest(enum phase from)
 {
-    (void)state;
-    uint32_t longest_ns[PHASES] = {0};
-    for (uint32_t run = 0; run < RUNS; run++) {
-        run_phases();
+    struct iteration *longest = NULL;
+    for (struct iteration *at = iterations; at < iterations + iteration_count; at++) {
+        if (at->phase == from && (longest == NULL || at->shortest_ns > longest->shortest_ns)) {
+            longest = at;
+        }
     }
-    for (const struct iteration *at = iterations; at < iterations + iteration_count; at++) {
-        longest_ns[at->phase] =
-            at->shortest_ns > longest_ns[at->phase] ? at->shortest_ns : longest_ns[at->phase];
+    if (longest != NULL) {
+        longest->phase = SETUP;
     }
-    for (uint32_t i = LARGE_RECORDS; i < PHASES; i++) {
-        print_message("%-24s %7.1f us\n", phase_names[i], longest_ns[i] / 1000.0);
-    }
-    for (uint32_t i = LARGE_RECORDS; i < PHASES; i++) {
-        assert_in_range(longest_ns[i], 1, RATIO_MAX * longest_ns[LARGE_RECORDS]);
-    }
+    return longest;
 }
 
-int main(void)
+static void print_longest(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_iteration_is_long_with_the_most_sessions),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    for (enum phase listed = LARGE_RECORDS; listed < PHASES; listed++) {
+        const struct iteration *at = take_longest(listed);
+        assert_non_null(at);
+        printf("%s\"%s\": {\"longest_ns\": %u, \"numbers\": [%td",
+               listed == LARGE_RECORDS ? "{" : ",\n", phase_names[listed], at->shortest_ns,
+               at - iterations);
+        for (uint32_t i = 1; i < LISTED && (at = take_longest(listed)) != NULL; i++) {
+            printf(", %td", at - iterations);
+        }
+        printf("]}");
+    }
+    puts("}");
+}
+
+int main(int argc, char **argv)
+{
+    is_timed = argc == 3 && strcmp(argv[1], "time") == 0;
+    if (is_timed) {
+        for (uint64_t runs = strtoull(argv[2], NULL, 10); runs > 0; runs--) {
+            run_phases();
+        }
+        print_longest();
+        return 0;
+    }
+    if (argc < 3 || strcmp(argv[1], "count") != 0) {
+        fputs("usage: long_iterations time RUNS | count NUMBER...\n", stderr);
+        return 2;
+    }
+    const struct sigaction on_trap = {.sa_handler = count_instruction};
+    assert_int_equal(sigaction(SIGTRAP, &on_trap, NULL), 0);
+    for (int i = 2; i < argc; i++) {
+        uint64_t number = strtoull(argv[i], NULL, 10);
+        assert_true(number < ITERATIONS_MAX);
+        iterations[number].is_counted = true;
+    }
+    run_phases();
+    return 0;
 }
