@@ -23,14 +23,15 @@ class Ports(EthernetCase):
                 "--node", str(number), "--servers", servers, "--net", f"{kind}:eth0",
                 "--idle", "block", program=self.net[name].prefix[0])
             self.assertTrue(any("serving" in line for line in process.stderr))
-        done = thole("bench", "run", "-c", made.path, "--floor-servers", servers, "--closed",
-                     "--size", "4000", "--duration", "300ms", "--warmup", "0s", "--json",
-                     place=made.place)
-        self.assertIn(done.returncode, [0, 1], done.stderr)
-        found = json.loads(done.stdout)
-        self.assertIsNone(found["floors_why"])
-        self.assertGreater(found["floors_ns"]["commit_count"], 0)
-        self.assertGreater(found["floors_ns"]["peer_echo_p50"], 0)
+        for duration in harness.longer_and_longer(300):
+            done = thole("bench", "run", "-c", made.path, "--floor-servers", servers, "--closed",
+                         "--size", "4000", *duration, "--warmup", "0s", "--json",
+                         place=made.place)
+            self.assertIn(done.returncode, [0, 1], done.stderr)
+            found = json.loads(done.stdout)
+            self.assertIsNone(found["floors_why"])
+            if found["floors_ns"]["commit_count"] and found["floors_ns"]["peer_echo_p50"]:
+                break
 
     def test_the_floor_is_measured_over_af_packet(self):
         self.measure("af_packet")

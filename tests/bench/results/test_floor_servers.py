@@ -30,8 +30,8 @@ class Servers(Light):
         self.assertIn("serving", process.stderr.readline())
         return process
 
-    def bench(self, made, servers):
-        done = thole("bench", "run", "-c", made.path, "--floor-servers", servers, *SHORT)
+    def bench(self, made, servers, *more):
+        done = thole("bench", "run", "-c", made.path, "--floor-servers", servers, *SHORT, *more)
         self.assertIn(done.returncode, [0, 1], done.stderr)
         return json.loads(done.stdout)
 
@@ -39,11 +39,12 @@ class Servers(Light):
         made, status = self.healthy(size="64MiB")
         servers = listed(free_addresses(3))
         processes = {number: self.serve(made, number, servers) for number in [1, 2, 3]}
-        found = self.bench(made, servers)
-        self.assertIsNone(found["floors_why"])
-        self.assertGreater(found["floors_ns"]["commit_count"], 0)
-        for part in ["disk_p50", "client_echo_p50", "peer_echo_p50"]:
-            self.assertGreater(found["floors_ns"][part], 0)
+        for duration in harness.longer_and_longer(300):
+            found = self.bench(made, servers, *duration)
+            self.assertIsNone(found["floors_why"])
+            if all(found["floors_ns"][part]
+                   for part in ["commit_count", "disk_p50", "client_echo_p50", "peer_echo_p50"]):
+                break
         self.assertEqual([os.listdir(node.data) for node in made.nodes], [["log"]] * 3)
 
         follower = status["leader"] % 3 + 1

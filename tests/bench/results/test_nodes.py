@@ -2,6 +2,7 @@
 import json
 import os
 import platform
+import signal
 import subprocess
 import time
 
@@ -64,11 +65,12 @@ class Nodes(Light):
     def test_a_node_counts_the_time_in_which_it_stood_still(self):
         made, status = self.healthy(size="256MiB")
         follower = status["leader"] % 3 + 1
-        process = self.background("bench", "run", "-c", made.path, "--duration", "3s", *LOAD)
+        process = self.background("bench", "run", "-c", made.path, "--duration", "1h", *LOAD)
         made.wait_status(lambda found: found["nodes"][0]["log_end_offset"], "the load runs")
         made[follower].pause()
         time.sleep(0.5)
         made[follower].resume()
+        process.send_signal(signal.SIGINT)
         node = self.result_of(self.finished(process))["nodes"][follower - 1]
         self.assertGreater(node["pauses"], 0)
         self.assertGreater(node["pause_ns"], 0.2e9)
