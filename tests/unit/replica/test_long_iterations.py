@@ -12,7 +12,7 @@ import harness
 
 PROGRAM = os.path.join(harness.BUILD, "tests", "unit", "long_iterations")
 # About 16 for each session, so an iteration may scan the sessions, but not save or rebuild them.
-# With gcc 12, listing the names needs 172,000, and a record of 60 KB about 70,000.
+# With gcc 12, restating them needs up to 215,000, and a record of 60 KB about 70,000.
 BUDGET = 300000
 # cmocka prints a failure outside a case only if it aborts. The trap flag counts each byte of
 # `rep movsb`, so glibc must copy with vectors.
