@@ -89,6 +89,10 @@ foreach name, run : {
     suite: [run[0], 'computes'], timeout: 1800, priority: 30,
   )
 endforeach
+test(
+  'sim_flags', python, args: [files('sim/test_flags.py'), thole], depends: sim,
+  env: {'PYTHONPATH': meson.current_source_dir()}, suite: 'ci', timeout: 300,
+)
 test('sim_repeats', python, args: [files('sim/repeats.py'), '12', sim], suite: ['default', 'computes'], timeout: 300)
 # tests/run.sh adds the simulator of the gcc build to the arguments.
 test(
