@@ -105,6 +105,7 @@ static void world_format(struct world *w, uint32_t node, uint64_t store)
         .cluster = WORLD_CLUSTER,
         .store = store,
         .node = (uint8_t)(node + 1),
+        .window_bytes = w->window_bytes,
         .segment_bytes = w->segment_bytes[node] != 0 ? w->segment_bytes[node] : SEGMENT_BYTES_MIN};
     struct geometry geometry;
     struct fault fault = {0};
@@ -163,6 +164,14 @@ struct world *world_open_members(const raft_set members[WORLD_NODES])
 {
     struct world *w = world_new(SCRUB_BYTES_PER_S, 100ull * WORLD_MS);
     memcpy(w->members, members, sizeof w->members);
+    world_begin(w, FRAME_BYTES_USUAL, 0, equal_disks);
+    return w;
+}
+
+struct world *world_open_window(uint64_t window_bytes)
+{
+    struct world *w = world_new(SCRUB_BYTES_PER_S, 100ull * WORLD_MS);
+    w->window_bytes = window_bytes;
     world_begin(w, FRAME_BYTES_USUAL, 0, equal_disks);
     return w;
 }

@@ -42,6 +42,7 @@ struct world {
     raft_set members[WORLD_NODES]; /* What each configuration file lists; 0: all nodes. */
     uint32_t levels[WORLD_NODES];  /* The newest feature level of each node; 0: LEVEL_NEWEST. */
     uint64_t segment_bytes[WORLD_NODES]; /* 0: SEGMENT_BYTES_MIN. */
+    uint64_t window_bytes; /* 0: WRITE_WINDOW_BYTES. */
     uint64_t scrub_bytes_per_s;
     uint64_t scrub_every_ns;
     uint64_t now_ns;
@@ -95,6 +96,9 @@ struct world *world_open_members(const raft_set members[WORLD_NODES]);
 
 /* The same, with the newest feature level that each node knows. */
 struct world *world_open_levels(const uint32_t levels[WORLD_NODES]);
+
+/* The same, with another window of writes. */
+struct world *world_open_window(uint64_t window_bytes);
 
 /* The same, with a rate of scrubbing, and the time from one pass to the next. */
 struct world *

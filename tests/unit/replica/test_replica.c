@@ -437,6 +437,24 @@ static void client_that_is_faster_than_the_log_gets_busy(void **state)
     world_close(w);
 }
 
+static void entries_that_wait_for_a_disk_are_written_within_a_small_window(void **state)
+{
+    (void)state;
+    struct world *w = world_open_window(ENTRY_BYTES_MAX);
+    uint32_t leader = world_wait_leader(w);
+    uint32_t follower = (leader + 1) % WORLD_NODES;
+    w->disk[follower].held = true;
+    for (uint64_t k = 0; k < 5; k++) {
+        world_send_record(w, leader, k, RECORD_BYTES_MAX);
+        world_run(w, 50);
+    }
+    w->disk[follower].held = false;
+    world_run(w, 100);
+    assert_int_equal(w->answer_count, 5);
+    assert_int_equal(raft_durable_index(replica_raft(w->replica[follower])), world_commit_index(w, leader));
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -454,6 +472,7 @@ int main(void)
         cmocka_unit_test(log_wraps_under_retention_and_old_offsets_are_trimmed),
         cmocka_unit_test(full_log_refuses_and_still_serves_reads),
         cmocka_unit_test(client_that_is_faster_than_the_log_gets_busy),
+        cmocka_unit_test(entries_that_wait_for_a_disk_are_written_within_a_small_window),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
