@@ -24,7 +24,7 @@ static const char *const common_states[] = {
     "fetched_at_tail", "fetched_from_chosen", "fetches_paused", "fetched_in_batch",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs", "read_blocks",
-    "locks_acquired", "locks_broken", "batches", "batches_unsupported", "clocks_outvoted",
+    "batches", "batches_unsupported", "clocks_outvoted",
     "times_stood", "sessions_saved_early", "fetched_from_spare", "commits_requested", NULL,
 };
 /* clang-format on */

@@ -111,3 +111,20 @@ uint32_t locking_poll(struct sim *sim, struct sim_program *program)
     }
     return work;
 }
+
+/* A herd could evict the sessions of the lock, which ends it. */
+static void prepare(struct sim_swarm *swarm, struct prng *prng)
+{
+    (void)prng;
+    swarm->lock_ppm = 700000;
+    swarm->herd_ppm = 0;
+    swarm->client_count += swarm->client_count == 1;
+}
+
+const struct sim_fault lock_fault = {
+    .flag = "--lock",
+    .help = "programs contend for a lock, each with its own lease",
+    .percent = 20,
+    .prepare = prepare,
+    .states = (const char *const[]){"locks_acquired", "locks_broken", NULL},
+};

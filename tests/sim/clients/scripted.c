@@ -170,6 +170,12 @@ static void read_send(struct sim *sim, uint32_t number)
     };
 }
 
+void scripted_read(struct sim *sim, uint32_t target, uint64_t offset)
+{
+    struct wire_frame frame = {.header.kind = WIRE_READ, .read.offset = offset};
+    scripted_send(sim, 0, sim->clients[0].plain, &frame, target);
+}
+
 void operator_send_to_all(struct sim *sim, struct wire_frame frame)
 {
     scripted_send(sim, 0, sim->clients[0].plain, &frame, sim->swarm.node_count);

@@ -27,6 +27,7 @@ const struct sim_fault *const sim_faults[FAULT_KINDS] = {
     [FAULT_LINKS] = &links_fault,
     [FAULT_WINDOW] = &window_fault,
     [FAULT_KEYS] = &keys_fault,
+    [FAULT_LOCK] = &lock_fault,
     [FAULT_COMMANDS] = &commands_fault,
     [FAULT_LIBRARY] = &library_fault,
 };

@@ -44,6 +44,7 @@ enum sim_fault_kind {
     FAULT_LINKS,
     FAULT_WINDOW,
     FAULT_KEYS,
+    FAULT_LOCK,
     FAULT_COMMANDS,
     FAULT_LIBRARY,
     FAULT_KINDS
@@ -82,7 +83,7 @@ struct sim_fault {
 extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_fault, freeze_fault,
     programs_fault, storm_fault, slow_clock_fault, trim_fault, behind_fault, mistakes_fault,
     members_fault, decay_fault, tear_fault, rot_fault, rollback_fault, age_fault, full_fault,
-    quota_fault, minority_fault, links_fault, window_fault, keys_fault, commands_fault,
+    quota_fault, minority_fault, links_fault, window_fault, keys_fault, lock_fault, commands_fault,
     library_fault;
 
 /* faults.c */

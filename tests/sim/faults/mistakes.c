@@ -95,7 +95,8 @@ static void take_copy(struct sim *sim)
         kind = SIM_OLD_FOUNDER;
         number = set_first(voters) - 1u;
     }
-    if (kind == SIM_NEW_LOG && draw(sim, 4) > 0) {
+    bool has_early_entries = sim->committed[sim->applied_index].start_position == 0;
+    if (kind == SIM_NEW_LOG && draw(sim, has_early_entries ? 4 : 16) > 0) {
         return; /* The other kinds are not always possible. */
     }
     if (kind == SIM_NEW_LOG) {
@@ -245,8 +246,8 @@ static void settle(struct sim *sim)
 static const char *const states[] = {
     "new_logs", "old_machines", "old_founders", "test_beds", "test_bed_clients", "strays_led",
     "strays_superseded", "stray_claims", "programs_misled", "discards_refused", "mended",
-    "promotions", "removals", "replacements", "snapshots_installed", "locks_acquired",
-    "locks_broken", NULL,
+    "promotions", "removals", "replacements", "snapshots_installed",
+    NULL,
 };
 /* clang-format on */
 

@@ -163,7 +163,8 @@ static void entry_rot(struct sim *sim, uint32_t number, uint64_t index, enum rot
     uint64_t page = prng_below(&sim->random_chaos, entry->pages) * PAGE_BYTES;
     switch (kind) {
     case ROT_PAGE:
-        flip(sim, disk, page_mark_rotten(disk, first + page), PAGE_BYTES);
+        /* Most entries fill only the beginning of a page. */
+        flip(sim, disk, page_mark_rotten(disk, first + page), PAGE_BYTES >> sim->events % 4);
         return;
     case ROT_ENTRY:
         entry_zero(disk, index);
@@ -207,18 +208,43 @@ bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped)
     node->rotted = true;
     sim->totals->covers.rot_serving++;
     SIM_TRACE(sim, "node %u: entry %lu is corrupted, kind %d", number + 1, index, (int)kind);
+    const uint8_t *entry =
+        node->disk.image + offset_of(&node->disk, node->disk.entries[index].position);
+    if (prng_below(&sim->random_mode, 2) == 0) { /* A reader may come before the scrubber. */
+        scripted_read(sim, number, entry_header_of(entry)->first_offset);
+    }
     entry_rot(sim, number, index, kind);
     return true;
 }
 
 /* An only voter could not start with a damaged log. */
+static bool rot_any_entry(struct sim *sim, uint32_t number)
+{
+    return members_include(sim, number) && members_allow_quorum(sim, ~(1ull << number)) &&
+           rot_entry(sim, number, prng_next(&sim->random_chaos));
+}
+
 static void act(struct sim *sim)
 {
     uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
-    if (members_include(sim, number) && members_allow_quorum(sim, ~(1ull << number)) &&
-        rot_entry(sim, number, prng_next(&sim->random_chaos)) &&
-        sim_happens(&sim->random_mode, ROT_CRASH_PPM)) {
+    if (rot_any_entry(sim, number) && sim_happens(&sim->random_mode, ROT_CRASH_PPM)) {
         node_crash(sim, number, sim->swarm.heartbeat_ns);
+    }
+}
+
+/* With --power, the last fault is a power cut while a damaged leader writes several entries. Its
+ * repair then meets an interrupted write, which no other node may have. */
+static void watch(struct sim *sim)
+{
+    if (!sim_has(sim, FAULT_POWER) || sim->events < sim->swarm.fault_events / 4 * 3) {
+        return;
+    }
+    uint32_t leader = sim_newest_leader(sim, SIM_NODES_MAX);
+    if (leader < SIM_NODES_MAX &&
+        sim->nodes[leader].last_index > sim->nodes[leader].promised_index + 1 &&
+        rot_any_entry(sim, leader)) {
+        power_fault.act(sim);
+        sim->swarm.fault_events = sim->events;
     }
 }
 
@@ -288,6 +314,7 @@ const struct sim_fault rot_fault = {
     .weight_max = 400,
     .prepare = prepare,
     .act = act,
+    .watch = watch,
     .verify = verify,
     .states = states,
 };
