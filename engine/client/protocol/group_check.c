@@ -4,7 +4,7 @@
 #include "engine/client/protocol/client_internal.h"
 #include "engine/config/config.h"
 
-#define RENEWAL_NS (GROUPS_VALID_NS / 2)
+#define GROUPS_RENEWAL_NS (GROUPS_VALID_NS / 2)
 
 _Static_assert(GROUPS_MAX <= 64, "each number has a bit");
 
@@ -136,7 +136,7 @@ static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
     }
     if ((is_majority || is_over) && holds && check->confirmed_ns != check->round_ns) {
         check->confirmed_ns = check->round_ns;
-        check->was_slow = now_ns - check->round_ns >= RENEWAL_NS;
+        check->was_slow = now_ns - check->round_ns >= GROUPS_RENEWAL_NS;
     }
     check->is_refused =
         !holds && is_over && tally->node_count > 0 && (is_majority || !check->was_confirmed);
@@ -172,7 +172,7 @@ static bool apply_expiry(struct group_check *check, uint64_t now_ns)
 static bool needs_renewal(const struct group_check *check, uint64_t now_ns)
 {
     return check->confirmed_ns == check->round_ns && check->again_ns == UINT64_MAX &&
-           now_ns >= check->round_ns + RENEWAL_NS;
+           now_ns >= check->round_ns + GROUPS_RENEWAL_NS;
 }
 
 uint32_t group_check_poll(struct group_check *check, uint64_t now_ns)

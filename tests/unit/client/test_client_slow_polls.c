@@ -247,19 +247,25 @@ static void deadline_of_a_reader_ignores_the_other_readers(void **state)
     assert_int_equal(deadlines_ns[1], deadlines_ns[0] + 1);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(client_by_key_works_at_any_gap_between_polls),
-        CASE(client_by_key_keeps_its_lock_with_twenty_polls_in_a_lease),
-        CASE(wrong_number_of_groups_is_refused_despite_seldom_polls),
-        CASE(late_confirmation_covers_no_newer_record),
-        CASE(late_confirmation_covers_no_newer_reader_or_request),
-        CASE(many_tails_get_a_record_in_a_slow_loop),
-        CASE(more_tails_than_the_port_has_frames_get_a_record),
-        CASE(deadline_of_a_reader_ignores_the_other_readers),
+        cmocka_unit_test_setup_teardown(client_by_key_works_at_any_gap_between_polls, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(client_by_key_keeps_its_lock_with_twenty_polls_in_a_lease,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(wrong_number_of_groups_is_refused_despite_seldom_polls,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(late_confirmation_covers_no_newer_record, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(late_confirmation_covers_no_newer_reader_or_request,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(many_tails_get_a_record_in_a_slow_loop, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(more_tails_than_the_port_has_frames_get_a_record,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(deadline_of_a_reader_ignores_the_other_readers, open_world,
+                                        close_world),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
