@@ -73,6 +73,7 @@ struct client_path {
     struct path_size size;
     uint32_t part_bytes;    /* See client_request_bytes(). */
     uint32_t small_replies; /* Since the doubt began. */
+    uint32_t base_polls;    /* With an older node: further polls that keep the base size. */
     bool is_doubted;
     uint64_t next_doubt_ns; /* Earlier doubts are ignored. */
 };

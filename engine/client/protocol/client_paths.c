@@ -9,6 +9,10 @@
  */
 #include "engine/client/protocol/client_internal.h"
 
+/* With an older node the base size lasts for a time, and then for so many polls that use it. The
+ * time alone could pass before a client that polls seldom has sent one small frame. */
+#define BASE_POLLS 16u
+
 static void note_size(struct client_path *path)
 {
     path->part_bytes = wire_request_bytes(path->size.current_bytes);
@@ -56,6 +60,9 @@ __attribute__((cold)) static void try_larger(struct client *client, uint32_t slo
     if (client->versions[slot].is_current) {
         send_probe(client, slot, path_size_next_probe(&client->paths[slot].size, now_ns));
         client_flush(client);
+    } else if (client->paths[slot].base_polls > 0) {
+        client->paths[slot].base_polls--;
+        client->paths[slot].size.next_probe_ns = now_ns + 1;
     } else if (client->versions[slot].is_known) {
         client_reset_path(client, slot);
     }
@@ -85,6 +92,7 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
         send_pairs(client, slot, 1);
     } else if (client->versions[slot].is_known) {
         begin_at(path, ENTRY_FRAME_BYTES_MIN, now_ns + PATH_PROBE_MAX_NS);
+        path->base_polls = BASE_POLLS;
         client->counters.frames_shrunk++;
     }
 }

@@ -4,6 +4,7 @@
  * the program's clock advances by the whole gap.
  */
 #include "engine/base/clock.h"
+#include "engine/base/level.h"
 #include "engine/client/thole_embed.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
@@ -23,6 +24,7 @@ static struct fixture {
     uint64_t now_ns;
     uint64_t gap_ns;
     uint32_t port_frames;         /* Further frames to the client are lost. */
+    uint32_t path_bytes;          /* So are larger ones. */
     bool loses_stats;             /* No further round confirms the number of groups. */
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
@@ -45,14 +47,17 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
         f.sent[data[KIND_OFFSET]]++;
         return f.loses_stats && data[KIND_OFFSET] == WIRE_STATS;
     }
-    return nic_address_equal(to, f.port->nic.self) && f.port->head - f.port->tail >= f.port_frames;
+    return nic_address_equal(to, f.port->nic.self) &&
+           (f.port->head - f.port->tail >= f.port_frames ||
+            f.port->frames[f.port->head % LOOP_FRAMES_MAX].bytes > f.path_bytes);
 }
 
+/* `*state`: the feature levels of the nodes, or NULL. */
 static int open_world(void **state)
 {
-    (void)state;
-    f = (struct fixture){.now_ns = CLOCK_NS_PER_S, .port_frames = LOOP_FRAMES_MAX};
-    f.world = world_open(FRAME_BYTES_USUAL, 0);
+    f = (struct fixture){
+        .now_ns = CLOCK_NS_PER_S, .port_frames = LOOP_FRAMES_MAX, .path_bytes = FRAME_BYTES_USUAL};
+    f.world = *state != NULL ? world_open_levels(*state) : world_open(FRAME_BYTES_USUAL, 0);
     (void)world_wait_leader(f.world);
     f.port = &f.world->net.ports[WORLD_NODES];
     f.world->net.lose = lose;
@@ -247,8 +252,25 @@ static void deadline_of_a_reader_ignores_the_other_readers(void **state)
     assert_int_equal(deadlines_ns[1], deadlines_ns[0] + 1);
 }
 
+/* ---- Older nodes. ---- */
+
+static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void **state)
+{
+    (void)state;
+    static const uint8_t record[3 * FRAME_BYTES_USUAL];
+    open_client(0, SELDOM_MS);
+    assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
+    poll_times(POLLS);
+    assert_int_equal(f.committed, 1);
+    f.path_bytes = ENTRY_FRAME_BYTES_MIN;
+    struct thole_reader *tail = open_tail();
+    poll_times(POLLS);
+    assert_int_equal(next_record(tail), 1);
+}
+
 int main(void)
 {
+    static uint32_t older[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(client_by_key_works_at_any_gap_between_polls, open_world,
                                         close_world),
@@ -266,6 +288,9 @@ int main(void)
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(deadline_of_a_reader_ignores_the_other_readers, open_world,
                                         close_world),
+        cmocka_unit_test_prestate_setup_teardown(
+            reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls, open_world,
+            close_world, older),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
