@@ -45,6 +45,8 @@ cluster_tests = [
 cluster_with_threads = [
   'bench', 'disk', 'hosts', 'keys', 'messages', 'node_groups', 'ports', 'processes', 'start', 'wire',
 ]
+# Their subject is Python code or the plain library, which no sanitizer sees.
+cluster_unsanitized = ['history', 'interrupts', 'library', 'python']
 # Their cases take longest, so they start first.
 cluster_slowest = ['changes', 'faults', 'hang', 'partitions']
 foreach name : cluster_tests
@@ -52,7 +54,8 @@ foreach name : cluster_tests
     'cluster_' + name: {
       'file': cluster_files[name],
       'depends': [storm, example_kv, name == 'library' ? installed_targets : []],
-      'suite': ['default', 'asan'] + (name in cluster_with_threads ? ['tsan'] : []),
+      'suite': ['default'] + (name in cluster_unsanitized ? [] : ['asan'])
+        + (name in cluster_with_threads ? ['tsan'] : []),
       'priority': name in cluster_slowest ? 20 : 10,
     },
   }
@@ -89,14 +92,29 @@ python_tests += {
   },
 }
 
-# Some of them once more, with more rounds and records.
-foreach name, part : {
-  'faults': 'faults', 'kv': 'faults', 'lock': 'faults', 'partitions': 'faults',
+# Variants repeat the cases that their arguments change. `restarts` and `random_faults` mix most faults of
+# their files.
+leader_killed = 'Death.test_a_leader_killed_under_load_loses_nothing'
+all_killed = 'Death.test_all_killed_at_once_under_load_come_back_with_everything'
+restarts = 'Death.test_restarts_in_any_order_under_load_lose_nothing'
+leader_cut_off = 'Cut.test_a_leader_cut_off_with_a_client_takes_nothing_and_serves_nothing_old'
+leader_wakes_up = 'Cut.test_a_leader_that_wakes_up_cut_off_serves_nothing_old'
+random_faults = 'Weather.test_everything_at_random_loses_and_doubles_nothing'
+
+# With more rounds and records.
+foreach name, cases : {
+  'faults': [restarts, 'Absence'],
+  'kv': [
+    'KeyValue.test_each_copy_reads_the_latest_write_of_any_copy_while_leaders_die',
+    'KeyValue.test_increments_count_once_although_applications_and_nodes_are_killed',
+  ],
+  'lock': ['Command.test_contenders_count_without_a_gap_while_the_leader_is_killed', 'Leases'],
+  'partitions': [leader_cut_off, leader_wakes_up, 'Flap', random_faults],
 }
   python_tests += {
     'cluster_' + name + '_long': {
-      'file': cluster_files[name], 'args': ['--long'], 'depends': [example_kv],
-      'suite': [part, 'variant'], 'timeout': 900, 'priority': 30,
+      'file': cluster_files[name], 'args': cases + ['--long'], 'depends': [example_kv],
+      'suite': ['faults', 'variant'], 'timeout': 900, 'priority': 30,
     },
   }
 endforeach
@@ -109,10 +127,12 @@ python_tests += {
 }
 # And with nodes on ports of their own.
 foreach port : ['af_packet', 'af_xdp']
-  foreach name : ['faults', 'partitions']
+  foreach name, cases : {
+    'faults': [leader_killed, restarts, 'Stillness', 'Absence'], 'partitions': [leader_wakes_up, 'Flap', 'Weather'],
+  }
     python_tests += {
       'cluster_' + name + '_' + port: {
-        'file': cluster_files[name], 'args': ['--net', port + ':eth0'],
+        'file': cluster_files[name], 'args': cases + ['--net', port + ':eth0'],
         'suite': ['network', 'variant'], 'priority': 20,
       },
     }
@@ -120,15 +140,15 @@ foreach port : ['af_packet', 'af_xdp']
 endforeach
 # And with two groups in each node. A row has the name, the file, further arguments and the suites.
 foreach one : [
-  ['faults_groups', 'faults', ['Death'], ['faults', 'tsan']],
-  ['partitions_groups', 'partitions', ['Cut', 'Weather'], ['faults', 'tsan']],
+  ['faults_groups', 'faults', [leader_killed, all_killed, restarts], ['faults', 'tsan']],
+  ['partitions_groups', 'partitions', [leader_cut_off, leader_wakes_up, 'Weather'], ['faults', 'tsan']],
   ['changes_groups', 'changes', ['LifeOfACluster'], ['faults', 'tsan']],
   ['hosts_groups', 'hosts', ['-k', 'test_a_node_that_moves'], ['faults', 'tsan']],
   ['lag_groups', 'lag', ['-k', 'until_it_keeps_up'], ['faults']],
-  ['faults_groups_af_packet', 'faults', ['Death', '--net', 'af_packet:eth0'], ['network']],
-  ['faults_groups_af_xdp', 'faults', ['Death', '--net', 'af_xdp:eth0'], ['network']],
-  ['partitions_groups_af_packet', 'partitions', ['Cut', '--net', 'af_packet:eth0'], ['network']],
-  ['partitions_groups_af_xdp', 'partitions', ['Cut', '--net', 'af_xdp:eth0'], ['network']],
+  ['faults_groups_af_packet', 'faults', [all_killed, restarts, '--net', 'af_packet:eth0'], ['network']],
+  ['faults_groups_af_xdp', 'faults', [all_killed, restarts, '--net', 'af_xdp:eth0'], ['network']],
+  ['partitions_groups_af_packet', 'partitions', [leader_cut_off, '--net', 'af_packet:eth0'], ['network']],
+  ['partitions_groups_af_xdp', 'partitions', [leader_cut_off, '--net', 'af_xdp:eth0'], ['network']],
   ['changes_groups_af_packet', 'changes', ['LifeOfACluster', '--net', 'af_packet:eth0'], ['network']],
   ['changes_groups_af_xdp', 'changes', ['LifeOfACluster', '--net', 'af_xdp:eth0'], ['network']],
 ]

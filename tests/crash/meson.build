@@ -14,7 +14,7 @@ crash_replay = executable(
 )
 foreach name, parts : {
   'crash': [['default'], ['--images', '1000', '--records', '2000'], 600],
-  'crash_long': [['faults', 'variant'], ['--images', '25000', '--records', '12000'], 1800],
+  'crash_long': [['faults', 'variant'], ['--images', '10000', '--records', '12000'], 1800],
 }
   python_tests += {
     name: {

@@ -68,7 +68,7 @@ PARTS = {
     "lint": Part(
         "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
     "commands": Part("slow cases of the commands and of the benchmark, and the quick start"),
-    "faults": Part("long runs of clusters with faults, and 100,000 images of power cuts"),
+    "faults": Part("long runs of clusters with faults, and 40,000 images of power cuts"),
     "network": Part("every port and the lab, with faults; most cases skip without root"),
     "measure": Part("the tools that measure, under real loads"),
     "key_cost": Part("the measurements with and without keys"),

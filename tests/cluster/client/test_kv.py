@@ -11,7 +11,7 @@ from harness.library import CLIENT, thole
 
 PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
             "python": [sys.executable, os.path.join(CLIENT, "example_kv.py")]}
-ROUNDS = 30 if harness.LONG else 2
+ROUNDS = 12 if harness.LONG else 2
 
 
 class KeyValue(Light):

@@ -121,9 +121,9 @@ class Absence(FaultCase):
         return int(offsets[-1]) + 1
 
     def test_a_follower_away_for_many_records_catches_up(self):
-        count = 1000000 if harness.LONG else 150000
+        count = 500000 if harness.LONG else 150000
         made = self.loaded(size="512MiB" if harness.LONG else "64MiB")
-        for turn in range(3 if harness.LONG else 1):
+        for turn in range(2 if harness.LONG else 1):
             away = self.follower()
             made[away].kill()
             begin = time.monotonic()

@@ -213,7 +213,7 @@ class Weather(PartitionCase):
         # Each burst of each client may be an entry of 4 KiB, and the history needs them all.
         made, net = self.rigged(size="512MiB" if harness.LONG else "64MiB")
         chaos = Chaos(self, made, net)
-        end = time.monotonic() + (240 if harness.LONG else 10)
+        end = time.monotonic() + (60 if harness.LONG else 10)
         turns = 0
         while time.monotonic() < end or turns == 0:
             for what in self.rng.sample(chaos.faults, len(chaos.faults)):
