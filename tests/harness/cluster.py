@@ -213,8 +213,11 @@ class Cluster:
             node.format()
 
     def start(self):
+        """All at once: a new cluster begins at feature level 1 if a node is seconds late."""
         for node in self.nodes:
-            node.start()
+            node.start(waits=False)
+        for node in self.nodes:
+            node.wait_serving()
 
     def stop(self, full=False):
         """Stop all of a healthy cluster, or of a full one; their logs are equal then. The leader

@@ -40,8 +40,10 @@ class Files(Light):
         shared = made.path
         for number, path in paths.items():
             made.path = path
-            made[number].start()
+            made[number].start(waits=False)
         made.path = shared
+        for number in paths:
+            made[number].wait_serving()
 
     def append(self, made, path, *more):
         done = thole("append", "-c", path, *more, input="line\n", cwd=made.folder)
