@@ -1,6 +1,6 @@
 # The suites of a test say where tests/run.sh runs it: tests/runner/parts.py. Most are the name of a
-# part. `unit` runs with sanitizers by default, and with both compilers in the part `compilers`.
-# `heavy_unit` is the same, but runs with gcc by default, and with sanitizers only in their part.
+# part. `unit` runs with gcc by default, with sanitizers in `ci`, and with plain clang in `compilers`.
+# `heavy_unit` is the same, but runs with sanitizers only in their part.
 # `asan` and `tsan` run in the part `sanitizers`. Tests of higher priority start first.
 python = find_program('python3')
 

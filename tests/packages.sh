@@ -26,7 +26,7 @@ packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
 
 # What each part of tests/run.sh needs beside the first two groups.
 packages_clang=(clang libclang-rt-dev lld)
-packages_processes=(dpdk e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
+packages_processes=(e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
 packages_part_default=("${packages_processes[@]}" patch python3-dissononce)
 packages_part_ci=("${packages_clang[@]}" "${packages_part_default[@]}" valgrind)
 packages_part_lint=(
@@ -35,7 +35,7 @@ packages_part_lint=(
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}" xfsprogs)
 packages_part_network=("${packages_processes[@]}" ethtool)
-packages_part_measure=("${packages_processes[@]}" dpdk-dev fio valgrind)
+packages_part_measure=("${packages_processes[@]}" dpdk dpdk-dev fio valgrind)
 packages_part_key_cost=("${packages_processes[@]}")
 packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
 packages_part_tools=(

@@ -41,6 +41,12 @@ cluster_tests = [
   'recover', 'resize', 'retention', 'routes', 'scrub', 'sessions', 'spread', 'start', 'storm', 'strays', 'times',
   'tunnels', 'wire',
 ]
+# These run loads, wait for faults or change members, so they begin with `ci`. A mark keeps single cases in `default`.
+cluster_in_ci = [
+  'addresses', 'bench', 'change_refusals', 'devices', 'disk', 'ethernet', 'faults', 'full', 'group_commands', 'hang',
+  'hosts', 'identity', 'interrupts', 'joining', 'kv', 'lab', 'machine_died', 'members', 'mend', 'partitions',
+  'recover', 'scrub', 'storm',
+]
 # Between them, these start every thread that a node has.
 cluster_with_threads = [
   'bench', 'disk', 'hosts', 'keys', 'messages', 'node_groups', 'ports', 'processes', 'start', 'wire',
@@ -54,7 +60,7 @@ foreach name : cluster_tests
     'cluster_' + name: {
       'file': cluster_files[name],
       'depends': [storm, example_kv, name == 'library' ? installed_targets : []],
-      'suite': ['default'] + (name in cluster_unsanitized ? [] : ['asan'])
+      'suite': [name in cluster_in_ci ? 'ci' : 'default'] + (name in cluster_unsanitized ? [] : ['asan'])
         + (name in cluster_with_threads ? ['tsan'] : []),
       'priority': name in cluster_slowest ? 20 : 10,
     },

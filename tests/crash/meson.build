@@ -13,7 +13,7 @@ crash_replay = executable(
   include_directories: root, dependencies: [storage, models], override_options: gnu11,
 )
 foreach name, parts : {
-  'crash': [['default'], ['--images', '1000', '--records', '2000'], 600],
+  'crash': [['ci'], ['--images', '1000', '--records', '2000'], 600],
   'crash_long': [['faults', 'variant'], ['--images', '10000', '--records', '12000'], 1800],
 }
   python_tests += {

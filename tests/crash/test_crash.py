@@ -211,6 +211,7 @@ class Crash(cluster.Case):
 
 
 class Alone(Crash):
+    @harness.part("default")
     def test_one_node_on_a_file_keeps_what_it_acknowledged(self):
         self.check(1, devices=False)
 

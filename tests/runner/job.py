@@ -20,8 +20,8 @@ import types
 
 from . import CPUS, ROOT
 
-PRELOADED = ["base64", "concurrent.futures.thread", "ctypes", "hashlib", "pathlib", "random",
-             "shutil", "socket", "statistics", "subprocess", "tarfile", "unittest"]
+PRELOADED = ["asyncio", "base64", "concurrent.futures.thread", "ctypes", "hashlib", "pathlib",
+             "random", "shutil", "socket", "statistics", "subprocess", "tarfile", "unittest.mock"]
 CANNOT_START = 127
 
 

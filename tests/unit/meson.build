@@ -223,7 +223,7 @@ unit_with_threads = ['base_ring', 'host_watch', 'messages', 'poll_loop']
 
 foreach folder, programs : unit_tests
   foreach name, needs : programs
-    # The default run would have to compile the benchmark and the DPDK ports once more for these.
+    # The part `ci` would have to compile the benchmark and the DPDK ports once more for these.
     is_heavy = folder == 'bench' or name in ['doctor', 'net_card', 'net_netlink']
     test(
       name,

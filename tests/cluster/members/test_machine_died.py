@@ -102,6 +102,7 @@ class Page(changing.Light):
 
 
 class MachineDied(Page):
+    @harness.part("default")
     def test_the_usual_case(self):
         self.begin()
         self.follow("The usual case", [1, 2, 4])

@@ -10,6 +10,7 @@ STILL_S = 10  # Of a leader that is stopped.
 
 
 class Death(FaultCase):
+    @harness.part("default")
     def test_a_leader_killed_under_load_loses_nothing(self):
         made = self.loaded()
         for _ in range(3):

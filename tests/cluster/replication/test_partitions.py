@@ -143,6 +143,7 @@ class OneWay(PartitionCase):
         self.assert_counted("one_way_cut")
         self.finish()
 
+    @harness.part("default")
     def test_a_leader_that_is_only_heard_is_left_for_another(self):
         made, net = self.rigged()
         old = self.leader

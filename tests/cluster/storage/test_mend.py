@@ -57,6 +57,7 @@ class Mending(cluster.Light):
         self.made[2].start()
         self.assert_mended(2)
 
+    @harness.part("default")
     def test_a_flipped_byte_in_the_middle_is_mended_from_the_others(self):
         entry = self.entries[len(self.entries) // 2]
         self.mend_one(lambda log: log.flip(entry["position"] + 200), entry["index"])

@@ -49,6 +49,7 @@ class Bench(Roomy):
     def folders(self, made):
         return [sorted(os.listdir(node.data)) for node in made.nodes]
 
+    @harness.part("default")
     def test_a_closed_loop_is_a_whole_result_beside_its_floor(self):
         made, status = self.healthy()
         found = self.bench(made.path, "--closed", "--clients", "1", "--warmup", "0s")
