@@ -347,6 +347,7 @@ class Load(CommandCase):
         found = self.run_load(has_records, "--size", "64")
         self.assertEqual(found["config"]["outstanding"], 16384)
 
+    @harness.part("ci")
     def test_a_full_log_says_full(self):
         found = self.run_load(lambda found: found["counts"]["refused"]["full"] > 0, *self.FULL,
                               first_ms=400)

@@ -506,6 +506,7 @@ class Result(CommandCase):
             self.assertEqual(found["config"]["nodes"], int(nodes))
             self.assertEqual(found["verify"]["lost"], 0)
 
+    @harness.part("ci")
     def test_the_log_wraps_behind_the_verifier(self):
         def is_more_than_once_around(found):
             return found["verify"]["bytes_read"] > 3 * 20 << 20

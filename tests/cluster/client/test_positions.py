@@ -63,6 +63,7 @@ class Storing(Positions):
         self.assertEqual(self.store(made, "billing", 2), 2)
         self.assertEqual(self.read(made), [b"record"] * 10)  # Positions are no records.
 
+    @harness.part("ci")
     def test_64_positions_survive_a_change_of_leader_a_trim_and_a_restart(self):
         made = self.serving(storage={"size": "16MiB"})
         self.append(made, [LINE] * 100)

@@ -42,6 +42,7 @@ class Reads(Records):
         self.wait_more(made, tail, 100)
         self.check(made, writer, tail)
 
+    @harness.part("ci")
     def test_a_killed_leader_is_followed_and_survived_without_gap_or_repeat(self):
         made, found = self.healthy(size="16MiB", raft=cluster.HASTY)
         of_leader = self.follow(made)

@@ -40,6 +40,7 @@ class Metrics(cluster.Light):
 
 
 class Figures(Metrics):
+    @harness.part("ci")
     def test_each_group_has_its_figures_and_they_follow_a_dead_node(self):
         made, _ = self.healthy(groups=2)
         for group in made.groups:

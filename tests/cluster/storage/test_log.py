@@ -434,6 +434,7 @@ class Trimmed(cluster.Light):
             verdict = run_json("verify", data)
             self.assertEqual(verdict["bad_state_copies"], [])
 
+    @harness.part("ci")
     def test_a_trimmed_log_shows_its_start_and_a_bad_small_state_is_damage(self):
         made = self.cluster(1, size="16MiB", storage="retention = 4MiB\n")
         made.format()
