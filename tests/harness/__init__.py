@@ -18,7 +18,7 @@ import os
 
 from .benchmark import has_records, longer_and_longer, none_was_answered, wait_for_load
 from .case import Case
-from .cases import alone, main, part, take_option, unsanitized
+from .cases import main, part, take_option, unsanitized
 from .crc import crc32c
 from .folders import BUILD, REPOSITORY, import_file, scratch_folder
 from .needs import need_bridge, need_programs, need_root
@@ -33,7 +33,7 @@ THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
 
 __all__ = [
     "BUILD", "Case", "GROUPS", "HERE", "LONG", "NET", "NOBODY", "OWN_MOUNTS", "PATIENCE_S",
-    "PLAIN_USER", "Place", "REPOSITORY", "SEED", "alone", "command_line", "crc32c", "free_ports",
+    "PLAIN_USER", "Place", "REPOSITORY", "SEED", "command_line", "crc32c", "free_ports",
     "has_records", "import_file", "is_running", "longer_and_longer", "main", "need_bridge",
     "need_programs", "need_root", "none_was_answered", "part", "processes_in", "rng",
     "scratch_folder", "take_option", "thole", "thread_names", "thread_states", "together",

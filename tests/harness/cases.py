@@ -24,12 +24,6 @@ def part(name):
     return mark
 
 
-def alone(target):
-    """No other test may run beside this case, or beside the cases of this class."""
-    target.mark_alone = True
-    return target
-
-
 def unsanitized(reason, sanitizer=""):
     """Skip a case, or the cases of a class, in the builds with this sanitizer, or with any."""
     active = os.environ.get("THOLE_SANITIZER", "")
@@ -77,10 +71,9 @@ def describe(tests):
     for test in tests:
         name = case_name(test)
         method = getattr(test, test.id().rsplit(".", 1)[1])
-        marks = {mark: getattr(method, f"mark_{mark}", getattr(test, f"mark_{mark}", None))
-                 for mark in ("part", "alone")}
-        case = cases.setdefault(name, {"name": name, **marks, "members": []})
-        if any(case[mark] != value for mark, value in marks.items()):
+        mark = getattr(method, "mark_part", getattr(test, "mark_part", None))
+        case = cases.setdefault(name, {"name": name, "part": mark, "members": []})
+        if case["part"] != mark:
             sys.exit(f"{name} has a setUpClass(): mark the class, not {full_name(test)}")
         case["members"].append(full_name(test))
     return list(cases.values())

@@ -94,7 +94,7 @@ def list_cases(tests, scratch):
         whole = test.cases[0]
         test.cases = [
             Case(case["name"], suites_after_mark(test.suites, case["part"]),
-                 whole.alone or bool(case["alone"]), case["members"])
+                 whole.alone, case["members"])
             for case in json.loads(listed[0])]
 
 
