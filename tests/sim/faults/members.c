@@ -67,6 +67,7 @@ static void wipe(struct sim *sim, uint32_t number)
     sim->totals->covers.wipes += node->store != 0;
     *lost_index = node->acked_index > *lost_index ? node->acked_index : *lost_index;
     node_kill(sim, number);
+    node->state = SIM_DOWN; /* Also if it has refused to start. */
     node_format(sim, number);
     write_file(sim, number);
 }
@@ -360,8 +361,11 @@ static void require_quiet(struct sim *sim)
         !raft_accepts_configurations(replica_raft(leader->replica))) {
         return;
     }
+    /* A late copy of a request may still begin a transfer. */
+    uint64_t transfers = raft_counters(replica_raft(leader->replica))->transfers_started;
     sim_run_for(sim, QUIET_ELECTIONS * sim->swarm.election_max_ns);
     bool is_changed = count != sim->members.count ||
+ transfers != raft_counters(replica_raft(leader->replica))->transfers_started ||
                       stops != sim->totals->covers.clean_stops + sim->totals->covers.restarts;
     if (!is_changed && (leader->term != term || !leader->leads)) {
         sim_violation(sim, "node %u loses its leadership of term %lu without a fault",
