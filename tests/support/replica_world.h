@@ -42,7 +42,7 @@ struct world {
     raft_set members[WORLD_NODES]; /* What each configuration file lists; 0: all nodes. */
     uint32_t levels[WORLD_NODES];  /* The newest feature level of each node; 0: LEVEL_NEWEST. */
     uint64_t segment_bytes[WORLD_NODES]; /* 0: SEGMENT_BYTES_MIN. */
-    uint64_t window_bytes; /* 0: WRITE_WINDOW_BYTES. */
+    uint64_t window_bytes;               /* 0: WRITE_WINDOW_BYTES. */
     uint64_t scrub_bytes_per_s;
     uint64_t scrub_every_ns;
     uint64_t now_ns;

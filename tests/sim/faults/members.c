@@ -364,9 +364,10 @@ static void require_quiet(struct sim *sim)
     /* A late copy of a request may still begin a transfer. */
     uint64_t transfers = raft_counters(replica_raft(leader->replica))->transfers_started;
     sim_run_for(sim, QUIET_ELECTIONS * sim->swarm.election_max_ns);
-    bool is_changed = count != sim->members.count ||
- transfers != raft_counters(replica_raft(leader->replica))->transfers_started ||
-                      stops != sim->totals->covers.clean_stops + sim->totals->covers.restarts;
+    bool is_changed =
+        count != sim->members.count ||
+        transfers != raft_counters(replica_raft(leader->replica))->transfers_started ||
+        stops != sim->totals->covers.clean_stops + sim->totals->covers.restarts;
     if (!is_changed && (leader->term != term || !leader->leads)) {
         sim_violation(sim, "node %u loses its leadership of term %lu without a fault",
                       leader->disk.node + 1, term);

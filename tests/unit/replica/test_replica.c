@@ -451,7 +451,8 @@ static void entries_that_wait_for_a_disk_are_written_within_a_small_window(void 
     w->disk[follower].held = false;
     world_run(w, 100);
     assert_int_equal(w->answer_count, 5);
-    assert_int_equal(raft_durable_index(replica_raft(w->replica[follower])), world_commit_index(w, leader));
+    assert_int_equal(raft_durable_index(replica_raft(w->replica[follower])),
+                     world_commit_index(w, leader));
     world_close(w);
 }
 
