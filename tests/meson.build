@@ -68,7 +68,7 @@ sim = executable(
 # The suites and the arguments of each run with fixed seeds.
 foreach name, run : {
   'sim': [['default'], '1:120 --json'],
-  'sim_more': [['ci'], '121:480 --json'],
+  'sim_more': [['ci'], '121:480 --covered --json'],
   'sim_harm': [['ci'], '1:1 --harm 13 --json'],
   'sim_latency': [['ci', 'sim'], '1:1 --latency all'],
   'sim_latency_more': [['sim'], '2:2 --latency all'],

@@ -206,7 +206,12 @@ def parse(names):
                         help="only this patch; may be repeated")
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--check", action="store_true", help="only try whether each patch applies")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.rig and options.only:
+        parser.error("--rig and --only exclude each other")
+    if options.seeds < 1:
+        parser.error("--seeds must be at least 1")
+    return options
 
 
 def main():

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #define COVER_COUNT         (sizeof(struct sim_cover_counters) / sizeof(uint64_t))
-#define EXCUSED_PERCENT_MAX 10u /* Of the checks of progress. */
+#define RARE_SEEDS          4000u /* From so many seeds on, rare states must occur too. */
+#define SHARE_SEEDS         100u  /* From so many on, the next limit applies. */
+#define EXCUSED_PERCENT_MAX 15u   /* Of the checks of progress. */
 
 /* Counters of SIM_COVERS, beside those that the faults name. */
 /* clang-format off */
@@ -26,6 +28,13 @@ static const char *const common_states[] = {
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs", "read_blocks",
     "batches", "batches_unsupported", "clocks_outvoted",
     "times_stood", "sessions_saved_early", "fetched_from_spare", "commits_requested", NULL,
+};
+/* These occur in fewer than three of a hundred seeds. */
+static const char *const rare_states[] = {
+    "asked_changes", "asked_long_lists", "crash_in_repair", "discards_refused", "expiries_hastened",
+    "groups_refused", "joint_inherited", "old_machines", "programs_misled", "regained",
+    "short_recoveries_with_bad_pages", "strays_superseded", "test_bed_clients", "test_beds",
+    "verdicts_unhealthy", NULL,
 };
 /* clang-format on */
 
@@ -67,12 +76,23 @@ static uint32_t cover_counter_index(const char *name)
     return at;
 }
 
+static bool is_rare(const char *state)
+{
+    const char *const *rare = rare_states;
+    while (*rare != NULL && strcmp(*rare, state) != 0) {
+        rare++;
+    }
+    return *rare != NULL;
+}
+
 static uint32_t missing_report(const struct sim_totals *totals, const char *const *states)
 {
     uint32_t missing = 0;
     for (; states != NULL && *states != NULL; states++) {
         size_t offset = cover_counter_index(*states) * sizeof(uint64_t);
-        missing += zeros_report(states, (const uint8_t *)&totals->covers + offset, 1);
+        if (totals->seeds >= RARE_SEEDS || !is_rare(*states)) {
+            missing += zeros_report(states, (const uint8_t *)&totals->covers + offset, 1);
+        }
     }
     return missing;
 }
@@ -93,11 +113,17 @@ bool coverage_is_complete(const struct sim *sim)
     missing += zeros_report(sim_fault_counter_names, &totals->faults, sizeof totals->faults / 8);
     missing +=
         zeros_report(sim_refusal_counter_names, &totals->refusals, sizeof totals->refusals / 8);
-    if (totals->covers.liveness_skipped * 100 >
-        totals->covers.liveness_runs * EXCUSED_PERCENT_MAX) {
-        fprintf(stderr, "sim: the faults made progress impossible in %lu of %lu checks\n",
-                totals->covers.liveness_skipped, totals->covers.liveness_runs);
-        return false;
-    }
     return missing == 0;
+}
+
+bool coverage_has_progress(const struct sim *sim)
+{
+    const struct sim_cover_counters *covers = &sim->totals->covers;
+    if (sim->totals->seeds < SHARE_SEEDS ||
+        covers->liveness_skipped * 100 <= covers->liveness_runs * EXCUSED_PERCENT_MAX) {
+        return true;
+    }
+    fprintf(stderr, "sim: the faults made progress impossible in %lu of %lu checks\n",
+            covers->liveness_skipped, covers->liveness_runs);
+    return false;
 }

@@ -90,20 +90,20 @@ static bool option_parse(struct options *options, int count, char **texts, int *
         return false;
     }
     const char *value = texts[(*at)++];
-    if (strcmp(name, "--seeds") == 0) {
+    if (strcmp(name, "--seeds") == 0 && options->count == 0) {
         return number_parse(value, ':', &options->first, &rest) &&
                number_parse(rest + 1, '\0', &options->count, &rest);
     }
-    if (strcmp(name, "--seed") == 0) {
+    if (strcmp(name, "--seed") == 0 && options->count == 0) {
         options->count = 1;
         options->trace = true;
         return number_parse(value, '\0', &options->first, &rest);
     }
-    if (strcmp(name, "--latency") == 0) {
+    if (strcmp(name, "--latency") == 0 && options->latency == NULL) {
         options->latency = value;
         return latency_find(options, 0) < latency_event_count();
     }
-    if (strcmp(name, "--harm") == 0) {
+    if (strcmp(name, "--harm") == 0 && options->stride == 0) {
         return number_parse(value, '\0', &options->stride, &rest) && options->stride > 0 &&
                options->stride <= UINT32_MAX;
     }
@@ -201,8 +201,10 @@ int main(int count, char **texts)
     struct options options = {0};
     int at = 1;
     while (at < count) {
+        const char *name = texts[at];
         if (!option_parse(&options, count, texts, &at)) {
-            fprintf(stderr, "sim: `%s` is wrong or incomplete; see --help\n", texts[at - 1]);
+            fprintf(stderr, "sim: `%s` is unknown or repeated, or its value is wrong; see --help\n",
+                    name);
             return 2;
         }
     }
@@ -241,5 +243,5 @@ int main(int count, char **texts)
     }
     fflush(stdout);
     bool covered = !options.covered || coverage_is_complete(&sim);
-    return totals.violations == 0 && covered ? 0 : 1;
+    return totals.violations == 0 && covered && coverage_has_progress(&sim) ? 0 : 1;
 }

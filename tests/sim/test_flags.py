@@ -41,7 +41,7 @@ class Flags(unittest.TestCase):
 
     def test_flag_that_would_have_no_effect_is_refused(self):
         for words in ["--harm 13 --rot", "--rot --latency all", "--harm 13 --latency all",
-                      "--latency all --covered", "--rott", "--seeds 1:-1", "--events-max"]:
+                      "--latency all --covered", "--rott", "--seeds 2:1", "--events-max -1"]:
             with self.subTest(words):
                 self.assertEqual(sim("--seeds", "1:1", *words.split()).returncode, 2)
 

@@ -223,19 +223,26 @@ static bool is_lost(const struct sim *sim, uint64_t index)
     return is_corrupt;
 }
 
-bool liveness_lacks_entry(const struct sim *sim)
+uint64_t liveness_lost_index(const struct sim *sim)
 {
-    for (uint64_t index = 1; index <= sim->commit_index; index++) {
-        if (is_lost(sim, index)) {
-            return true;
-        }
+    uint64_t index = sim->commit_index;
+    while (index > 0 && !is_lost(sim, index)) {
+        index--;
     }
-    return false;
+    return index;
 }
 
 bool liveness_is_possible(const struct sim *sim)
 {
-    return quorum_is_possible(sim, false) && !liveness_lacks_entry(sim);
+    uint64_t lost_index = liveness_lost_index(sim);
+    uint64_t past_loss = 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        bool is_past = node->state == SIM_UP && node->commit_index >= lost_index;
+        past_loss |= (uint64_t)(is_past && is_able(sim, i, false)) << i;
+    }
+    return quorum_is_possible(sim, false) &&
+           (lost_index == 0 || members_allow_quorum(sim, past_loss));
 }
 
 static void liveness_fail(struct sim *sim)
@@ -302,6 +309,7 @@ void liveness_prove(struct sim *sim)
     struct sim_client *client = &sim->clients[0];
     uint64_t first_probe = client->next_sequence;
     bool full = false;
+    bool has_answer = false;
     sim->is_live = false;
     sim->totals->covers.liveness_runs++;
     for (uint32_t i = 0; i < swarm->client_count; i++) {
@@ -316,22 +324,24 @@ void liveness_prove(struct sim *sim)
         /* Without retention `full` is a correct reply. */
         full = full ||
                (swarm->retention_bytes == 0 && sim->totals->replies[WIRE_FULL] > sim->full_before);
-        for (uint64_t i = first_probe; i < client->next_sequence; i++) {
+        for (uint64_t i = first_probe; i < client->next_sequence && !has_answer; i++) {
             const struct sim_record *record = ledger_record(sim, ledger_stream(sim, 0, i), i);
-            bool answered =
+            has_answer =
                 record->reply == SIM_REPLY_OK || (full && record->reply == SIM_REPLY_REFUSED);
-            bool is_joint = sim->members.applied.core.outgoing != 0;
-            if (answered && (full || (all_programs_are_settled(sim) && !is_joint)) &&
-                all_have(sim, sim->commit_index)) {
-                sim->is_live = true;
-                return;
-            }
+        }
+        bool is_joint = sim->members.applied.core.outgoing != 0;
+        if (has_answer && (full || (all_programs_are_settled(sim) && !is_joint)) &&
+            all_have(sim, sim->commit_index)) {
+            sim->is_live = true;
+            return;
         }
         if (running_count(sim) > 0 && sim->commit_index > 0 && !quorum_is_possible(sim, false)) {
             break;
         }
     }
-    if (liveness_is_possible(sim) && !log_is_full(sim)) {
+    /* A reader or a node may wait for a lost entry, but the others must still commit. */
+    bool waits_for_loss = has_answer && liveness_lost_index(sim) != 0;
+    if (liveness_is_possible(sim) && !log_is_full(sim) && !waits_for_loss) {
         liveness_fail(sim);
     }
     sim->totals->covers.liveness_skipped++;

@@ -321,6 +321,9 @@ static const struct sim_request_kind *draw_kind(struct sim *sim)
     };
     bool keeps_members = sim->swarm.founder_count == 0;
     uint64_t count = sizeof kinds / sizeof kinds[0] - keeps_members;
+    if (sim->members.applied.core.learners != 0 && commands_draw(sim, 3) == 0) {
+        return &kinds[count - 1]; /* Otherwise members.c nearly always promotes it first. */
+    }
     /* A list needs many positions to have several pages. */
     return &kinds[commands_draw(sim, 4) == 0 ? 0 : commands_draw(sim, count)];
 }

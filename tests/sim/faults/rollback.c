@@ -265,18 +265,40 @@ bool rollback_excludes(const struct sim *sim, uint32_t number)
     return false;
 }
 
-/* An operator restarts the node once a leader can readmit it. */
-static void settle(struct sim *sim)
+/* An operator restarts the node, so that a leader readmits it. */
+static void restart(struct sim *sim, uint32_t elections_max)
 {
-    if (sim->rolled_back == 0) {
-        return;
-    }
-    sim_run_for(sim, SETTLE_ELECTIONS * sim->swarm.election_max_ns);
     if (sim->nodes[copy.number].state == SIM_UP) {
         node_crash(sim, copy.number, sim->swarm.election_min_ns);
     }
-    for (uint32_t i = 0; i < SETTLE_ELECTIONS && rollback_excludes(sim, copy.number); i++) {
+    for (uint32_t i = 0; i < elections_max && rollback_excludes(sim, copy.number); i++) {
         sim_run_for(sim, sim->swarm.election_max_ns);
+    }
+}
+
+static void settle(struct sim *sim)
+{
+    if (sim->rolled_back != 0) {
+        sim_run_for(sim, SETTLE_ELECTIONS * sim->swarm.election_max_ns);
+        restart(sim, SETTLE_ELECTIONS);
+    }
+}
+
+static bool awaits_readmission(const struct sim *sim)
+{
+    return sim->is_live && sim_node_keeps_up(sim, copy.number) &&
+           rollback_excludes(sim, copy.number);
+}
+
+/* The first restart may have met no leader. */
+static void verify(struct sim *sim)
+{
+    if (awaits_readmission(sim)) {
+        restart(sim, NOTICE_ELECTIONS);
+    }
+    if (awaits_readmission(sim)) {
+        sim_violation(sim, "node %u has restarted after its rollback, and is not readmitted",
+                      copy.number + 1);
     }
 }
 
@@ -296,5 +318,6 @@ const struct sim_fault rollback_fault = {
     .begin = begin,
     .act = act,
     .settle = settle,
+    .verify = verify,
     .states = states,
 };

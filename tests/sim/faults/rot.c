@@ -248,12 +248,11 @@ static void watch(struct sim *sim)
     }
 }
 
-/* The id of a node whose scrubber is not done, or 0. A node that stays behind cannot repair what
- * the others have trimmed. */
-static uint32_t find_unfinished(const struct sim *sim, const uint64_t *passes)
+/* The id of one of these nodes (bit = number) whose scrubber is not done, or 0. */
+static uint32_t find_unfinished(const struct sim *sim, uint64_t nodes, const uint64_t *passes)
 {
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        if (!sim_node_keeps_up(sim, i)) {
+        if ((nodes >> i & 1) == 0 || !sim_node_keeps_up(sim, i)) {
             continue;
         }
         const struct replica_counters *counters = replica_counters(sim->nodes[i].replica);
@@ -264,7 +263,7 @@ static uint32_t find_unfinished(const struct sim *sim, const uint64_t *passes)
     return 0;
 }
 
-static void scrub_await(struct sim *sim)
+static void scrub_await(struct sim *sim, uint64_t nodes)
 {
     uint64_t passes[SIM_NODES_MAX] = {0};
     uint64_t until_ns = sim->now_ns + ROT_TIMEOUT_NS;
@@ -272,28 +271,31 @@ static void scrub_await(struct sim *sim)
         const struct sim_node *node = &sim->nodes[i];
         passes[i] = node->state == SIM_UP ? replica_counters(node->replica)->scrub_passes : 0;
     }
-    while (find_unfinished(sim, passes) != 0) {
+    while (find_unfinished(sim, nodes, passes) != 0) {
         if (sim->now_ns >= until_ns) {
             sim_violation(sim, "after all faults ended the scrubber of node %u left damaged ranges",
-                          find_unfinished(sim, passes));
+                          find_unfinished(sim, nodes, passes));
         }
         sim_step(sim);
     }
 }
 
-/* check_end() passes over the logs that stay damaged. */
+/* A log stays damaged if it has a lost entry, or if it stays behind what the others have trimmed.
+ * check_end() passes over it. */
 static void verify(struct sim *sim)
 {
-    bool can_repair = sim->is_live && !liveness_lacks_entry(sim);
-    if (can_repair) {
-        scrub_await(sim);
+    uint64_t lost_index = liveness_lost_index(sim);
+    uint64_t curable = 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count && sim->is_live; i++) {
+        curable |= (uint64_t)(sim->nodes[i].disk.superblock.start_index >= lost_index) << i;
     }
+    scrub_await(sim, curable);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node->state == SIM_UP) {
             trimmed_clear(node);
         }
-        node->damaged |= node->rotted && !(can_repair && sim_node_keeps_up(sim, i));
+        node->damaged |= node->rotted && !((curable >> i & 1) != 0 && sim_node_keeps_up(sim, i));
     }
 }
 
