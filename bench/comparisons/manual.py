@@ -1,4 +1,5 @@
 """Replace the tables of a Markdown page. Each stands between two comments that name it."""
+import contextlib
 import os
 import pathlib
 import platform
@@ -8,9 +9,18 @@ import shutil
 from .processes import Failed, call
 
 
+def read(page: pathlib.Path) -> str:
+    """The text with its own line endings."""
+    content = page.read_bytes()
+    with contextlib.suppress(UnicodeDecodeError):
+        if b"\0" not in content:  # UTF-16 without a byte order mark may decode as UTF-8.
+            return content.decode("utf-8")
+    raise Failed(f"{page} is not UTF-8 text; convert it with iconv")
+
+
 def split(page: pathlib.Path, name: str) -> tuple[str, str]:
     """The text before and after a table, with the markers."""
-    text = page.read_text("utf-8")
+    text = read(page)
     begin, end = f"<!-- figures: {name} -->", f"<!-- end of figures: {name} -->"
     before, _, rest = text.partition(begin)
     old, found, after = rest.partition(end)
@@ -22,9 +32,11 @@ def split(page: pathlib.Path, name: str) -> tuple[str, str]:
 def replace(page: pathlib.Path, name: str, text: str) -> None:
     """An interrupt or a full disk leaves the old page."""
     before, after = split(page, name)
+    ending = re.search(r"\r\n?|\n", read(page))
+    table = f"\n{text}\n".replace("\n", ending[0] if ending else "\n")
     new = page.with_name(f".{page.name}.{os.getpid()}")
     try:
-        new.write_text(f"{before}\n{text}\n{after}", "utf-8")
+        new.write_text(before + table + after, "utf-8", newline="")
         shutil.copymode(page, new)
         new.replace(page)
     finally:

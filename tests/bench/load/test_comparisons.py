@@ -53,7 +53,9 @@ class Figures(harness.Case):
         return new[1]
 
     def test_the_manual_has_a_place_for_each_comparison(self):
-        names = [line.split()[0] for line in self.figures(0, "--list").splitlines()]
+        done = self.finished(self.background("--list", program=SCRIPT))
+        self.assert_exit(done, 0)
+        names = [line.split()[0] for line in done.stdout.splitlines()]
         self.assertEqual(re.findall(r"<!-- (?:end of )?figures: (.*) -->", MANUAL),
                          [name for name in names for _ in range(2)])
 
@@ -64,6 +66,19 @@ class Figures(harness.Case):
             self.assertIn("0.80 (0.50..1.10); goal: at least 0.7", text)
             self.assertIn(os.uname().release, text)
         self.assertIn("`bench/figures slow-disk`, with thole 9.9.9", written)
+
+    def test_a_page_keeps_its_line_ending(self):
+        self.figures(0, "slow-disk", saved=runs(900) * 5)
+        expected = self.page.read_bytes().replace(b"\n", b"\r\n")
+        self.page.write_text(MANUAL, "utf-8", newline="\r\n")
+        self.figures(0, "slow-disk", saved=runs(900) * 5)
+        self.assertEqual(self.page.read_bytes(), expected)
+
+    def test_a_page_in_another_encoding_is_named_and_kept(self):
+        for encoding in "utf-16", "utf-16-le":
+            self.page.write_text(MANUAL, encoding)
+            self.assertIn("page.md is not UTF-8", self.figures(3, "slow-disk"))
+            self.assertEqual(self.page.read_text(encoding), MANUAL)
 
     def test_a_missed_goal_is_marked_and_fails_the_command(self):
         printed = self.figures(1, "slow-disk", saved=runs(690, 690, 690, 900, 900))
@@ -88,7 +103,8 @@ class Figures(harness.Case):
     def test_wrong_arguments_and_markers_are_refused_before_any_run(self):
         manual = os.path.join(harness.REPOSITORY, "docs", "performance.md")
         for words, cause in [(["disk"], "slow-disk"), ([""], "slow-disk"),
-                             (["--dir", "missing"], "no folder"),
+                             (["--dir", "missing"], "no folder"), (["--list"], "--list runs"),
+                             (["--build", "missing"], "missing is no folder"),
                              (["model", "--quick", "--page", manual], "too short")]:
             self.assertIn(cause, self.figures(2, *words))
         for text in MANUAL.replace("end of figures: keys", ""), MANUAL + "<!-- figures: keys -->":
