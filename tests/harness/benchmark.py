@@ -39,6 +39,11 @@ def has_records(result):
     return result["counts"]["acked"] > 0
 
 
+def has_records_and_floor(result):
+    floors = result["floors_ns"]
+    return has_records(result) and floors is not None and floors["commit_count"] > 0
+
+
 def wait_for_load(process):
     """Wait until the replicas in the process of a durable run have written some records."""
     def written_bytes():

@@ -29,6 +29,24 @@ def assert_report_at_worst_late(case, report):
     return int(verdict != "VALID")
 
 
+def assert_searches_at_worst_late(case, process, sweep, capacity_per_s):
+    """Below the system's capacity, only a run that was late may miss the objective."""
+    for search in sweep["searches"]:
+        runs = [run for point in sweep["points"] for run in point["runs"]
+                if point["size_bytes"] == search["size_bytes"]
+                and point["rate_per_s"] < capacity_per_s]
+        case.assertGreater(sum(run["result"]["counts"]["acked"] for run in runs), 0)
+        missed = [run for run in runs if not run["meets_objective"]]
+        for run in missed:
+            reasons = run["result"]["invalid_reasons"]
+            case.assertTrue(reasons, run["missed_why"])
+            for reason in reasons:
+                case.assertRegex(reason, LATE)
+        case.assertTrue(search["highest_rate_per_s"] or missed, search)
+    rates = [search["highest_rate_per_s"] for search in sweep["searches"]]
+    case.assert_exit(process, int(None in rates))
+
+
 def is_optimized_at_link_time(program):
     """gcc calls the language of such code GIMPLE. meson.build has it record that."""
     switches = subprocess.run(["readelf", "--string-dump=.GCC.command.line", program], text=True,

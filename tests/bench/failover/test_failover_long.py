@@ -29,10 +29,15 @@ class Faults(NodesCase):
         self.run_with("--fault", "cut", "--nodes", "5", "--size", "4KiB")
 
     def test_a_short_election_timeout_gets_a_tenth_of_it_as_heartbeat(self):
-        process = thole("bench", "failover", "--log-size", "16MiB", "--rate", "500", "--at", "50ms",
-                        "--election", "140-900 ms", "--repeat", "1", "--json", cwd=self.folder)
-        result = self.object_of(process)  # On a slow host such a cluster may keep no leader.
-        self.assertEqual(result["verify"]["lost"], 0)
+        for longest_ms in 900, 2000, 4500:  # On a slow host a narrow range may keep no leader.
+            process = thole("bench", "failover", "--log-size", "16MiB", "--rate", "500", "--at",
+                            "50ms", "--election", f"140-{longest_ms} ms", "--repeat", "1", "--json",
+                            cwd=self.folder)
+            if process.returncode != 4:  # A bad record gives 1, also in a run that ends early.
+                break
+        self.assert_exit(process, 0)
+        result = self.object_of(process)
+        self.assert_correct_logs(result)
         self.assertEqual(result["config"]["heartbeat_ns"], 14000000)
 
 

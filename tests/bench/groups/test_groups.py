@@ -5,6 +5,7 @@ import unittest
 
 import harness
 from harness import thole
+from harness.benchmark import has_records_and_floor
 from harness.commands import QUICK, SMALL, CommandCase
 from harness.processes import of_each_thread, stat_fields
 
@@ -58,7 +59,8 @@ class Groups(CommandCase):
 
     @harness.part("commands")
     def test_the_floors_of_the_groups_are_merged(self):
-        result = self.run_until(all_have_records, *RUN, *SMALL, *MEMORY, "--groups", "2")
+        result = self.run_until(lambda found: all(map(has_records_and_floor, found["groups"])),
+                                *RUN, *SMALL, *MEMORY, "--groups", "2")
         self.assertEqual(result["floors_ns"]["commit_count"],
                          sum(group["floors_ns"]["commit_count"] for group in result["groups"]))
         self.assertGreater(result["floors_ns"]["commit_count"], 0)

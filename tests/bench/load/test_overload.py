@@ -16,6 +16,7 @@ import time
 import harness
 from harness import thole
 from harness.cluster import Light
+from harness.commands import assert_searches_at_worst_late
 
 QUEUE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "queue_system.py")
 PLAIN = ["--warmup", "0s", "--no-floor", "--idle", "block"]
@@ -81,12 +82,17 @@ class OtherSystem(harness.Case):
 
     @harness.part("measure")
     def test_a_sweep_settles_below_the_capacity_whatever_its_objective_allows(self):
-        done = harness.thole("bench", "sweep", *queue("capacity=100"), "--duration", "600ms",
-                             "--rate", "300", "--precision", "50", "--objective", "p50<1min",
+        done = harness.thole("bench", "sweep", *queue("capacity=400"), "--duration", "1s",
+                             "--rate", "1200", "--precision", "50", "--objective", "p50<1min",
                              "--json", cwd=self.folder)
         found = self.object_of(done)
         self.assertIs(found["points"][0]["meets_objective"], False)
-        self.assertLessEqual(found["searches"][0]["highest_rate_per_s"] or 0, 100)
+        assert_searches_at_worst_late(self, done, found, 400)
+        rate = found["searches"][0]["highest_rate_per_s"]
+        if all(point["valid"] for point in found["points"] if point["rate_per_s"] < 400):
+            self.assertIn(rate, range(266, 401))  # Within the precision.
+        elif rate is not None:
+            self.assertLessEqual(rate, 400)
 
 
 class Cluster(Light):

@@ -5,6 +5,7 @@ import resource
 
 import harness
 from harness import thole
+from harness.benchmark import has_records_and_floor
 from harness.cluster import Case
 
 SHORT = ["--warmup", "50ms", "--duration", "300ms", "--idle", "block", "--json"]
@@ -16,19 +17,23 @@ class Writers(Case):
         super().setUp()
         self.made = self.cluster(size="64MiB", groups=1)
 
-    def bench(self, *arguments, **more):
-        return thole("bench", *arguments, *SHORT, cwd=self.made.folder, **more)
+    def bench(self, command, *arguments, **more):
+        return thole("bench", command, *SHORT, *arguments, cwd=self.made.folder, **more)
 
-    def verified(self, *arguments, **more):
-        """The result of a run, all of whose records were found in the logs."""
-        done = self.bench("run", *arguments, **more)
-        self.assertIn(done.returncode, [0, 1], done.stderr)
-        found = json.loads(done.stdout)
-        self.assertGreater(found["counts"]["acked"], 0)
-        self.assertGreaterEqual(found["verify"]["acked"], found["counts"]["acked"])
-        for wrong in ["lost", "duplicated", "out_of_order", "damaged", "foreign", "unread"]:
-            self.assertEqual(found["verify"][wrong], 0, found["verify"])
-        return found
+    def verified(self, *arguments, enough=harness.has_records, before_run=lambda: None, **more):
+        """The result of the first run that has done `enough`. No run may lose a record."""
+        for duration in harness.longer_and_longer(300):
+            before_run()
+            done = self.bench("run", *arguments, *duration, **more)
+            if harness.none_was_answered(done):
+                continue
+            self.assertIn(done.returncode, [0, 1], done.stderr)
+            found = json.loads(done.stdout)
+            self.assertGreaterEqual(found["verify"]["acked"], found["counts"]["acked"])
+            for wrong in ["lost", "duplicated", "out_of_order", "damaged", "foreign", "unread"]:
+                self.assertEqual(found["verify"][wrong], 0, found["verify"])
+            if enough(found):
+                return found
 
     def counted(self, name):
         done = thole("net", "stat", "-c", self.made.path, "--json")
@@ -38,11 +43,16 @@ class Writers(Case):
         self.made.format()
         self.made.start()
         self.made.wait_healthy()
-        found = self.verified("-c", self.made.path, "--closed", "--writers", "24", "--readers", "1")
+        before = {}
+
+        def note_counters():
+            before.update({key: self.counted(key) for key in ["sessions_registered", "requests"]})
+        found = self.verified("-c", self.made.path, "--closed", "--writers", "24", "--readers", "1",
+                              enough=has_records_and_floor, before_run=note_counters)
         self.assertEqual([found["config"]["writers"], found["config"]["outstanding"]], [24, 24])
-        self.assertEqual(self.counted("sessions_registered"), 24)
-        self.assertGreaterEqual(self.counted("requests"), found["verify"]["acked"])
-        self.assertGreater(found["floors_ns"]["commit_count"], 0)
+        self.assertEqual(self.counted("sessions_registered") - before["sessions_registered"], 24)
+        self.assertGreaterEqual(self.counted("requests") - before["requests"],
+                                found["verify"]["acked"])
         self.assertEqual(found["readers"]["received"], found["verify"]["acked"])
         self.assertEqual(found["readers"]["out_of_order"], 0)
 
@@ -52,7 +62,7 @@ class Writers(Case):
         found = self.verified("--rate", "1k", "--writers", "5", "--groups", "2", "--nodes", "7",
                               "--no-floor", *SMALL, env={**os.environ, "THOLE_KEYS": keys})
         self.assertEqual(found["config"]["frames"], "authenticated")
-        self.assertEqual(found["counts"]["acked"], 600)
+        self.assertEqual(found["counts"]["acked"], round(2000 * found["config"]["duration_s"]))
 
     def test_the_soft_limit_of_descriptors_is_raised_and_the_hard_one_is_named(self):
         def limit(hard):

@@ -8,7 +8,7 @@ import sys
 
 import harness
 from harness import thole
-from harness.commands import CommandCase
+from harness.commands import CommandCase, assert_searches_at_worst_late
 
 BRIEF = ["--duration", "200ms", "--warmup", "0", "--no-floor"]
 LIMITED = shlex.join([sys.executable, os.path.join(os.path.dirname(os.path.abspath(__file__)),
@@ -24,19 +24,22 @@ class Sweeps(CommandCase):
                    for reason in run["result"]["invalid_reasons"]]
         for reason in reasons:
             self.assertRegex(reason, self.expected_reasons)
-        self.assertTrue(process.returncode == 0 or reasons, process.stderr)
+        self.assert_exit(process, 1 if reasons else 0)
         return found
 
     def test_searches_alternate_and_find_the_rate_above_which_records_are_refused(self):
-        found = self.sweep("--target", f"exec:{LIMITED} 300", "--objective", "p50<5s", "--rate",
-                           "1k", "--sizes", "8,16", "--precision", "10", "--arrivals", "uniform",
-                           "--durability", "memory", *BRIEF)
+        process = thole("bench", "sweep", "--target", f"exec:{LIMITED} 300", "--objective",
+                        "p50<1min", "--rate", "1k", "--sizes", "8,16", "--precision", "10",
+                        "--arrivals", "uniform", "--durability", "memory", *BRIEF, "--json",
+                        cwd=self.folder)
+        found = self.object_of(process)
+        assert_searches_at_worst_late(self, process, found, 1490)
         self.assertEqual([point["size_bytes"] for point in found["points"][:4]], [8, 16, 8, 16])
         self.assertEqual([search["size_bytes"] for search in found["searches"]], [8, 16])
         for search in found["searches"]:
             passed, failed = search["highest_rate_per_s"], search["failed_rate_per_s"]
             self.assertTrue(search["complete"])
-            if passed is not None:  # On a slow host the sender may be late at every rate.
+            if passed is not None:  # Otherwise the runs were late, as checked above.
                 self.assertLessEqual(passed, 1510)
                 self.assertLess(passed, failed)
                 self.assertLessEqual(failed, 1.1 * passed)
@@ -47,12 +50,15 @@ class Sweeps(CommandCase):
 
     def test_a_search_stops_at_up_to_and_says_so(self):
         process = thole("bench", "sweep", "--target", f"exec:{LIMITED} 9999", "--objective",
-                        "p50<5s", "--rate", "1k", "--up-to", "1.5k", "--durability", "memory",
+                        "p50<50s", "--rate", "1k", "--up-to", "1.5k", "--durability", "memory",
                         *BRIEF, "--out", "out", cwd=self.folder)
         with open(self.path("out", "sweep.json"), encoding="utf-8") as file:
             found = json.load(file)
+        assert_searches_at_worst_late(self, process, found, 9999 / 0.2)
+        if all(point["valid"] for point in found["points"]):
+            self.assertEqual(found["searches"][0]["highest_rate_per_s"], 1500)
         self.assertLessEqual(max(point["rate_per_s"] for point in found["points"]), 1500)
-        self.assertIs("highest rate with p50 < 5s: at least 1.5k/s, the limit" in process.stdout,
+        self.assertIs("highest rate with p50 < 50s: at least 1.5k/s, the limit" in process.stdout,
                       found["searches"][0]["highest_rate_per_s"] == 1500)
 
     def test_nodes_may_be_processes_in_the_folder_of_dir(self):

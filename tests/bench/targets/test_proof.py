@@ -1,5 +1,6 @@
 """The proof of durability: what counts as a flush, and what does not."""
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -52,10 +53,18 @@ class Proof(TargetCase):
     def test_a_flush_after_the_answer_does_not_count(self):
         proof = self.proof_of(mock("flushes_in_pairs"), durable=False)
         self.assertEqual((proof["records_flushed"], proof["flushes"]), (24, [48]))
-        # Only the proof's first wait tells this flush from that of the next record. A pause of the
-        # host can hide that in one run, but a proof without the wait would pass in every run.
-        wait_for(lambda: not self.result_of(mock("flushes_late"), "--duration", "1ms")["durable"],
-                 "a proof that notices the late flush")
+
+    @harness.part("measure")
+    def test_the_proof_waits_for_late_flushes_before_each_record(self):
+        """Only that wait tells a late flush from the flush of the next record."""
+        harness.need_programs("strace")
+        place = harness.Place(["strace", "-o", self.path("calls"), "-e", "/nanosleep|^write|^send"])
+        self.assertTrue(self.result_of(mock("good"), "--duration", "1ms", place=place)["durable"])
+        with open(self.path("calls"), encoding="ascii") as file:
+            before_records = file.read().split('"append ')[-49:-1]
+        waits_ns = [max(map(int, re.findall(r"tv_nsec=(\d+)", calls)), default=0)
+                    for calls in before_records]
+        self.assertEqual(waits_ns, [50_000_000] + [1_000_000] * 47)
 
     def test_a_flush_of_something_else_does_not_count(self):
         self.assertEqual(self.proof_of(mock("folder_flush"), durable=False)["flushes"], [0])

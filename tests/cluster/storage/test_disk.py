@@ -1,6 +1,8 @@
 """Disks that a node cannot use as it would: no io_uring, stalls, no space, errors."""
 import json
 import resource
+import threading
+import time
 
 import harness
 from harness import cluster, thole
@@ -11,6 +13,7 @@ from harness.disks.sick import Slowable, forbidden
 
 WATCHFUL = cluster.STEADY.replace("disk_stall = 5s", "disk_stall = 2s")
 HELD_S = 8  # Well beyond that limit, and less than the 10 s after which a node ends.
+TOLERATED_S = 4  # Less than the `disk_stall` of STEADY, which is the highest that a node accepts.
 
 
 class WithoutRing(Records):
@@ -163,22 +166,39 @@ class Stalls(Slowable):
 
 @harness.part("measure")
 class Gap(Slowable):
+    def status_in_a_stall(self, made, log, sick, records):
+        """The status after the appends, or None if the stall had to end before it."""
+        end = time.monotonic() + TOLERATED_S
+        release = threading.Timer(TOLERATED_S, self.slow[sick].set, [0])
+        self.slow[sick].set(60)
+        release.start()
+        for record in records:
+            log.append(record)
+        found = made.wait_status(lambda found: all(node["reachable"] for node in found["nodes"]),
+                                 "all nodes answer")
+        release.cancel()
+        release.join()
+        self.slow[sick].set(0)
+        return found if time.monotonic() < end else None
+
     def goes_on_while_the_disk_stalls(self, of_leader):
         """The appends return before the disk has written them, and without a new leader."""
-        made, leader = self.slowable(size="8MiB")
-        sick = leader if of_leader else leader % 3 + 1
+        made, _ = self.slowable(size="8MiB")
+        records = [b"before"]
         with binding.Client(made.path) as log:
             log.append(b"before")
-            self.slow[sick].set(60)
-            for _ in range(10):
-                log.append(b"while it stalls")
-        found = made.status()
-        self.slow[sick].set(0)
+            for count in 10, 5, 2, 1, 1, 1:  # A stall cannot be longer, so a slow host does less.
+                leader = made.wait_healthy()["leader"]
+                sick = leader if of_leader else leader % 3 + 1
+                records += [b"while it stalls"] * count
+                if found := self.status_in_a_stall(made, log, sick, records[-count:]):
+                    break
+        self.assertIsNotNone(found, "the appends outlasted every stall")
         self.assertEqual(found["leader"], leader)
         self.assertLessEqual(found["nodes"][sick - 1]["durable_index"],
-                             found["nodes"][leader - 1]["commit_index"] - 10)
+                             found["nodes"][leader - 1]["commit_index"] - count)
         made.wait_healthy()
-        self.read_everywhere(made, [b"before"] + [b"while it stalls"] * 10)
+        self.read_everywhere(made, records)
 
     def test_commits_go_on_while_the_leaders_disk_stalls(self):
         self.goes_on_while_the_disk_stalls(of_leader=True)

@@ -10,6 +10,7 @@ import time
 
 import harness
 from harness import thole
+from harness.benchmark import has_records_and_floor
 from harness.cluster import Light
 
 SHORT = ["--duration", "300ms", "--warmup", "0s", "--idle", "block"]
@@ -159,7 +160,7 @@ class Bench(Roomy):
         made = self.cluster(durability="memory")
         made.start()
         made.wait_healthy()
-        found = self.bench(made.path, "--closed", *SHORT)
+        found = self.bench(made.path, "--closed", *SHORT, enough=has_records_and_floor)
         self.assertIs(found["durable"], False)
         self.assertEqual(found["config"]["durability"], "memory")
         self.assertIsNone(found["verify"])
