@@ -502,6 +502,9 @@ struct wire_self {
     uint8_t node;      /* 0: a client. */
     raft_set peers;    /* The nodes that may send to this node. Unused for a client. */
     uint32_t lane_max; /* A client also has so many incarnations above its own, for its reads. */
+    /* A client accepts replies with so many tokens, from `lasting_token` on, for any of its ids. */
+    uint32_t lasting_count;
+    uint64_t lasting_token;
 };
 
 /* Decode and check a frame. `data` may be any bytes, without alignment.

@@ -285,7 +285,7 @@ void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_n
 uint64_t client_id(const struct client *client);
 
 /* Change the client's id to a new random one, so that replies to earlier frames are dropped. A
- * read that has no result yet will end unanswered. */
+ * read that has no result yet will end unanswered. Only the nodes' claims still arrive. */
 void client_set_id(struct client *client, uint64_t id);
 
 /* The size of the frames to and from a node, or the presumed leader if `node` is 0. Each call may

@@ -93,9 +93,10 @@ struct sim_lock_holder {
 
 /* program_identity.c: what the client can know of the nodes. */
 struct sim_knowledge {
-    raft_set listed;          /* By its file. */
-    raft_set answered;        /* At any time. */
-    uint64_t member_heard_ns; /* When a member last named its log, or the client started. */
+    uint32_t first_incarnation; /* Earlier ones are of other processes. */
+    raft_set listed;            /* By its file. */
+    raft_set answered;          /* At any time. */
+    uint64_t member_heard_ns;   /* When a member last named its log, or the client started. */
     uint64_t asked_ns;
     uint32_t silent_rounds; /* How often it has asked since. */
     uint64_t heard_members; /* Bit = number. */

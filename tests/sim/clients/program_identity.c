@@ -7,6 +7,8 @@
  */
 #include "tests/sim/sim.h"
 
+#include "engine/wire/layout.h"
+
 /* The client asks at least so often before it takes a node for silent. One round may have begun
  * before the node's last reply. */
 #define SILENT_ROUNDS (IDENTITY_PATIENCE_NS / IDENTITY_WAIT_MAX_NS - 1u)
@@ -16,7 +18,8 @@ void identity_start(struct sim *sim, struct sim_program *program, struct client_
 {
     struct sim_knowledge *knowledge = &program->knowledge;
     const struct sim_stray_node *stray = &sim->stray;
-    *knowledge = (struct sim_knowledge){.member_heard_ns = program_now_ns(sim, program)};
+    *knowledge = (struct sim_knowledge){.first_incarnation = sim->ledger.incarnation_count,
+                                        .member_heard_ns = program_now_ns(sim, program)};
     knowledge->uses_test_bed = stray->state == SIM_STRAY_RUNS && stray->kind == SIM_TEST_BED &&
                                !sim->calm && prng_below(&sim->random_mode, 2) == 0;
     sim->totals->covers.test_bed_clients += knowledge->uses_test_bed;
@@ -64,11 +67,29 @@ static void mislead(struct sim *sim, struct sim_program *program)
     program->knowledge.is_misled = true;
 }
 
+/* A client accepts a list of members also for an id that it had before. */
+static bool decode(const struct sim *sim,
+                   const struct sim_program *program,
+                   const struct sim_frame *frame,
+                   struct wire_frame *decoded)
+{
+    uint64_t id = client_id(program->client);
+    if (link_frame_kind(frame) == WIRE_MEMBERS_REPLY && frame->bytes >= WIRE_HEADER_BYTES) {
+        uint64_t named = 0;
+        memcpy(&named, frame->data + offsetof(struct header_layout, to_incarnation), sizeof named);
+        const struct sim_incarnation *known = ledger_incarnation(sim, named);
+        bool is_own = known != NULL &&
+                      known - sim->ledger.incarnations >= program->knowledge.first_incarnation;
+        id = is_own ? named : id;
+    }
+    return link_decode_reply(frame, id, decoded);
+}
+
 void identity_received(struct sim *sim, struct sim_program *program, const struct sim_frame *frame)
 {
     struct sim_knowledge *knowledge = &program->knowledge;
     struct wire_frame decoded;
-    if (!sim->swarm.has_strays || !link_decode_reply(frame, client_id(program->client), &decoded)) {
+    if (!sim->swarm.has_strays || !decode(sim, program, frame, &decoded)) {
         return;
     }
     uint8_t kind = decoded.header.kind;

@@ -349,6 +349,24 @@ static void idle_client_asks_the_leader_and_all_nodes_when_that_is_silent(void *
     assert_false(client_is_unanswered(client));
 }
 
+static void member_does_not_count_as_silent_because_the_client_changes_its_id(void **state)
+{
+    (void)state;
+    const uint64_t log_id = list.log_id;
+    list.log_id = log_id + 1; /* Node 1 is a stray node. */
+    reply(1, 1);
+    client_set_id(client, CLIENT + 1000);
+    list.log_id = log_id;
+    reply(2, 2);
+    assert_int_equal(log_identity_answering(client_log(client)), 0x06);
+    tokens[3] += 1000; /* A reply to another request of the former id. */
+    reply(3, 3);
+    assert_int_equal(client_wire_counters(client)->wrong_boot, 1);
+    tokens[3] -= 1000;
+    reply(3, 3);
+    assert_int_equal(client_log(client)->log.log_id, log_id);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +397,9 @@ int main(void)
             close_client),
         cmocka_unit_test_setup_teardown(
             idle_client_asks_the_leader_and_all_nodes_when_that_is_silent, open_confirmed,
+            close_client),
+        cmocka_unit_test_setup_teardown(
+            member_does_not_count_as_silent_because_the_client_changes_its_id, open_client,
             close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
