@@ -89,11 +89,14 @@ static uint32_t send_to_leader(struct ask *ask, uint64_t now_ns)
     if (ask->sent_to != 0 && ask->probes.left == 0) {
         client_leader_timed_out(client, ask->sent_to, now_ns);
         ask->sent_to = 0;
+        ask->page_node = 0;
     }
     if (!client_await_leader(client, now_ns)) {
         return 0;
     }
-    send_request(ask, client->config.nodes[client->leader_slot], now_ns);
+    /* Another node would begin the answer again, whenever the presumed leader changes. */
+    uint32_t slot = ask->page_node != 0 ? client_slot(client, ask->page_node) : client->leader_slot;
+    send_request(ask, client->config.nodes[slot], now_ns);
     return 1;
 }
 
@@ -157,6 +160,8 @@ static void accept_reply(struct ask *ask, const struct wire_frame *reply, uint64
     struct client *client = ask->target.client;
     enum ask_progress progress = ask->receive(ask, reply);
     ask->has_reply = true;
+    ask->page_node =
+        progress == ASK_NEXT_PAGE && reply->header.from == ask->sent_to ? ask->sent_to : 0;
     client->counters.replies_privileged += ask->is_privileged;
     if (progress == ASK_NEXT_PAGE) {
         wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);

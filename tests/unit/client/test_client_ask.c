@@ -132,6 +132,29 @@ static void reply_trim(struct fixture *f, uint8_t id, uint8_t outcome)
           (struct wire_frame){.header.kind = WIRE_TRIM_REPLY, .trim_reply = {.outcome = outcome}});
 }
 
+static enum ask_progress want_more(struct ask *ask, const struct wire_frame *page)
+{
+    (void)ask;
+    (void)page;
+    return ASK_NEXT_PAGE;
+}
+
+static void pages_come_from_one_node_until_it_is_silent(void **state)
+{
+    struct fixture *f = *state;
+    struct ask ask = {0};
+    ask_begin(&ask, (struct ask_target){.client = f->client, .timeout_ns = ASK_TIMEOUT_NS},
+              &(struct wire_frame){.header.kind = WIRE_STATUS}, want_more, NULL);
+    poll_all(f);
+    assert_int_equal(receive_requests(f, 1), 1);
+    client_set_leader(f->client, 2);
+    reply_status(f, 1);
+    assert_int_equal(receive_requests(f, 1), 1);
+    assert_int_equal(receive_requests(f, 2), 0);
+    pass_time(f, 3ull * ASK_RESEND_NS);
+    assert_int_not_equal(receive_requests(f, 2), 0);
+}
+
 static void ask_follows_the_leader_until_it_is_done(void **state)
 {
     struct fixture *f = *state;
@@ -369,6 +392,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(confirmation_ends_before_a_majority_can_begin_a_group,
                                         open_fixture, close_fixture),
         cmocka_unit_test_setup_teardown(silent_nodes_neither_confirm_nor_refuse, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(pages_come_from_one_node_until_it_is_silent, open_fixture,
                                         close_fixture),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
