@@ -67,12 +67,12 @@ sim = executable(
 )
 # The suites and the arguments of each run with fixed seeds.
 foreach name, run : {
-  'sim': [['default'], '1:120 --json'],
-  'sim_more': [['ci'], '121:480 --covered --json'],
-  'sim_harm': [['ci'], '1:1 --harm 13 --json'],
+  'sim': [['default'], '1:120'],
+  'sim_more': [['ci'], '121:480 --covered'],
+  'sim_harm': [['ci'], '1:1 --harm 13'],
   'sim_latency': [['ci', 'sim'], '1:1 --latency all'],
   'sim_latency_more': [['sim'], '2:2 --latency all'],
-  'sim_harm_every_byte': [['sim'], '2:1 --harm 1 --json'],
+  'sim_harm_every_byte': [['sim'], '2:1 --harm 1'],
 }
   test(name, sim, args: ['--seeds', run[1].split()], suite: run[0] + 'computes', timeout: 900, priority: 20)
 endforeach
@@ -85,7 +85,7 @@ foreach name, run : {
   'sim_elections': ['modes', '250', '--storm --slow-clock --back --links'],
 }
   test(
-    name, python, args: [files('sim/long_run.py'), name, run[1], sim, run[2].split(), '--json'],
+    name, python, args: [files('sim/long_run.py'), name, run[1], sim, run[2].split()],
     suite: [run[0], 'computes'], timeout: 1800, priority: 30,
   )
 endforeach

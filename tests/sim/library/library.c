@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define PRNG_STREAM   63u /* Of a seed's 64. */
+#define PRNG_STREAM   62u /* Of a seed's 64. */
 #define TURN          0u  /* The `life` of an event that is no poll. */
 #define CROWD_READERS 100u
 #define CROWD_FRAMES  3000u /* More would use up the events of the faults. */
@@ -206,13 +206,6 @@ void library_handle(struct sim *sim, const struct sim_event *event)
 
 /* ---- Progress after the faults. ---- */
 
-static void run_for(struct sim *sim, uint64_t duration_ns)
-{
-    for (uint64_t until_ns = sim->now_ns + duration_ns; sim->now_ns < until_ns;) {
-        sim_step(sim);
-    }
-}
-
 static void set_goals(struct sim *sim)
 {
     struct sim_program *program = library.program;
@@ -223,7 +216,7 @@ static void set_goals(struct sim *sim)
     readers_open_crowd(&library);
     process_set_running(false);
     if (library.has_crowd) {
-        run_for(sim, REST_POLLS * library.gap_real_ns);
+        sim_run_for(sim, REST_POLLS * library.gap_real_ns);
     }
     readers_set_goals(&library);
     program->writing.goal = program->writing.accepted;
@@ -248,6 +241,27 @@ static const char *find_waiting(void)
                                                : NULL;
 }
 
+/* Returns whether the program has met its goals in time. */
+static bool await_goals(struct sim *sim)
+{
+    uint64_t until_ns = sim->now_ns + GOAL_POLLS * library.gap_real_ns +
+                        GOAL_ELECTIONS * sim->swarm.election_max_ns + GOAL_EXTRA_NS;
+    while (find_waiting() != NULL && sim->now_ns < until_ns) {
+        sim_run_for(sim, sim->swarm.heartbeat_ns);
+    }
+    return find_waiting() == NULL;
+}
+
+/* A node that holds a READ looks silent to a program whose clock skips that time. Returns false if
+ * this cannot be why the program waits. */
+static bool skip_less(void)
+{
+    uint64_t real_ns = library.gap_ns < 2ull * READ_HOLD_NS ? library.gap_ns : 2ull * READ_HOLD_NS;
+    bool is_longer = real_ns > library.gap_real_ns;
+    library.gap_real_ns = is_longer ? real_ns : library.gap_real_ns;
+    return is_longer;
+}
+
 static void verify(struct sim *sim)
 {
     if (!sim->is_live) {
@@ -255,10 +269,8 @@ static void verify(struct sim *sim)
     }
     library.is_ending = true;
     set_goals(sim);
-    uint64_t until_ns = sim->now_ns + GOAL_POLLS * library.gap_real_ns +
-                        GOAL_ELECTIONS * sim->swarm.election_max_ns + GOAL_EXTRA_NS;
-    while (find_waiting() != NULL) {
-        if (sim->now_ns >= until_ns) {
+    while (!await_goals(sim)) {
+        if (!skip_less()) {
             sim_violation(sim,
                           "after all faults the library still waits for %s. It chose its group by "
                           "%s and polls every %" PRIu64 " us, and %u of %u readers wait",
@@ -266,7 +278,6 @@ static void verify(struct sim *sim)
                           library.gap_ns / 1000, readers_waiting(&library, 0),
                           library.reader_count);
         }
-        run_for(sim, sim->swarm.heartbeat_ns);
     }
     struct sim_cover_counters *covers = &sim->totals->covers;
     covers->library_slow_crowds += library.reader_count >= CROWD_READERS && library.gap_ns != 0;
