@@ -79,7 +79,7 @@ PARTS = {
         "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
         {ASAN: ["asan", "heavy_unit"], TSAN: ["tsan"]}),
     "sim": Part("long runs of the simulator, every corruption, and crash histories"),
-    "modes": Part("long runs of the simulator that each force a kind of fault"),
+    "modes": Part("long runs of the simulator that force faults which seldom meet"),
     "mutants": Part("faulty patches that the tests must find"),
     "packages": Part("the Debian packages in a clean Debian; needs root"),
     "vm": Part("clusters in QEMU guests with emulated cards and disks, which lose power"),

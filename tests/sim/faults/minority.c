@@ -69,6 +69,13 @@ const struct sim_fault minority_fault = {
     .states = (const char *const[]){"kept_down", NULL},
 };
 
+static void break_link(struct sim *sim, uint32_t from, uint32_t to)
+{
+    SIM_TRACE(sim, "the link from node %u to node %u stays broken", from + 1, to + 1);
+    sim->totals->covers.links_kept_broken++;
+    sim->partitioned_until_ns[from][to] = SIM_NEVER;
+}
+
 /* Each direction of a link fails by itself. */
 static void break_links(struct sim *sim)
 {
@@ -77,9 +84,7 @@ static void break_links(struct sim *sim)
         for (uint32_t to = 0; to < sim->swarm.node_count; to++) {
             bool is_of_minority = ((sim->cut_off >> from | sim->cut_off >> to) & 1) != 0;
             if (is_of_minority && from != to && prng_below(&sim->random_mode, 2) == 0) {
-                SIM_TRACE(sim, "the link from node %u to node %u stays broken", from + 1, to + 1);
-                sim->totals->covers.links_kept_broken++;
-                sim->partitioned_until_ns[from][to] = SIM_NEVER;
+                break_link(sim, from, to);
             }
         }
     }
