@@ -44,6 +44,25 @@ static struct wire_session describe(const struct session *session)
     return listed;
 }
 
+/* The next leader may give the id of an uncommitted session to another one, which an END would then
+ * hit. So remove those from the page. Returns false while a new leader does not know which they
+ * are. One that cannot commit, such as that of a full log, must list what it has. */
+static bool keep_committed(const struct replica *r, struct page *page)
+{
+    const struct session_table *table = r->replicated.sessions.tail;
+    uint32_t count = 0;
+    while (count < page->count &&
+           table->named_ids[page->slots[count]] < r->context.commit_position) {
+        count++;
+    }
+    if (count == page->count ||
+        raft_entry_term(r->raft, r->replicated.applied_index) == raft_term(r->raft)) {
+        page->count = count;
+        return true;
+    }
+    return r->was_leader && r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
+}
+
 void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from)
@@ -66,6 +85,10 @@ void replica_answer_sessions(struct replica *r,
             if (table->named_ids[slot] > frame->sessions.after) {
                 page_add(&page, table, slot);
             }
+        }
+        if (!keep_committed(r, &page)) {
+            r->counters.frames_dropped++;
+            return;
         }
         replica_update_limits(r);
         struct wire_session *listed = r->status->sessions_page;

@@ -103,7 +103,7 @@ static void begin_sessions(struct sim *sim, struct sim_request *request, struct 
     ask_sessions(&request->ask, target, after, &request->answer.sessions);
 }
 
-/* A leader also lists what it has yet to commit, which the ledger does not know. */
+/* A leader may also list what it has yet to commit, which the ledger does not know. */
 static bool are_sessions_true(struct sim *sim, const struct sim_request *request)
 {
     const struct session_page *page = &request->answer.sessions;

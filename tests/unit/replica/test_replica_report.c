@@ -101,6 +101,35 @@ static void page_of_sessions_fits_into_the_smallest_frames(void **state)
     world_close(w);
 }
 
+/* How many sessions the node lists; -1: it does not answer as a leader. */
+static int list_sessions(struct world *w, uint32_t node)
+{
+    w->sessions_reply.leads = false;
+    world_ask(w, node, &(struct wire_frame){.header.kind = WIRE_SESSIONS});
+    world_run(w, 1);
+    return w->sessions_reply.leads ? w->sessions_reply.count : -1;
+}
+
+static void session_is_listed_only_when_its_id_is_committed(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    uint32_t leader = settled_leader(w);
+    open_names(w, 1);
+    w->net.lose = lose_entries;
+    open_names(w, 2);
+    assert_int_equal(list_sessions(w, leader), 1);
+    w->net.lose = NULL;
+    assert_int_equal(list_sessions(w, settled_leader(w)), 2);
+
+    world_restart(w, 0); /* The next leader does not know what is committed. */
+    w->net.lose = lose_entries;
+    leader = world_wait_leader(w);
+    assert_int_equal(list_sessions(w, leader), -1);
+    assert_int_equal(list_sessions(w, settled_leader(w)), 2);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -108,6 +137,7 @@ int main(void)
         cmocka_unit_test(isolated_leader_causes_a_lost_quorum_and_a_failover),
         cmocka_unit_test(leader_reports_for_how_long_nothing_has_committed),
         cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),
+        cmocka_unit_test(session_is_listed_only_when_its_id_is_committed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
