@@ -248,6 +248,13 @@ static bool needs_credit(const struct read_stream *stream)
     return stream->sent.offset < stream->end && more >= window_frames(stream) / RENEWAL_PART;
 }
 
+/* A node that has forgotten the stream reports no hole, so only the lack of progress shows that its
+ * large frames are lost. */
+static bool restarts_in_vain(const struct read_stream *stream, uint64_t now_ns)
+{
+    return stream->trip.backoff > 1 && now_ns - stream->sent_ns >= READ_STREAM_SILENCE_NS / 2;
+}
+
 uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivered, uint64_t now_ns)
 {
     ASSERT(stream->node != 0);
@@ -263,6 +270,8 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     if (now_ns >= question_ns(stream)) {
         if (stream->asks > 0) {
             window_congested(&stream->window, stream->asked_ns, now_ns);
+        } else if (restarts_in_vain(stream, now_ns)) {
+            client_doubt_path(stream->client, stream->node, now_ns);
         }
         if (stream->asks > 0 || !stream->is_at_log_end) {
             round_trip_back_off(&stream->trip);

@@ -252,6 +252,26 @@ static void deadline_of_a_reader_ignores_the_other_readers(void **state)
     assert_int_equal(deadlines_ns[1], deadlines_ns[0] + 1);
 }
 
+static void reader_passes_a_narrow_path_although_the_node_forgets_its_stream(void **state)
+{
+    (void)state;
+    static const uint8_t record[RECORD_BYTES_MAX];
+    open_client(0, SELDOM_MS);
+    assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
+    poll_times(POLLS);
+    assert_int_equal(f.committed, 1);
+    f.path_bytes = ENTRY_FRAME_BYTES_MIN;
+    struct thole_reader *tail = open_tail();
+    for (uint32_t i = 0; i < 2 * POLLS; i++) {
+        poll_times(1);
+        for (uint32_t k = 0; k < SELDOM_MS / 2; k++) { /* The gap passes for the nodes too. */
+            f.world->now_ns += 2ull * WORLD_MS;
+            (void)replica_poll(f.world->replica[k % WORLD_NODES], f.world->now_ns);
+        }
+    }
+    assert_int_equal(next_record(tail), 1);
+}
+
 /* ---- Older nodes. ---- */
 
 static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void **state)
@@ -291,6 +311,9 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(
             reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls, open_world,
             close_world, older),
+        cmocka_unit_test_setup_teardown(
+            reader_passes_a_narrow_path_although_the_node_forgets_its_stream, open_world,
+            close_world),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
