@@ -244,7 +244,9 @@ static const char *find_waiting(void)
 /* Returns whether the program has met its goals in time. */
 static bool await_goals(struct sim *sim)
 {
-    uint64_t until_ns = sim->now_ns + GOAL_POLLS * library.gap_real_ns +
+    /* Many readers take turns, and an older node sends one piece of a record for each turn. */
+    uint64_t polls = GOAL_POLLS * (1ull + library.reader_count / CROWD_READERS);
+    uint64_t until_ns = sim->now_ns + polls * library.gap_real_ns +
                         GOAL_ELECTIONS * sim->swarm.election_max_ns + GOAL_EXTRA_NS;
     while (find_waiting() != NULL && sim->now_ns < until_ns) {
         sim_run_for(sim, sim->swarm.heartbeat_ns);
