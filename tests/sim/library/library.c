@@ -248,7 +248,13 @@ static bool await_goals(struct sim *sim)
     uint64_t polls = GOAL_POLLS * (1ull + library.reader_count / CROWD_READERS);
     uint64_t until_ns = sim->now_ns + polls * library.gap_real_ns +
                         GOAL_ELECTIONS * sim->swarm.election_max_ns + GOAL_EXTRA_NS;
+    uint64_t probe_ns = (sim->now_ns + until_ns) / 2;
     while (find_waiting() != NULL && sim->now_ns < until_ns) {
+        /* A writer that repeats old sequence numbers gives the tails no new record. */
+        if (sim->now_ns >= probe_ns && readers_waiting(&library, sim->offset_end) > 0) {
+            scripted_probe(sim, 0, sim_newest_leader(sim, 0));
+            probe_ns = sim->now_ns + sim->swarm.election_max_ns;
+        }
         sim_run_for(sim, sim->swarm.heartbeat_ns);
     }
     return find_waiting() == NULL;
