@@ -56,7 +56,7 @@ class Proof(TargetCase):
 
     @harness.part("measure")
     def test_the_proof_waits_for_late_flushes_before_each_record(self):
-        """Only that wait tells a late flush from the flush of the next record."""
+        """Only that wait distinguishes a late flush from the flush of the next record."""
         harness.need_programs("strace")
         place = harness.Place(["strace", "-o", self.path("calls"), "-e", "/nanosleep|^write|^send"])
         self.assertTrue(self.result_of(mock("good"), "--duration", "1ms", place=place)["durable"])

@@ -25,7 +25,7 @@ class Figures(Case):
         return self.object_of(thole("bench", "run", *PLAIN, *flags, cwd=self.folder))
 
     def test_a_run_that_its_window_holds_back_names_that_limit(self) -> None:
-        """tests/unit/bench/test_bench_arithmetic.c tells such a run from a system with a queue."""
+        """test_bench_arithmetic.c distinguishes such a run from a system with a queue."""
         found = self.result(*system("delay=0.4"), "--rate", "400", "--outstanding", "40",
                             "--duration", "1s")
         reasons = "; ".join(found["invalid_reasons"])

@@ -108,6 +108,7 @@ void partition_split(struct sim *sim, uint64_t nodes, uint64_t duration_ns);
 void partition_echo(struct sim *sim, uint32_t number, uint64_t lag_ns);
 
 /* slow_clock.c */
+#define SLOW_CLOCK_FACTOR 10 /* How many times slower such a clock runs. */
 void slow_clock_end(struct sim *sim);
 
 /* trim.c */

@@ -86,7 +86,8 @@ static void bounds_check(struct sim *sim,
     }
     int64_t least_ns = (int64_t)clocks->term_began_ns[header->term] + clocks->lowest_error_ns;
     /* A node reads its wall clock once in a heartbeat interval, which a slow clock prolongs. */
-    least_ns -= sim_has(sim, FAULT_SLOW_CLOCK) ? 10 * (int64_t)sim->swarm.heartbeat_ns : 0;
+    least_ns -=
+        sim_has(sim, FAULT_SLOW_CLOCK) ? SLOW_CLOCK_FACTOR * (int64_t)sim->swarm.heartbeat_ns : 0;
     if (header->record_count > 0 && time_ns < least_ns - slack_ns) {
         sim_violation(sim, "entry %lu has a time that no clock has shown in its term",
                       header->index);
