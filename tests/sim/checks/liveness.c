@@ -101,24 +101,39 @@ static bool all_have(struct sim *sim, uint64_t index)
 
 /* Without retention no log is trimmed. Endless elections can then fill the space that is reserved
  * for their no-ops. */
+static bool has_used_reserve(const struct sim *sim, const struct sim_node *node)
+{
+    if (sim->swarm.retention_bytes != 0 || node->state != SIM_UP) {
+        return false;
+    }
+    const struct sim_entry *last =
+        &node->disk.entries[raft_last(replica_raft(node->replica)).index];
+    uint64_t end = last->position + (uint64_t)last->pages * PAGE_BYTES;
+    struct replica_sessions sessions;
+    replica_sessions(node->replica, &sessions);
+    return end + LOG_TRIM_RESERVE_BYTES + sessions.reserve_bytes >= node->disk.geometry.ring_bytes;
+}
+
 static bool log_is_full(const struct sim *sim)
 {
-    for (uint32_t i = 0; i < sim->swarm.node_count && sim->swarm.retention_bytes == 0; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-        if (node->state != SIM_UP) {
-            continue;
-        }
-        const struct sim_entry *last =
-            &node->disk.entries[raft_last(replica_raft(node->replica)).index];
-        uint64_t end = last->position + (uint64_t)last->pages * PAGE_BYTES;
-        struct replica_sessions sessions;
-        replica_sessions(node->replica, &sessions);
-        if (end + LOG_TRIM_RESERVE_BYTES + sessions.reserve_bytes >=
-            node->disk.geometry.ring_bytes) {
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if (has_used_reserve(sim, &sim->nodes[i])) {
             return true;
         }
     }
     return false;
+}
+
+/* Whether the leader has no room for the no-op of its term. It then commits nothing and answers
+ * `busy` until an operator trims the log (docs/internals/protocol.md, "The reserve"). */
+static bool awaits_trim(const struct sim *sim)
+{
+    const struct sim_node *node = &sim->nodes[sim_newest_leader(sim, 0)];
+    if (node->state != SIM_UP || !log_is_full(sim)) {
+        return false;
+    }
+    const struct raft *raft = replica_raft(node->replica);
+    return raft_is_leader(raft) && raft_last(raft).term < raft_term(raft);
 }
 
 /* Whether the node can vote: with a vote threshold it needs a candidate whose last entry is at
@@ -332,7 +347,8 @@ void liveness_prove(struct sim *sim)
         bool is_joint = sim->members.applied.core.outgoing != 0;
         if (has_answer && (full || (all_programs_are_settled(sim) && !is_joint)) &&
             all_have(sim, sim->commit_index)) {
-            sim->is_live = true;
+            sim->is_live = !awaits_trim(sim);
+            sim->totals->covers.liveness_skipped += !sim->is_live;
             return;
         }
         if (running_count(sim) > 0 && sim->commit_index > 0 && !quorum_is_possible(sim, false)) {
