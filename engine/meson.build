@@ -20,7 +20,7 @@ engine_sources = files(
   'replica/space/retention_setting.c', 'replica/space/trim_goal.c', 'replica/space/trim_request.c',
   'replica/status/answers.c', 'replica/status/disk_stall.c', 'replica/status/health.c',
   'replica/status/session_list.c', 'replica/status/stages.c', 'replica/status/own_report.c',
-  'replica/status/stats.c',
+  'replica/status/overload.c', 'replica/status/stats.c',
   'replica/status/status.c',
   'replica/proposals/feature_level.c', 'replica/proposals/leadership.c', 'replica/proposals/member_change.c',
   'replica/proposals/proposals.c', 'replica/proposals/reader_positions.c', 'replica/proposals/transfer.c',

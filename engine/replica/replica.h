@@ -201,6 +201,9 @@ uint64_t replica_deadline_ns(const struct replica *replica);
 /* Whether the last iteration had client or log work, for the idle policy (design D16). */
 bool replica_is_working(const struct replica *replica);
 
+/* Whether it gets more work than it can do: see engine/replica/status/overload.h. */
+bool replica_is_overloaded(const struct replica *replica);
+
 /* The records of the log that are not known to be committed, also for the idle policy. */
 uint64_t replica_outstanding(const struct replica *replica);
 

@@ -91,6 +91,7 @@ static struct staging_request *stage(struct batcher *batcher,
     }
     if (staged == NULL) {
         if (head->pipelined ? head->asks : head->offset == 0) { /* One reply for all frames. */
+            context->counters->requests_shed++;
             batcher_refuse_request(context, request, WIRE_BUSY);
         }
         return NULL;

@@ -67,6 +67,7 @@
       "start.", .metric = "log_damage_age_seconds")
 
 #define FURTHER_FACTS(X, WORD) \
+    WORD(overloaded, NUMBER, "1 while the node gets more work than it can do; otherwise 0.") \
     WORD(address, ADDRESSES, \
       "The address at which the node expects node N, for each node of its file, itself " \
       "included.") \
@@ -145,6 +146,11 @@
       "run.") \
     X(port, tx_join_pauses, COUNTER, \
       "How often `udp` stopped joining frames for a destination because runs seemed to be lost.") \
+    X(port, rx_diverted, COUNTER, \
+      "`udp` only: datagrams of clients that passed through their own queue. Joined frames count " \
+      "as one.") \
+    X(port, rx_backlogs, COUNTER, \
+      "`udp` only: how often several clients kept that queue from emptying for 100 ms.") \
     X(port, rx_handed_over, COUNTER, \
       "Only with several queues: frames that reached this queue through its inbox.") \
     X(port, rx_hand_over_drops, DROP, \
@@ -187,6 +193,9 @@
     X(replica, request_records, COUNTER, "Records in requests from clients.") \
     X(replica, replies, COUNTER, "Answers to clients.") \
     X(replica, busy, DROP, "Requests refused because a bound was reached.") \
+    X(replica, requests_shed, COUNTER, \
+      "Requests of clients that the node refused or dropped because it had no capacity for them.") \
+    X(replica, overloaded_ns, COUNTER, "Time for which the node was overloaded.") \
     X(replica, full, DROP, "Requests refused because the log was full.") \
     X(replica, not_leader, DROP, "Requests refused because another node leads.") \
     X(replica, reads, COUNTER, "READs and streams of records.") \

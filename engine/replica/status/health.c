@@ -1,10 +1,12 @@
-/* health.c: whether this node may lead.
+/* health.c: whether this node may lead, and whether it is overloaded.
  *
  * It must not lead while its disk stalls, while its log lacks client sessions or is too small for
  * them, while other nodes or its superblock dispute that it is a cluster of its own, or while it
  * joins a cluster that began without it (rule B8, design D11).
  */
 #include "engine/replica/status/status_internal.h"
+
+#include "engine/seal/seal.h"
 
 #include <errno.h>
 
@@ -78,8 +80,32 @@ static void watch_violations(struct replica *r)
     r->status->protocol_violations = count;
 }
 
+/* rx_kernel_drops does not count, because it includes the datagrams of other programs. */
+void replica_watch_overload(struct replica *r)
+{
+    struct overload *overload = &r->status->overload;
+    if (LIKELY(r->context.now_ns < overload->due_ns)) {
+        return;
+    }
+    const struct nic_counters *port = &nic_device(r->nic)->counters;
+    uint64_t hellos = seal_is_layer(r->nic) ? seal_counters(r->nic)->hellos_busy : 0;
+    const struct overload_counts counts = {
+        .shed = r->counters.requests_shed + hellos + port->rx_backlogs,
+        .lost = port->rx_no_buffer + port->rx_hand_over_drops,
+        .received = port->rx_frames,
+    };
+    overload_step(overload, r->context.now_ns, counts);
+    r->counters.overloaded_ns += overload->holds ? OVERLOAD_INTERVAL_NS : 0;
+}
+
+bool replica_is_overloaded(const struct replica *r)
+{
+    return r->status->overload.holds;
+}
+
 void replica_watch_health(struct replica *r)
 {
+    replica_watch_overload(r);
     watch_violations(r);
     watch_lost_time(r);
     uint64_t oldest_ns = wal_oldest_write_ns(r->wal);

@@ -15,7 +15,7 @@ void replica_status_init(struct replica *r, struct mem *mem);
 void replica_health_begin(struct replica *r);
 /* The next iteration is due then. If it comes much later, the core learns that time was lost. */
 void replica_expect_poll(struct replica *r, uint64_t due_ns);
-/* Detect lost time and a disk that stalls or has failed. Sets `fitness` and `failed`. */
+/* Detect lost time, an overload, and a disk that stalls or fails. Sets `fitness` and `failed`. */
 void replica_watch_health(struct replica *r);
 /* Note the time if recovery or the scrubber has found further damage. */
 void replica_watch_damage(struct replica *r);

@@ -3,6 +3,7 @@
 #define ENGINE_REPLICA_STATUS_STATUS_INTERNAL_H
 
 #include "engine/replica/status/disk_stall.h"
+#include "engine/replica/status/overload.h"
 #include "engine/replica/status/stats.h"
 #include "engine/replica/status/status.h"
 #include "engine/wire/stats_latency.h"
@@ -26,6 +27,7 @@ struct status_state {
     uint64_t submit_stalled_ns;   /* A slow submit counts as a stalled disk until then. */
     uint64_t protocol_violations; /* Counted so far. */
     uint64_t violation_ns;        /* When that number last grew; 0: never. */
+    struct overload overload;
 
     /* Stages. */
     uint64_t traced_until_ns;         /* 0: they are not traced. */
@@ -48,6 +50,9 @@ struct status_state {
     struct wire_session sessions_page[WIRE_SESSIONS_MAX]; /* The same for a SESSIONS_REPLY. */
     uint64_t sessions_answered_ns;                        /* When that was sent. */
 };
+
+/* health.c: bring `overload` up to date. */
+void replica_watch_overload(struct replica *r);
 
 /* own_report.c: all items of the replica and its host. */
 void replica_fill_report(struct replica *r, struct report *report);

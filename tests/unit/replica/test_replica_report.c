@@ -1,4 +1,5 @@
 /* test_replica_report.c: what replicas report about their elections, commits and sessions. */
+#include "engine/replica/status/overload.h"
 #include "engine/wire/layout.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/log_space.h"
@@ -87,6 +88,44 @@ static void leader_reports_for_how_long_nothing_has_committed(void **state)
     world_close(w);
 }
 
+/* For so long, the port of node 0 loses `lost` frames beside every 100 that it receives. */
+static void lose_for(struct world *w, uint32_t ms, uint64_t lost)
+{
+    for (uint32_t i = 0; i < ms / 10; i++) {
+        w->net.ports[0].nic.counters.rx_frames += 100;
+        w->net.ports[0].nic.counters.rx_no_buffer += lost;
+        world_run_by(w, 10, WORLD_MS);
+    }
+}
+
+static void only_heavy_and_lasting_loss_is_an_overload(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    lose_for(w, 1000, 100000);
+    lose_for(w, 3000, 2);
+    assert_int_equal(sum_of(w, REPORT_replica_overloaded_ns), 0);
+    lose_for(w, 1750, 20);
+    assert_int_equal(sum_of(w, REPORT_overloaded), 1);
+    lose_for(w, 2500, 0);
+    assert_int_equal(sum_of(w, REPORT_overloaded), 0);
+    assert_in_range(sum_of(w, REPORT_replica_overloaded_ns) / WORLD_MS, 2250, 2750);
+    world_close(w);
+}
+
+static void pause_strains_one_interval_and_ends_an_overload(void **state)
+{
+    (void)state;
+    struct overload overload = {0};
+    struct overload_counts counts = {0};
+    for (counts.shed = 1; counts.shed <= OVERLOAD_INTERVALS; counts.shed++) {
+        overload_step(&overload, overload.due_ns, counts);
+        assert_int_equal(overload.holds, counts.shed >= OVERLOAD_INTERVALS / 2);
+    }
+    overload_step(&overload, overload.due_ns + 100ull * OVERLOAD_INTERVAL_NS, counts);
+    assert_false(overload.holds);
+}
+
 static void page_of_sessions_fits_into_the_smallest_frames(void **state)
 {
     (void)state;
@@ -136,6 +175,8 @@ int main(void)
         cmocka_unit_test(planned_elections_are_no_failovers),
         cmocka_unit_test(isolated_leader_causes_a_lost_quorum_and_a_failover),
         cmocka_unit_test(leader_reports_for_how_long_nothing_has_committed),
+        cmocka_unit_test(only_heavy_and_lasting_loss_is_an_overload),
+        cmocka_unit_test(pause_strains_one_interval_and_ends_an_overload),
         cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),
         cmocka_unit_test(session_is_listed_only_when_its_id_is_committed),
     };
