@@ -1,6 +1,6 @@
 /* commit_cost.c: the load whose instructions bench/cost counts.
  *
- *     commit-cost BYTES OUTSTANDING RECORDS plain|keys
+ *     commit-cost BYTES OUTSTANDING RECORDS plain|keys [time]
  *
  * One thread steps a client of thole.h and three replicas over DPDK's ring, with frames for an MTU
  * of 1500. The clock is virtual, so the work does not depend on the machine's speed. With
@@ -8,9 +8,14 @@
  * records or polls since begin_counting().
  *
  * bench/cost names that function and cost_*() to callgrind.
+ *
+ * With `time` and OUTSTANDING 1, each line of the input starts RECORDS commits. The program answers
+ * with their median nanoseconds in the client, in the leader, in one follower, and on the path that
+ * the commit waits for. So a caller can alternate between two builds within milliseconds.
  */
 #define _GNU_SOURCE /* MAP_ANONYMOUS */
 #include "engine/base/clock.h"
+#include "engine/base/histogram.h"
 #include "engine/client/thole_embed.h"
 #include "engine/keys/port_keys.h"
 #include "engine/replica/replica.h"
@@ -38,6 +43,25 @@
 /* The compiler neither inlines nor renames such a function. meson.build forbids copies of it. */
 #define NAMED __attribute__((noinline, used))
 
+enum part { PART_CLIENT, PART_LEADER, PART_FOLLOWER, PART_PATH, PART_COUNT };
+
+struct step {
+    enum part part;
+    uint32_t number; /* Of the follower, or of the records that the client appends. */
+    bool is_on_path;
+};
+
+/* One commit. Each event gets a poll of its own, as it does between machines. */
+static const struct step commit_steps[] = {
+    {PART_CLIENT, 1, true},    {PART_LEADER, 0, true}, /* It receives the request. */
+    {PART_LEADER, 0, false},                           /* Its own write completes. */
+    {PART_FOLLOWER, 1, true},  {PART_LEADER, 0, true}, /* It receives the ACK. */
+    {PART_FOLLOWER, 2, false}, {PART_LEADER, 0, false},   {PART_CLIENT, 0, true},
+    {PART_LEADER, 0, false}, /* Each node finds nothing once, before it would wait. */
+    {PART_FOLLOWER, 1, false}, {PART_FOLLOWER, 2, false},
+};
+#define STEP_COUNT (sizeof commit_steps / sizeof commit_steps[0])
+
 struct rig {
     struct nic *nics[NODE_COUNT + 1]; /* The last one is the client's. */
     struct mem mems[NODE_COUNT];
@@ -56,6 +80,7 @@ static const struct nic_address addresses[NODE_COUNT + 1] = {
 
 static uint64_t virtual_ns = CLOCK_NS_PER_S;
 static const struct disk_ops *memory_ops;
+static bool is_timed;
 
 /* The linker passes the project's calls of clock_gettime() here. DPDK keeps the real clock. */
 int virtual_clock(clockid_t clock, struct timespec *now) __asm__("__wrap_clock_gettime");
@@ -65,6 +90,8 @@ int virtual_clock(clockid_t clock, struct timespec *now)
     *now = (struct timespec){(time_t)(now_ns / CLOCK_NS_PER_S), (long)(now_ns % CLOCK_NS_PER_S)};
     return 0;
 }
+
+int real_clock(clockid_t clock, struct timespec *now) __asm__("__real_clock_gettime");
 
 static void require(bool holds, const char *failure)
 {
@@ -122,20 +149,12 @@ NAMED static uint32_t cost_disk(struct disk *disk, const struct disk_io *ios, ui
 
 /* ---- Rounds. ---- */
 
-/* One commit. Each event gets a poll of its own, as it does between machines. */
-static void commit_one(struct rig *rig)
+static void run_step(struct rig *rig, struct step step)
 {
-    cost_client(rig, 1);
-    (void)cost_leader(rig); /* It receives the request. */
-    (void)cost_leader(rig); /* Its own write completes. */
-    for (uint32_t i = 1; i < NODE_COUNT; i++) {
-        (void)cost_follower(rig, i);
-        (void)cost_leader(rig); /* It receives the ACK. */
-    }
-    cost_client(rig, 0);
-    (void)cost_leader(rig); /* Each node finds nothing once, before it would wait. */
-    for (uint32_t i = 1; i < NODE_COUNT; i++) {
-        (void)cost_follower(rig, i);
+    if (step.part == PART_CLIENT) {
+        cost_client(rig, step.number);
+    } else {
+        (void)(step.part == PART_LEADER ? cost_leader(rig) : cost_follower(rig, step.number));
     }
 }
 
@@ -143,7 +162,9 @@ static void run_round(struct rig *rig, uint64_t outstanding_max)
 {
     virtual_ns += outstanding_max == 0 ? EMPTY_ROUND_NS : ROUND_NS;
     if (outstanding_max == 1) {
-        commit_one(rig);
+        for (size_t i = 0; i < STEP_COUNT; i++) {
+            run_step(rig, commit_steps[i]);
+        }
         return;
     }
     cost_client(rig, outstanding_max);
@@ -172,6 +193,71 @@ static uint64_t run_load(struct rig *rig, uint64_t wanted)
     return count;
 }
 
+/* ---- Time. ---- */
+
+static uint64_t real_ns(void)
+{
+    struct timespec now;
+    require(real_clock(CLOCK_MONOTONIC, &now) == 0, "the clock has failed");
+    return (uint64_t)now.tv_sec * CLOCK_NS_PER_S + (uint64_t)now.tv_nsec;
+}
+
+/* A real disk takes neither the thread's time nor its caches, so this one copies no entries. */
+static uint32_t timed_disk(struct disk *disk, const struct disk_io *ios, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct disk_io io = ios[i];
+        const struct node_header *header = (const void *)io.buffer;
+        if (io.op == DISK_WRITE && header->magic == NODE_HEADER_MAGIC) {
+            io = (struct disk_io){.op = DISK_READ, .buffer = io.buffer, .cookie = io.cookie};
+        }
+        require(memory_ops->submit(disk, &io, 1) == 1, "the disk is busy");
+    }
+    return count;
+}
+
+static void time_commit(struct rig *rig, struct histogram times[PART_COUNT])
+{
+    const uint64_t appended_count = rig->appended_count;
+    uint64_t sums_ns[PART_COUNT] = {0};
+    virtual_ns += ROUND_NS;
+    const uint64_t first_ns = real_ns();
+    uint64_t begin_ns = real_ns();
+    const uint64_t reading_ns = begin_ns - first_ns; /* What the clock itself takes. */
+    for (size_t i = 0; i < STEP_COUNT; i++) {
+        run_step(rig, commit_steps[i]);
+        uint64_t end_ns = real_ns();
+        uint64_t step_ns = end_ns > begin_ns + reading_ns ? end_ns - begin_ns - reading_ns : 0;
+        sums_ns[commit_steps[i].part] += step_ns;
+        sums_ns[PART_PATH] += commit_steps[i].is_on_path ? step_ns : 0;
+        begin_ns = end_ns;
+    }
+    if (rig->committed_count != appended_count + 1) {
+        return; /* A follower has needed a further poll, so the commit spans two rounds. */
+    }
+    sums_ns[PART_FOLLOWER] /= NODE_COUNT - 1;
+    for (uint32_t part = 0; part < PART_COUNT; part++) {
+        histogram_record(&times[part], sums_ns[part]);
+    }
+}
+
+static void time_commits(struct rig *rig, uint64_t count)
+{
+    static struct histogram times[PART_COUNT];
+    for (uint32_t part = 0; part < PART_COUNT; part++) {
+        histogram_reset(&times[part]);
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        time_commit(rig, times);
+    }
+    require(times[PART_PATH].count > count / 2, "most rounds had no commit");
+    for (uint32_t part = 0; part < PART_COUNT; part++) {
+        printf("%" PRIu64 "%c", histogram_percentile(&times[part], 50),
+               part == PART_PATH ? '\n' : ' ');
+    }
+    require(fflush(stdout) == 0, "cannot print the times");
+}
+
 /* ---- The cluster. ---- */
 
 static void open_ports(struct rig *rig, bool has_keys)
@@ -193,7 +279,7 @@ static struct disk *open_disk(struct rig *rig, struct mem *mem, uint8_t node)
     struct disk *disk = disk_memory_open(mem, LOG_BYTES);
     memory_ops = disk->ops;
     ops = *memory_ops;
-    ops.submit = cost_disk;
+    ops.submit = is_timed ? timed_disk : cost_disk;
     disk->ops = &ops;
     disk->durable = true; /* The replica does all that it does for a real disk. */
     const struct format_config format = {.cluster = CLUSTER, .store = node, .node = node};
@@ -222,6 +308,9 @@ static void open_replica(struct rig *rig, uint8_t number)
     /* mem_open() would touch the whole disk, which takes long under callgrind. */
     void *base = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     require(base != MAP_FAILED, "no memory for a replica");
+    if (is_timed) { /* As in a node. The disk comes first. */
+        (void)madvise((uint8_t *)base + LOG_BYTES, bytes - LOG_BYTES, MADV_HUGEPAGE);
+    }
     mem_init(mem, base, bytes);
     struct disk *disk = open_disk(rig, mem, config.self);
     rig->replicas[number] = replica_create(mem, &config, rig->nics[number], disk);
@@ -267,7 +356,9 @@ static void open_client(struct rig *rig)
 int main(int argc, char **argv)
 {
     static struct rig rig;
-    require(argc == 5, "usage: commit-cost BYTES OUTSTANDING RECORDS plain|keys");
+    is_timed = argc == 6 && strcmp(argv[5], "time") == 0 && strcmp(argv[2], "1") == 0;
+    require(argc == 5 || is_timed, "usage: commit-cost BYTES OUTSTANDING RECORDS plain|keys, or "
+                                   "BYTES 1 RECORDS plain|keys time");
     rig.record_bytes = strtoull(argv[1], NULL, 10);
     rig.outstanding_max = strtoull(argv[2], NULL, 10);
     open_ports(&rig, strcmp(argv[4], "keys") == 0);
@@ -277,7 +368,12 @@ int main(int argc, char **argv)
     elect_leader(&rig);
     open_client(&rig);
     uint64_t count = run_load(&rig, strtoull(argv[3], NULL, 10));
+    for (char line[64]; is_timed && fgets(line, sizeof line, stdin) != NULL;) {
+        time_commits(&rig, count);
+    }
     require(leads(rig.replicas[0]), "the leader has changed");
-    printf("%" PRIu64 "\n", count);
+    if (!is_timed) {
+        printf("%" PRIu64 "\n", count);
+    }
     return 0;
 }
