@@ -1,6 +1,6 @@
-/* bulk_aes.h: AES-256-GCM from intel-ipsec-mb, for long frames.
+/* bulk_aes.h: AES-256-GCM from intel-ipsec-mb.
  *
- * That library encrypts a full frame in half the time of libsodium 1.0.18, and authenticates one
+ * That library encrypts a frame in half the time of libsodium 1.0.18, and authenticates one
  * in two thirds. It exists only for x86, and is optional: both produce the same bytes. Must not
  * know frames or sessions.
  */
@@ -10,9 +10,6 @@
 #include <stdint.h>
 
 #define BULK_AES_STATE_BYTES 1280u /* Version 2 needs so many, and 1.3 needs 1024. */
-/* Shorter texts gain little, and in 1.3 each call writes a variable that all threads share. */
-#define BULK_AES_ENCRYPTED_BYTES_MIN 256u
-#define BULK_AES_READABLE_BYTES_MIN  1024u
 
 struct gcm_key_data;
 struct gcm_context_data;

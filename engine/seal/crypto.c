@@ -13,35 +13,26 @@ static void nonce_write(enum suite suite, uint64_t counter, uint8_t nonce[NONCE_
     memcpy(nonce + NONCE_BYTES - sizeof ordered, &ordered, sizeof ordered);
 }
 
+static bool is_bulk(const struct sodium *sodium, const struct cipher *cipher)
+{
+    return cipher->suite == SUITE_AESGCM && sodium->bulk.expand != NULL;
+}
+
 void cipher_init(const struct sodium *sodium,
                  struct cipher *cipher,
                  enum suite suite,
                  const uint8_t key[CRYPTO_KEY_BYTES])
 {
     cipher->suite = suite;
-    cipher->has_bulk_state = false;
-    if (suite == SUITE_AESGCM) {
+    if (is_bulk(sodium, cipher)) {
+        sodium->bulk.expand(key, (void *)cipher->state);
+    } else if (suite == SUITE_AESGCM) {
         ASSERT(sodium->has_aes);
         int result = sodium->aes_expand((void *)cipher->state, key);
         ASSERT(result == 0);
     } else {
         memcpy(cipher->state, key, CRYPTO_KEY_BYTES);
     }
-}
-
-void cipher_prepare_bulk(const struct sodium *sodium,
-                         struct cipher *cipher,
-                         const uint8_t key[CRYPTO_KEY_BYTES])
-{
-    if (!cipher->has_bulk_state && cipher->suite == SUITE_AESGCM && sodium->bulk.expand != NULL) {
-        sodium->bulk.expand(key, (void *)cipher->bulk_state);
-        cipher->has_bulk_state = true;
-    }
-}
-
-static bool is_bulk(const struct cipher *cipher, const struct cipher_message *message)
-{
-    return cipher_message_is_long(message) && cipher->has_bulk_state;
 }
 
 static void run_bulk(bulk_aes_function *function,
@@ -52,7 +43,7 @@ static void run_bulk(bulk_aes_function *function,
     struct bulk_aes_context context;
     uint8_t nonce[NONCE_BYTES];
     nonce_write(cipher->suite, message->nonce, nonce);
-    function((const void *)cipher->bulk_state, (void *)&context, message->out, message->in,
+    function((const void *)cipher->state, (void *)&context, message->out, message->in,
              message->in_bytes, nonce, message->data, message->data_bytes, tag, CRYPTO_TAG_BYTES);
 }
 
@@ -61,7 +52,7 @@ void cipher_seal(const struct sodium *sodium,
                  const struct cipher_message *message,
                  uint8_t tag[CRYPTO_TAG_BYTES])
 {
-    if (is_bulk(cipher, message)) {
+    if (is_bulk(sodium, cipher)) {
         run_bulk(sodium->bulk.encrypt, cipher, message, tag);
         return;
     }
@@ -81,7 +72,7 @@ bool cipher_open(const struct sodium *sodium,
                  const struct cipher_message *message,
                  const uint8_t tag[CRYPTO_TAG_BYTES])
 {
-    if (is_bulk(cipher, message)) {
+    if (is_bulk(sodium, cipher)) {
         uint8_t computed[CRYPTO_TAG_BYTES] = {(uint8_t)~tag[0]}; /* Wrong, unless it is written. */
         run_bulk(sodium->bulk.decrypt, cipher, message, computed);
         return sodium->compare_tags(computed, tag) == 0;

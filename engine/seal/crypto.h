@@ -59,12 +59,10 @@ struct sodium {
 MUST_USE int crypto_load(struct sodium *sodium, struct fault *fault);
 void crypto_unload(struct sodium *sodium);
 
-/* A key that is ready for use: expanded for AES, or as it is. */
+/* A key that is ready for use: expanded by the library that computes AES, or as it is. */
 struct cipher {
-    _Alignas(64) uint8_t bulk_state[BULK_AES_STATE_BYTES];
-    _Alignas(16) uint8_t state[512];
+    _Alignas(64) uint8_t state[BULK_AES_STATE_BYTES];
     enum suite suite;
-    bool has_bulk_state;
 };
 
 /* What one tag covers: `data` stays readable, and `in` is encrypted or decrypted to `out`, which
@@ -82,18 +80,6 @@ void cipher_init(const struct sodium *sodium,
                  struct cipher *cipher,
                  enum suite suite,
                  const uint8_t key[CRYPTO_KEY_BYTES]);
-
-static inline bool cipher_message_is_long(const struct cipher_message *message)
-{
-    return message->in_bytes >= BULK_AES_ENCRYPTED_BYTES_MIN ||
-           message->data_bytes >= BULK_AES_READABLE_BYTES_MIN;
-}
-
-/* Prepare a cipher for long messages, if that makes them faster and is not done yet. `key` is that
- * of cipher_init(). */
-void cipher_prepare_bulk(const struct sodium *sodium,
-                         struct cipher *cipher,
-                         const uint8_t key[CRYPTO_KEY_BYTES]);
 
 void cipher_seal(const struct sodium *sodium,
                  const struct cipher *cipher,

@@ -56,10 +56,12 @@ struct link {
     struct welcome_layout welcome;
 };
 
-struct link_ciphers {
+enum direction { DIRECTION_TX, DIRECTION_RX, DIRECTION_COUNT };
+
+/* Each direction is cached by itself, so that a frame never waits for the key of the other one. */
+struct cached_cipher {
     const struct link *link; /* NULL: unused. */
-    struct cipher tx;
-    struct cipher rx;
+    struct cipher cipher;
 };
 
 struct held_frame {
@@ -145,7 +147,7 @@ struct seal_state {
     struct hello_queue peer_hellos;
     struct hello_queue client_hellos;
     struct jobs jobs;
-    struct link_ciphers ciphers[SEAL_CIPHERS];
+    struct cached_cipher ciphers[SEAL_CIPHERS][DIRECTION_COUNT];
 };
 
 struct seal {
@@ -252,9 +254,9 @@ struct link *link_next(struct seal *seal, struct nic_address address, const stru
 struct link *link_choose(struct seal *seal, struct nic_address address, bool is_reply);
 bool link_is_old(const struct seal *seal, const struct link *link);
 void link_note_heard(struct seal *seal, struct link *link);
-/* Returns the session's ciphers, prepared for a message of this length. */
-const struct link_ciphers *
-link_ciphers(struct seal *seal, const struct link *link, const struct cipher_message *message);
+/* Returns a cipher of the session. It is valid until the next call. */
+const struct cipher *
+link_cipher(struct seal *seal, const struct link *link, enum direction direction);
 void links_sweep(struct seal *seal);
 
 /* ---- jobs.c: computes handshakes, at once or by the worker. ---- */

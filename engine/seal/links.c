@@ -118,9 +118,11 @@ void link_end(struct seal *seal, struct link *link)
     }
     *from = link->next;
     seal->state->proven_count -= link->state == LINK_PROVEN;
-    struct link_ciphers *ciphers = &seal->state->ciphers[slot_of(seal, link) % SEAL_CIPHERS];
-    if (ciphers->link == link) {
-        seal->sodium.wipe(ciphers, sizeof *ciphers);
+    struct cached_cipher *cached = seal->state->ciphers[slot_of(seal, link) % SEAL_CIPHERS];
+    for (uint32_t i = 0; i < DIRECTION_COUNT; i++) {
+        if (cached[i].link == link) {
+            seal->sodium.wipe(&cached[i], sizeof cached[i]);
+        }
     }
     seal->sodium.wipe(link, sizeof *link);
 }
@@ -199,25 +201,22 @@ void link_enter(struct seal *seal, struct link *link, enum link_state state)
     }
 }
 
-const struct link_ciphers *
-link_ciphers(struct seal *seal, const struct link *link, const struct cipher_message *message)
+const struct cipher *
+link_cipher(struct seal *seal, const struct link *link, enum direction direction)
 {
     ASSERT(link->state >= LINK_UNPROVEN);
-    struct link_ciphers *ciphers = &seal->state->ciphers[slot_of(seal, link) % SEAL_CIPHERS];
-    if (UNLIKELY(ciphers->link != link)) {
-        /* In these cases the new keys would overwrite only a part of the previous ones. */
-        if (ciphers->tx.has_bulk_state || ciphers->tx.suite != link->suite) {
-            seal->sodium.wipe(ciphers, sizeof *ciphers);
+    struct cached_cipher *cached =
+        &seal->state->ciphers[slot_of(seal, link) % SEAL_CIPHERS][direction];
+    if (UNLIKELY(cached->link != link)) {
+        /* With another suite the new key would overwrite only a part of the previous one. */
+        if (cached->cipher.suite != link->suite) {
+            seal->sodium.wipe(cached, sizeof *cached);
         }
-        ciphers->link = link;
-        cipher_init(&seal->sodium, &ciphers->tx, link->suite, link->tx_key);
-        cipher_init(&seal->sodium, &ciphers->rx, link->suite, link->rx_key);
+        cached->link = link;
+        cipher_init(&seal->sodium, &cached->cipher, link->suite,
+                    direction == DIRECTION_TX ? link->tx_key : link->rx_key);
     }
-    if (cipher_message_is_long(message)) {
-        cipher_prepare_bulk(&seal->sodium, &ciphers->tx, link->tx_key);
-        cipher_prepare_bulk(&seal->sodium, &ciphers->rx, link->rx_key);
-    }
-    return ciphers;
+    return &cached->cipher;
 }
 
 /* An expired session is unusable already. This removes its keys from memory. */

@@ -23,8 +23,8 @@ static bool unseal(struct seal *seal,
         .out = out + readable_bytes,
         .in_bytes = frame->bytes - readable_bytes,
     };
-    bool is_authentic = cipher_open(&seal->sodium, &link_ciphers(seal, link, &message)->rx,
-                                    &message, frame->data + WIRE_TAG_OFFSET);
+    bool is_authentic = cipher_open(&seal->sodium, link_cipher(seal, link, DIRECTION_RX), &message,
+                                    frame->data + WIRE_TAG_OFFSET);
     prefix.form = WIRE_PLAIN;
     prefix.session = 0;
     prefix.counter = 0;

@@ -116,7 +116,7 @@ struct seal_facts {
     bool is_outdated;
     enum nic_role plain_role;
     bool has_aes;                    /* Otherwise it uses ChaChaPoly. */
-    bool has_bulk_aes;               /* intel-ipsec-mb seals its long frames. */
+    bool has_bulk_aes;               /* intel-ipsec-mb computes its AES. */
     struct nic_address plain_sender; /* Of the latest plain frame that it accepted, or zeros. */
 };
 

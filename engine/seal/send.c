@@ -72,7 +72,7 @@ seal_frame(struct seal *seal, struct link *link, const struct nic_send *send, ui
         .in_bytes = bytes - readable_bytes,
     };
     uint8_t tag[WIRE_TAG_BYTES];
-    cipher_seal(&seal->sodium, &link_ciphers(seal, link, &message)->tx, &message, tag);
+    cipher_seal(&seal->sodium, link_cipher(seal, link, DIRECTION_TX), &message, tag);
     memcpy(frame + WIRE_TAG_OFFSET, tag, sizeof tag);
     seal->counters.tx_sealed++;
     struct nic_send sealed = *send;

@@ -283,7 +283,8 @@ static void a_session_accepts_nothing_before_its_worker_has_made_its_keys(void *
     struct link *proven = link_next(to_seal(client->layer), peer->port.self, NULL);
     proven->remote_number = waiting->number;
     memcpy(proven->tx_key, waiting->rx_key, sizeof proven->tx_key);
-    memset(to_seal(client->layer)->state->ciphers, 0, SEAL_CIPHERS * sizeof(struct link_ciphers));
+    struct seal_state *sessions = to_seal(client->layer)->state;
+    memset(sessions->ciphers, 0, sizeof sessions->ciphers);
     send_frame(client, peer, WIRE_STATUS);
     struct datagram early = take(WIRE_STATUS);
     assert_int_equal(seal_host_receive(node, &early), 0);

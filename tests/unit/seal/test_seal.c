@@ -66,7 +66,7 @@ static void flip_each_bit(struct seal_host *host, struct datagram *datagram)
     }
 }
 
-static void exchange_long_frames(uint32_t variant)
+static void exchange_each_length(uint32_t variant)
 {
     choose_variant(variant);
     if (node->sodium.bulk.expand == NULL) {
@@ -78,10 +78,8 @@ static void exchange_long_frames(uint32_t variant)
     assert_true(seal_facts(node->layer).has_bulk_aes);
     assert_false(seal_facts(peer->layer).has_bulk_aes);
     assert_int_equal(exchange(peer, node, WIRE_STATUS), 1);
-    const struct link_ciphers *ciphers = &to_seal(node->layer)->state->ciphers[0];
-    assert_false(ciphers->tx.has_bulk_state || ciphers->rx.has_bulk_state);
     /* Each length, both ways. */
-    for (uint32_t i = 2 * BULK_AES_ENCRYPTED_BYTES_MIN; i / 2 <= FRAME_BYTES_MAX; i++) {
+    for (uint32_t i = 2 * FRAME_BYTES_MIN; i / 2 <= FRAME_BYTES_MAX; i++) {
         struct seal_host *from = i % 2 == 0 ? peer : node;
         struct seal_host *to = i % 2 == 0 ? node : peer;
         seal_world_frame(from, to, WIRE_ENTRY, &plain);
@@ -91,21 +89,20 @@ static void exchange_long_frames(uint32_t variant)
                sizeof plain.bytes);
         seal_host_send(from, &plain);
         struct datagram sealed = take(WIRE_ENTRY);
-        if (to == node && plain.bytes == BULK_AES_READABLE_BYTES_MIN + 1) {
+        if (to == node && plain.bytes == 1025) {
             flip_each_bit(to, &sealed);
         }
         assert_int_equal(seal_host_receive(to, &sealed), 1);
         assert_memory_equal(to->accepted.data + WIRE_HEADER_BYTES, plain.data + WIRE_HEADER_BYTES,
                             plain.bytes - WIRE_HEADER_BYTES);
     }
-    assert_true(ciphers->tx.has_bulk_state && ciphers->rx.has_bulk_state);
 }
 
-static void long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(void **state)
+static void frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(void **state)
 {
     (void)state;
-    exchange_long_frames(0); /* Only authenticated. */
-    exchange_long_frames(1); /* Encrypted. */
+    exchange_each_length(0); /* Only authenticated. */
+    exchange_each_length(1); /* Encrypted. */
 }
 
 static uint64_t ticking_ns(void *context)
@@ -306,24 +303,29 @@ static struct link *add_session(struct seal *seal, uint16_t port, enum suite sui
 static void a_session_leaves_no_key_in_the_ciphers_that_another_takes_over(void **state)
 {
     (void)state;
-    const struct cipher_message messages[] = {{.data_bytes = 1}, {.data_bytes = FRAME_BYTES_MAX}};
     const enum suite suites[] = {node->sodium.has_aes ? SUITE_AESGCM : SUITE_CHACHAPOLY,
                                  SUITE_CHACHAPOLY};
     node->config.clients_max = 2 * SEAL_CIPHERS;
     for (uint32_t variant = 0; variant < 4; variant++) {
+        if (variant == 2) {
+            node->sodium.bulk = (struct bulk_aes){0};
+        }
         seal_host_restart(node);
         struct seal *seal = to_seal(node->layer);
         struct link *first = add_session(seal, 0, suites[0]);
         struct link *second = NULL;
         for (uint32_t port = 1; port <= SEAL_CIPHERS; port++) {
-            second = add_session(seal, (uint16_t)port, suites[variant / 2]);
+            second = add_session(seal, (uint16_t)port, suites[variant % 2]);
         }
-        struct link_ciphers fresh;
-        memcpy(&fresh, link_ciphers(seal, second, &messages[0]), sizeof fresh);
-        const struct link_ciphers *shared = link_ciphers(seal, first, &messages[variant % 2]);
-        assert_ptr_equal(link_ciphers(seal, second, &messages[0]), shared);
+        static const struct cipher wiped;
+        struct cipher fresh;
+        memcpy(&fresh, link_cipher(seal, second, DIRECTION_TX), sizeof fresh);
+        const struct cipher *shared = link_cipher(seal, first, DIRECTION_TX);
+        const struct cipher *kept = link_cipher(seal, first, DIRECTION_RX);
+        assert_ptr_equal(link_cipher(seal, second, DIRECTION_TX), shared);
         link_end(seal, first);
         assert_memory_equal(shared, &fresh, sizeof fresh);
+        assert_memory_equal(kept, &wiped, sizeof wiped);
     }
 }
 
@@ -365,7 +367,7 @@ int main(void)
         cmocka_unit_test_setup(frames_of_every_kind_arrive_unchanged_and_keep_their_size,
                                reopen_world),
         cmocka_unit_test_setup(each_flipped_bit_is_dropped, reopen_world),
-        cmocka_unit_test_setup(long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips,
+        cmocka_unit_test_setup(frames_pass_between_both_libraries_of_aes_unless_a_bit_flips,
                                reopen_world),
         cmocka_unit_test_setup(replays_are_dropped_also_after_a_restart, reopen_world),
         cmocka_unit_test_setup(the_window_accepts_each_counter_once_in_any_order, reopen_world),
