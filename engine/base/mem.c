@@ -5,6 +5,8 @@
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
 #include "engine/base/mem.h"
 
+#include "engine/base/vectors.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -73,9 +75,7 @@ __attribute__((noinline)) void mem_wipe_registers(void)
         __asm__ volatile(".irp n, 16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31\n"
                          "vpxord %zmm\\n, %zmm\\n, %zmm\\n\n.endr");
     }
-    if (__builtin_cpu_supports("avx")) {
-        __asm__ volatile("vzeroupper");
-    }
+    vectors_clean();
     __asm__ volatile(".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15\n"
                      "pxor %%xmm\\n, %%xmm\\n\n.endr" ::
                          : "xmm0", "xmm1", "xmm2", "xmm3", "xmm4", "xmm5", "xmm6", "xmm7", "xmm8",

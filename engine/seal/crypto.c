@@ -1,6 +1,8 @@
 /* crypto.c: see crypto.h. */
 #include "engine/seal/crypto.h"
 
+#include "engine/base/vectors.h"
+
 #include <string.h>
 
 #define NONCE_BYTES 12u
@@ -33,6 +35,7 @@ void cipher_init(const struct sodium *sodium,
     } else {
         memcpy(cipher->state, key, CRYPTO_KEY_BYTES);
     }
+    vectors_clean();
 }
 
 static void run_bulk(bulk_aes_function *function,
@@ -45,6 +48,7 @@ static void run_bulk(bulk_aes_function *function,
     nonce_write(cipher->suite, message->nonce, nonce);
     function((const void *)cipher->state, (void *)&context, message->out, message->in,
              message->in_bytes, nonce, message->data, message->data_bytes, tag, CRYPTO_TAG_BYTES);
+    vectors_clean();
 }
 
 void cipher_seal(const struct sodium *sodium,
@@ -64,6 +68,7 @@ void cipher_seal(const struct sodium *sodium,
                                         message->data, message->data_bytes, NULL, nonce, key)
                      : sodium->chacha_seal(message->out, tag, NULL, message->in, message->in_bytes,
                                            message->data, message->data_bytes, NULL, nonce, key);
+    vectors_clean();
     ASSERT(result == 0);
 }
 
@@ -85,5 +90,6 @@ bool cipher_open(const struct sodium *sodium,
                                         message->data, message->data_bytes, nonce, key)
                      : sodium->chacha_open(message->out, NULL, message->in, message->in_bytes, tag,
                                            message->data, message->data_bytes, nonce, key);
+    vectors_clean();
     return result == 0;
 }

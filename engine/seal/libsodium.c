@@ -1,6 +1,8 @@
 /* libsodium.c: loads libsodium. See crypto.h. */
 #include "engine/seal/crypto.h"
 
+#include "engine/base/vectors.h"
+
 #include <dlfcn.h>
 #include <errno.h>
 #include <sodium.h>
@@ -43,6 +45,7 @@ int crypto_load(struct sodium *sodium, struct fault *fault)
         void *library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
         if (library != NULL && find_functions(sodium, library)) {
             sodium->bulk = sodium->has_aes ? bulk_aes_load() : (struct bulk_aes){0};
+            vectors_clean();
             return 0;
         }
         if (library != NULL) {

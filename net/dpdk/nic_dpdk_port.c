@@ -88,6 +88,7 @@ static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers,
     atomic_store_explicit(&queue->watch.is_sending, true, memory_order_relaxed);
     driver_enter(queue->mutex);
     uint32_t sent = rte_eth_tx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)count);
+    vectors_clean();
     if (queue->ring.map != NULL && UNLIKELY(errno == ENOBUFS)) { /* The driver hides this error. */
         queue->nic.counters.tx_dropped += packet_ring_flush(&queue->ring);
         errno = 0;

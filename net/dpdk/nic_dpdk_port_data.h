@@ -3,6 +3,7 @@
 #ifndef NET_DPDK_NIC_DPDK_PORT_DATA_H
 #define NET_DPDK_NIC_DPDK_PORT_DATA_H
 
+#include "engine/base/vectors.h"
 #include "net/dpdk/inbox.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/dpdk/nic_dpdk_steering.h"
@@ -103,6 +104,7 @@ driver_rx_burst(const struct nic_queue *queue, struct rte_mbuf **buffers, uint32
     driver_enter(queue->mutex);
     uint32_t count =
         rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)buffers_max);
+    vectors_clean();
     driver_leave(queue->mutex);
     return count;
 }

@@ -12,6 +12,14 @@ foreach name, file : {'seal': 'test_seal.c', 'seal_handshakes': 'test_handshakes
   )
 endforeach
 
+if host_machine.cpu_family() == 'x86_64'
+  test(
+    'vectors',
+    executable('test_vectors', 'test_vectors.c', dependencies: [engine, unit_test], override_options: unoptimized),
+    suite: ['unit', 'computes'],
+  )
+endif
+
 # Debian's Python has dissononce.
 seal_pipe = executable('seal_pipe', 'seal_pipe.c', dependencies: [engine, models])
 test('seal_noise', system_python, args: [files('noise_peer.py'), seal_pipe, 'Noise'], suite: ['default', 'computes'])
