@@ -42,6 +42,7 @@ struct disk_ops {
     uint32_t (*poll)(struct disk *disk, struct disk_done *done, uint32_t done_max);
     int (*wait_fd)(const struct disk *disk);
     void (*close)(struct disk *disk);
+    void (*prefetch)(struct disk *disk); /* NULL, unless the CPU copies the bytes. */
 };
 
 /* First member of every implementation. */
@@ -95,6 +96,14 @@ static inline uint32_t disk_poll(struct disk *disk, struct disk_done *done, uint
     ASSERT(count <= disk->in_flight);
     disk->in_flight -= count;
     return count;
+}
+
+/* Begin to load the place of the next write into the CPU's cache, if the disk is in memory. */
+static inline void disk_prefetch(struct disk *disk)
+{
+    if (disk->ops->prefetch != NULL) {
+        disk->ops->prefetch(disk);
+    }
 }
 
 /* A descriptor that becomes readable when a request completes, or -1. */

@@ -280,6 +280,7 @@ static struct disk *open_disk(struct rig *rig, struct mem *mem, uint8_t node)
     memory_ops = disk->ops;
     ops = *memory_ops;
     ops.submit = is_timed ? timed_disk : cost_disk;
+    ops.prefetch = NULL;
     disk->ops = &ops;
     disk->durable = true; /* The replica does all that it does for a real disk. */
     const struct format_config format = {.cluster = CLUSTER, .store = node, .node = node};

@@ -132,10 +132,7 @@ void log_append(struct log *log, const struct entry_header *header, bool residen
     log->next_offset += header->record_count;
     log->last_time_ns = header->leader_time_ns;
     log->last_wall_ns = header->time_ns;
-    if (resident) {
-        /* The next slot was last used a whole ring ago, and has left the CPU's caches. */
-        mem_prefetch_page(log_slot(log, log->end_position));
-    } else {
+    if (!resident) {
         log->resident_position = log->end_position;
     }
     if (header->index - log->known_index > log->entry_mask) {

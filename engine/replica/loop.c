@@ -24,6 +24,7 @@ struct loop_state {
     bool has_more;           /* The last iteration may have left work that a commit waits for. */
     bool disk_stopping;      /* wal_stop_begin() was called. */
     uint64_t stop_due_ns;    /* A replica that stops waits for its successor until then. */
+    uint64_t prefetched_position;
 };
 
 static bool short_iteration(struct replica *r, uint32_t *work);
@@ -32,6 +33,17 @@ static uint32_t full_iteration(struct replica *r, uint32_t work);
 static void require_full_iteration(struct replica *r)
 {
     r->loop->short_until_ns = 0;
+}
+
+/* The memory of the next entry was last used a whole ring ago, and has left the CPU's caches.
+ * Requesting a page stalls the CPU, so only an iteration without work does it. */
+static void prefetch_next_entry(struct replica *r)
+{
+    if (UNLIKELY(r->loop->prefetched_position != r->log.end_position)) {
+        r->loop->prefetched_position = r->log.end_position;
+        mem_prefetch_page(log_slot(&r->log, r->log.end_position));
+        disk_prefetch(r->disk);
+    }
 }
 
 uint32_t replica_poll(struct replica *r, uint64_t now_ns)
@@ -55,6 +67,9 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
     uint32_t work = received.count;
     if (!short_iteration(r, &work) || reader_is_due(&r->reader, &r->context)) {
         work = full_iteration(r, work);
+    }
+    if (work == 0) {
+        prefetch_next_entry(r);
     }
     replica_expect_poll(r, replica_deadline_ns(r)); /* An idle loop sleeps so long. */
     r->working =

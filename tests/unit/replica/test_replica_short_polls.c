@@ -42,6 +42,32 @@ static void follower_with_a_fast_disk_acks_in_the_iteration_that_brings_the_entr
     world_close(w);
 }
 
+static uint32_t prefetch_count;
+
+static void count_prefetch(struct disk *disk)
+{
+    (void)disk;
+    prefetch_count++;
+}
+
+static void only_the_first_iteration_without_work_prefetches_the_next_entry(void **state)
+{
+    (void)state;
+    uint32_t leader;
+    struct world *w = world_with_a_leader(0, &leader);
+    struct disk_ops ops = *w->disk[leader].disk.ops;
+    ops.prefetch = count_prefetch;
+    w->disk[leader].disk.ops = &ops;
+    world_send_record(w, leader, 0, 256);
+    while (replica_poll(w->replica[leader], w->now_ns) > 0) {
+        assert_int_equal(prefetch_count, 0);
+    }
+    assert_int_equal(prefetch_count, 1);
+    world_run_by(w, 10, STEP_NS);
+    assert_int_equal(prefetch_count, 1);
+    world_close(w);
+}
+
 static void log_is_trimmed_although_commits_never_pause(void **state)
 {
     (void)state;
@@ -128,6 +154,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(follower_with_a_fast_disk_acks_in_the_iteration_that_brings_the_entry),
+        cmocka_unit_test(only_the_first_iteration_without_work_prefetches_the_next_entry),
         cmocka_unit_test(log_is_trimmed_although_commits_never_pause),
         cmocka_unit_test(log_is_trimmed_although_an_entry_is_almost_always_open),
         cmocka_unit_test(heartbeat_of_an_idle_cluster_causes_no_further_wake_up),
