@@ -96,11 +96,18 @@ uint8_t *log_reserve(struct log *log, uint64_t position, uint32_t bytes, uint64_
     return log_slot(log, position);
 }
 
+/* A stride is a power of two, and a division takes up to 90 cycles. */
+static uint64_t stride_of(const struct log *log, uint64_t position)
+{
+    _Static_assert((ENTRY_BYTES_MAX & (ENTRY_BYTES_MAX - 1)) == 0, "the shortest stride is one");
+    return position >> __builtin_ctzll(log->stride_bytes);
+}
+
 static void index_entry(struct log *log, const struct entry_header *header)
 {
-    uint64_t stride = header->position / log->stride_bytes;
+    uint64_t stride = stride_of(log, header->position);
     struct log_cursor *cursor = &log->strides[stride % log->stride_count];
-    if (cursor->index != 0 && cursor->position / log->stride_bytes == stride &&
+    if (cursor->index != 0 && stride_of(log, cursor->position) == stride &&
         cursor->position <= header->position) {
         return;
     }
