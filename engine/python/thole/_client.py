@@ -39,9 +39,7 @@ class Append(Outcome):
     """An append whose outcome result() waits for. That of a batch describes its first record. A
     failed one causes a warning if the program drops it without a look at its outcome."""
 
-    def __init__(self, waiting: Waiting) -> None:
-        self._waiting = waiting
-        self._submitter = threading.current_thread()
+    _waiting: Waiting
 
     def result(self, timeout: Optional[float] = None) -> Optional[int]:
         """Wait for the outcome. Returns the offset, or raises Refused or Unknown. After `timeout`
@@ -168,11 +166,19 @@ class Client:
 
     # ---- Appends ----
 
-    def _submit(self, data: Payload, expect: Optional[int], limit: Limit) -> Append:
-        append = Append(self._waiting)
+    def _submit(self, data: Payload, expect: Optional[int], limit: Limit,
+                is_awaited: bool) -> Append:
+        # A constructor would be slow. An attribute that is added later would cost a dictionary.
+        append = Append()
+        append._waiting = self._waiting
+        append._submitter = threading.current_thread()
+        append._offset = append._failure = None
+        append._is_done = False
+        append._is_awaited = is_awaited
+        append.sequence = 0
         if not self._connection.offer(append, data, expect):
             self._wait_for_room(append, data, expect, limit)
-        if self._waiting.watched_until_s:
+        if self._waiting.watched_until_s and is_awaited:  # Otherwise the caller's wait sends it.
             self._waiting.send_soon()
         return append
 
@@ -185,10 +191,7 @@ class Client:
     def _append(self, data: Payload, expect: Optional[int],
                 timeout: Optional[float]) -> Optional[int]:
         limit = NO_LIMIT if timeout is None else Limit(timeout)
-        append = Append(self._waiting)
-        append._is_awaited = False  # The caller gets a result or an exception.
-        if not self._connection.offer(append, data, expect):
-            self._wait_for_room(append, data, expect, limit)
+        append = self._submit(data, expect, limit, False)  # The caller gets a result or an error.
         if not self._waiting.until(append.done, limit, is_pure=True):
             raise Unknown("unknown", "timed_out", 0, 0, "the append continues")
         return append.result()
@@ -198,7 +201,7 @@ class Client:
         """Queue a record and return its Append. Waits only if too many appends have no outcome.
         With `expect`, the record is refused unless it gets that offset."""
         return self._submit(data if isinstance(data, bytes) else bytes_of(data), expect,
-                            NO_LIMIT if timeout is None else Limit(timeout))
+                            NO_LIMIT if timeout is None else Limit(timeout), True)
 
     def append(self, data: Data, expect: Optional[int] = None, *,
                timeout: Optional[float] = None) -> Optional[int]:
@@ -209,7 +212,7 @@ class Client:
                      timeout: Optional[float] = None) -> Append:
         """Like submit(), for records that are committed together at adjacent offsets, or not at
         all. Raises Error with errno.EMSGSIZE if they exceed the limits of a batch."""
-        return self._submit(batch_of(records), expect, Limit(timeout))
+        return self._submit(batch_of(records), expect, Limit(timeout), True)
 
     def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
                      timeout: Optional[float] = None) -> Optional[int]:

@@ -23,7 +23,7 @@ from typing import Any, Dict, List, Optional, Set, Tuple, Union
 
 from . import _native
 from ._arguments import number_of, text_of
-from ._native import Part, blocking, library
+from ._native import Part, as_size, as_tag, bare_append, blocking, library
 from ._outcomes import Cause, Outcome, Tallies
 from ._settings import Key, Settings
 from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error, InvalidValue,
@@ -156,12 +156,14 @@ class Connection:
     def offer(self, append: Outcome, data: Payload, expect: Optional[int]) -> int:
         """Queue a record or a batch. Returns its tag, or 0 if too many appends have no outcome."""
         tag = next(self._tags)
-        with self.exclusive():
+        is_known = self._forks == _forks and threading.get_ident() in self.threads
+        with self._mutex if is_known else self.exclusive():  # This saves a call for each record.
             try:
                 self.appends[tag] = append  # Before the call: a signal handler may poll after it.
-                size = len(data)  # As in call_held(), no call may follow the check of the handle.
+                # As in call_held(), no call may follow the check of the handle.
+                c_size, c_tag = as_size(len(data)), as_tag(tag)
                 if isinstance(data, bytes) and expect is None and self._handle:
-                    result = library.thole_append(self._handle, data, size, tag)
+                    result = bare_append(self._handle, data, c_size, c_tag)
                 else:
                     result = self._append_any(data, expect, tag)
                 if result == 0:

@@ -235,3 +235,9 @@ def _load(kind: Callable[[str], ctypes.CDLL]) -> ctypes.CDLL:
 library = _load(ctypes.PyDLL)
 blocking = _load(ctypes.CDLL)
 Handle._close = library.thole_close  # This reference stays valid while the interpreter ends.
+
+# thole_append() without `argtypes`, whose conversions take as long as the call. Its numbers must
+# pass as_size() and as_tag(), or ctypes cuts them to an int. A pointer is the fastest to convert.
+bare_append = library["thole_append"]
+as_size = ctypes.c_void_p.from_param
+as_tag: Any = as_size if ctypes.sizeof(ctypes.c_void_p) == 8 else ctypes.c_uint64

@@ -5,6 +5,7 @@ import contextlib
 import datetime
 import errno
 import gc
+import itertools
 import os
 import subprocess
 import sys
@@ -41,6 +42,15 @@ class Outcomes(OneNode):
         return subprocess.run(["/usr/bin/python3" if code is GEVENT else sys.executable, "-c", code,
                                self.made.path], env={**os.environ, "PYTHONPATH": CLIENT, **env},
                               text=True, capture_output=True, timeout=harness.PATIENCE_S)
+
+    def test_appends_get_their_outcomes_with_tags_beyond_32_bits(self):
+        with thole.Client(self.made.path) as log:
+            offsets = []
+            for bits in (31, 32, 63):
+                log._connection._tags = itertools.count(2**bits - 1)
+                appends = [log.submit(b"x") for _ in range(2)]
+                offsets += [append.result(harness.PATIENCE_S) for append in appends]
+        self.assertEqual(offsets, list(range(offsets[0], offsets[0] + 6)))
 
     def test_a_block_flushes_unless_an_exception_ends_it(self):
         with self.warns(0), thole.Client(self.made.path) as log:
