@@ -14,7 +14,7 @@ net_socket_lib = static_library(
   'net_socket',
   'kernel/arp_table.c', 'kernel/filter.c', 'kernel/route.c',
   'udp/nic_socket.c', 'udp/nic_socket_receive.c', 'udp/nic_socket_send.c', 'udp/nic_socket_sender.c',
-  'udp/sources.c',
+  'udp/nic_socket_clients.c', 'udp/sources.c',
   include_directories: root, dependencies: base, override_options: gnu11,
 )
 net_socket = declare_dependency(

@@ -33,6 +33,8 @@ void node_watch(struct node *node);
 MUST_USE int node_device_open(struct node *nodes, uint32_t count, struct fault *fault);
 /* Open the socket of a group without such a device, and add the capture and the keys. */
 MUST_USE int node_port_open(struct node *node, struct fault *fault);
+/* What a loop that sleeps waits for beside nic_wait_fd(); -1: nothing. */
+int node_port_second_fd(const struct node *node);
 /* Close the socket of a group that has stopped, or let the stand-in poll its queue. */
 void node_port_watch(struct node *node);
 /* Print what the port has counted and captured, and close it, if it is open. */

@@ -268,6 +268,9 @@ static void open_loop(struct node *node)
         .fd_count = 1,
         .fds = {nic_wait_fd(node->nic)},
     };
+    if (node_port_second_fd(node) >= 0) {
+        set.fds[set.fd_count++] = node_port_second_fd(node);
+    }
     /* A memory disk has no descriptor. It completes at the next poll, so no loop waits for it. */
     if (disk_wait_fd(node->disk) >= 0) {
         set.fds[set.fd_count++] = disk_wait_fd(node->disk);

@@ -4,9 +4,11 @@
 
 #include "engine/os/host.h"
 #include "engine/wire/layout.h"
+#include "engine/wire/seal_frames.h"
 #include "net/dpdk/nic_dpdk_capture.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/kernel/card.h"
+#include "net/kernel/filter.h"
 #include "net/udp/nic_socket.h"
 
 #include <linux/mempolicy.h>
@@ -40,6 +42,12 @@ static struct nic_address listen_address(const struct node *node)
 
 static int open_socket(struct node *node, struct fault *fault)
 {
+    /* Keys hide neither field. A WELCOME names no sender, but only nodes send one. */
+    static const struct filter_clients clients = {
+        .node_offset = offsetof(struct header_layout, from),
+        .kind_offset = offsetof(struct header_layout, kind),
+        .node_kind = WIRE_WELCOME,
+    };
     const struct config *cluster = node->config.cluster;
     struct nic_address peers[NODES_MAX];
     uint32_t peer_count = 0;
@@ -52,6 +60,7 @@ static int open_socket(struct node *node, struct fault *fault)
         .bind = listen_address(node),
         .source_ipv4 = listen_address(node).ipv4 == 0 ? node->config.self->address.ipv4 : 0,
         .accept = cluster_accept(cluster),
+        .clients = &clients,
         .peers = peers,
         .peer_count = peer_count,
         .frame_bytes_min = node_frame_bytes_min(),
@@ -126,6 +135,11 @@ int node_port_open(struct node *node, struct fault *fault)
     }
     const struct port_owner owner = {node->config.cluster->cluster, node->config.self->id};
     return result != 0 ? result : key_watch_wrap(&node->keyed, node->nic, owner, fault);
+}
+
+int node_port_second_fd(const struct node *node)
+{
+    return is_socket(node) ? nic_socket_facts(node->nic).clients_fd : -1;
 }
 
 void node_port_watch(struct node *node)

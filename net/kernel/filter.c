@@ -78,19 +78,40 @@ static void finish(struct filter *filter)
     }
 }
 
-void filter_datagrams(struct filter *filter, const struct nic_accept *accept)
+/* Begin a program that sees `head_bytes` before the payload of a datagram. */
+static void
+require_wanted(struct filter *filter, const struct nic_accept *accept, uint32_t head_bytes)
 {
     ASSERT(accept->word_count > 0);
     ASSERT(accept->word_count <= NIC_ACCEPT_WORDS);
     *filter = (struct filter){.count = 0};
     emit(filter, (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0));
-    /* The filter sees the UDP header too. */
-    require(filter, BPF_JGE, UDP_BYTES + accept->bytes_min);
+    require(filter, BPF_JGE, head_bytes + accept->bytes_min);
     for (uint32_t i = 0; i < accept->word_count; i++) {
-        load(filter, BPF_W, UDP_BYTES + accept->words[i].offset);
+        load(filter, BPF_W, head_bytes + accept->words[i].offset);
         require(filter, BPF_JEQ, bytes_load32(accept->words[i].bytes));
     }
+}
+
+void filter_datagrams(struct filter *filter, const struct nic_accept *accept)
+{
+    require_wanted(filter, accept, UDP_BYTES);
     pass(filter);
+    finish(filter);
+}
+
+/* The result is the number of a socket, so a "drop" selects the first. */
+void filter_select_clients(struct filter *filter,
+                           const struct nic_accept *accept,
+                           struct filter_clients clients)
+{
+    require_wanted(filter, accept, 0);
+    load(filter, BPF_B, clients.node_offset);
+    require(filter, BPF_JEQ, 0);
+    load(filter, BPF_B, clients.kind_offset);
+    emit(filter,
+         (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, clients.node_kind, TO_DROP, 0));
+    emit(filter, (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 1));
     finish(filter);
 }
 

@@ -25,6 +25,25 @@ struct filter {
 /* Build a filter for a UDP socket. It passes the datagrams that `accept` describes. */
 void filter_datagrams(struct filter *filter, const struct nic_accept *accept);
 
+/* A datagram is a client's if it has 0 at `node_offset`, unless it has `node_kind` at
+ * `kind_offset`. Both bytes lie within nic_accept's `bytes_min`. */
+struct filter_clients {
+    uint8_t node_offset;
+    uint8_t kind_offset;
+    uint8_t node_kind;
+};
+
+static inline bool filter_is_of_client(struct filter_clients clients, const uint8_t *data)
+{
+    return data[clients.node_offset] == 0 && data[clients.kind_offset] != clients.node_kind;
+}
+
+/* Build a program for a group of UDP sockets (SO_REUSEPORT). It selects the second socket for the
+ * wanted datagrams of clients, and the first one for all others. */
+void filter_select_clients(struct filter *filter,
+                           const struct nic_accept *accept,
+                           struct filter_clients clients);
+
 /* Build a filter for a packet socket on Ethernet. It passes ARP packets, and ICMP packets to
  * `ipv4`. It drops packets with a VLAN tag or IPv4 options. */
 void filter_packets(struct filter *filter, uint32_t ipv4);

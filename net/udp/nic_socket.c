@@ -37,6 +37,9 @@ static void socket_close(struct nic *nic)
     ASSERT(udp->rx.held_count == 0);
     udp->open = false;
     nic_socket_sender_close(udp);
+    if (udp->facts.clients_fd >= 0) {
+        (void)close(udp->facts.clients_fd);
+    }
     (void)close(udp->fd);
 }
 
@@ -185,12 +188,8 @@ static int socket_filter(int fd, const struct nic_accept *accept, struct fault *
     return result;
 }
 
-static int socket_bind(int fd, const struct nic_socket_config *config, struct fault *fault)
+static int socket_set_up(int fd, const struct nic_socket_config *config, struct fault *fault)
 {
-    if (config->bind.ipv4 >= MULTICAST_FIRST) { /* bind() would accept it. */
-        bind_fault(fault, config->bind, EADDRNOTAVAIL);
-        return -EADDRNOTAVAIL;
-    }
     /* Never fragment, and ignore what ICMP has reported: probes must find a path that has grown. */
     int whole = IP_PMTUDISC_PROBE;
     int on = 1;
@@ -206,7 +205,16 @@ static int socket_bind(int fd, const struct nic_socket_config *config, struct fa
             strerror(error));
         return -error;
     }
-    int result = config->accept.word_count == 0 ? 0 : socket_filter(fd, &config->accept, fault);
+    return config->accept.word_count == 0 ? 0 : socket_filter(fd, &config->accept, fault);
+}
+
+static int socket_bind(int fd, const struct nic_socket_config *config, struct fault *fault)
+{
+    if (config->bind.ipv4 >= MULTICAST_FIRST) { /* bind() would accept it. */
+        bind_fault(fault, config->bind, EADDRNOTAVAIL);
+        return -EADDRNOTAVAIL;
+    }
+    int result = socket_set_up(fd, config, fault);
     if (result != 0) {
         return result;
     }
@@ -216,6 +224,40 @@ static int socket_bind(int fd, const struct nic_socket_config *config, struct fa
         bind_fault(fault, config->bind, error);
         return -error;
     }
+    return 0;
+}
+
+static struct nic_address bound_address(int fd)
+{
+    struct sockaddr_in bound = {0};
+    socklen_t bound_bytes = sizeof(bound);
+    int named = getsockname(fd, (struct sockaddr *)&bound, &bound_bytes);
+    ASSERT(named == 0);
+    return from_kernel(&bound);
+}
+
+/* Open the clients' socket. It joins before any that only sends, so it stays the group's second. */
+static int
+clients_open(int first_fd, const struct nic_socket_config *config, int *out, struct fault *fault)
+{
+    ASSERT(config->clients->node_offset < config->accept.bytes_min);
+    ASSERT(config->clients->kind_offset < config->accept.bytes_min);
+    int fd = nic_socket_join(first_fd, bound_address(first_fd), config->run_buffers > 0);
+    if (fd < 0) {
+        int error = errno;
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot open a second UDP socket: %s. See the limit of open files with `ulimit -n`",
+            strerror(error));
+        return -error;
+    }
+    int result = socket_set_up(fd, config, fault);
+    if (result != 0) {
+        (void)close(fd);
+        return result;
+    }
+    (void)nic_socket_buffer_set(fd, SO_RCVBUFFORCE, SO_RCVBUF, config->rx_buffer_bytes);
+    *out = fd;
     return 0;
 }
 
@@ -283,20 +325,20 @@ int nic_socket_open(struct nic **out,
         mtu = mtu_find(fd, &config);
         result = frame_limit(&config, mtu, &frame_bytes_max, fault);
     }
+    int clients_fd = -1;
+    if (result == 0 && config.clients != NULL && is_replaceable) {
+        result = clients_open(fd, &config, &clients_fd, fault);
+    }
     if (result != 0) {
         (void)close(fd);
         return result;
     }
-    struct sockaddr_in bound = {0};
-    socklen_t bound_bytes = sizeof(bound);
-    int named = getsockname(fd, (struct sockaddr *)&bound, &bound_bytes);
-    ASSERT(named == 0);
-
     struct nic_socket *udp = mem_alloc(mem, "socket nic", 1, sizeof(*udp), CACHE_LINE);
     udp->nic.ops = &socket_ops;
-    udp->nic.self = from_kernel(&bound);
+    udp->nic.self = bound_address(fd);
     udp->nic.frame_bytes_max = frame_bytes_max;
     udp->facts.mtu_bytes = mtu;
+    udp->facts.clients_fd = clients_fd;
     udp->facts.rx_buffer_bytes =
         nic_socket_buffer_set(fd, SO_RCVBUFFORCE, SO_RCVBUF, config.rx_buffer_bytes);
     udp->facts.tx_buffer_bytes =
@@ -305,6 +347,9 @@ int nic_socket_open(struct nic **out,
     udp->fd = fd;
     udp->sender = (struct socket_sender){.fd = fd, .is_replaceable = is_replaceable};
     udp->open = true;
+    if (config.clients != NULL) {
+        udp->clients.mark = *config.clients;
+    }
     if (config.source_ipv4 != 0) {
         udp->sources = mem_alloc(mem, "socket sources", 1, sizeof(*udp->sources), CACHE_LINE);
         udp->sources->table.default_ipv4 = config.source_ipv4;

@@ -12,6 +12,9 @@
  * Frames that wait in the kernel for dead machines do not keep frames from other destinations: see
  * nic_socket_sender.c. For that, a burst may open a second descriptor.
  *
+ * A backlog of clients can get a queue of its own: see nic_socket_clients.c. A burst then takes up
+ * to two system calls, and what that queue drops counts as rx_no_buffer.
+ *
  * Counters: rx_long and rx_short count datagrams of an invalid size. rx_no_buffer counts datagrams
  * that the kernel dropped because the buffer was full; the kernel reports them with the next frame.
  * With `accept` it reports one sum of these and the unwanted ones, which counts as rx_kernel_drops.
@@ -27,6 +30,8 @@
 #include "engine/base/mem.h"
 #include "net/nic.h"
 
+struct filter_clients;
+
 struct nic_socket_config {
     struct nic_address bind; /* Address 0: all of this machine. Port 0: the kernel chooses. */
     /* For a server on all addresses. Each frame then leaves from the address to which its receiver
@@ -41,6 +46,8 @@ struct nic_socket_config {
     uint32_t frame_bytes_max;
     uint32_t frame_bytes_min;
     struct nic_accept accept; /* The kernel drops other datagrams. */
+    /* With `accept`: these must not delay other senders. NULL: all senders are alike. */
+    const struct filter_clients *clients;
     uint32_t rx_buffer_bytes; /* Requested from the kernel. 0: NIC_SOCKET_BYTES. */
     uint32_t tx_buffer_bytes;
     /* Receive runs into so many buffers of 64 KiB, at most RX_BURST_MAX. One burst takes at most so
@@ -54,6 +61,7 @@ struct nic_socket_facts {
     uint32_t rx_buffer_bytes; /* Without privilege at most net.core.rmem_max. */
     uint32_t tx_buffer_bytes;
     uint32_t mtu_bytes; /* 28 bytes of it are headers. */
+    int clients_fd; /* A caller that sleeps waits for it beside nic_wait_fd(). -1: there is none. */
 };
 
 /* Open a socket. `(*out)->self` is its bound address, with the port that the kernel chose. One

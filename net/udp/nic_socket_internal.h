@@ -2,6 +2,7 @@
 #ifndef NET_UDP_NIC_SOCKET_INTERNAL_H
 #define NET_UDP_NIC_SOCKET_INTERNAL_H
 
+#include "net/kernel/filter.h"
 #include "net/udp/joining.h"
 #include "net/udp/nic_socket.h"
 #include "net/udp/sources.h"
@@ -16,7 +17,7 @@
 
 struct socket_slot;
 
-/* One recvmmsg() fills the slots. The next one follows when all their frames were handed out. */
+/* recvmmsg() fills the slots. It fills them again when all their frames were handed out. */
 struct socket_rx {
     struct nic_accept accept;
     bool takes_runs;
@@ -24,8 +25,9 @@ struct socket_rx {
     uint32_t filled_count;
     uint32_t next_slot; /* With `next_offset`: where the next frame begins. */
     uint32_t next_offset;
-    uint32_t held_count;   /* Frames that the caller has not released. */
-    uint32_t kernel_drops; /* The kernel's latest count, which may wrap. */
+    uint32_t held_count;      /* Frames that the caller has not released. */
+    uint32_t kernel_drops[2]; /* The latest counts of the two sockets, which may wrap. */
+    uint64_t diverted_slots;  /* Bit N: slot N was filled from the clients' socket. */
     struct mmsghdr *messages;
     struct socket_slot *slots;
 };
@@ -59,6 +61,17 @@ struct socket_sender {
     uint64_t examined_tx_bytes; /* The counter when a full socket last stayed in use. */
 };
 
+/* The second socket that receives, facts.clients_fd. */
+struct socket_clients {
+    struct filter_clients mark;
+    bool is_diverted;       /* The kernel puts the clients' datagrams there. */
+    bool has_turn;          /* The next fill begins with it. */
+    uint32_t empty_count;   /* Fills that found nothing. */
+    uint64_t backlog_bytes; /* Of clients, since the port was last empty. */
+    uint64_t backlog_ns;    /* When that was last too much. */
+    uint64_t waiting_ns;    /* When the backlog began, or last counted in rx_backlogs. */
+};
+
 struct nic_socket {
     struct nic nic; /* First, for to_nic_socket(). */
     struct nic_socket_facts facts;
@@ -66,6 +79,7 @@ struct nic_socket {
     bool open;
     struct socket_sources *sources; /* NULL without `source_ipv4`. */
     struct socket_sender sender;
+    struct socket_clients clients;
     struct socket_rx rx;
     struct socket_tx tx;
 };
@@ -100,6 +114,13 @@ void nic_socket_rx_init(struct nic_socket *udp,
 uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max);
 void nic_socket_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count);
 
+/* Receive datagrams or runs from `fd` into the slots from rx.filled_count on, until `wanted` are
+ * filled. */
+void nic_socket_rx_fill(struct nic_socket *udp, int fd, uint32_t wanted);
+
+/* nic_socket_clients.c: the same from both sockets, with no slot filled yet. */
+void nic_socket_clients_fill(struct nic_socket *udp, uint32_t wanted);
+
 /* nic_socket_send.c */
 void nic_socket_tx_init(struct nic_socket *udp);
 uint32_t nic_socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count);
@@ -108,6 +129,12 @@ uint32_t nic_socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint
 
 /* Before bind(): let other sockets join this one later. Returns whether the kernel allows it. */
 bool nic_socket_sender_prepare(int fd);
+
+/* Let that group's program select its first socket. Returns whether the kernel accepted it. */
+bool nic_socket_select_first(int fd);
+
+/* Add a socket to the group of `first_fd`, which has the address `self`. Returns it, or -1. */
+int nic_socket_join(int first_fd, struct nic_address self, bool takes_runs);
 
 /* The sender's buffer is full. Replace the sender, unless a busy link explains that. Returns
  * whether it did. */

@@ -78,13 +78,13 @@ void nic_socket_rx_init(struct nic_socket *udp,
 }
 
 /* `drops` is the kernel's count of dropped datagrams. It comes with each one once it is not 0. */
-static void drops_count(struct nic_socket *udp, uint32_t drops)
+static void drops_count(struct nic_socket *udp, bool is_diverted, uint32_t drops)
 {
-    bool is_filtered = udp->rx.accept.word_count > 0;
-    uint32_t more = drops - udp->rx.kernel_drops;
+    bool is_filtered = udp->rx.accept.word_count > 0 && !is_diverted;
+    uint32_t more = drops - udp->rx.kernel_drops[is_diverted];
     udp->nic.counters.rx_no_buffer += is_filtered ? 0 : more;
     udp->nic.counters.rx_kernel_drops += is_filtered ? more : 0;
-    udp->rx.kernel_drops = drops;
+    udp->rx.kernel_drops[is_diverted] = drops;
 }
 
 /* Read the control messages of a filled slot, and set its frame_bytes. */
@@ -97,7 +97,7 @@ static void slot_inspect(struct nic_socket *udp, uint32_t number)
         uint32_t value;
         if (control->cmsg_level == SOL_SOCKET && control->cmsg_type == SO_RXQ_OVFL) {
             memcpy(&value, CMSG_DATA(control), sizeof(value));
-            drops_count(udp, value);
+            drops_count(udp, (udp->rx.diverted_slots >> number & 1) != 0, value);
         } else if (control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO) {
             memcpy(&value, CMSG_DATA(control), sizeof(value));
             frame_bytes = value > 0 ? value : frame_bytes;
@@ -111,17 +111,19 @@ static void slot_inspect(struct nic_socket *udp, uint32_t number)
     udp->rx.slots[number].frame_bytes = frame_bytes;
 }
 
-/* Receive up to `count` datagrams or runs into the first slots. Returns their number. */
-static uint32_t slots_fill(struct nic_socket *udp, uint32_t count)
+void nic_socket_rx_fill(struct nic_socket *udp, int fd, uint32_t wanted)
 {
-    for (uint32_t try = 0; try < RECEIVE_TRIES; try++) {
-        int received = recvmmsg(udp->fd, udp->rx.messages, count, MSG_DONTWAIT, NULL);
+    struct socket_rx *rx = &udp->rx;
+    uint32_t count = wanted - rx->filled_count;
+    for (uint32_t try = 0; try < RECEIVE_TRIES && count > 0; try++) {
+        int received = recvmmsg(fd, rx->messages + rx->filled_count, count, MSG_DONTWAIT, NULL);
         ASSERT(received <= (int)count);
         if (LIKELY(received >= 0)) {
-            return (uint32_t)received;
+            rx->filled_count += (uint32_t)received;
+            return;
         }
         if (LIKELY(errno == EAGAIN || errno == EWOULDBLOCK)) {
-            return 0;
+            return;
         }
         ASSERT(errno != EBADF);
         ASSERT(errno != EFAULT);
@@ -129,7 +131,6 @@ static uint32_t slots_fill(struct nic_socket *udp, uint32_t count)
             udp->nic.counters.tx_unknown++;
         }
     }
-    return 0;
 }
 
 /* Describe the next frame of the slots and move past it. Returns false if it is invalid, and counts
@@ -188,7 +189,12 @@ uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t
     if (!nic->has_more_frames) {
         ASSERT(rx->next_offset == 0);
         uint32_t wanted = frames_max < rx->slot_count ? frames_max : rx->slot_count;
-        rx->filled_count = slots_fill(udp, wanted);
+        rx->filled_count = 0;
+        if (udp->facts.clients_fd >= 0) {
+            nic_socket_clients_fill(udp, wanted);
+        } else {
+            nic_socket_rx_fill(udp, udp->fd, wanted);
+        }
         nic->was_drained = rx->filled_count < wanted;
         rx->next_slot = 0;
     }

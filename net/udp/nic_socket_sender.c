@@ -6,8 +6,8 @@
  * leaves a full socket behind, and sends through a new one with the same address. The kernel
  * bounds what the old sockets hold, by unres_qlen_bytes for each address.
  *
- * The first socket stays open and receives everything: the sockets form a group (SO_REUSEPORT)
- * whose program always selects it. This file must not know which destinations are alive.
+ * The first socket stays open and receives: the sockets form a group (SO_REUSEPORT) whose program
+ * never selects one that only sends. This file must not know which destinations are alive.
  */
 #define _GNU_SOURCE /* struct mmsghdr, SO_REUSEPORT */
 #include "engine/base/clock.h"
@@ -27,18 +27,23 @@ static bool option_set(int fd, int level, int option, int value)
     return setsockopt(fd, level, option, &value, sizeof value) == 0;
 }
 
-bool nic_socket_sender_prepare(int fd)
+bool nic_socket_select_first(int fd)
 {
     struct sock_filter select_first = BPF_STMT(BPF_RET | BPF_K, 0);
     const struct sock_fprog program = {.len = 1, .filter = &select_first};
+    return setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program) == 0;
+}
+
+bool nic_socket_sender_prepare(int fd)
+{
     if (!option_set(fd, SOL_SOCKET, SO_REUSEPORT, 1)) {
         return false;
     }
-    int attached = setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program);
+    bool is_attached = nic_socket_select_first(fd);
     /* The group stays. Without the option, bind() still refuses a port that is in use. */
     bool is_exclusive = option_set(fd, SOL_SOCKET, SO_REUSEPORT, 0);
     ASSERT(is_exclusive);
-    return attached == 0;
+    return is_attached;
 }
 
 /* Returns 0 before Linux 5.14. */
@@ -50,22 +55,20 @@ static uint64_t namespace_of(int fd)
     return cookie;
 }
 
-/* Open another socket with the port's address. Returns it, or -1. */
-static int sender_open(const struct nic_socket *udp)
+int nic_socket_join(int first_fd, struct nic_address self, bool takes_runs)
 {
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return -1;
     }
-    (void)nic_socket_buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, udp->facts.tx_buffer_bytes);
-    if (udp->rx.takes_runs) { /* The kernel asks any socket of the group whether to join frames. */
+    if (takes_runs) { /* The kernel asks any socket of the group whether to join frames. */
         (void)option_set(fd, SOL_UDP, UDP_GRO, 1);
     }
-    const struct sockaddr_in address = to_kernel(udp->nic.self);
-    bool is_bound = namespace_of(fd) == namespace_of(udp->fd) && /* The thread may have moved. */
+    const struct sockaddr_in address = to_kernel(self);
+    bool is_bound = namespace_of(fd) == namespace_of(first_fd) && /* The thread may have moved. */
                     option_set(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE) &&
                     option_set(fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
-                    option_set(udp->fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
+                    option_set(first_fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
                     bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
     if (!is_bound) {
         (void)close(fd);
@@ -94,8 +97,9 @@ bool nic_socket_sender_replace(struct nic_socket *udp)
     bool drains = udp->nic.counters.tx_bytes != sender->examined_tx_bytes;
     if (!drains || !arp_table_is_resolved()) {
         nic_socket_sender_close(udp); /* First, for a process that has no descriptor to spare. */
-        int fd = sender_open(udp);
+        int fd = nic_socket_join(udp->fd, udp->nic.self, udp->rx.takes_runs);
         if (fd >= 0) {
+            (void)nic_socket_buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, udp->facts.tx_buffer_bytes);
             sender->fd = fd;
             return true;
         }

@@ -7,6 +7,8 @@ refusing_kernel = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--w
 refusing_runs = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--wrap=setsockopt'])
 # So that a test can have the kernel not carry out a request.
 failing_ring = declare_dependency(link_args: ['-Wl,--wrap=io_uring_peek_batch_cqe'])
+# So that a test can count receive calls, and set the time.
+counting_receives = declare_dependency(link_args: ['-Wl,--wrap=recvmmsg', '-Wl,--wrap=clock_gettime'])
 
 device_tests = {
   'nic_ring': [[net, engine, dpdk, threads], ['nic_cases.c', 'nic_entries.c']],
@@ -14,6 +16,7 @@ device_tests = {
     [net_socket, engine, threads, refusing_kernel], ['nic_cases.c', 'nic_entries.c', 'socket_fixture.c'],
   ],
   'nic_socket_open': [[net_socket, engine, threads], ['nic_cases.c', 'nic_entries.c', 'socket_fixture.c']],
+  'nic_socket_clients': [[net_socket, counting_receives], []],
   'nic_socket_runs': [[net_socket, refusing_runs], []],
   'nic_cards': [[net, threads], []],
   'nic_eal': [[net], []],
