@@ -105,6 +105,7 @@ static bool task_is_stopped(const void *context)
 static void task_close(void *context)
 {
     struct node *node = context;
+    node_end_overload(node);
     node_disk_close(node);
 }
 

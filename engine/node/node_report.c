@@ -4,7 +4,11 @@
 #include "engine/node/internal.h"
 
 #include "engine/base/text/units.h"
+#include "engine/node/overload_mark.h"
 #include "storage/layout/segment.h"
+
+#include <string.h>
+#include <unistd.h>
 
 #define MISSING_REPORT_NS 1000000000u /* Between two reports of silent voters. */
 
@@ -312,6 +316,35 @@ static void watch_missing(struct node *node, uint64_t now_ns)
     }
 }
 
+/* ---- Overload. ---- */
+
+void node_end_overload(struct node *node)
+{
+    if (node->is_overloaded && node->overload_mark >= 0) {
+        (void)close(node->overload_mark);
+    }
+    node->is_overloaded = false;
+}
+
+static void report_overload_change(struct node *node)
+{
+    uint8_t id = node->config.self->id;
+    if (node->is_overloaded) {
+        node_end_overload(node);
+        fprintf(node->out, "node %u keeps up with its load again\n", id);
+        return;
+    }
+    node->is_overloaded = true;
+    node->overload_mark = overload_mark_open(node->config.cluster, node->config.self);
+    fprintf(node->out, "node %u is overloaded: it delays, refuses or drops requests of clients\n",
+            id);
+    if (node->overload_mark < 0) {
+        fprintf(node->out,
+                "node %u cannot open the Unix socket that shows this to `thole check`: %s\n", id,
+                strerror(-node->overload_mark));
+    }
+}
+
 /* ---- In every iteration. ---- */
 
 void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
@@ -320,6 +353,9 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
         watch_repair(node, now_ns);
     } else if (UNLIKELY(node->has_threshold)) {
         watch_threshold(node);
+    }
+    if (UNLIKELY(replica_is_overloaded(node->replica) != node->is_overloaded)) {
+        report_overload_change(node);
     }
     if (work > 0 || atomic_load_explicit(&node->failure, memory_order_relaxed) != 0) {
         return; /* The rest can wait for an idle iteration. */

@@ -18,7 +18,8 @@ cc.has_header('microhttpd.h', required: true)
 # These use neither clocks nor sockets, so the simulator and unit tests run them too.
 health_sources = files(
   'health/health.c', 'health/health_address.c', 'health/health_keys.c', 'health/health_log.c',
-  'health/health_members.c', 'health/health_paths.c', 'health/health_retention.c', 'health/health_time.c',
+  'health/health_members.c', 'health/health_paths.c', 'health/health_retention.c', 'health/health_silent.c',
+  'health/health_time.c',
 )
 view_sources = health_sources + files(
   'health/lag_trend.c', 'cluster/examine.c', 'cluster/examine_lags.c', 'cluster/examine_members.c',

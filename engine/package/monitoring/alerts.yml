@@ -30,7 +30,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} of group {{ $labels.group }} does not answer."
-          description: Start it, or use `thole member replace` if its machine is lost.
+          description: Unless it is overloaded, start it, or use `thole member replace` if its machine is lost.
 
       # This also finds a node that only one exporter cannot reach.
       - alert: TholeNodeOftenSilent

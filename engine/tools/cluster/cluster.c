@@ -130,8 +130,17 @@ view_step *const plan_status[] = {examine_members, NULL};
 view_step *const plan_facts[] = {examine_facts, NULL};
 view_step *const plan_trends[] = {EXAMINE_TRENDS, NULL};
 view_step *const plan_examination[] = {
-    examine_members, examine_silent,  examine_starting, examine_election, examine_first_members,
-    EXAMINE_DETAILS, examine_unheard, EXAMINE_TESTS,    examine_silent,   NULL,
+    examine_members,
+    examine_silent,
+    examine_starting,
+    examine_election,
+    examine_first_members,
+    EXAMINE_DETAILS,
+    examine_unheard,
+    EXAMINE_TESTS,
+    examine_silent,
+    examine_marks,
+    NULL,
 };
 
 void cluster_set_look(const struct cluster_set *set, view_step *const *plan)

@@ -34,8 +34,9 @@ view_step examine_readers;   /* Their positions. */
 view_step examine_addresses; /* Of the members in the replicated configuration. */
 view_step examine_displaced; /* What runs at the file's address of a member that has moved. */
 
-/* Why a node does not answer. Only this step uses the kernel, and it changes no finding's name. */
+/* Why a node does not answer. It uses the kernel, and changes no finding's name. */
 view_step examine_silent;
+view_step examine_marks;    /* Of overloaded nodes on this machine. It uses the kernel too. */
 view_step examine_starting; /* Ask those again that may have started meanwhile. */
 
 /* ---- Tests, which fill answer->tests. A fault makes them take seconds. ---- */

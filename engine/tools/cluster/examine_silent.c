@@ -1,7 +1,8 @@
-/* examine_silent.c: the step that finds out why a node does not answer. See examine.h. */
+/* examine_silent.c: the steps that find out why a node does not answer. See examine.h. */
 #define _GNU_SOURCE /* SOCK_CLOEXEC */
 #include "engine/tools/cluster/examine.h"
 
+#include "engine/node/overload_mark.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command_net.h"
 
@@ -81,6 +82,16 @@ bool examine_silent(struct cluster_view *view)
         local_log_find_processes(&view->config, view->answers);
     }
     return !waits;
+}
+
+bool examine_marks(struct cluster_view *view)
+{
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        struct node_answer *answer = &view->answers[i];
+        answer->has_overload_mark = (!answer->reachable || answer->lacks_facts) &&
+                                    overload_mark_exists(&view->config, &view->config.nodes[i]);
+    }
+    return true;
 }
 
 bool examine_starting(struct cluster_view *view)

@@ -82,6 +82,7 @@ struct node_answer {
     enum answer_group group;
     bool was_asked_with_key; /* A node without keys does not answer then. */
     bool refuses_key;
+    bool has_overload_mark; /* Only examined if replies are missing. */
     long pid;       /* The process on this machine that has the node's log open; 0: none found. */
     bool stopped;   /* That process is stopped by a signal. */
     uint64_t age_s; /* Seconds since that process started. */
@@ -182,6 +183,21 @@ static inline bool
 answer_exceeds(const struct node_answer *answer, enum report_item item, uint64_t limit)
 {
     return answer_has(answer, item) && answer_number(answer, item) > limit;
+}
+
+/* An overloaded node may send only a part of its report, or fall silent after it. */
+static inline bool answer_is_overloaded(const struct node_answer *answer)
+{
+    return answer->has_overload_mark ||
+           (answer->probe != ANSWER_PROBE_REFUSED &&
+            report_number_or(&answer->report, REPORT_overloaded, 0) != 0);
+}
+
+/* Whether it is known if the node is overloaded. */
+static inline bool answer_shows_load(const struct node_answer *answer)
+{
+    return answer_is_overloaded(answer) ||
+           (answer->reachable && answer_has(answer, REPORT_overloaded));
 }
 
 /* REPORT_level or REPORT_level_known; 0: not received. */

@@ -5,7 +5,6 @@
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
-#include "engine/client/protocol/unavailable.h"
 #include "engine/tools/health/health_retention.h"
 #include "engine/tools/health/health_rules.h"
 
@@ -166,75 +165,6 @@ static void note_stopped_group(struct health *health, const struct health_nodes 
     }
 }
 
-static void note_unreachable(struct health *health, uint32_t id, const struct node_answer *answer)
-{
-    if (answer_has_stopped_group(answer)) {
-        return;
-    }
-    if (answer->refuses_key) {
-        health_add(health, FINDING_key_refused,
-                   "node %u refuses this command, so its keys or modes differ from those of the "
-                   "others: give all nodes the same key file",
-                   id);
-    } else if (answer->group == ANSWER_GROUP_SILENT) {
-        health_add(health, FINDING_node_silent,
-                   "node %u does not answer in this group, but in another: it may still be reading "
-                   "the log; otherwise check the group's disk and UDP port, and the node's "
-                   "`groups` and --group",
-                   id);
-    } else if (answer->pid != 0 && answer->stopped) {
-        health_add(health, FINDING_node_silent,
-                   "node %u does not answer: its process %ld is stopped; resume it with `kill "
-                   "-CONT %ld`",
-                   id, answer->pid, answer->pid);
-    } else if (answer->pid != 0) {
-        char young[80] = "";
-        if (answer->age_s <= HEALTH_START_S) {
-            (void)snprintf(young, sizeof young,
-                           "it started %u s ago and may still be reading the log; otherwise ",
-                           (uint32_t)answer->age_s);
-        }
-        health_add(health, FINDING_node_silent,
-                   "node %u does not answer, but its process %ld runs and has its log open: "
-                   "%scheck %sits disk and its address in the file, or end it with `kill %ld` and "
-                   "start it again",
-                   id, answer->pid, young, answer->was_asked_with_key ? "that it has keys, " : "",
-                   answer->pid);
-    } else if (answer->probe == ANSWER_PROBE_NO_REPLY) {
-        health_add(
-            health, FINDING_node_silent,
-            "node %u does not answer: its machine is not reachable, it hangs, %sor a node of "
-            "another cluster uses its address%s",
-            id, answer->was_asked_with_key ? "it has no keys, " : "",
-            health->has_members ? ". If it is lost: `thole member replace`" : "");
-    } else {
-        health_add(health, FINDING_node_silent,
-                   "node %u does not answer: start it with `thole start -c FILE --node %u`%s", id,
-                   id, answer->probe == ANSWER_PROBE_REFUSED ? "" : ", or check why it hangs");
-    }
-}
-
-/* No node answers: the note with a command that helps comes first. */
-static void note_all_unreachable(struct health *health, const struct health_nodes *nodes)
-{
-    char addresses[UNAVAILABLE_ADDRESSES_BYTES];
-    bool runs = nodes->with_process != 0;
-    unavailable_addresses(nodes->config, 0, addresses);
-    if (!runs) {
-        health_add(health, FINDING_node_silent,
-                   "no node answers at %s: no node runs there, or it has another [cluster] id%s. "
-                   "Start each with `thole start -c FILE --node N`",
-                   addresses, nodes->answers[0].was_asked_with_key ? " or no keys" : "");
-    }
-    for (uint32_t i = 0; i < nodes->count; i++) {
-        note_unreachable(health, nodes->ids[i], &nodes->answers[i]);
-    }
-    if (runs) {
-        health_add(health, FINDING_node_silent, "no node answers at %s", addresses);
-    }
-    health->implied_count += runs ? 1 : nodes->count;
-}
-
 static void note_faulty(struct health *health, uint32_t id, const struct wire_status_reply *status)
 {
     char names[HEALTH_NAMES_BYTES];
@@ -260,7 +190,7 @@ static void note_nodes(struct health *health, const struct health_nodes *nodes)
         const struct wire_status_reply *status = &nodes->answers[i].status;
         if (!nodes->answers[i].reachable) {
             if (set_has(voters, id) && nodes->answers[i].stray == ANSWER_NO_STRAY) {
-                note_unreachable(health, id, &nodes->answers[i]);
+                health_note_silent(health, nodes, i);
             }
             continue;
         }
@@ -455,10 +385,11 @@ static void note_no_leader(struct health *health)
     }
 }
 
-/* A lossy path has a note of its own. */
+/* A lossy path has a note of its own, unless an overload explains it. */
 static bool lacks_facts(const struct node_answer *answer)
 {
-    return answer->reachable && answer->lacks_facts && !answer->tests.is_lossy &&
+    return answer->reachable && answer->lacks_facts &&
+           (!answer->tests.is_lossy || answer_is_overloaded(answer)) &&
            answer->member != ANSWER_OUTSIDER;
 }
 
@@ -469,7 +400,8 @@ static void note_missing_facts(struct health *health, const struct health_nodes 
         char names[HEALTH_NAMES_BYTES];
         health_add(health, FINDING_report_missing,
                    "the settings and the log space of %s were not checked, because replies are "
-                   "missing: repeat this command, and look for drops with `thole net stat`",
+                   "missing. The node or the network may be overloaded: repeat this command, and "
+                   "look for drops with `thole net stat`",
                    health_name_nodes(silent, names));
     }
 }
@@ -489,6 +421,18 @@ static void note_stall(struct health *health, const struct health_nodes *nodes)
                    health->leader,
                    units_format_duration(answer_number(nodes->leader, REPORT_commit_stalled_ns),
                                          duration));
+    }
+}
+
+static void warn_overload(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    if (nodes->overloaded != 0) {
+        health_add(health, FINDING_overloaded,
+                   "%s %s overloaded: lower the clients' load, or provide more CPU time, faster "
+                   "disks or more groups",
+                   health_name_nodes(nodes->overloaded, names),
+                   set_count(nodes->overloaded) == 1 ? "is" : "are");
     }
 }
 
@@ -516,8 +460,9 @@ static struct health_nodes sort_answers(const struct config *config,
         nodes.bootstrapped |= answer->status.bootstrapped ? reached : 0;
         nodes.lost_entries |= answer->status.faulty || answer->status.has_threshold ? reached : 0;
         nodes.cannot_lead |= is_unfit ? reached : 0;
-        nodes.lossy |= answer->tests.is_lossy ? reached : 0;
-        nodes.narrow |= answer->tests.is_narrow ? reached : 0;
+        nodes.overloaded |= answer_is_overloaded(answer) ? node : 0;
+        nodes.lossy |= answer->tests.is_lossy ? reached & ~nodes.overloaded : 0;
+        nodes.narrow |= answer->tests.is_narrow ? reached & ~nodes.overloaded : 0;
     }
     return nodes;
 }
@@ -550,7 +495,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
         explained = true;
     }
     if ((voters->reachable | voters->strays) == 0) {
-        note_all_unreachable(health, voters);
+        health_note_all_silent(health, voters);
     } else {
         note_nodes(health, voters);
     }
@@ -591,6 +536,7 @@ void health_judge(struct health *health,
     struct health_nodes voters = sort_answers(&voter_config, voter_answers);
     voters.leader = find_leader(health, &voters);
     nodes.leader = voters.leader;
+    warn_overload(health, &nodes);
     health_note_strays(health, &nodes);
     note_stopped_group(health, &nodes);
     judge_voters(health, &voters);
@@ -630,7 +576,11 @@ const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES
     if (health->note_count > 0) {
         at += snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, "; %s", health->notes[0].text);
     }
-    for (uint32_t i = 0; health->note_count == 0 && i < health->warning_count; i++) {
+    for (uint32_t i = 0; i < health->warning_count; i++) {
+        /* A failure hides the warnings, except the one that may be its cause. */
+        if (health->note_count > 0 && health->warnings[i].finding != FINDING_overloaded) {
+            continue;
+        }
         at +=
             snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, "; %s", health->warnings[i].text);
     }

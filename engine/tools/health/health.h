@@ -33,8 +33,8 @@
 
 /* With that leader, and the nodes that name it. */
 #define HEALTH_SILENT_LEADER                                                                       \
-    "other nodes follow node %u, which has just failed or cannot be reached from here (reported "  \
-    "by %s)"
+    "other nodes follow node %u, which has just failed, is overloaded or cannot be reached from "  \
+    "here (reported by %s)"
 
 struct health_note {
     enum finding finding;

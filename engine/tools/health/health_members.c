@@ -207,6 +207,18 @@ static void note_learner(struct health *health,
     }
 }
 
+static void note_silent_learner(struct health *health, uint8_t id, const struct node_answer *answer)
+{
+    if (answer_is_overloaded(answer)) {
+        health_add(health, FINDING_learner_silent, "node %u, a learner, does not answer", id);
+        return;
+    }
+    health_add(health, FINDING_learner_silent,
+               "node %u, a learner, does not answer: %sstart it, or remove it with `thole member "
+               "remove %u`",
+               id, answer->probe == ANSWER_PROBE_NO_REPLY ? "unless it is overloaded, " : "", id);
+}
+
 void health_note_others(struct health *health, const struct health_nodes *nodes)
 {
     char names[HEALTH_NAMES_BYTES];
@@ -225,10 +237,7 @@ void health_note_others(struct health *health, const struct health_nodes *nodes)
             }
         } else if (nodes->answers[i].member == ANSWER_LEARNER &&
                    !answer_has_stopped_group(&nodes->answers[i])) {
-            health_add(health, FINDING_learner_silent,
-                       "node %u, a learner, does not answer: start it, or remove it with `thole "
-                       "member remove %u`",
-                       id, id);
+            note_silent_learner(health, id, &nodes->answers[i]);
         }
     }
     if (learners != 0) {

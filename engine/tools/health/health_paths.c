@@ -8,11 +8,12 @@
 
 #define MTU_REMEDY "Raise the MTU of every tunnel, switch and card on the way to at least 1280"
 
-/* A node that repairs its log, or has another store id, is not expected to take part. */
+/* A node that repairs its log, or has another store id, is not expected to take part. An
+ * overloaded one loses the frames of a test on any path. */
 static raft_set find_testable(const struct health_nodes *nodes)
 {
     raft_set members = answers_select(nodes->config, nodes->answers, answer_is_of_member);
-    return members & ~nodes->lost_entries &
+    return members & ~nodes->lost_entries & ~nodes->overloaded &
            ~(nodes->leader != NULL ? nodes->leader->status.strangers : 0);
 }
 
@@ -64,10 +65,11 @@ static void note_peers(struct health *health, const struct health_nodes *nodes)
     raft_set noted[NODE_ID_MAX + 1] = {0};
     raft_set testable = find_testable(nodes);
     raft_set voters = answers_select(nodes->config, nodes->answers, answer_counts_as_voter);
-    if (nodes->leader != NULL) {
+    if (nodes->leader != NULL && !set_has(nodes->overloaded, health->leader)) {
         const struct answer_tests *tests = &nodes->leader->tests;
         raft_set narrow = tests->narrow_peers & ~tests->lossy_peers;
-        note_lossy(health, health->leader, take_new(noted, health->leader, tests->lossy_peers));
+        note_lossy(health, health->leader,
+                   take_new(noted, health->leader, tests->lossy_peers & ~nodes->overloaded));
         if (narrow != 0) {
             health_add(health, FINDING_peer_path_narrow,
                        "the path from node %u to %s carries smaller frames than their ports accept",

@@ -15,8 +15,9 @@ struct health_nodes {
     raft_set strays;
     raft_set with_process; /* They did not answer, but their processes run on this machine. */
     raft_set other_log;    /* Another log than the cluster's is served at their addresses. */
-    raft_set reachable;    /* The following sets are parts of this one. */
-    raft_set conflicting;  /* They serve different logs, and none has a majority. */
+    raft_set overloaded;
+    raft_set reachable;   /* The following sets are parts of this one. */
+    raft_set conflicting; /* They serve different logs, and none has a majority. */
     raft_set outdated_leaders;
     raft_set bootstrapped; /* Their logs have a committed entry. */
     raft_set lost_entries; /* Their logs are damaged, or have lost their ends. */
@@ -32,6 +33,14 @@ static inline bool health_has_age(const struct health_nodes *nodes)
 
 /* A rule adds its notes and warnings to `health`. */
 typedef void health_rule(struct health *health, const struct health_nodes *nodes);
+
+/* ---- health_silent.c ---- */
+
+/* Note why answers[slot] is unreachable, as far as that is known. */
+void health_note_silent(struct health *health, const struct health_nodes *nodes, uint32_t slot);
+
+/* The same if no node answers. The note with a command that helps comes first. */
+health_rule health_note_all_silent;
 
 /* ---- health_members.c ---- */
 

@@ -29,7 +29,7 @@ struct collected_group {
     struct group_figures figures;
 };
 
-static view_step *const plan_scrape[] = {examine_members, EXAMINE_DETAILS, NULL};
+static view_step *const plan_scrape[] = {examine_members, EXAMINE_DETAILS, examine_marks, NULL};
 static view_step *const plan_tests[] = {EXAMINE_TESTS, EXAMINE_TRENDS, NULL};
 
 /* ---- The groups. ---- */

@@ -165,6 +165,10 @@ static void add_node(const struct series *group,
     if (answer->reachable) {
         add_status(&own, answer, leader);
     }
+    if (answer_shows_load(answer)) {
+        gauge(&own, "node_overloaded", "Whether the node gets more work than it can do.",
+              answer_is_overloaded(answer));
+    }
     if (answer->reachable || answer_has_stopped_group(answer)) {
         add_fault(&own, "group_stopped", !answer->reachable);
     }

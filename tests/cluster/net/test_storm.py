@@ -5,10 +5,12 @@ and no memory. `bench/figures storm` measures the rate that a client keeps.
 import json
 import os
 import re
+import signal
 import subprocess
+import time
 
 import harness
-from harness import cluster, network, thole
+from harness import cluster, keys, metrics, network, thole
 from harness.cluster import Case
 
 NAMES = ["n1", "n2", "n3", "home", "stranger"]
@@ -123,6 +125,43 @@ class Strangers(Hostile, cluster.Light):
     @harness.part("network")
     def test_nobody_is_answered_by_af_xdp(self):
         self.nobody_answers("af_xdp")
+
+
+@harness.part("faults")
+class Overload(Hostile, keys.Case):
+    def test_an_overloaded_node_is_named_also_while_it_is_silent(self):
+        made = self.keyed()
+        node = made[made.wait_healthy()["leader"] % 3 + 1]
+        words = self.words(CLEVER, [node.address])
+
+        def ask(command):
+            return thole(command, "-c", made.path).stdout
+
+        def judged():
+            status = json.loads(thole("status", "--json", "-c", made.groups[0].path).stdout)
+            return [one["id"] for one in status["nodes"] if one["overloaded"] is not False]
+
+        def throttle():
+            """Returns whether the node is stopped, and says that it is overloaded."""
+            node.process.send_signal(signal.SIGCONT)
+            time.sleep(0.005)
+            node.process.send_signal(signal.SIGSTOP)
+            time.sleep(0.1)
+            return node.said().count("is overloaded") > node.said().count("keeps up")
+        self.assertEqual(judged(), [])
+        with harness.HERE.popen(*MORTAL, *words, stdout=subprocess.DEVNULL) as storm:
+            try:
+                made.wait(throttle, "the node is overloaded")
+            finally:
+                storm.terminate()
+        self.assertIn(f"node {node.number} is overloaded", ask("check"))
+        samples = metrics.Samples(ask("metrics"))
+        self.assertEqual(sorted(samples.by("node", "node_overloaded", group=0).values()), [0, 0, 1])
+        node.process.send_signal(signal.SIGCONT)
+        made.wait(lambda: not judged(), "the overload has ended")
+        node.process.send_signal(signal.SIGSTOP)
+        self.assertNotIn(f"node {node.number} is overloaded", ask("check"))
+        node.process.send_signal(signal.SIGCONT)
 
 
 @harness.part("measure")

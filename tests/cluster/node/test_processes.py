@@ -32,7 +32,7 @@ class Election(Light):
                 "log_start_offset", "log_end_offset", "durability", "behind", "faulty", "bounded",
                 "slow_disk", "posix_disk", "unmended", "full", "diverged", "lags",
                 "log_room_bytes", "log_used_bytes", "level_known", "has_vote_threshold",
-                "unrepaired", "member", "lag_persists"})
+                "unrepaired", "member", "lag_persists", "overloaded"})
             self.assertIs(node["member"], True)
             self.assertIs(node["lags"], False)
             self.assertIs(node["lag_persists"], False)

@@ -105,6 +105,42 @@ static void silent_node_with_a_running_process_need_not_be_started(void **state)
         &w, "node 3 does not answer: its process 77 is stopped; resume it with `kill -CONT 77`"));
 }
 
+static void overload_is_a_warning_and_explains_lost_tests_of_paths(void **state)
+{
+    (void)state;
+    struct world w = sound();
+    w.answers[1].tests = (struct answer_tests){.is_lossy = true, .lossy_peers = set_of(1)};
+    w.answers[2].tests.unreached_peers = set_of(2);
+    report_set(&w.answers[1].report, REPORT_overloaded, 1);
+    judge(&w);
+    assert_true(w.health.healthy);
+    assert_true(w.health.found[FINDING_overloaded]);
+}
+
+static void line_names_overload_for_any_silent_node_that_may_run(void **state)
+{
+    (void)state;
+    static const struct node_answer silent[] = {
+        {.has_overload_mark = true},
+        {.has_overload_mark = true, .pid = 77},
+        {.pid = 77, .was_asked_with_key = true},
+        {.probe = ANSWER_PROBE_NO_REPLY},
+        {.group = ANSWER_GROUP_SILENT},
+    };
+    char line[HEALTH_LINE_BYTES];
+    for (size_t k = 0; k < sizeof silent / sizeof silent[0]; k++) {
+        struct world w = sound();
+        for (uint32_t i = 0; i < NODES; i++) {
+            w.answers[i] = silent[k];
+            judge(&w);
+            assert_true(w.health.found[FINDING_node_silent]);
+            assert_int_equal(w.health.found[FINDING_overloaded], silent[k].has_overload_mark);
+            assert_non_null(strstr(health_line(&w.health, line), "overloaded"));
+            assert_false(has_note(&w, "kill"));
+        }
+    }
+}
+
 static void node_of_the_file_that_is_no_member_is_named_running_or_not(void **state)
 {
     (void)state;
@@ -303,6 +339,8 @@ int main(void)
         cmocka_unit_test(cluster_with_a_silent_voter_is_available_but_not_healthy),
         cmocka_unit_test(line_counts_no_notes_that_another_one_implies),
         cmocka_unit_test(silent_node_with_a_running_process_need_not_be_started),
+        cmocka_unit_test(overload_is_a_warning_and_explains_lost_tests_of_paths),
+        cmocka_unit_test(line_names_overload_for_any_silent_node_that_may_run),
         cmocka_unit_test(node_of_the_file_that_is_no_member_is_named_running_or_not),
         cmocka_unit_test(file_with_other_members_than_the_other_files_is_a_mismatch),
         cmocka_unit_test(node_that_sends_from_an_unexpected_address_is_named_with_it),

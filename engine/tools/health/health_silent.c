@@ -1,0 +1,91 @@
+/* health_silent.c: explains why nodes do not answer. See health_rules.h.
+ *
+ * A silent node that runs may be overloaded. Its end would move the load to the others, so no note
+ * advises that before an overload is ruled out.
+ */
+#include "engine/tools/health/health_rules.h"
+
+#include "engine/client/protocol/unavailable.h"
+
+#include <stdio.h>
+
+static bool may_listen(const struct node_answer *answer)
+{
+    return answer->probe == ANSWER_PROBE_NO_REPLY;
+}
+
+void health_note_silent(struct health *health, const struct health_nodes *nodes, uint32_t slot)
+{
+    const struct node_answer *answer = &nodes->answers[slot];
+    uint32_t id = nodes->ids[slot];
+    if (answer_has_stopped_group(answer)) {
+        return;
+    }
+    if (answer->refuses_key) {
+        health_add(health, FINDING_key_refused,
+                   "node %u refuses this command, so its keys or modes differ from those of the "
+                   "others: give all nodes the same key file",
+                   id);
+    } else if (answer_is_overloaded(answer) && !answer->stopped) {
+        health_add(health, FINDING_node_silent,
+                   "node %u runs, but its load keeps it from answering", id);
+    } else if (answer->group == ANSWER_GROUP_SILENT) {
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer in this group, but in another: it may still be reading "
+                   "the log, or be overloaded; otherwise check the group's disk and UDP port, and "
+                   "the node's `groups` and --group",
+                   id);
+    } else if (answer->pid != 0 && answer->stopped) {
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer: its process %ld is stopped; resume it with `kill "
+                   "-CONT %ld`",
+                   id, answer->pid, answer->pid);
+    } else if (answer->pid != 0) {
+        char young[80] = "";
+        if (answer->age_s <= HEALTH_START_S) {
+            (void)snprintf(young, sizeof young,
+                           "it started %u s ago and may still be reading the log; otherwise ",
+                           (uint32_t)answer->age_s);
+        }
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer, but its process %ld runs and has its log open: "
+                   "%scheck %sits disk and its address in the file. Restart it only if its "
+                   "messages do not say that it is overloaded",
+                   id, answer->pid, young, answer->was_asked_with_key ? "that it has keys, " : "");
+    } else if (may_listen(answer)) {
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer: its machine is not reachable, it is overloaded or "
+                   "hangs, %sor a node of another cluster uses its address%s",
+                   id, answer->was_asked_with_key ? "it has no keys, " : "",
+                   health->has_members ? ". If it is lost: `thole member replace`" : "");
+    } else {
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer: start it with `thole start -c FILE --node %u`%s", id,
+                   id,
+                   answer->probe == ANSWER_PROBE_REFUSED
+                       ? ""
+                       : ", or check why it hangs and whether it is overloaded");
+    }
+}
+
+void health_note_all_silent(struct health *health, const struct health_nodes *nodes)
+{
+    char addresses[UNAVAILABLE_ADDRESSES_BYTES];
+    bool runs = (nodes->with_process | nodes->overloaded) != 0;
+    bool may_run = answers_select(nodes->config, nodes->answers, may_listen) != 0;
+    unavailable_addresses(nodes->config, 0, addresses);
+    if (!runs) {
+        health_add(health, FINDING_node_silent,
+                   "no node answers at %s: %sno node runs there, or it has another [cluster] id%s. "
+                   "Start each with `thole start -c FILE --node N`",
+                   addresses, may_run ? "they are overloaded, " : "",
+                   nodes->answers[0].was_asked_with_key ? " or no keys" : "");
+    }
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        health_note_silent(health, nodes, i);
+    }
+    if (runs) {
+        health_add(health, FINDING_node_silent, "no node answers at %s", addresses);
+    }
+    health->implied_count += runs ? 1 : nodes->count;
+}
