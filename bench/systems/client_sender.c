@@ -140,10 +140,7 @@ static int report_committed(struct client_sender *sender,
         return fault_set(fault, FAULT_FAILED,
                          "the cluster acknowledged a record without its offset");
     }
-    if (!sender->has_commit) {
-        sender->has_commit = true;
-        sender->first_offset = first->offset;
-    }
+    offset_span_add(&sender->committed, first->offset, count);
     if (run->readers != NULL) {
         readers_acked(run->readers, &acks);
     }

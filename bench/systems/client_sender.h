@@ -9,6 +9,7 @@
 #ifndef BENCH_SYSTEMS_CLIENT_SENDER_H
 #define BENCH_SYSTEMS_CLIENT_SENDER_H
 
+#include "bench/load/offset_span.h"
 #include "bench/load/turns.h"
 #include "bench/run/run.h"
 #include "engine/client/thole_embed.h"
@@ -39,9 +40,8 @@ struct client_sender {
     uint32_t pending;     /* Records in the writers. */
     uint64_t progress_ns; /* Of the last commit, or of the first append after a time without any. */
     uint64_t check_ns;
-    uint64_t first_offset; /* Of the first commit since the caller last cleared `has_commit`. */
-    bool has_commit;
-    uint32_t burst_count; /* Of `burst`, whose records point into `payloads`. */
+    struct offset_span committed; /* Since the caller last cleared it. */
+    uint32_t burst_count;         /* Of `burst`, whose records point into `payloads`. */
     struct client_record burst[CLIENT_SENDER_BURST];
     uint8_t payloads[RECORD_BYTES_MAX];
 };

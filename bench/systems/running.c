@@ -171,7 +171,7 @@ static void before_load(struct run *run, bool measured)
         own->leader = own->nodes.health.leader;
         own->term = own->nodes.health.term;
     }
-    own->sender.has_commit = false;
+    own->sender.committed = (struct offset_span){0};
     cost_cluster_resume(&own->cost);
 }
 
@@ -195,7 +195,7 @@ static bool follows(struct run *run, uint32_t place)
 {
     struct running *own = run->state;
     const struct node_answer *answer = &own->nodes.answers[place];
-    uint64_t end_offset = own->sender.first_offset + run->load.counts.acked;
+    uint64_t end_offset = own->sender.committed.end;
     uint64_t first_index = answer->status.durable_index;
     for (uint64_t waited_ns = 0; waited_ns < STUCK_NS;) {
         if (answer->status.end_offset >= end_offset || answer->status.durable_index > first_index) {
@@ -225,7 +225,7 @@ static void call_roll(struct run *run, bool measured)
     }
     for (uint32_t i = 0; i < own->cluster.node_count && all_answer; i++) {
         uint8_t id = own->cluster.nodes[i].id;
-        if (own->sender.has_commit && !set_has(own->slowed, id) && !follows(run, i)) {
+        if (!set_has(own->slowed, id) && !follows(run, i)) {
             own->stuck |= set_of(id);
         }
     }
@@ -318,7 +318,7 @@ static void describe(struct run *run)
     struct result *result = &run->result;
     const struct config *cluster = &own->cluster;
     processes_check(result);
-    result->first_offset = own->sender.first_offset;
+    result->first_offset = own->sender.committed.first;
     result->config.leader = own->leader;
     client_sender_describe(&own->sender);
     result->cost = cost_meter_result(&run->meter, COST_NO_LEADER);

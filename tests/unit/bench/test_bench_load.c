@@ -1,5 +1,6 @@
 /* test_bench_load.c: the schedule of the load, its records under way, and its counts. */
 #include "bench/load/load.h"
+#include "bench/load/offset_span.h"
 #include "bench/load/turns.h"
 #include "bench/options/log_size.h"
 #include "tests/support/cmocka.h"
@@ -295,9 +296,24 @@ static void open_loop_gives_each_writer_one_record_in_turn(void **state)
     assert_false(turns_has_next(&turns));
 }
 
+static void span_of_offsets_is_the_same_in_any_order_of_outcomes(void **state)
+{
+    (void)state;
+    static const uint64_t firsts[] = {0, 10, 50};
+    for (uint32_t shift = 0; shift < 3; shift++) {
+        struct offset_span span = {0};
+        for (uint32_t i = 0; i < 3; i++) {
+            offset_span_add(&span, firsts[(shift + i) % 3], 10);
+        }
+        assert_int_equal(span.first, 0);
+        assert_int_equal(span.end, 60);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(span_of_offsets_is_the_same_in_any_order_of_outcomes),
         cmocka_unit_test_teardown(open_loop_sends_records_when_they_are_due, close_load),
         cmocka_unit_test_teardown(response_counts_from_the_due_time_and_service_from_the_send,
                                   close_load),
