@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from peers_programs import Unavailable, find_server, output_of
 
-from . import (built, catch_up, commands, engine, failover, floor, keys, library, model, overhead,
-               ports, python, storm, testpmd)
+from . import (built, catch_up, commands, crowd, engine, failover, floor, keys, library, model,
+               overhead, ports, python, storm, testpmd)
 from .setup import Setup
 from .table import Table
 
@@ -34,6 +34,7 @@ COMPARISONS = {
     "bypass": Comparison("a program on udp, AF_XDP, vhost and memif", commands.measure_bypass,
                          [built.LOAD, built.DPDK_LIBRARY], ["ip"]),
     "writers": Comparison("the same load from 1, 8 and 64 writers", engine.measure_writers),
+    "crowd": Comparison("1 to 2,000 writers, up to twice the capacity", crowd.measure),
     "peers": Comparison("thole beside libraft, etcd and Redis", commands.measure_peers,
                         ["thole-libraft"], servers=["etcd", "redis"]),
     "engine": Comparison("three replicas in one process", engine.measure_one_process),

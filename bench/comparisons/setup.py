@@ -55,9 +55,7 @@ class Setup:
         result: Json = call_json(*before, self.thole, "bench", "run", "--json", "--warmup=200ms",
                                  f"--duration={round(self.seconds(length_s) * 1000)}ms",
                                  *flags.split(), *more, good=(0, 1))
-        is_excused = may_overload and result["verify"] is not None and not any(
-            result["verify"][fate] for fate in ("lost", "duplicated", "out_of_order", "damaged"))
-        if not result["valid"] and not is_excused:
+        if not result["valid"] and not (may_overload and is_unharmed(result)):
             self.failures.append(f"a run with `{flags}` is invalid: " +
                                  "; ".join(result["invalid_reasons"]))
         return result
@@ -66,6 +64,14 @@ class Setup:
         """Let `import thole` find the package of this tree and the library of this build."""
         os.environ["THOLE_LIBRARY"] = str(self.build / LIBRARY)
         sys.path.insert(0, str(REPOSITORY / "engine/python"))
+
+
+def is_unharmed(result: Json) -> bool:
+    """The logs that other processes keep in memory cannot be verified."""
+    if result["verify"] is None:
+        return not (result["durable"] or result["ended_early"] or result["elections"])
+    return not any(result["verify"][fate]
+                   for fate in ("lost", "duplicated", "out_of_order", "damaged"))
 
 
 def alternate(rounds: int, keys: Iterable[Key],

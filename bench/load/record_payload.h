@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #define RECORD_PAYLOAD_NUMBERED_BYTES 16u
-#define RECORD_ID_NUMBER_BITS         54u
+#define RECORD_ID_NUMBER_BITS         53u
 #define LOAD_WRITERS_MAX              (1u << (64u - RECORD_ID_NUMBER_BITS))
 
 /* For writer 0 the id is the number. */

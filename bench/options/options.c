@@ -136,6 +136,9 @@ int options_apply(struct options *options, struct fault *fault)
             flags, "closed", open_flag, fault,
             "--closed cannot be combined with --rate or --outstanding: give --clients instead");
     }
+    if (options->writers > options->outstanding && !options_has(options, "outstanding")) {
+        options->outstanding = LOAD_WRITERS_MAX;
+    }
     if (options->rate_per_s == UNITS_RATE_MAX && !options_has(options, "outstanding")) {
         options->outstanding = saturating_outstanding(options);
     }

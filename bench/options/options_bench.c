@@ -11,7 +11,7 @@
 #include <string.h>
 
 _Static_assert(OPTIONS_READERS_MAX == 8 && OPTIONS_NAME_BYTES_MAX == 80, "the help names them");
-_Static_assert(LOAD_WRITERS_MAX == 1024, "the help names it");
+_Static_assert(LOAD_WRITERS_MAX == 2048, "the help names it");
 
 /* ---- One flag. ---- */
 
@@ -147,7 +147,7 @@ const struct option_row options_run_table[] = {
      "and a writer packs many into one request (as many as --writers)",
      OPTION_NUMBER(struct options, clients, 1, LOAD_OUTSTANDING_MAX)},
     {"writers", "N",
-     "Divide the load among up to 1024 clients of the library, each with its own socket and "
+     "Divide the load among up to 2048 clients of the library, each with its own socket and "
      "session, or connections to another --target; more than one implies --processes without -c "
      "(1)",
      OPTION_NUMBER(struct options, writers, 1, LOAD_WRITERS_MAX)},

@@ -93,8 +93,8 @@ class Writers(Case):
                              (["--closed", "--clients", "7"], "--clients"),
                              (["--outstanding", "7"], "--outstanding"),
                              (["--slow-disk", "1ms"], "--slow-disk"),
-                             (["--writers", "1025"], "1024"), (["--writers", "0"], "--writers"),
-                             (["--writers", "513", "--groups", "2"], "512")]:
+                             (["--writers", "2049"], "2048"), (["--writers", "0"], "--writers"),
+                             (["--writers", "1025", "--groups", "2"], "1024")]:
             with self.subTest(flags):
                 done = self.bench("run", "--writers", "8", *flags)
                 self.assertEqual(done.returncode, 2, done.stderr)
