@@ -13,10 +13,11 @@
 
 /* The cookie of a write has the id of its first round or probe, their count, and its owner: the
  * number of the node that leads the rounds, or OWNER_PROBE. */
-#define COUNT_SHIFT 48u
-#define OWNER_SHIFT 56u
-#define OWNER_PROBE VOTERS_MAX
-#define ID_MAX      ((1ull << COUNT_SHIFT) - 1)
+#define COUNT_SHIFT     48u
+#define BUSY_ROUNDS_MAX 2u /* Small rounds under way while the disk works. */
+#define OWNER_SHIFT     56u
+#define OWNER_PROBE     VOTERS_MAX
+#define ID_MAX          ((1ull << COUNT_SHIFT) - 1)
 
 uint64_t floor_memory_bytes(void)
 {
@@ -89,7 +90,7 @@ static struct floor_request *request_at(struct floor *floor, uint64_t number)
 /* Count one more durable copy. The copy that makes a quorum causes the replies. */
 static void count_copy(struct floor *floor, uint64_t round_id)
 {
-    struct floor_round *round = &floor->rounds[round_id % UNCOMMITTED_MAX];
+    struct floor_round *round = &floor->rounds[round_id % FLOOR_ROUNDS_MAX];
     if (round_id == 0 || round->id != round_id) {
         return; /* The round has ended. */
     }
@@ -112,8 +113,9 @@ static void count_copy(struct floor *floor, uint64_t round_id)
 static uint32_t records_in_rounds(const struct floor *floor)
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < UNCOMMITTED_MAX; i++) {
-        count += floor->rounds[i].id != 0 ? floor->rounds[i].record_count : 0;
+    for (uint64_t id = floor->ended_round + 1; id <= floor->last_round; id++) {
+        const struct floor_round *round = &floor->rounds[id % FLOOR_ROUNDS_MAX];
+        count += round->id != 0 ? round->record_count : 0;
     }
     return count;
 }
@@ -136,7 +138,7 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
     }
     ASSERT(body_bytes > 0);
     uint64_t id = ++floor->last_round;
-    floor->rounds[id % UNCOMMITTED_MAX] = (struct floor_round){
+    floor->rounds[id % FLOOR_ROUNDS_MAX] = (struct floor_round){
         .id = id,
         .first_request = first_request,
         .request_count = (uint32_t)(floor->request_head - first_request),
@@ -166,27 +168,28 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
     }
 }
 
-/* The engine's commit gate: two rounds may be under way, and eight while the waiting requests fill
- * more than half an entry. Returns whether a round may begin. */
+/* Requests wait for the leader's disk, but not for the path: a floor that waited for earlier rounds
+ * would hide that wait of the engine. Returns whether a round may begin. */
 static bool is_gate_open(struct floor *floor, uint64_t now_ns)
 {
-    uint32_t under_way = 0;
-    for (uint32_t i = 0; i < UNCOMMITTED_MAX; i++) {
-        struct floor_round *round = &floor->rounds[i];
-        if (round->id != 0 && now_ns - round->began_ns > FLOOR_ROUND_NS) {
-            round->id = 0;
+    for (; floor->ended_round < floor->last_round; floor->ended_round++) {
+        struct floor_round *round = &floor->rounds[(floor->ended_round + 1) % FLOOR_ROUNDS_MAX];
+        if (round->id != 0 && now_ns - round->began_ns <= FLOOR_ROUND_NS) {
+            break;
         }
-        under_way += round->id != 0;
+        round->id = 0;
     }
     uint64_t waiting_bytes = 0;
     for (uint64_t i = floor->request_head;
          i < floor->request_tail && waiting_bytes <= ENTRY_BYTES_MAX / 2; i++) {
         waiting_bytes += request_at(floor, i)->bytes;
     }
-    uint32_t rounds_max = waiting_bytes > ENTRY_BYTES_MAX / 2 ? UNCOMMITTED_MAX : UNCOMMITTED_MIN;
-    bool slot_is_free = floor->rounds[(floor->last_round + 1) % UNCOMMITTED_MAX].id == 0;
-    return waiting_bytes > 0 && under_way < rounds_max && slot_is_free &&
-           leader_of(floor)->writes_in_flight < FLOOR_WRITES_MAX;
+    uint64_t under_way = floor->last_round - floor->ended_round;
+    uint32_t writes = leader_of(floor)->writes_in_flight;
+    bool is_large = waiting_bytes > ENTRY_BYTES_MAX / 2;
+    bool may_begin = is_large || under_way < BUSY_ROUNDS_MAX || writes == 0;
+    return waiting_bytes > 0 && may_begin && under_way < FLOOR_ROUNDS_MAX &&
+           writes < FLOOR_WRITES_MAX;
 }
 
 /* A request counts only if as much payload has arrived as it announces, so that a short frame
@@ -313,11 +316,11 @@ static void receive_frame(struct floor_node *node, const struct nic_frame *recei
 static uint32_t collect_writes(struct floor_node *node)
 {
     struct floor *floor = node->floor;
-    uint64_t cookies[UNCOMMITTED_MAX];
+    uint64_t cookies[FLOOR_ROUNDS_MAX];
     if (node->writes_in_flight == 0) {
         return 0;
     }
-    uint32_t count = floor_disk_poll(node->disk, cookies, UNCOMMITTED_MAX);
+    uint32_t count = floor_disk_poll(node->disk, cookies, FLOOR_ROUNDS_MAX);
     ASSERT(count <= node->writes_in_flight);
     node->writes_in_flight -= count;
     for (uint32_t i = 0; i < count; i++) {

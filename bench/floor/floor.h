@@ -3,8 +3,7 @@
  * The floor uses the threads, CPUs, ports, idle policy, frame sizes, offloads and schedule of
  * the run, but no Raft, log or checksums. Its unit is a *round*, the counterpart of an entry:
  *
- *     the leader      collects requests as the engine's commit gate does, writes the round, and
- *                     forwards it
+ *     the leader      collects requests while its disk is busy, writes the round, and forwards it
  *     other nodes     write it on arrival, and acknowledge when the write is durable
  *     the leader      replies to the requests at the completion that makes a quorum
  *
@@ -34,6 +33,7 @@
 #include <stdint.h>
 
 #define FLOOR_REQUESTS_MAX LOAD_OUTSTANDING_MAX
+#define FLOOR_ROUNDS_MAX   FLOOR_WRITES_MAX /* Under way. */
 #define FLOOR_ROUND_NS     100000000u /* A round that takes longer has lost a frame, and ends. */
 /* The longest wait of a loop, which poll_loop_select() cannot wake. */
 #define FLOOR_WAIT_NS    10000000u
@@ -108,7 +108,8 @@ struct floor {
     struct floor_request *requests; /* Slot = number & (FLOOR_REQUESTS_MAX - 1). */
     uint64_t request_head;          /* The first that is in no round yet. */
     uint64_t request_tail;
-    struct floor_round rounds[UNCOMMITTED_MAX]; /* Slot = id % UNCOMMITTED_MAX. */
+    struct floor_round rounds[FLOOR_ROUNDS_MAX]; /* Slot = id % FLOOR_ROUNDS_MAX. */
+    uint64_t ended_round;                        /* It and all before it have ended. */
     uint64_t last_round;
     uint64_t payload_bytes;                      /* Received, and in no request yet. */
     struct floor_probe probes[FLOOR_PROBES_MAX]; /* Slot = id % FLOOR_PROBES_MAX. */

@@ -44,10 +44,11 @@
 #define TERM_RUNS_MAX 4096u        /* Runs of entries of one term; a node forgets the oldest. */
 #define TERM_JUMP_MAX (1ull << 32) /* A message cannot raise the term by more: rule A11. */
 
-/* The commit gate: the leader seals its open entry while fewer entries than this are uncommitted.
- * The lower limit applies if the entry is at most half full, the upper one if it is fuller. */
-#define UNCOMMITTED_MIN 2u
-#define UNCOMMITTED_MAX 8u
+/* The commit gate (engine/requests/gate.h), in entries. */
+#define UNCOMMITTED_MIN   2u /* So many small ones never wait. */
+#define UNCOMMITTED_USUAL 8u /* The depth until the gate has measured one. */
+#define UNCOMMITTED_SPARE                                                                          \
+    2u /* It leaves room for a trim, and for the entry that a transfer seals. */
 
 #define EFFECTS_BATCH_MAX 64u /* Effects that a replica gets from one raft_drain(). */
 
@@ -90,7 +91,7 @@
 #define SEAL_HELD_FRAMES      4u    /* That wait for the session with one address. */
 #define SEAL_HELD_BYTES       512u  /* Of each. */
 #define SEAL_HELD_NS          200000000u
-#define SEAL_HELLO_REPEAT_NS  10000000u   /* It doubles with each repeat, up to 16 times as long. */
+#define SEAL_HELLO_REPEAT_NS  10000000u   /* The first wait for a WELCOME. */
 #define SEAL_HANDSHAKE_NS     3000000000u /* A handshake without an answer is given up. */
 #define SEAL_HELLOS_WAITING   64u         /* Of clients, and as many of peers. */
 #define SEAL_HANDSHAKES_PER_S 2000u       /* With clients, and as many with peers. */
@@ -336,18 +337,13 @@
 
 #define REQUEST_RECORDS_MAX 1024u /* Records of one REQUEST. */
 /* Their bytes, with headers: the body of the largest entry. */
-#define REQUEST_BYTES_MAX  (ENTRY_PAGES_MAX * (PAGE_BYTES - PAGE_MARK_BYTES) - ENTRY_BODY_OFFSET)
-#define CLIENT_RUNS_MAX    16384u /* Replies that wait for a commit. */
-#define CLIENT_STAGING_MAX 128u   /* Requests that were received in part, or are held. */
-/* Requests of up to STAGING_SMALL_BYTES have slots of their own, which large ones cannot use up. */
-#define CLIENT_STAGING_SMALL_MAX 128u
-#define STAGING_SMALL_BYTES      4096u
+#define REQUEST_BYTES_MAX (ENTRY_PAGES_MAX * (PAGE_BYTES - PAGE_MARK_BYTES) - ENTRY_BODY_OFFSET)
+#define CLIENT_RUNS_MAX   16384u /* Replies that wait for a commit. */
 
-/* Staged requests that wait for earlier ones: their slots of each size, and their longest silence.
- * Any request may lose its slot to another after STAGING_IDLE_NS of silence. */
-#define CLIENT_STAGING_AHEAD_MAX 96u
-#define STAGING_HOLD_NS          1000000000u
-#define STAGING_IDLE_NS          100000000u
+/* A staged request that waits for an earlier one is dropped after STAGING_HOLD_NS of silence. If it
+ * or an incomplete one is silent for STAGING_IDLE_NS, another request may take its slot. */
+#define STAGING_HOLD_NS 1000000000u
+#define STAGING_IDLE_NS 100000000u
 
 /* ---- Reads at one replica (engine/requests/reader.h) ---- */
 
@@ -395,8 +391,9 @@
 
 /* Session records of one entry, and the distance of such an entry from the commit index. Together
  * they limit how many session records a replica must be able to undo. */
-#define ENTRY_SESSION_RECORDS_MAX 1024u
-#define UNCOMMITTED_CLIENT_MAX    16u
+#define ENTRY_SESSION_RECORDS_MAX    1024u
+#define UNCOMMITTED_CLIENT_MAX       30u
+#define UNCOMMITTED_CLIENT_FIRST_MAX 16u /* Below feature level 6. */
 
 /* ---- What one datagram can cause (docs/internals/protocol.md, section 11) ---- */
 
@@ -503,8 +500,8 @@ _Static_assert((STREAM_ENTRIES_MAX & (STREAM_ENTRIES_MAX - 1)) == 0, "slot = ind
 _Static_assert((REASSEMBLY_MAX & (REASSEMBLY_MAX - 1)) == 0, "slot = index & (max - 1)");
 _Static_assert(LOG_MEMORY_MIN >= 8 * ENTRY_BYTES_MAX,
                "the uncommitted entries and the reserve fit in memory");
-_Static_assert(2 * (UNCOMMITTED_MAX * ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= LOG_MEMORY_MIN,
-               "a new leader has room for its no-op behind the uncommitted entries it inherits");
+_Static_assert(2 * (UNCOMMITTED_USUAL * ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= LOG_MEMORY_MIN,
+               "the smallest memory allows the usual depth");
 _Static_assert(LOG_TRIM_RESERVE_BYTES < LOG_RESERVE_BYTES, "elections can use some of the reserve");
 _Static_assert(SEGMENT_BYTES_MIN >= 2 * ENTRY_BYTES_MAX,
                "an entry crosses at most one segment boundary");
@@ -518,8 +515,6 @@ _Static_assert((VERIFY_RUNS_MAX & (VERIFY_RUNS_MAX - 1)) == 0, "slot = number & 
 _Static_assert(CLUSTER_FRAMES_MAX <= LOAD_OUTSTANDING_MAX, "the load accepts every --outstanding");
 _Static_assert(CLUSTER_SLOTS_MAX <= NIC_RING_SLOTS_MAX, "a port can have so many slots");
 _Static_assert(SESSION_REQUESTS_MAX < SESSION_RUNS_MAX, "a repeated request finds its answer");
-_Static_assert(UNCOMMITTED_CLIENT_MAX >= 2 * UNCOMMITTED_MAX,
-               "a leadership transfer may seal an entry although the commit gate is closed");
 _Static_assert(REQUEST_RECORDS_MAX <= ENTRY_SESSION_RECORDS_MAX, "a request fits an entry");
 _Static_assert(READ_BLOCK_BYTES / PAGE_BYTES <= 64, "a set of a block's pages is one word");
 _Static_assert(READ_FIRST_BYTES <= READ_BLOCK_BYTES, "the first read fits a block");

@@ -10,7 +10,7 @@
 #define NS_PER_S 1000000000ull
 
 /* The log grows by up to a pipeline at once. */
-#define GROWTH_BYTES_MAX (UNCOMMITTED_MAX * ENTRY_BYTES_MAX)
+#define GROWTH_BYTES_MAX (UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX)
 
 /* Whether the rate does not apply to the next entry: appends wait for this follower, or the leader
  * has nothing to commit. Then the next record may come at any time, so it must find no long queue

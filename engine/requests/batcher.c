@@ -19,6 +19,7 @@ void batcher_init(struct batcher *batcher, struct mem *mem)
     *batcher = (struct batcher){0};
     batcher->runs = mem_alloc(mem, "client runs", CLIENT_RUNS_MAX, sizeof(struct batcher_run), 64);
     staging_init(&batcher->staging, mem);
+    gate_reset(&batcher->gate);
 }
 
 void batcher_reset(struct batcher *batcher)
@@ -29,6 +30,7 @@ void batcher_reset(struct batcher *batcher)
     batcher->session_record_count = 0;
     batcher->run_head = batcher->run_tail;
     staging_reset(&batcher->staging);
+    gate_reset(&batcher->gate);
 }
 
 /* ---- Replies ---- */
@@ -93,15 +95,41 @@ static bool is_small(const struct batcher *batcher)
     return batcher->body_bytes < PAGE_BYTES / 2;
 }
 
+static bool is_large(const struct batcher *batcher)
+{
+    return batcher->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
+           batcher->session_record_count > ENTRY_SESSION_RECORDS_MAX / 2;
+}
+
+static bool is_rationed(const struct batcher *batcher, const struct replica_context *context)
+{
+    return UNLIKELY(context->now_ns < batcher->small_due_ns) && is_small(batcher);
+}
+
+static struct pipeline pipeline_of(const struct batcher *batcher,
+                                   const struct replica_context *context)
+{
+    return (struct pipeline){.count = uncommitted_count(context),
+                             .bytes = context->log->end_position - context->commit_position,
+                             .level = batcher->limits.level,
+                             .memory_bytes = context->log->ring_bytes};
+}
+
 bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context *context)
 {
-    if (batcher->slot == NULL ||
-        (UNLIKELY(context->now_ns < batcher->small_due_ns) && is_small(batcher))) {
+    if (batcher->slot == NULL || is_rationed(batcher, context)) {
         return false;
     }
-    bool is_half_full = batcher->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
-                        batcher->session_record_count > ENTRY_SESSION_RECORDS_MAX / 2;
-    return uncommitted_count(context) < (is_half_full ? UNCOMMITTED_MAX : UNCOMMITTED_MIN);
+    return is_large(batcher) ? gate_allows_large(&batcher->gate, pipeline_of(batcher, context))
+                             : uncommitted_count(context) < UNCOMMITTED_MIN;
+}
+
+bool batcher_is_paced(struct batcher *batcher, const struct replica_context *context)
+{
+    batcher->paced_ns = is_large(batcher)
+                            ? UINT64_MAX
+                            : gate_paced_ns(&batcher->gate, pipeline_of(batcher, context));
+    return context->now_ns >= batcher->paced_ns && !is_rationed(batcher, context);
 }
 
 bool batcher_has_space(const struct batcher *batcher, const struct replica_context *context)
@@ -146,7 +174,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     if (end + LOG_RESERVE_BYTES > context->reusable_position + log->ring_bytes) {
         return WIRE_BUSY;
     }
-    if (uncommitted_count(context) + 1 > UNCOMMITTED_CLIENT_MAX) {
+    if (uncommitted_count(context) + 1 > uncommitted_client_max(batcher->limits.level)) {
         return WIRE_BUSY; /* A leadership transfer seals entries although the gate is closed. */
     }
     batcher->slot = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
@@ -452,7 +480,7 @@ bool batcher_must_seal_first(const struct batcher *batcher,
 {
     /* A node that lost leadership in this burst refuses the request anyway. */
     return !batcher_has_room(batcher, need) && raft_accepts_proposals(context->raft) &&
-           uncommitted_count(context) < UNCOMMITTED_MAX;
+           gate_allows_large(&batcher->gate, pipeline_of(batcher, context));
 }
 
 struct batcher_need batcher_request_need(const struct wire_request *request)
@@ -513,6 +541,9 @@ void batcher_decide(struct batcher *batcher,
     while (rest.count > 0) {
         process_session_records(batcher, context, &rest);
     }
+    if (UNLIKELY(batcher->staging.count > 0) && records != NULL) {
+        staging_resume(&batcher->staging, request, context->now_ns);
+    }
 }
 
 /* ---- Entries ---- */
@@ -553,6 +584,11 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     header.record_count = batcher->record_count;
     header.session_record_count = batcher->session_record_count;
     entry_seal(batcher->slot, &header);
+    gate_note_sealed(&batcher->gate, header.index, context->now_ns);
+    if (is_large(batcher)) {
+        gate_note_large(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,
+                        pipeline_of(batcher, context));
+    }
     if (UNLIKELY(batcher->small_gap_ns != 0) && is_small(batcher)) {
         batcher->small_due_ns = context->now_ns + batcher->small_gap_ns;
     }
@@ -594,6 +630,7 @@ uint32_t
 batcher_commit(struct batcher *batcher, const struct replica_context *context, uint64_t index)
 {
     uint32_t count = 0;
+    gate_note_commit(&batcher->gate, index, context->now_ns);
     while (batcher->run_head != batcher->run_tail) {
         const struct batcher_run *run = &batcher->runs[batcher->run_head & (CLIENT_RUNS_MAX - 1)];
         if (run->index > index) {

@@ -1,11 +1,8 @@
-/* batcher.h: makes entries of client requests. It holds the leader's open entry, and the gate that
- * decides when to seal it (design D2).
+/* batcher.h: makes entries of client requests. It holds the leader's open entry.
  *
  * Records go from the frame into the log slot of their entry, directly or through staging.h. At the
- * end of a burst the entry is sealed if fewer than UNCOMMITTED_MIN entries are uncommitted;
- * otherwise it grows. An entry that is more than half full, or lacks room for a request, is sealed
- * while fewer than UNCOMMITTED_MAX are uncommitted. So commits determine the size of entries, not a
- * timer, and they do not need the leader's own disk. Only the setting `small_entries` adds a timer.
+ * end of a burst the entry is sealed if gate.h and the setting `small_entries` allow it. Otherwise
+ * it grows.
  *
  * Every complete request is answered: with the offsets of its records, or with the reason why they
  * were not appended (docs/internals/protocol.md, section 8, also for fragments). The leader decides
@@ -25,6 +22,7 @@
 #include "engine/log/session_idle.h"
 #include "engine/log/session_restate.h"
 #include "engine/raft/raft.h"
+#include "engine/requests/gate.h"
 #include "engine/requests/staging.h"
 #include "engine/wire/outbox.h"
 
@@ -77,6 +75,8 @@ struct batcher {
     /* The least time between two entries of less than half a page; 0: none. */
     uint64_t small_gap_ns;
     uint64_t small_due_ns; /* The gate holds such an entry until then. */
+    uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_is_paced(). */
+    struct gate gate;
 };
 
 uint64_t batcher_memory_bytes(void);
@@ -89,10 +89,10 @@ MUST_USE bool batcher_request(struct batcher *batcher,
                               const struct wire_frame *frame,
                               struct nic_address from);
 
-/* Whether complete requests wait for earlier ones, or for room in the open entry. */
+/* Whether complete requests wait for their turn. */
 static inline bool batcher_holds_requests(const struct batcher *batcher)
 {
-    return batcher->staging.complete_count > 0;
+    return batcher->staging.ready_count > 0;
 }
 
 /* Decide about the held requests that need not wait any longer, each in its turn. Returns false if
@@ -101,16 +101,24 @@ MUST_USE bool batcher_release(struct batcher *batcher, const struct replica_cont
 
 /* Whether there is an open entry, and the gate allows the leader to seal it. */
 bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context *context);
+
+/* Whether the gate allows the leader to seal the open entry if the disks are idle. */
+bool batcher_is_paced(struct batcher *batcher, const struct replica_context *context);
+
 static inline bool batcher_is_open(const struct batcher *batcher)
 {
     return batcher->slot != NULL;
 }
 
-/* When the gate stops holding the open entry for its small size; UINT64_MAX: it does not. */
+/* When time alone may release the open entry; UINT64_MAX: it cannot. */
 static inline uint64_t batcher_deadline_ns(const struct batcher *batcher, uint64_t now_ns)
 {
-    bool may_hold = UNLIKELY(now_ns < batcher->small_due_ns) && batcher_is_open(batcher);
-    return may_hold ? batcher->small_due_ns : UINT64_MAX;
+    if (LIKELY(!batcher_is_open(batcher))) {
+        return UINT64_MAX;
+    }
+    uint64_t paced_ns = now_ns < batcher->paced_ns ? batcher->paced_ns : UINT64_MAX;
+    bool is_sooner = now_ns < batcher->small_due_ns && batcher->small_due_ns < paced_ns;
+    return is_sooner ? batcher->small_due_ns : paced_ns;
 }
 
 /* Whether a leader must refuse client entries as WIRE_FULL: the log has no room, and no trim will

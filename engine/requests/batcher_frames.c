@@ -75,8 +75,15 @@ static bool is_placeable(const struct batcher *batcher,
            batcher->staging.placed == NULL && !batcher_holds_requests(batcher);
 }
 
+/* Whether a request of an older client must wait behind others. */
+static bool is_behind(const struct batcher *batcher, const struct wire_request *head)
+{
+    return batcher_holds_requests(batcher) &&
+           !batcher_has_room(batcher, batcher_request_need(head));
+}
+
 /* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
- * frame contradicts earlier ones, or if the complete request is invalid. */
+ * frame contradicts earlier ones, or if the complete request is invalid or decided. */
 static struct staging_request *stage(struct batcher *batcher,
                                      const struct replica_context *context,
                                      const struct client_request *request,
@@ -107,11 +114,20 @@ static struct staging_request *stage(struct batcher *batcher,
             staging_place(staging, staged, entry);
         }
     }
-    if (staging_put(staging, staged, frame, context->now_ns) && !staging_check(staging, staged)) {
+    if (!staging_put(staging, staged, frame, context->now_ns)) {
+        return staged;
+    }
+    if (!staging_check(staging, staged)) {
         staging_remove(staging, staged);
         return NULL;
     }
-    return staged;
+    if (head->pipelined || is_behind(batcher, head)) {
+        staging_make_ready(staging, staged);
+        return staged;
+    }
+    staging_remove(staging, staged);
+    batcher_decide(batcher, context, request, staged->bytes);
+    return NULL;
 }
 
 static void receive_plain(struct batcher *batcher,
@@ -119,19 +135,13 @@ static void receive_plain(struct batcher *batcher,
                           const struct client_request *request,
                           const struct wire_frame *frame)
 {
-    bool is_behind = batcher_holds_requests(batcher) &&
-                     !batcher_has_room(batcher, batcher_request_need(&request->head));
-    if (frame->payload_bytes == request->head.request_bytes && !is_behind) {
+    if (frame->payload_bytes == request->head.request_bytes &&
+        !is_behind(batcher, &request->head)) {
         batcher_decide(batcher, context, request, frame->payload);
         return;
     }
     staging_evict(&batcher->staging); /* The frame may belong to the placed request. */
-    struct staging_request *staged =
-        stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
-    if (staged != NULL && staged->is_complete && !is_behind) {
-        staging_remove(&batcher->staging, staged);
-        batcher_decide(batcher, context, request, staged->bytes);
-    }
+    (void)stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
 }
 
 /* Returns false if the open entry must be sealed first. */
@@ -243,7 +253,7 @@ static void release(struct batcher *batcher,
 {
     struct staging *staging = &batcher->staging;
     const uint8_t *records = records_of(staging, context, staged);
-    staging_serve(staging, staged);
+    staging_serve_next(staging);
     if (staged->request.is_frame) {
         struct wire_frame frame;
         memcpy(&frame, records, sizeof frame);
@@ -257,19 +267,12 @@ static void release(struct batcher *batcher,
 bool batcher_release(struct batcher *batcher, const struct replica_context *context)
 {
     struct staging *staging = &batcher->staging;
-    uint32_t at = 0;
-    while (staging->complete_count > 0 && at < staging->count) {
-        struct staging_request *staged = staging->order[at++];
-        if (!staged->is_complete) {
-            continue;
-        }
+    while (batcher_holds_requests(batcher)) {
+        struct staging_request *staged = staging_next(staging);
         const struct client_request *request = &staged->request;
         enum order order = standing_of(context, request).order;
         if (order == ORDER_AHEAD) {
-            if (context->now_ns - staged->updated_ns >= STAGING_HOLD_NS) {
-                staging_remove(staging, staged); /* Its client is gone. */
-                at--;
-            }
+            staging_defer_next(staging);
             continue;
         }
         struct batcher_need need =
@@ -279,7 +282,6 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             return !batcher_must_seal_first(batcher, context, need);
         }
         release(batcher, context, staged, order);
-        at = 0; /* A request before it may have waited for this one. */
     }
     return true;
 }

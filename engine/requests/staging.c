@@ -1,52 +1,65 @@
-/* staging.c: see staging.h.
- *
- * Invariant: all fragments of a request but the last have the same length, so that together they
- * leave no gap.
- */
+/* staging.c: the slots of staged requests, and their order. See staging.h. */
 #include "engine/requests/staging.h"
-
-#include "engine/wire/successors.h"
 
 #include <string.h>
 
-_Static_assert(CLIENT_STAGING_SMALL_MAX == CLIENT_STAGING_MAX, "both pools have the same rules");
-_Static_assert(sizeof(struct wire_frame) <= STAGING_SMALL_BYTES, "an OPEN fits a small slot");
+#define BUCKET_BITS 11u
+
+/* Bounds the walk of a bucket. A client of the library has at most SESSION_REQUESTS_MAX requests.
+ */
+#define BUCKET_REQUESTS_MAX 128u
+
+#define SLOT_BYTES_MIN FRAME_BYTES_USUAL
+_Static_assert(sizeof(struct wire_frame) <= SLOT_BYTES_MIN, "an OPEN fits the smallest slot");
+
+static const struct {
+    uint32_t bytes;
+    uint32_t count;
+} sizes[STAGING_SIZES] = {
+    {SLOT_BYTES_MIN, 2048}, {PAGE_BYTES, 1024}, {4 * PAGE_BYTES, 256}, {ENTRY_BYTES_MAX, 128}};
 
 uint64_t staging_memory_bytes(void)
 {
-    return CLIENT_STAGING_MAX *
-               (ENTRY_BYTES_MAX + STAGING_SMALL_BYTES + 2 * sizeof(struct staging_request)) +
-           4ull * PAGE_BYTES;
-}
-
-static void pool_init(struct staging_pool *pool, struct mem *mem, uint32_t slot_bytes)
-{
-    struct staging_request *slots =
-        mem_alloc(mem, "staged requests", CLIENT_STAGING_MAX, sizeof *slots, 64);
-    uint8_t *bytes = mem_alloc(mem, "client staging", CLIENT_STAGING_MAX, slot_bytes, PAGE_BYTES);
-    for (pool->count = 0; pool->count < CLIENT_STAGING_MAX; pool->count++) {
-        slots[pool->count].bytes = bytes + (uint64_t)pool->count * slot_bytes;
-        pool->slots[pool->count] = &slots[pool->count];
+    uint64_t bytes = (sizeof(struct staging_list) << BUCKET_BITS) + 2ull * PAGE_BYTES;
+    for (uint32_t i = 0; i < STAGING_SIZES; i++) {
+        bytes +=
+            sizes[i].count * (sizes[i].bytes + sizeof(struct staging_request) + sizeof(void *));
     }
+    return bytes;
 }
 
 void staging_init(struct staging *staging, struct mem *mem)
 {
-    *staging = (struct staging){0};
-    pool_init(&staging->large, mem, ENTRY_BYTES_MAX);
-    pool_init(&staging->small, mem, STAGING_SMALL_BYTES);
-}
-
-static struct staging_pool *pool_of(struct staging *staging, const struct client_request *request)
-{
-    return request->head.request_bytes <= STAGING_SMALL_BYTES ? &staging->small : &staging->large;
-}
-
-void staging_reset(struct staging *staging)
-{
-    while (staging->count > 0) {
-        staging_remove(staging, staging->order[staging->count - 1]);
+    uint32_t slot_count = 0;
+    uint64_t all_bytes = 0;
+    for (uint32_t i = 0; i < STAGING_SIZES; i++) {
+        slot_count += sizes[i].count;
+        all_bytes += (uint64_t)sizes[i].count * sizes[i].bytes;
     }
+    *staging = (struct staging){0};
+    staging->ready = mem_alloc(mem, "order of requests", slot_count, sizeof(void *), 64);
+    staging->buckets =
+        mem_alloc(mem, "requests by client", 1u << BUCKET_BITS, sizeof *staging->buckets, 64);
+    struct staging_request *slots =
+        mem_alloc(mem, "staged requests", slot_count, sizeof *slots, 64);
+    uint8_t *bytes = mem_alloc(mem, "client staging", 1, all_bytes, PAGE_BYTES);
+    for (uint32_t i = 0; i < STAGING_SIZES; i++) {
+        staging->pools[i] = (struct staging_pool){.slot_bytes = sizes[i].bytes,
+                                                  .slot_count = sizes[i].count,
+                                                  .slots = slots,
+                                                  .bytes = bytes};
+        TAILQ_INIT(&staging->pools[i].waiting);
+        slots += sizes[i].count;
+        bytes += (uint64_t)sizes[i].count * sizes[i].bytes;
+    }
+}
+
+/* ---- Slots. ---- */
+
+static struct staging_list *bucket_of(const struct staging *staging,
+                                      const struct client_request *request)
+{
+    return &staging->buckets[request->client * 0x9e3779b97f4a7c15u >> (64 - BUCKET_BITS)];
 }
 
 static bool is_same_sender(const struct client_request *one, const struct client_request *other)
@@ -57,30 +70,85 @@ static bool is_same_sender(const struct client_request *one, const struct client
 struct staging_request *staging_find(const struct staging *staging,
                                      const struct client_request *request)
 {
-    for (uint32_t i = staging->count; i > 0; i--) {
-        struct staging_request *staged = staging->order[i - 1];
-        if (staged->request.token == request->token && is_same_sender(&staged->request, request) &&
-            staged->request.is_frame == request->is_frame) {
-            return staged;
-        }
+    struct staging_request *staged = LIST_FIRST(bucket_of(staging, request));
+    while (staged != NULL &&
+           (staged->request.token != request->token || !is_same_sender(&staged->request, request) ||
+            staged->request.is_frame != request->is_frame)) {
+        staged = LIST_NEXT(staged, link);
     }
-    return NULL;
+    return staged;
+}
+
+static void begin_waiting(struct staging_request *staged)
+{
+    TAILQ_INSERT_TAIL(&staged->pool->waiting, staged, waiting);
+}
+
+static void end_waiting(struct staging_request *staged)
+{
+    ASSERT(staged->state != STAGED_READY);
+    TAILQ_REMOVE(&staged->pool->waiting, staged, waiting);
+}
+
+void staging_touch(struct staging_request *staged, uint64_t now_ns)
+{
+    if (staged->updated_ns != now_ns && staged->state != STAGED_READY) {
+        end_waiting(staged);
+        begin_waiting(staged);
+    }
+    staged->updated_ns = now_ns;
+}
+
+static void free_slot(struct staging *staging, struct staging_request *staged)
+{
+    LIST_REMOVE(staged, link);
+    LIST_INSERT_HEAD(&staged->pool->freed, staged, link);
+    staged->pool->used_count--;
+    staging->count--;
+    staging->placed = staging->placed == staged ? NULL : staging->placed;
 }
 
 void staging_remove(struct staging *staging, struct staging_request *staged)
 {
-    uint32_t at = 0;
-    while (staging->order[at] != staged) {
-        at++;
-        ASSERT(at < staging->count);
+    end_waiting(staged);
+    free_slot(staging, staged);
+}
+
+void staging_reset(struct staging *staging)
+{
+    while (staging->ready_count > 0) {
+        free_slot(staging, staging->ready[--staging->ready_count]);
     }
-    for (staging->count--; at < staging->count; at++) {
-        staging->order[at] = staging->order[at + 1];
+    for (uint32_t i = 0; i < STAGING_SIZES; i++) {
+        while (!TAILQ_EMPTY(&staging->pools[i].waiting)) {
+            staging_remove(staging, TAILQ_FIRST(&staging->pools[i].waiting));
+        }
     }
-    struct staging_pool *pool = pool_of(staging, &staged->request);
-    pool->slots[pool->count++] = staged;
-    staging->complete_count -= staged->is_complete;
-    staging->placed = staging->placed == staged ? NULL : staging->placed;
+    ASSERT(staging->count == 0);
+}
+
+/* Remove the request if there is one, and it is silent. Returns whether it did. */
+static bool remove_silent(struct staging *staging, struct staging_request *staged, uint64_t now_ns)
+{
+    bool is_silent = staged != NULL && now_ns - staged->updated_ns >= STAGING_IDLE_NS;
+    if (is_silent) {
+        staging_remove(staging, staged);
+    }
+    return is_silent;
+}
+
+static struct staging_request *take_slot(struct staging_pool *pool)
+{
+    struct staging_request *staged = LIST_FIRST(&pool->freed);
+    ASSERT(pool->used_count < pool->slot_count);
+    if (staged != NULL) {
+        LIST_REMOVE(staged, link);
+    } else {
+        staged = &pool->slots[pool->used_count];
+        staged->bytes = pool->bytes + (uint64_t)pool->used_count * pool->slot_bytes;
+    }
+    pool->used_count++;
+    return staged;
 }
 
 /* How much of an entry a request takes, by its bytes or by its records. */
@@ -90,48 +158,27 @@ static uint64_t share_bytes(const struct wire_request *head)
     return head->request_bytes > by_records ? head->request_bytes : by_records;
 }
 
-/* The virtual time advances by what each waiting request would have got of the entry, so no request
- * waits for ever. It stays within one entry of the turns, or a new client would pass the others
- * many times. */
-void staging_serve(struct staging *staging, struct staging_request *staged)
-{
-    uint64_t turn = staging->turn + share_bytes(&staged->request.head) / staging->count;
-    staging->turn = staged->turn > turn + ENTRY_BYTES_MAX ? staged->turn - ENTRY_BYTES_MAX : turn;
-    staging_remove(staging, staged);
-}
+/* What the bucket of a new request holds. */
+struct neighbours {
+    uint32_t count;
+    uint64_t turn; /* The turn of the request begins after those of its sender's earlier records. */
+    struct staging_request *oldest; /* Of those that are not ready; NULL: there is none. */
+};
 
-/* Remove the first request of the pool that is silent. Returns false if there is none. */
-static bool remove_silent(struct staging *staging, const struct staging_pool *pool, uint64_t now_ns)
+static struct neighbours neighbours_of(const struct staging *staging,
+                                       const struct client_request *request)
 {
-    for (uint32_t i = 0; i < staging->count; i++) {
-        struct staging_request *staged = staging->order[i];
-        if (now_ns - staged->updated_ns >= STAGING_IDLE_NS &&
-            pool_of(staging, &staged->request) == pool) {
-            staging_remove(staging, staged);
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The turn of a request begins after those of its sender's earlier records. */
-static void enqueue(struct staging *staging, struct staging_request *staged)
-{
-    const struct client_request *request = &staged->request;
-    staged->turn = staging->turn;
-    for (uint32_t i = 0; i < staging->count; i++) {
-        const struct staging_request *other = staging->order[i];
-        if (is_same_sender(&other->request, request) && other->turn > staged->turn &&
+    struct neighbours found = {.turn = staging->turn};
+    struct staging_request *other = LIST_FIRST(bucket_of(staging, request));
+    for (; other != NULL; other = LIST_NEXT(other, link)) {
+        found.count++;
+        found.oldest = other->state != STAGED_READY ? other : found.oldest;
+        if (is_same_sender(&other->request, request) && other->turn > found.turn &&
             other->request.head.first_sequence <= request->head.first_sequence) {
-            staged->turn = other->turn;
+            found.turn = other->turn;
         }
     }
-    staged->turn += share_bytes(&request->head);
-    uint32_t at = staging->count++;
-    for (; at > 0 && staging->order[at - 1]->turn > staged->turn; at--) {
-        staging->order[at] = staging->order[at - 1];
-    }
-    staging->order[at] = staged;
+    return found;
 }
 
 struct staging_request *staging_begin(struct staging *staging,
@@ -139,18 +186,101 @@ struct staging_request *staging_begin(struct staging *staging,
                                       bool is_ahead,
                                       uint64_t now_ns)
 {
-    struct staging_pool *pool = pool_of(staging, request);
-    uint32_t kept_count = is_ahead ? CLIENT_STAGING_MAX - CLIENT_STAGING_AHEAD_MAX : 0;
-    while (pool->count <= kept_count) {
-        if (!remove_silent(staging, pool, now_ns)) {
-            return NULL;
+    struct staging_pool *pool = staging->pools;
+    ASSERT(request->head.request_bytes <= ENTRY_BYTES_MAX);
+    while (pool->slot_bytes < request->head.request_bytes) {
+        pool++;
+    }
+    uint32_t quarters = is_ahead ? 3 : 4;
+    if (pool->used_count >= pool->slot_count / 4 * quarters &&
+        !remove_silent(staging, TAILQ_FIRST(&pool->waiting), now_ns)) {
+        return NULL;
+    }
+    const struct neighbours neighbours = neighbours_of(staging, request);
+    if (neighbours.count >= BUCKET_REQUESTS_MAX / 4 * quarters &&
+        !remove_silent(staging, neighbours.oldest, now_ns)) {
+        return NULL;
+    }
+    struct staging_request *staged = take_slot(pool);
+    *staged = (struct staging_request){.request = *request,
+                                       .pool = pool,
+                                       .updated_ns = now_ns,
+                                       .turn = neighbours.turn + share_bytes(&request->head),
+                                       .bytes = staged->bytes};
+    LIST_INSERT_HEAD(bucket_of(staging, request), staged, link);
+    begin_waiting(staged);
+    staging->count++;
+    return staged;
+}
+
+/* ---- The order. ---- */
+
+void staging_make_ready(struct staging *staging, struct staging_request *staged)
+{
+    end_waiting(staged);
+    staged->state = STAGED_READY;
+    uint32_t at = staging->ready_count++;
+    for (; at > 0 && staging->ready[(at - 1) / 2]->turn > staged->turn; at = (at - 1) / 2) {
+        staging->ready[at] = staging->ready[(at - 1) / 2];
+    }
+    staging->ready[at] = staged;
+}
+
+static struct staging_request *take_next(struct staging *staging)
+{
+    ASSERT(staging->ready_count > 0);
+    struct staging_request **heap = staging->ready;
+    struct staging_request *first = heap[0];
+    struct staging_request *last = heap[--staging->ready_count];
+    uint32_t at = 0;
+    for (uint32_t child = 1; child < staging->ready_count; child = 2 * at + 1) {
+        child += child + 1 < staging->ready_count && heap[child + 1]->turn < heap[child]->turn;
+        if (heap[child]->turn > last->turn) {
+            break;
+        }
+        heap[at] = heap[child];
+        at = child;
+    }
+    heap[at] = last;
+    return first;
+}
+
+/* The virtual time advances by what each waiting request would have got of the entry, so no request
+ * waits for ever. It stays within one entry of the turns, or a new client would pass the others
+ * many times. */
+void staging_serve_next(struct staging *staging)
+{
+    struct staging_request *staged = take_next(staging);
+    uint64_t turn =
+        staging->turn + 1 + share_bytes(&staged->request.head) / (staging->ready_count + 1);
+    staging->turn = staged->turn > turn + ENTRY_BYTES_MAX ? staged->turn - ENTRY_BYTES_MAX : turn;
+    free_slot(staging, staged);
+}
+
+void staging_defer_next(struct staging *staging)
+{
+    struct staging_request *staged = take_next(staging);
+    staged->state = STAGED_AHEAD;
+    begin_waiting(staged);
+}
+
+void staging_resume(struct staging *staging, const struct client_request *decided, uint64_t now_ns)
+{
+    uint64_t end = decided->head.first_sequence + decided->head.record_count;
+    struct staging_request *next = LIST_FIRST(bucket_of(staging, decided));
+    while (next != NULL) {
+        struct staging_request *staged = next;
+        next = LIST_NEXT(staged, link);
+        if (staged->state != STAGED_AHEAD) {
+            continue;
+        }
+        if (now_ns - staged->updated_ns >= STAGING_HOLD_NS) {
+            staging_remove(staging, staged);
+        } else if (staged->request.head.session == decided->head.session &&
+                   staged->request.head.first_sequence <= end) {
+            staging_make_ready(staging, staged);
         }
     }
-    struct staging_request *staged = pool->slots[--pool->count];
-    *staged =
-        (struct staging_request){.request = *request, .updated_ns = now_ns, .bytes = staged->bytes};
-    enqueue(staging, staged);
-    return staged;
 }
 
 bool staging_hold_frame(struct staging *staging,
@@ -174,127 +304,24 @@ bool staging_hold_frame(struct staging *staging,
         return false;
     }
     memcpy(staged->bytes, frame, sizeof *frame);
-    staged->updated_ns = now_ns;
-    staging->complete_count += !staged->is_complete;
-    staged->is_complete = true;
+    if (staged->state == STAGED_PARTIAL) {
+        staging_make_ready(staging, staged);
+    }
     return true;
-}
-
-static bool has_no_gap(const struct staging_request *staged)
-{
-    return (staged->arrived & (staged->arrived + 1)) == 0;
-}
-
-void staging_place(struct staging *staging, struct staging_request *staged, uint8_t *entry)
-{
-    ASSERT(staging->placed == NULL);
-    ASSERT(staged->received_bytes == 0);
-    staging->placed = staged;
-    staging->placed_entry = entry;
-}
-
-void staging_evict(struct staging *staging)
-{
-    const struct staging_request *staged = staging->placed;
-    if (staged == NULL) {
-        return;
-    }
-    /* Unless fragments are missing, the received bytes are the first ones. */
-    bool is_prefix = staged->last_bytes == 0 && has_no_gap(staged);
-    entry_body_read(staging->placed_entry, 0, staged->bytes,
-                    is_prefix ? staged->received_bytes : staged->request.head.request_bytes);
-    staging->placed = NULL;
-}
-
-bool staging_has_head(const struct staging_request *staged, const struct wire_request *head)
-{
-    const struct wire_request *one = &staged->request.head;
-    return one->request_bytes == head->request_bytes && one->session == head->session &&
-           one->first_sequence == head->first_sequence && one->record_count == head->record_count;
-}
-
-/* Note a fragment (bit 0) and its successors. Returns a bitmap of the new ones: none if the request
- * was fragmented in another way. */
-static uint64_t note_fragments(struct staging_request *staged, const struct wire_frame *frame)
-{
-    uint32_t bytes = frame->payload_bytes;
-    uint32_t end = frame->request.offset + (1 + frame->successor_count) * bytes;
-    ASSERT(end <= staged->request.head.request_bytes);
-    if (end == staged->request.head.request_bytes) {
-        ASSERT(frame->successor_count == 0);
-        bool is_new = staged->last_bytes == 0;
-        staged->last_bytes = is_new ? bytes : staged->last_bytes;
-        return is_new;
-    }
-    if (staged->arrived != 0 && staged->fragment_bytes != bytes) {
-        return 0;
-    }
-    uint32_t first = frame->request.offset / bytes;
-    uint64_t added = successor_bits(frame, first) & ~staged->arrived;
-    staged->fragment_bytes = bytes;
-    staged->arrived |= added;
-    return added >> first;
-}
-
-bool staging_put(struct staging *staging,
-                 struct staging_request *staged,
-                 const struct wire_frame *frame,
-                 uint64_t now_ns)
-{
-    const struct wire_request *head = &frame->request;
-    ASSERT(staging_has_head(staged, head));
-    staged->updated_ns = now_ns;
-    staged->request.head.pipelined = head->pipelined;
-    staged->request.admission = frame->header.term;
-    uint64_t added = staged->is_complete ? 0 : note_fragments(staged, frame);
-    if (added == 0) {
-        return false;
-    }
-    const uint32_t bytes = frame->payload_bytes;
-    for (; added != 0; added &= added - 1) {
-        uint32_t number = (uint32_t)__builtin_ctzll(added);
-        uint32_t offset = head->offset + number * bytes;
-        if (staged == staging->placed) {
-            entry_body_write(staging->placed_entry, offset, successor_payload(frame, number),
-                             bytes);
-        } else {
-            memcpy(staged->bytes + offset, successor_payload(frame, number), bytes);
-        }
-        staged->received_bytes += bytes;
-    }
-    staged->is_complete = staged->received_bytes == head->request_bytes && staged->last_bytes > 0 &&
-                          has_no_gap(staged);
-    staging->complete_count += staged->is_complete;
-    return staged->is_complete;
-}
-
-bool staging_check(const struct staging *staging, const struct staging_request *staged)
-{
-    const struct wire_request *head = &staged->request.head;
-    ASSERT(staged->is_complete);
-    if (staged != staging->placed) {
-        return wire_records_check(staged->bytes, head->request_bytes, head);
-    }
-    uint32_t end = 0;
-    struct record_run run;
-    return entry_run_check(staging->placed_entry, head->request_bytes, &end, &run) == NULL &&
-           end == head->request_bytes && run.count == head->record_count &&
-           run.first.kind == RECORD_APPEND && run.first.session == head->session &&
-           run.first.sequence == head->first_sequence;
 }
 
 uint64_t staging_received_end(const struct staging *staging,
                               const struct client_request *sender,
                               uint64_t sequence)
 {
-    bool has_advanced = staging->complete_count > 0;
+    bool has_advanced = true;
     while (has_advanced) { /* Each pass but the last leaves one request behind for good. */
         has_advanced = false;
-        for (uint32_t i = 0; i < staging->count; i++) {
-            const struct staging_request *staged = staging->order[i];
+        const struct staging_request *staged = LIST_FIRST(bucket_of(staging, sender));
+        for (; staged != NULL; staged = LIST_NEXT(staged, link)) {
             const struct wire_request *head = &staged->request.head;
             uint64_t end = head->first_sequence + head->record_count;
-            if (staged->is_complete && head->session == sender->head.session &&
+            if (staged->state != STAGED_PARTIAL && head->session == sender->head.session &&
                 is_same_sender(&staged->request, sender) && head->first_sequence <= sequence &&
                 sequence < end) {
                 sequence = end;

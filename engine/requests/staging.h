@@ -3,13 +3,15 @@
  *
  * Fragments may arrive in any order. A request keeps its slot while its client sends, so requests
  * whose frames interleave do not displace each other. A further request gets a slot only if one is
- * free, or if another request was silent for STAGING_IDLE_NS.
+ * free, or if another request that cannot be accepted yet was silent for STAGING_IDLE_NS.
  *
  * Requests wait in the order of fair queueing (Demers, Keshav and Shenker, 1989), with the share of
  * an entry as their length. So clients take turns, and a small request passes the large ones.
  *
  * One request at a time may be *placed*: it is reassembled in the body of a future entry instead of
  * its slot. That saves a copy of each byte if the request becomes that entry.
+ *
+ * No call walks all requests: a hash table finds those of a client, and a heap has their order.
  *
  * Must not know what the leader does with a request.
  */
@@ -20,6 +22,9 @@
 #include "engine/wire/outbox.h"
 
 #include <stdint.h>
+#include <sys/queue.h>
+
+#define STAGING_SIZES 4u /* Of slots. Large requests cannot use up the slots of smaller ones. */
 
 /* The head of a request, and its sender. */
 struct client_request {
@@ -32,31 +37,47 @@ struct client_request {
     bool is_frame; /* It is an OPEN or END. Its bytes are then a struct wire_frame. */
 };
 
+enum staged_state {
+    STAGED_PARTIAL, /* Fragments are missing. */
+    STAGED_READY,   /* It waits for its turn. */
+    STAGED_AHEAD,   /* It waits for an earlier request of its session. */
+};
+
 struct staging_request {
     struct client_request request;
+    enum staged_state state;
+    struct staging_pool *pool;
+    LIST_ENTRY(staging_request) link; /* In the bucket of its client, or among the free slots. */
+    TAILQ_ENTRY(staging_request) waiting; /* In its pool, unless it is ready. */
     uint64_t updated_ns;
     uint64_t turn;    /* Its place in the order: a virtual time, in bytes. */
     uint64_t arrived; /* Bit i: fragment i. The last fragment has no bit. */
     uint32_t received_bytes;
     uint32_t fragment_bytes; /* Of all fragments but the last; 0: none has arrived. */
     uint32_t last_bytes;     /* Of the last fragment; 0: it has not arrived. */
-    bool is_complete;
-    uint8_t *bytes; /* STAGING_SMALL_BYTES or ENTRY_BYTES_MAX. */
+    uint8_t *bytes;
 };
 
-/* The free slots of one size. */
+LIST_HEAD(staging_list, staging_request);
+
+/* The slots of one size. */
 struct staging_pool {
-    uint32_t count;
-    struct staging_request *slots[CLIENT_STAGING_MAX];
+    uint32_t slot_bytes;
+    uint32_t slot_count;
+    uint32_t used_count;
+    struct staging_request *slots;
+    uint8_t *bytes;
+    struct staging_list freed; /* If it is empty, the slots from used_count on are free. */
+    TAILQ_HEAD(, staging_request) waiting; /* The longest silent one comes first. */
 };
 
 struct staging {
     uint32_t count;
-    uint32_t complete_count;
-    uint64_t turn; /* The virtual time. */
-    struct staging_request *order[CLIENT_STAGING_MAX + CLIENT_STAGING_SMALL_MAX]; /* By turn. */
-    struct staging_pool large;
-    struct staging_pool small;
+    uint32_t ready_count;
+    uint64_t turn;                  /* The virtual time. */
+    struct staging_request **ready; /* A heap, by turn. */
+    struct staging_list *buckets;   /* By client. */
+    struct staging_pool pools[STAGING_SIZES];
     struct staging_request *placed; /* NULL: no request is placed. */
     uint8_t *placed_entry;
 };
@@ -72,7 +93,7 @@ struct staging_request *staging_find(const struct staging *staging,
                                      const struct client_request *request);
 
 /* Give a request a slot. Returns NULL if there is none. Requests that must wait for earlier ones
- * get only CLIENT_STAGING_AHEAD_MAX slots, so that they cannot keep those earlier ones out. */
+ * get only three quarters of the slots, so that they cannot keep those earlier ones out. */
 struct staging_request *staging_begin(struct staging *staging,
                                       const struct client_request *request,
                                       bool is_ahead,
@@ -98,11 +119,30 @@ bool staging_put(struct staging *staging,
 /* Whether the records of a complete request are valid, as in wire_records_check(). */
 MUST_USE bool staging_check(const struct staging *staging, const struct staging_request *staged);
 
-/* Free the slot. Its content is valid until the next staging_begin(). */
+/* A frame of the request has arrived. */
+void staging_touch(struct staging_request *staged, uint64_t now_ns);
+
+/* Free the slot of a request that is not ready. Its content is valid until the next
+ * staging_begin(). */
 void staging_remove(struct staging *staging, struct staging_request *staged);
 
-/* The same for a request whose turn has come. */
-void staging_serve(struct staging *staging, struct staging_request *staged);
+/* Let a complete request wait for its turn. */
+void staging_make_ready(struct staging *staging, struct staging_request *staged);
+
+/* The ready request whose turn is next, or NULL. */
+static inline struct staging_request *staging_next(const struct staging *staging)
+{
+    return staging->ready_count > 0 ? staging->ready[0] : NULL;
+}
+
+/* That request gets its turn, and is removed. */
+void staging_serve_next(struct staging *staging);
+
+/* That request must wait for an earlier one, until staging_resume(). */
+void staging_defer_next(struct staging *staging);
+
+/* The leader has decided about this request, so the one that follows it is ready. */
+void staging_resume(struct staging *staging, const struct client_request *decided, uint64_t now_ns);
 
 /* Hold an OPEN or END, unless it is held already. Returns false if there is no slot. */
 MUST_USE bool staging_hold_frame(struct staging *staging,

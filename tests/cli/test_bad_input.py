@@ -82,7 +82,7 @@ class Folder(CommandCase):
         self.assert_refused(data, f"format version {version}", readable, *words)
 
     def test_a_log_of_a_newer_format_is_3_and_both_versions_are_named(self):
-        self.refuse_version(7, "reads versions up to 6", "the newer program")
+        self.refuse_version(8, "reads versions up to 7", "the newer program")
 
     def test_a_log_of_an_older_format_is_3_and_the_way_out_is_named(self):
         self.refuse_version(1, "reads version 2", "the older program", "thole backup",

@@ -11,7 +11,7 @@ from harness.records import Stream
 from released import append
 
 thole = harness.thole
-NEWEST = 5
+NEWEST = 6
 
 
 class Level(cluster.Case):
@@ -61,7 +61,7 @@ class Level(cluster.Case):
         self.assertEqual(made.wait_healthy()["level"], NEWEST)
         made.stop()
         for node in made.nodes:
-            words = ["format version 6", "reads version 2", "start it with the newer program"]
+            words = ["format version 7", "reads version 2", "start it with the newer program"]
             self.assert_exit(thole("log", "ls", node.data, program=self.old), 3, *words)
             self.assert_exit(thole("start", "-c", made.path, "--node", str(node.number),
                                    program=self.old), 3, *words)
@@ -182,7 +182,7 @@ class ThirdLevel(changing.Case):
         self.assertEqual(late.stop(), 0, late.said())
         self.assert_voters(made)
         made.stop()
-        words = ["format version 6", "start it with the newer program"]
+        words = ["format version 7", "start it with the newer program"]
         for node in made.nodes:
             self.assert_exit(thole("log", "ls", node.data, program=self.old), 3, *words)
             self.assert_exit(thole("start", "-c", made.path, "--node", str(node.number),
@@ -225,7 +225,7 @@ class FourthLevel(changing.Light):
         self.assertEqual(append(made, ["line"], program=old), [21])
         made.stop()
         for node in made.nodes:
-            self.assert_exit(thole("log", "ls", node.data, program=old), 3, "format version 6",
+            self.assert_exit(thole("log", "ls", node.data, program=old), 3, "format version 7",
                              "start it with the newer program")
 
 

@@ -34,8 +34,9 @@ bool upgrade_is_done(const struct sim *sim)
 void upgrade_begin(struct sim *sim)
 {
     uint64_t draw = prng_below(&sim->random_upgrade, 8);
-    static const uint32_t old_levels[] = {LEVEL_MEMBERS, LEVEL_FIRST, LEVEL_FIRST, LEVEL_TIME};
-    sim->old_level = old_levels[prng_below(&sim->random_upgrade, 4)];
+    static const uint32_t old_levels[] = {LEVEL_MEMBERS, LEVEL_FIRST, LEVEL_FIRST, LEVEL_TIME,
+                                          LEVEL_BATCHES};
+    sim->old_level = old_levels[prng_below(&sim->random_upgrade, 5)];
     if (sim->swarm.upgrades_early) {
         uint64_t most_ns = EARLY_ELECTIONS_MAX * sim->swarm.election_max_ns;
         /* Also from the start, because a late founder makes the cluster begin at the first level.

@@ -146,6 +146,7 @@ unit_tests = {
     'replica_hostile': [engine],
     'replica_leadership': [engine],
     'replica_level': [engine],
+    'replica_flood': [engine],
     'replica_old_disk': [engine],
     'replica_paths': [engine],
     'replica_pauses': [engine],
@@ -169,6 +170,8 @@ unit_tests = {
   'requests': {
     'batcher': [engine],
     'batcher_placed': [engine],
+    'gate': [engine],
+    'staging': [engine],
     'batcher_session': [engine, session_fixture],
     'batcher_session_limits': [engine, session_fixture],
     'pending_reads': [engine],

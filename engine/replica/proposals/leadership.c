@@ -2,7 +2,7 @@
 #include "engine/replica/proposals/proposals_internal.h"
 
 /* No-ops that fill a segment leave room for a trim and a client entry. */
-#define UNCOMMITTED_NOOPS_MAX (UNCOMMITTED_CLIENT_MAX - 2u)
+#define UNCOMMITTED_NOOPS_MAX (UNCOMMITTED_CLIENT_FIRST_MAX - UNCOMMITTED_SPARE)
 
 uint64_t replica_proposals_memory_bytes(void)
 {

@@ -83,10 +83,33 @@ uint32_t replica_release_requests(struct replica *r)
     return count;
 }
 
+/* Whether the disks of this node and of a quorum had nothing to write at their latest report. */
+static bool disks_are_idle(const struct replica *r)
+{
+    if (r->context.durable_position != r->log.end_position) {
+        return false;
+    }
+    uint64_t is_idle[NODE_ID_MAX + 1] = {0};
+    is_idle[r->config.self] = 1;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        const struct stream_out *out = &r->outs[i];
+        is_idle[out->peer] = out->active && out->durable_index >= out->received_index &&
+                             out->durable_index >= raft_commit_index(r->raft);
+    }
+    return quorum_value(raft_configuration(r->raft), is_idle) != 0;
+}
+
+static bool is_due(struct replica *r)
+{
+    return batcher_is_ripe(&r->batcher, &r->context) ||
+           (batcher_is_open(&r->batcher) && batcher_is_paced(&r->batcher, &r->context) &&
+            disks_are_idle(r));
+}
+
 uint32_t replica_propose_records(struct replica *r)
 {
     uint32_t count = replica_release_requests(r);
-    if (!batcher_is_ripe(&r->batcher, &r->context) || !raft_accepts_proposals(r->raft)) {
+    if (!is_due(r) || !raft_accepts_proposals(r->raft)) {
         return count;
     }
     seal_open_entry(r);
@@ -148,8 +171,9 @@ static bool propose_sessions(struct replica *r, const struct log_start *goal)
 bool replica_propose_trim(struct replica *r)
 {
     uint64_t committed = raft_commit_index(r->raft);
-    bool takes_entry = raft_accepts_proposals(r->raft) && !batcher_is_open(&r->batcher) &&
-                       r->log.last.index - committed < UNCOMMITTED_CLIENT_MAX;
+    bool takes_entry =
+        raft_accepts_proposals(r->raft) && !batcher_is_open(&r->batcher) &&
+        r->log.last.index - committed < uncommitted_client_max(replicated_level(&r->replicated));
     bool is_under_way = r->proposals->trim_index > committed;
     struct log_start goal;
     if (!takes_entry || is_under_way || !replica_trim_goal(r, &goal)) {

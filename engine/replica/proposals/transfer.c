@@ -36,7 +36,7 @@ static bool is_close(const struct replica *r, const struct stream_out *out)
     uint64_t commit_index = raft_commit_index(r->raft);
     bool has_waited = r->context.now_ns - request->since_ns >= r->config.election_min_ns / 2;
     return out->active && out->durable_index >= request->commit_index &&
-           (out->durable_index + UNCOMMITTED_MAX >= commit_index ||
+           (out->durable_index + UNCOMMITTED_USUAL >= commit_index ||
             (has_waited && out->next_index > commit_index));
 }
 

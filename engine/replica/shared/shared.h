@@ -18,6 +18,7 @@
 #include "engine/requests/batcher.h"
 #include "engine/requests/pending_reads.h"
 #include "engine/requests/reader.h"
+#include "engine/requests/shedding.h"
 #include "engine/wire/outbox.h"
 
 /* What the comments say of the fields holds between iterations; see replica_check_invariants(). */
@@ -46,6 +47,7 @@ struct replica {
     struct replica_config config;
     struct log log;                     /* It has the same start and last entry as the core. */
     struct replicated_state replicated; /* It has applied only what the core has committed. */
+    struct shedding shedding;
     struct batcher batcher;
     struct reader reader;
     struct pending_reads pending_reads;

@@ -1,5 +1,6 @@
 """`check` and `status` warn about a lag that does not shrink, and about no other lag."""
 import threading
+import time
 from typing import Any
 
 import harness
@@ -38,6 +39,15 @@ class Lag(changing.Case):
         self.addCleanup(writer.join)
         self.addCleanup(ended.set)
 
+    def seconds_for_commits(self, count: int) -> float:
+        """A disk must be slower than a pipeline of commits, however slow the machine is."""
+        with binding.Client(self.made.watched.path, timeout=harness.PATIENCE_S) as client:
+            client.append(b"small")
+            begin = time.monotonic()
+            for _ in range(count):
+                client.append(b"small")
+        return time.monotonic() - begin
+
     def wait_warning(self, number: int, code: int) -> None:
         def warns() -> bool:
             done = self.made.command("check")
@@ -52,7 +62,7 @@ class Lag(changing.Case):
     def test_a_voter_with_a_slow_disk_is_a_warning_until_it_keeps_up(self) -> None:
         self.begin()
         self.load()
-        self.disk.set(0.2)
+        self.disk.set(max(0.2, self.seconds_for_commits(100)))
         self.wait_warning(3, code=0)
         self.disk.set(0)
         self.made.wait(lambda: WARNING not in self.made.command("check").stdout, "it keeps up")

@@ -14,7 +14,7 @@ import harness
 from harness import thole
 from harness.records import Level
 
-NEWEST = 5
+NEWEST = 6
 
 
 class Upgrade(Level):

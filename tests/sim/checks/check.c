@@ -613,6 +613,20 @@ static void skipped_check(struct sim *sim, const struct sim_node *node, uint64_t
     }
 }
 
+/* A node of an older version would refuse a deeper entry. */
+static void depth_check(struct sim *sim, const struct entry_header *header)
+{
+    if (header->kind != ENTRY_CLIENT ||
+        header->index - header->commit_index <= UNCOMMITTED_CLIENT_FIRST_MAX) {
+        return;
+    }
+    sim->totals->covers.deep_entries++;
+    if (sim->committed[header->commit_index].level < LEVEL_PIPELINE) {
+        sim_violation(sim, "entry %lu is too far above the commit index for its feature level",
+                      header->index);
+    }
+}
+
 void check_applied(void *context, uint8_t id, const uint8_t *entry)
 {
     struct sim *sim = context;
@@ -630,6 +644,7 @@ void check_applied(void *context, uint8_t id, const uint8_t *entry)
     uint32_t crc = check_entry_crc(entry);
     if (index == sim->applied_index + 1) {
         first_apply_check(sim, node, entry);
+        depth_check(sim, header);
     }
     if (committed->crc != crc || committed->term != header->term) {
         sim_violation(sim, "node %u applies other bytes as entry %lu", id, index);

@@ -73,7 +73,7 @@ uint64_t latency_await_catch_up(struct sim *sim, uint32_t number, uint64_t durat
 {
     uint64_t begin_ns = sim->now_ns;
     while (sim->now_ns - begin_ns <= duration_ns &&
-           latency_status(sim, number).durable_index + UNCOMMITTED_MAX <
+           latency_status(sim, number).durable_index + UNCOMMITTED_USUAL <
                latency_status(sim, latency_leader(sim)).commit_index) {
         latency_run(sim, LOOK_EVERY_NS);
     }

@@ -63,6 +63,7 @@ void batcher_drain(struct batcher_fixture *f, bool durable)
     execute_effects(f);
     if (durable && raft_durable_index(f->raft) < f->log.last.index) {
         f->context.reusable_position = f->log.end_position;
+        f->context.commit_position = f->log.end_position;
         (void)!step(f,
                     (struct raft_event){.kind = RAFT_EVENT_LOG_DURABLE,
                                         .log_durable = {.epoch = 1, .index = f->log.last.index}});

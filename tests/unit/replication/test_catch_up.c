@@ -44,8 +44,8 @@ static uint64_t lag_bytes(void)
 static void fall_behind(void)
 {
     pair.now_ns += 1000 * MS;
-    propose(70, LARGE_BYTES);
-    pair_run(&pair, 2, US);
+    propose(64 + UNCOMMITTED_CLIENT_MAX, LARGE_BYTES);
+    pair_run(&pair, 10, US);
     assert_null(log_bytes(&pair.leader.log, pair.follower.log.last.index + 1));
 }
 
@@ -81,7 +81,7 @@ static void follower_gains_at_the_rate_however_the_log_grows(void **state)
         pair_run(&pair, 1, 500 * US);
     }
     for (uint32_t i = 0; i < 5; i++) {
-        propose(UNCOMMITTED_MAX, LARGE_BYTES);
+        propose(UNCOMMITTED_USUAL, LARGE_BYTES);
         pair_run(&pair, 60, MS);
     }
     expect_gain(before_bytes, 600 * MS);

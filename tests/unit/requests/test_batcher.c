@@ -70,7 +70,9 @@ static void gate_allows_more_uncommitted_entries_while_they_are_full(void **stat
         accepted++;
         assert_true(accepted < 100);
     }
-    assert_int_equal(raft_last(f->raft).index - raft_commit_index(f->raft), UNCOMMITTED_MAX);
+    assert_in_range(f->log.end_position - f->context.commit_position,
+                    (UNCOMMITTED_USUAL - 1) * ENTRY_BYTES_MAX + 1,
+                    UNCOMMITTED_USUAL * ENTRY_BYTES_MAX);
     assert_int_equal(f->counters.busy, 1);
     batcher_drain(f, true);
     assert_true(append(f, 30000));

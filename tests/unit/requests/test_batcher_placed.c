@@ -79,10 +79,10 @@ static void consecutive_requests_never_pass_through_a_staging_slot(void **state)
     send_fragments(f, 0, RECORD_COUNT); /* The first entry is still open. */
     assert_next_entry_is_the_request(f);
     assert_int_equal(f->counters.request_records, 2 * RECORD_COUNT);
-    const struct staging_pool *pool = &f->batcher.staging.large;
-    assert_int_equal(pool->count, CLIENT_STAGING_MAX);
-    for (uint32_t i = 0; i < pool->count; i++) {
-        assert_memory_equal(pool->slots[i]->bytes, zeros, sizeof zeros);
+    const struct staging_pool *pool = &f->batcher.staging.pools[STAGING_SIZES - 1];
+    assert_int_equal(pool->used_count, 0);
+    for (uint32_t i = 0; i < pool->slot_count; i++) {
+        assert_memory_equal(pool->bytes + (uint64_t)i * pool->slot_bytes, zeros, sizeof zeros);
     }
 }
 

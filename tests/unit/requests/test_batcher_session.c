@@ -299,7 +299,9 @@ static void open_is_held_while_the_gate_is_closed_and_the_open_entry_is_full(voi
                                 .sequence = 1,
                                 .epoch = 1,
                                 .count = ENTRY_SESSION_RECORDS_MAX};
-    for (uint32_t i = 0; i <= UNCOMMITTED_MAX; i++, full.sequence += full.count) {
+    uint32_t count = 0;
+    for (; count == 0 || batcher_is_ripe(&f->batcher, &f->context);
+         count++, full.sequence += full.count) {
         send_request(f, full);
     }
     send_open(f, "lease", 77, 0);
@@ -312,7 +314,7 @@ static void open_is_held_while_the_gate_is_closed_and_the_open_entry_is_full(voi
     assert_true(batcher_release(&f->batcher, &f->context));
     batcher_fixture_seal(f);
     batcher_drain(f, true);
-    for (uint32_t i = 0; i <= UNCOMMITTED_MAX; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         assert_int_equal(receive_reply(f).status, WIRE_OK);
     }
     assert_int_equal(receive_open_reply(f).status, WIRE_OK);

@@ -221,7 +221,7 @@ static void a_newer_format_in_any_copy_is_refused_naming_both_versions(void **st
     assert_true(load(log, &set, &fault) < 0);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
     assert_non_null(strstr(fault.text, "version 8"));
-    assert_non_null(strstr(fault.text, "versions up to 6"));
+    assert_non_null(strstr(fault.text, "versions up to 7"));
 }
 
 static void an_older_format_is_refused_naming_both_versions_and_the_remedy(void **state)

@@ -1,0 +1,65 @@
+/* test_replica_flood.c: clients that never slow down keep the leader's only queue full. */
+#include "tests/support/cmocka.h"
+#include "tests/support/replica_world.h"
+
+#define QUEUE_FRAMES 256u
+#define STEP_NS      200000u
+
+static uint32_t flooded;
+
+/* The clients are so quick that they take whatever room an iteration makes in a long queue. */
+static bool
+is_crowded_out(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)data;
+    const struct world *w = context;
+    const struct loop_port *port = &w->net.ports[flooded];
+    bool is_client = nic_address_equal(from, w->net.ports[WORLD_NODES].nic.self);
+    return nic_address_equal(to, port->nic.self) &&
+           port->head - port->tail >= QUEUE_FRAMES / (is_client ? 1 : 2);
+}
+
+/* The clients send twice what the node reads in one iteration. */
+static void flood(struct world *w, uint64_t duration_ns)
+{
+    for (uint64_t until_ns = w->now_ns + duration_ns; w->now_ns < until_ns;) {
+        for (uint32_t i = 0; i < 2 * RX_BURST_MAX; i++) {
+            world_ask(w, flooded,
+                      &(struct wire_frame){.header = {.kind = WIRE_STATUS, .token = 1}});
+        }
+        world_run_by(w, 1, STEP_NS);
+    }
+}
+
+static void leader_keeps_its_quorum_and_serves_most_of_the_time(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    flooded = world_wait_leader(w);
+    world_run(w, 1000);
+    const struct replica *leader = w->replica[flooded];
+    uint64_t term = raft_term(replica_raft(leader));
+    w->net.lose = is_crowded_out;
+    w->net.context = w;
+    const uint64_t duration_ns = 1000ull * WORLD_MS;
+    flood(w, duration_ns);
+    assert_int_equal(world_leader(w), flooded);
+    assert_int_equal(raft_term(replica_raft(leader)), term);
+    uint64_t capacity = duration_ns / STEP_NS * RX_BURST_MAX;
+    assert_in_range(w->status_replies, capacity * 2 / 3, capacity);
+
+    world_run_by(w, 20, WORLD_MS);
+    uint64_t shed = replica_counters(leader)->requests_shed;
+    assert_true(shed > 0);
+    flood(w, 10ull * WORLD_MS);
+    assert_int_equal(replica_counters(leader)->requests_shed, shed);
+    world_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(leader_keeps_its_quorum_and_serves_most_of_the_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

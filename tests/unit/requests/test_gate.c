@@ -1,0 +1,80 @@
+/* test_gate.c: the depth of the commit gate, against models of a path and a disk. */
+#include "engine/requests/gate.h"
+
+#include "tests/support/cmocka.h"
+
+#define US  1000ull
+#define MIB (1ull << 20)
+
+struct model {
+    uint32_t level;
+    uint64_t memory_bytes;
+    uint64_t entry_ns; /* Entries take turns for so long, as on a link. */
+    uint64_t path_ns;
+    uint64_t flush_ns; /* Flushes follow each other, and each covers all earlier writes. */
+};
+
+static uint64_t commit_time_ns(const struct model *model, uint64_t sent_ns)
+{
+    uint64_t flush_ns = model->flush_ns;
+    return model->path_ns + (flush_ns == 0 ? sent_ns : (sent_ns / flush_ns + 2) * flush_ns);
+}
+
+/* Full entries always wait. Returns the most that were uncommitted in the second half. */
+static uint64_t run(struct model model)
+{
+    enum { ENTRIES = 20000 };
+    static uint64_t due_ns[ENTRIES];
+    struct gate gate;
+    gate_reset(&gate);
+    uint64_t most = 0;
+    uint64_t now_ns = US;
+    uint64_t free_ns = 0;
+    for (uint64_t sealed = 0, committed = 0; sealed < ENTRIES;) {
+        uint64_t count = sealed - committed;
+        const struct pipeline pipeline = {count, count * ENTRY_BYTES_MAX, model.level,
+                                          model.memory_bytes};
+        most = sealed > ENTRIES / 2 && count > most ? count : most;
+        if (gate_allows_large(&gate, pipeline)) {
+            gate_note_sealed(&gate, sealed, now_ns);
+            gate_note_large(&gate, ENTRY_BYTES_MAX, pipeline);
+            free_ns = (free_ns > now_ns ? free_ns : now_ns) + model.entry_ns;
+            due_ns[sealed++] = commit_time_ns(&model, free_ns);
+        } else {
+            now_ns = due_ns[committed];
+            gate_note_commit(&gate, committed++, now_ns);
+        }
+    }
+    return most;
+}
+
+static void depth_is_twice_what_fills_the_path(void **state)
+{
+    (void)state;
+    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * US, 10 * US}), 3);
+    assert_in_range(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * US, 250 * US}), 11, 12);
+}
+
+static void disk_that_merges_flushes_gets_the_whole_depth(void **state)
+{
+    (void)state;
+    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 10 * US, 10 * US, 2000 * US}), 28);
+}
+
+static void level_and_memory_bound_the_depth(void **state)
+{
+    (void)state;
+    assert_int_equal(run((struct model){LEVEL_PIPELINE, 8 * MIB, US, 1000 * US}), 28);
+    assert_int_equal(run((struct model){LEVEL_PIPELINE - 1, 8 * MIB, US, 1000 * US}), 14);
+    assert_int_equal(run((struct model){LEVEL_PIPELINE, LOG_MEMORY_MIN, US, 1000 * US}), 12);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(depth_is_twice_what_fills_the_path),
+        cmocka_unit_test(disk_that_merges_flushes_gets_the_whole_depth),
+        cmocka_unit_test(level_and_memory_bound_the_depth),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
