@@ -418,7 +418,13 @@
 #define CLIENT_RETRY_FIRST_NS 50000000u
 #define CLIENT_RETRY_MAX_NS   200000000u
 
-/* The bytes that a writer or a reader keeps in flight (engine/client/protocol/window.h). */
+/* The waits before a repeat (engine/base/time/backoff.h). */
+#define BACKOFF_REFUSED_NS  200000u   /* The first one after a refusal. */
+#define BACKOFF_DOUBLING_NS 20000000u /* They double up to this time. */
+#define BACKOFF_PARTS       8u /* Later they are this part of the time without progress, ... */
+#define BACKOFF_MAX_NS      1000000000u /* ... and at most this. */
+
+/* The bytes that a writer or a reader keeps in flight (engine/client/protocol/pace.h). */
 #define WINDOW_FIRST_BYTES (16u * 1024u) /* As in TCP: many may begin at once on one link. */
 #define WINDOW_QUEUE_NS    8000000u      /* A longer wait in queues shrinks the window. */
 
@@ -437,10 +443,6 @@
 #define SOURCE_SILENCE_NS  20000000u
 #define SOURCE_STALL_NS    300000000u
 #define SOURCE_AVOID_NS    2000000000u
-
-/* Pause between two READs without a result. It doubles from the lower to the upper limit. */
-#define FETCH_PAUSE_MIN_NS 200000u
-#define FETCH_PAUSE_MAX_NS 32000000u
 
 /* How a client chooses a log (engine/identity/log_identity.h). */
 #define IDENTITY_PATIENCE_NS 1000000000u /* For nodes that do not answer. */
@@ -467,9 +469,6 @@
 /* After this time an older leader, or one at feature level 1, may have removed an unnamed session.
  */
 #define WRITER_IDLE_NS 100000000u
-/* Pause after the answer `busy`. It doubles from the lower to the upper limit. */
-#define WRITER_PAUSE_MIN_NS 200000u
-#define WRITER_PAUSE_MAX_NS 32000000u
 
 /* ---- The benchmark ---- */
 

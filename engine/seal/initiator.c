@@ -7,8 +7,6 @@
  */
 #include "engine/seal/internal.h"
 
-#define REPEAT_NS_MAX (16ull * SEAL_HELLO_REPEAT_NS)
-
 static struct destination *destination_find(struct seal *seal, struct nic_address address)
 {
     for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
@@ -55,17 +53,21 @@ static struct destination *destination_use(struct seal *seal, struct nic_address
         }
         end_handshake(seal, found);
         *found = (struct destination){.address = address};
+        seal_random(seal, &found->backoff.seed, sizeof found->backoff.seed);
     }
     found->used_ns = seal->now_ns;
     return found;
 }
 
-/* The wait for the next repeat is the age of the handshake, so it doubles. */
+/* A handshake costs a node much more than a request. So its waits double until the frames that it
+ * holds have expired. */
 static void send_hello(struct seal *seal, struct destination *destination, const struct link *link)
 {
-    uint64_t wait_ns = seal->now_ns - link->made_ns + SEAL_HELLO_REPEAT_NS;
+    uint64_t age_ns = seal->now_ns - link->made_ns;
+    destination->backoff.min_ns = age_ns < SEAL_HELD_NS ? age_ns : SEAL_HELD_NS;
     destination->hello_ns = seal->now_ns;
-    destination->repeat_ns = seal->now_ns + (wait_ns < REPEAT_NS_MAX ? wait_ns : REPEAT_NS_MAX);
+    destination->repeat_ns =
+        backoff_next_ns(&destination->backoff, seal->now_ns, SEAL_HELLO_REPEAT_NS);
     seal_plan_work(seal, destination->repeat_ns);
     seal->counters.hellos_sent++;
     seal_send_own(seal, link->address, &link->hello, sizeof link->hello);
@@ -117,15 +119,34 @@ void initiator_hello_written(struct seal *seal, const struct job *job)
     send_hello(seal, destination, link);
 }
 
+/* A new frame brings the next HELLO forward, so that the frame is still held when the session is
+ * there. A client waits at least half as long as the backoff says. Elections cannot wait so long.
+ */
+static bool may_repeat_early(const struct seal *seal, const struct destination *destination)
+{
+    uint64_t passed_ns = seal->now_ns - destination->hello_ns;
+    return passed_ns >= SEAL_HELLO_REPEAT_NS &&
+           (seal->config.node != 0 || seal->now_ns + passed_ns >= destination->repeat_ns);
+}
+
 static void want_session(struct seal *seal, struct destination *destination)
 {
     const struct link *link = handshake_link(seal, destination);
     if (link == NULL || link->key != seal->keys.own) {
         begin_handshake(seal, destination, seal->sodium.has_aes ? SUITE_AESGCM : SUITE_CHACHAPOLY);
-    } else if (link->state == LINK_OPENING &&
-               seal->now_ns - destination->hello_ns >= SEAL_HELLO_REPEAT_NS) {
+    } else if (link->state == LINK_OPENING && may_repeat_early(seal, destination)) {
         send_hello(seal, destination, link);
     }
+}
+
+/* The time for which a node has not answered counts for the handshake after its restart. */
+static void
+note_silence(const struct seal *seal, struct destination *destination, const struct link *link)
+{
+    if (link->heard_ns >= destination->backoff.since_ns) {
+        backoff_end(&destination->backoff);
+    }
+    backoff_fail(&destination->backoff, seal->now_ns);
 }
 
 bool initiator_prepare(struct seal *seal, const struct nic_send *send, const struct link *link)
@@ -137,6 +158,9 @@ bool initiator_prepare(struct seal *seal, const struct nic_send *send, const str
         return false;
     }
     struct destination *destination = destination_use(seal, send->to);
+    if (link != NULL && seal->config.node == 0) {
+        note_silence(seal, destination, link);
+    }
     memcpy(&destination->group, send->head + offsetof(struct prefix_layout, group),
            sizeof destination->group);
     if (is_held) {
@@ -243,6 +267,7 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     link->instance = job->grant.instance;
     link_enter(seal, link, LINK_PROVEN);
     link_note_heard(seal, link);
+    backoff_end(&destination->backoff);
     end_handshake(seal, destination);
     if (link->granted >= seal->refusal.needed) {
         seal->refusal = (struct seal_refusal){0};

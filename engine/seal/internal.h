@@ -7,6 +7,7 @@
 #define ENGINE_SEAL_INTERNAL_H
 
 #include "engine/base/mem.h"
+#include "engine/base/time/backoff.h"
 #include "engine/seal/noise.h"
 #include "engine/seal/replay_window.h"
 #include "engine/seal/seal.h"
@@ -74,10 +75,11 @@ struct held_frame {
 /* A node with which this side begins handshakes. */
 struct destination {
     struct nic_address address;
-    uint64_t used_ns;   /* 0: unused. */
-    uint64_t hello_ns;  /* When the latest HELLO left. */
-    uint64_t repeat_ns; /* When the next one is due; 0: never. */
-    uint32_t opening;   /* The number of the session of the handshake, if that still exists. */
+    uint64_t used_ns;       /* 0: unused. */
+    uint64_t hello_ns;      /* When the latest HELLO left. */
+    uint64_t repeat_ns;     /* When the next one is due; 0: never. */
+    struct backoff backoff; /* Of its HELLO frames, through all handshakes that have failed. */
+    uint32_t opening;       /* The number of the session of the handshake, if that still exists. */
     uint32_t held_next;
     uint16_t group;
     bool has_lost_frames; /* The node has refused a frame, because it lacks the session. */

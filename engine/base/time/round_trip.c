@@ -1,14 +1,11 @@
 /* round_trip.c: see round_trip.h. */
 #include "engine/base/time/round_trip.h"
 
-#define BACKOFF_MAX 8u
-
 void round_trip_add(struct round_trip *trip, uint64_t took_ns)
 {
     if (took_ns > CLIENT_RETRY_MAX_NS) {
         took_ns = CLIENT_RETRY_MAX_NS; /* The sender may have been stopped meanwhile. */
     }
-    trip->backoff = 0;
     if (trip->smoothed_ns == 0) {
         trip->smoothed_ns = took_ns;
         trip->spread_ns = took_ns / 2;
@@ -27,11 +24,6 @@ uint64_t round_trip_timeout_ns(const struct round_trip *trip, uint64_t min_ns)
         trip->spread_ns > trip->smoothed_ns / 16 ? 4 * trip->spread_ns : trip->smoothed_ns / 4;
     uint64_t timeout_ns =
         trip->smoothed_ns == 0 ? CLIENT_RETRY_FIRST_NS : trip->smoothed_ns + margin_ns;
-    timeout_ns = (timeout_ns < min_ns ? min_ns : timeout_ns) << trip->backoff;
+    timeout_ns = timeout_ns < min_ns ? min_ns : timeout_ns;
     return timeout_ns < CLIENT_RETRY_MAX_NS ? timeout_ns : CLIENT_RETRY_MAX_NS;
-}
-
-void round_trip_back_off(struct round_trip *trip)
-{
-    trip->backoff += trip->backoff < BACKOFF_MAX;
 }

@@ -15,11 +15,9 @@
 struct round_trip {
     uint64_t smoothed_ns; /* 0: not measured yet. */
     uint64_t spread_ns;   /* The mean deviation. */
-    uint32_t backoff;     /* How often the timeout was doubled. */
 };
 
-/* Add the time of a request that has not timed out. That ends the backoff: until then a longer
- * timeout lets a round trip that has grown be measured.
+/* Add the time of a request that has not timed out.
  *
  * A request that was only probed counts, from its first copy on. So needless probes delay the later
  * ones, and a sender cannot probe every request of a path that has become slow. */
@@ -27,9 +25,6 @@ void round_trip_add(struct round_trip *trip, uint64_t took_ns);
 
 /* When a reply is overdue: from `min_ns` to CLIENT_RETRY_MAX_NS. */
 uint64_t round_trip_timeout_ns(const struct round_trip *trip, uint64_t min_ns);
-
-/* Double the timeout. */
-void round_trip_back_off(struct round_trip *trip);
 
 /* The probes for one reply. */
 struct probes {

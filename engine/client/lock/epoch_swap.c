@@ -16,7 +16,7 @@ static void post(const struct epoch_swap *swap, struct client *client)
 
 uint64_t epoch_swap_deadline_ns(const struct epoch_swap *swap, const struct client *client)
 {
-    if (swap->silences > 0 && swap->successors != client_counters(client)->successors) {
+    if (swap->sends > 0 && swap->successors != client_counters(client)->successors) {
         return 0;
     }
     uint64_t probe_ns = probes_due_ns(&swap->probes, &swap->trip);
@@ -30,9 +30,11 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
     }
     if (swap->first_sent_ns == 0) {
         swap->first_sent_ns = now_ns;
+        swap->backoff.seed = swap->owner;
         swap->token = client_new_token(client);
     }
-    if (swap->silences > 0 && swap->successors != client_counters(client)->successors) {
+    if (swap->sends > 0 && swap->successors != client_counters(client)->successors) {
+        swap->successors = client_counters(client)->successors;
         swap->silences = 0;
         swap->due_ns = now_ns;
     }
@@ -50,11 +52,11 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
         return 1;
     }
     client_flush(client);
-    swap->probes = swap->silences == 0 ? probes_begin(now_ns) : (struct probes){0};
+    swap->probes = swap->silences == 0 ? client_begin_probes(client, now_ns) : (struct probes){0};
     swap->successors = client_counters(client)->successors;
     swap->silences++;
     swap->sends++;
-    swap->due_ns = now_ns + CLIENT_RETRY_FIRST_NS;
+    swap->due_ns = backoff_next_ns(&swap->backoff, now_ns, CLIENT_RETRY_FIRST_NS);
     return 1;
 }
 
@@ -91,14 +93,13 @@ void epoch_swap_receive(struct epoch_swap *swap,
             round_trip_add(&swap->trip, now_ns - swap->first_sent_ns);
         }
     } else if (from_leader) {
-        if (reply->status == WIRE_NOT_LEADER) {
-            (void)client_follow_hint(client, frame->header.from, reply->leader, now_ns);
-        }
+        bool is_named = reply->status == WIRE_NOT_LEADER &&
+                        client_follow_hint(client, frame->header.from, reply->leader, now_ns) &&
+                        !swap->was_redirected;
+        swap->was_redirected = is_named;
         swap->silences = 0;
         swap->probes.left = 0;
-        swap->pause_ns = swap->pause_ns == 0 ? WRITER_PAUSE_MIN_NS : 2 * swap->pause_ns;
-        swap->pause_ns =
-            swap->pause_ns < WRITER_RETRY_MIN_NS ? swap->pause_ns : WRITER_RETRY_MIN_NS;
-        swap->due_ns = now_ns + swap->pause_ns;
+        swap->due_ns = is_named ? now_ns + BACKOFF_REFUSED_NS
+                                : backoff_next_ns(&swap->backoff, now_ns, BACKOFF_REFUSED_NS);
     }
 }

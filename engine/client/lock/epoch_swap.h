@@ -29,7 +29,8 @@ struct epoch_swap {
     uint32_t sends;    /* Without probes. */
     struct probes probes;
     uint64_t successors; /* The client's counter at the last request. */
-    uint64_t pause_ns;   /* After the last refusal. It doubles. */
+    struct backoff backoff;
+    bool was_redirected; /* By the last reply. A second hint in a row is not followed at once. */
     bool any_reply;
     bool answered; /* `reply` has WIRE_OK, WIRE_FENCED or WIRE_FULL. */
     struct wire_open_reply reply;

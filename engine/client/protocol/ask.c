@@ -43,6 +43,7 @@ void ask_begin(struct ask *ask,
 {
     ASSERT(ask->state != ASK_PENDING);
     uint8_t head[WIRE_HEAD_BYTES_MAX];
+    enum nic_role role = wire_role_of(head, wire_encode(request, head));
     *ask = (struct ask){
         .state = ASK_PENDING,
         .request = *request,
@@ -50,7 +51,9 @@ void ask_begin(struct ask *ask,
         .target = target,
         .receive = receive,
         .next = target.client->asks.first,
-        .is_privileged = wire_role_of(head, wire_encode(request, head)) > NIC_ROLE_READER,
+        .is_privileged = role > NIC_ROLE_READER,
+        .is_of_admin = role > NIC_ROLE_WRITER,
+        .backoff.seed = client_id(target.client),
     };
     ask->request.goes_alone = true; /* A path that loses runs of frames must not hide a node. */
     target.client->asks.first = ask;
@@ -66,13 +69,19 @@ void ask_cancel(struct ask *ask)
 
 /* ---- Sending. ---- */
 
+/* Operators come in no crowds, and a leader forgets a transfer that is not asked for again soon. */
+static uint64_t repeat_ns(struct ask *ask, uint64_t now_ns, uint64_t usual_ns)
+{
+    return ask->is_of_admin ? now_ns + usual_ns : backoff_next_ns(&ask->backoff, now_ns, usual_ns);
+}
+
 static void send_request(struct ask *ask, struct client_node node, uint64_t now_ns)
 {
     struct client *client = ask->target.client;
     client_queue_at(client, &ask->request, node);
     if (ask->sent_to != node.id) {
         /* A request that changes something is seldom, and not worth early copies. */
-        ask->probes = ask->is_privileged ? (struct probes){0} : probes_begin(now_ns);
+        ask->probes = ask->is_privileged ? (struct probes){0} : client_begin_probes(client, now_ns);
     } else if (ask->probes.left > 0 && is_for_leader(ask)) {
         client_note_probe(client, &ask->probes, now_ns);
     } else if (ask->probes.left > 0) {
@@ -80,7 +89,7 @@ static void send_request(struct ask *ask, struct client_node node, uint64_t now_
     }
     uint64_t probe_ns = probes_due_ns(&ask->probes, &(struct round_trip){0});
     ask->sent_to = node.id;
-    ask->send_ns = probe_ns != UINT64_MAX ? probe_ns : now_ns + ASK_RESEND_NS;
+    ask->send_ns = probe_ns != UINT64_MAX ? probe_ns : repeat_ns(ask, now_ns, ASK_RESEND_NS);
 }
 
 static uint32_t send_to_leader(struct ask *ask, uint64_t now_ns)
@@ -165,6 +174,7 @@ static void accept_reply(struct ask *ask, const struct wire_frame *reply, uint64
     client->counters.replies_privileged += ask->is_privileged;
     if (progress == ASK_NEXT_PAGE) {
         wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
+        backoff_end(&ask->backoff);
         renew(ask, now_ns);
         if (++ask->page_count == PAGES_MAX) {
             finish(ask, ASK_TIMED_OUT);
@@ -172,10 +182,10 @@ static void accept_reply(struct ask *ask, const struct wire_frame *reply, uint64
     } else if (progress == ASK_COMPLETE || !is_for_leader(ask)) {
         finish(ask, ASK_ANSWERED);
     } else if (progress == ASK_UNDER_WAY) {
-        renew(ask, now_ns + ASK_COMMIT_NS);
+        renew(ask, repeat_ns(ask, now_ns, ASK_COMMIT_NS));
     } else {
         bool is_named = client_follow_hint(client, reply->header.from, ask->leader, now_ns);
-        renew(ask, is_named ? now_ns : now_ns + ASK_ELECTION_NS);
+        renew(ask, is_named ? now_ns : repeat_ns(ask, now_ns, ASK_ELECTION_NS));
     }
 }
 

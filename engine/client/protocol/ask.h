@@ -55,11 +55,13 @@ struct ask {
     enum ask_progress (*receive)(struct ask *ask, const struct wire_frame *reply);
     struct ask *next;   /* Of the client's pending asks. */
     bool is_privileged; /* The role reader does not allow it. */
+    bool is_of_admin;   /* Nor does the role writer. */
     uint8_t sent_to;    /* 0: the request has yet to be sent. */
     uint8_t page_node;  /* It has sent the last page, and is asked for the next one; 0: none. */
     uint32_t page_count;
     uint64_t begun_ns; /* Its first poll. */
     uint64_t send_ns;
+    struct backoff backoff;
     struct probes probes;
     struct wait_limit limit;
 };

@@ -13,7 +13,7 @@
 #include "engine/base/counter.h"
 #include "engine/base/mem.h"
 #include "engine/base/prng.h"
-#include "engine/base/time/round_trip.h"
+#include "engine/client/protocol/pace.h"
 #include "engine/identity/log_identity.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
@@ -278,6 +278,13 @@ bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint6
  * silent for long, ask all members whether one has succeeded it. A successor becomes the presumed
  * leader, and raises the counter `successors`. */
 void client_note_probe(struct client *client, struct probes *probes, uint64_t now_ns);
+
+/* The client's own questions slow down with this pace, which is that of its writer. */
+void client_follow_pace(struct client *client, const struct pace *pace);
+
+/* The probes for a frame that is sent now. There are none while the searches for a leader have
+ * slowed down, because a lost frame is then not the likely reason for silence. */
+struct probes client_begin_probes(const struct client *client, uint64_t now_ns);
 
 /* `node` did not answer. If it is still the presumed leader, presume the next node to lead. */
 void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_ns);

@@ -33,11 +33,13 @@ enum claim_token { CLAIM_TOKEN, PROBE_TOKEN, CLAIM_TOKENS };
 /* When the nodes were asked for their claims. A round of requests to all nodes is a search. */
 struct claim_requests {
     uint64_t token;
-    uint64_t round_ns;              /* When the last round began. */
-    uint64_t search_ns;             /* When the next one is allowed; 0: there was none. */
-    uint64_t refresh_ns;            /* When the leader is asked next. */
-    raft_set pending;               /* Nodes that have not answered their last request. */
-    raft_set inquired;              /* Nodes that were asked again in this round. */
+    uint64_t round_ns;      /* When the last round began. */
+    uint64_t search_ns;     /* When the next one is allowed; 0: there was none. */
+    struct backoff backoff; /* Of the rounds, since a leader last answered one. */
+    uint64_t refresh_ns;    /* When the leader is asked next. */
+    raft_set pending;       /* Nodes that have not answered their last request. */
+    raft_set inquired;      /* Nodes that were asked again in this round. */
+    uint32_t round_count;
     uint32_t silent_rounds;         /* Since a node answered, except with another log. */
     uint64_t heard_ns[NODE_ID_MAX]; /* By slot: when the node last confirmed its claim. */
     struct probes probes;           /* For the claim of the presumed leader. */
@@ -51,6 +53,7 @@ struct leader_news {
     uint64_t term;           /* The highest of a leader that the client has accepted. */
     uint64_t successor_term; /* Of a leader whose claim is not known yet; 0: there is none. */
     uint8_t successor;
+    bool is_awaited; /* Searches were in vain, so even the presumed leader counts as a successor. */
     uint64_t request_ns; /* When the client may ask all members again. */
 };
 
@@ -93,8 +96,9 @@ struct client {
     uint32_t leader_slot; /* The presumed leader's slot in config.nodes. */
     bool checks_groups;   /* Each new process of a node sets `is_held`. */
     bool is_held;
-    uint64_t covered_ns; /* See client_defers(). UINT64_MAX: it defers nothing. */
-    uint64_t emptied_ns; /* When the port was last found empty. */
+    uint64_t covered_ns;     /* See client_defers(). UINT64_MAX: it defers nothing. */
+    uint64_t emptied_ns;     /* When the port was last found empty. */
+    const struct pace *pace; /* NULL: it has no writer. */
     struct pending_asks asks;
     struct log_identity log;
     struct claim_requests claims;
@@ -175,6 +179,9 @@ void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns)
 
 /* The leader is not known: ask all nodes, unless that was just done. */
 void client_search(struct client *client, uint64_t now_ns);
+
+/* When to repeat a question about the nodes that is sent now. */
+uint64_t client_repeat_ns(const struct client *client, uint64_t now_ns, uint64_t usual_ns);
 
 /* Ask these nodes now, unless a request to them is under way. */
 void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns);

@@ -94,7 +94,7 @@ void client_note_probe(struct client *client, struct probes *probes, uint64_t no
     bool was_quiet = now_ns - client->claims.heard_ns[client->leader_slot] >= MEMBERS_DOUBT_NS;
     if (client->config.watches_log && now_ns >= client->news.request_ns &&
         (was_quiet || probes->left == 0)) {
-        client->news.request_ns = now_ns + MEMBERS_DOUBT_NS;
+        client->news.request_ns = client_repeat_ns(client, now_ns, MEMBERS_DOUBT_NS);
         raft_set others = client->members.retired | client->members.learners;
         for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
             if (!set_has(others, client->config.nodes[slot].id)) {
@@ -127,7 +127,8 @@ void client_follow_successor(struct client *client)
     }
     enum log_standing standing = log_identity_standing(&client->log, news->successor);
     if (standing == LOG_CURRENT) {
-        client->counters.successors += news->successor != client_leader(client);
+        client->counters.successors += news->successor != client_leader(client) || news->is_awaited;
+        news->is_awaited = false;
         client_set_leader(client, news->successor);
         news->term = news->successor_term;
     }

@@ -2,6 +2,13 @@
  * client sends and receives. */
 #include "engine/client/protocol/client_internal.h"
 
+/* A busy leader answers slowly. So many round trips of the writer pass between two refreshes. */
+#define REFRESH_TRIPS 32u
+
+/* A node seldom returns as version 0.1.0. So a slow search asks for that in one of so many rounds.
+ */
+#define VERSION_ROUNDS 4u
+
 uint32_t client_log_number(const struct client *client)
 {
     return client->config.watches_log ? client->log.number : 1;
@@ -29,6 +36,35 @@ bool client_is_unanswered(const struct client *client)
 
 /* ---- Requests. ---- */
 
+void client_follow_pace(struct client *client, const struct pace *pace)
+{
+    client->pace = pace;
+}
+
+uint64_t client_repeat_ns(const struct client *client, uint64_t now_ns, uint64_t usual_ns)
+{
+    struct backoff backoff = client->claims.backoff;
+    backoff.min_ns = client->pace != NULL ? pace_delay_ns(client->pace, now_ns) : 0;
+    return backoff_due_ns(&backoff, now_ns, usual_ns);
+}
+
+static bool searches_slowly(const struct client *client, uint64_t now_ns)
+{
+    return backoff_waited_ns(&client->claims.backoff, now_ns) >
+           (uint64_t)BACKOFF_PARTS * MEMBERS_SEARCH_NS;
+}
+
+struct probes client_begin_probes(const struct client *client, uint64_t now_ns)
+{
+    return searches_slowly(client, now_ns) ? (struct probes){0} : probes_begin(now_ns);
+}
+
+static void end_backoff(struct claim_requests *claims)
+{
+    backoff_end(&claims->backoff);
+    claims->search_ns = claims->search_ns == 0 ? 0 : claims->round_ns + MEMBERS_SEARCH_NS;
+}
+
 void client_request_status(struct client *client, uint32_t slot)
 {
     struct wire_frame frame = {
@@ -48,7 +84,9 @@ void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         client_request_version(client, slot, now_ns);
     } else {
         client_request_members(client, node, CLAIM_TOKEN);
-        if (!version->is_known || set_has(client->claims.pending, node.id)) {
+        bool is_due = !searches_slowly(client, now_ns) || version->store == 0 ||
+                      client->claims.round_count % VERSION_ROUNDS == 0;
+        if (is_due && (!version->is_known || set_has(client->claims.pending, node.id))) {
             client_request_version(client, slot, now_ns);
         }
     }
@@ -67,10 +105,12 @@ void client_search(struct client *client, uint64_t now_ns)
     }
     log_identity_waited(&client->log, waited_ns);
     claims->round_ns = now_ns;
-    claims->search_ns = now_ns + MEMBERS_SEARCH_NS;
+    backoff_fail(&claims->backoff, now_ns);
+    claims->search_ns = client_repeat_ns(client, now_ns, MEMBERS_SEARCH_NS);
     claims->silent_rounds += !client_is_unanswered(client);
+    claims->round_count++;
     claims->inquired = 0;
-    claims->probes = probes_begin(now_ns);
+    claims->probes = client_begin_probes(client, now_ns);
     claims->is_timed = true;
     for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
         client_request_claim(client, slot, now_ns);
@@ -81,6 +121,7 @@ void client_search(struct client *client, uint64_t now_ns)
 
 void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns)
 {
+    end_backoff(&client->claims);
     client_search(client, now_ns);
     nodes &= client->config.watches_log ? ~client->claims.pending : 0;
     for (; nodes != 0; nodes &= nodes - 1) {
@@ -93,9 +134,11 @@ void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns)
 static void inquire(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     raft_set node = set_of(client->config.nodes[slot].id);
+    raft_set under_way =
+        now_ns - client->claims.round_ns < MEMBERS_SEARCH_NS ? client->claims.pending : 0;
     if (now_ns >= client->claims.search_ns) {
         client_search(client, now_ns);
-    } else if (((client->claims.inquired | client->claims.pending) & node) == 0) {
+    } else if (((client->claims.inquired | under_way) & node) == 0) {
         client->claims.inquired |= node;
         client_request_claim(client, slot, now_ns);
         client_flush(client);
@@ -114,7 +157,10 @@ void client_refresh(struct client *client, uint64_t now_ns)
     if (LIKELY(now_ns < claims->refresh_ns) || !client->config.watches_log) {
         return;
     }
-    claims->refresh_ns = now_ns + MEMBERS_REFRESH_NS;
+    uint64_t usual_ns = client->pace != NULL ? REFRESH_TRIPS * client->pace->trip.smoothed_ns : 0;
+    usual_ns = usual_ns < MEMBERS_REFRESH_NS ? MEMBERS_REFRESH_NS : usual_ns;
+    claims->refresh_ns =
+        client_repeat_ns(client, now_ns, usual_ns < BACKOFF_MAX_NS ? usual_ns : BACKOFF_MAX_NS);
     /* A client that sends no request would never replace a leader that is silent or removed. One
      * that reads from a chosen node would never find it at a new address. */
     uint8_t leader = client_leader(client);
@@ -197,6 +243,20 @@ void client_request_leader_status(struct client *client)
 
 /* ---- Replies. ---- */
 
+/* A search has found a node that leads. Its STATUS shows whether it does so in a newer term, and
+ * then ends the waits of writer and readers. */
+static void note_leading(struct client *client, uint32_t slot)
+{
+    struct claim_requests *claims = &client->claims;
+    client->news.is_awaited = backoff_waited_ns(&claims->backoff, claims->round_ns) > 0;
+    if ((client->news.is_awaited || slot != client->leader_slot) &&
+        !client->versions[slot].lacks_members) {
+        client_request_status(client, slot);
+        client_flush(client);
+    }
+    end_backoff(claims);
+}
+
 void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     uint8_t node = client->config.nodes[slot].id;
@@ -207,6 +267,12 @@ void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         round_trip_add(&client->claims.trip, now_ns - client->claims.round_ns);
     }
     client_follow_successor(client);
+    if (client->claims.backoff.since_ns != 0 && client->log.claims[node].leader == node &&
+        set_has(client->log.current, node)) {
+        note_leading(client, slot);
+    } else if (log_identity_is_deciding(&client->log)) {
+        end_backoff(&client->claims); /* The decision counts rounds. */
+    }
     if (log_identity_standing(&client->log, node) != LOG_OTHER) {
         client->claims.silent_rounds = 0;
     } else if (slot == client->leader_slot) {

@@ -88,7 +88,7 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
     }
     if (client->versions[slot].is_current) {
         path->is_doubted = true;
-        path->next_doubt_ns = now_ns + PATH_PROBE_MIN_NS;
+        path->next_doubt_ns = client_repeat_ns(client, now_ns, PATH_PROBE_MIN_NS);
         send_pairs(client, slot, 1);
     } else if (client->versions[slot].is_known) {
         begin_at(path, ENTRY_FRAME_BYTES_MIN, now_ns + PATH_PROBE_MAX_NS);

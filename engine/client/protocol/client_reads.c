@@ -74,7 +74,7 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
         .sent_ns = now_ns,
         .successors = client->counters.successors,
         .what = read->what,
-        .probes = read->what.waits ? (struct probes){0} : probes_begin(now_ns),
+        .probes = read->what.waits ? (struct probes){0} : client_begin_probes(client, now_ns),
         .trip = lane->read.trip,
         .done = read->done,
         .context = read->context,
@@ -216,7 +216,8 @@ static uint32_t poll_read(struct client *client, struct read_lane *lane, uint64_
     }
     struct client_read_result result = {.outcome = CLIENT_UNANSWERED, .node = lane->read.node};
     client_doubt_path(client, result.node, now_ns);
-    if (lane->read.to_leader && result.node == client_leader(client)) {
+    if (lane->read.to_leader && result.node == client_leader(client) &&
+        !is_read_outdated(client, lane)) {
         client_choose_next_leader(client, now_ns);
     } else if (!lane->read.to_leader) {
         client_search(client, now_ns); /* The chosen node may have moved. */

@@ -15,7 +15,7 @@ void client_request_version(struct client *client, uint32_t slot, uint64_t now_n
     if (now_ns < version->request_ns) {
         return;
     }
-    version->request_ns = now_ns + CLIENT_RETRY_FIRST_NS;
+    version->request_ns = client_repeat_ns(client, now_ns, CLIENT_RETRY_FIRST_NS);
     struct wire_frame frame = {.header = {.kind = WIRE_STATS, .token = client->next_token++}};
     client_queue(client, &frame, slot);
     client_flush(client);
@@ -121,10 +121,11 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
         return; /* A late frame. */
     }
     if (!is_same_store || header->from_incarnation != version->incarnation) {
-        *version = (struct node_version){.store = header->from_store,
-                                         .incarnation = header->from_incarnation,
-                                         .since_ns = now_ns,
-                                         .request_ns = version->is_known ? 0 : version->request_ns};
+        *version =
+            (struct node_version){.store = header->from_store,
+                                  .incarnation = header->from_incarnation,
+                                  .since_ns = now_ns,
+                                  .request_ns = version->store != 0 ? 0 : version->request_ns};
         client->paths[slot].size.target_bytes = client->nic->frame_bytes_max; /* A new port. */
         client->counters.processes_met++;
         client->is_held |= client->checks_groups;
@@ -145,6 +146,6 @@ void client_recheck_version(struct client *client, uint8_t node)
     ASSERT(client_has_node(client, node));
     struct node_version *version = &client->versions[client_slot(client, node)];
     version->is_known = false;
+    version->request_ns = version->needs_recheck ? version->request_ns : 0;
     version->needs_recheck = true;
-    version->request_ns = 0;
 }

@@ -143,7 +143,8 @@ static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
     check->was_confirmed |= !client->is_held;
     bool is_growing = !keeps_group && tally->most > check->choice.count;
     if ((client->is_held ? is_over : is_growing) && check->again_ns == UINT64_MAX) {
-        check->again_ns = now_ns + (client->is_held ? ASK_ELECTION_NS : ASK_RESEND_NS);
+        check->again_ns =
+            client_repeat_ns(client, now_ns, client->is_held ? ASK_ELECTION_NS : ASK_RESEND_NS);
     }
     if (is_over) {
         end_round(check);

@@ -8,8 +8,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-_Static_assert(FETCH_PAUSE_MIN_NS <= FETCH_PAUSE_MAX_NS, "pauses grow");
-
 uint64_t fetch_memory_bytes(void)
 {
     return RECORD_BYTES_MAX + READ_BUFFER_BYTES + PAGE_BYTES;
@@ -49,7 +47,7 @@ void fetch_seek(struct fetch *fetch, uint64_t time_ns)
     ASSERT(time_ns >= 1 && time_ns <= TIME_NS_MAX);
     fetch->sought_ns = time_ns;
     fetch->next_read_ns = 0;
-    fetch->pause_ns = 0;
+    backoff_end(&fetch->stream.pace.backoff);
 }
 
 void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
@@ -68,7 +66,7 @@ void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
     fetch->ended = FETCH_ACTIVE;
     fetch->needs_proof = false;
     fetch->next_read_ns = 0;
-    fetch->pause_ns = 0;
+    backoff_end(&fetch->stream.pace.backoff);
 }
 
 void fetch_stop(struct fetch *fetch)
@@ -86,13 +84,12 @@ bool fetch_is_done(const struct fetch *fetch)
                             : fetch->offset >= fetch->end;
 }
 
-/* Read again after a pause, which doubles each time. It is counted from the last read, because a
+/* Read again when the backoff allows it. The wait is counted from the last read, because a
  * node that follows the log delays its reply until a record is committed. */
 static void retry_later(struct fetch *fetch)
 {
-    uint64_t pause_ns = fetch->pause_ns == 0 ? FETCH_PAUSE_MIN_NS : fetch->pause_ns * 2;
-    fetch->pause_ns = pause_ns > FETCH_PAUSE_MAX_NS ? FETCH_PAUSE_MAX_NS : pause_ns;
-    fetch->next_read_ns = fetch->read_sent_ns + fetch->pause_ns;
+    struct backoff *backoff = &fetch->stream.pace.backoff;
+    fetch->next_read_ns = backoff_next_ns(backoff, fetch->read_sent_ns, BACKOFF_REFUSED_NS);
 }
 
 /* Whether the next read must be linearizable. */
@@ -188,6 +185,7 @@ static void note_progress(struct fetch *fetch)
     fetch->progress_mark = fetch->limit.waited_ns;
     fetch->any_reply = false;
     fetch->busy_node = 0;
+    backoff_stay_short(&fetch->stream.pace.backoff, fetch->now_ns);
 }
 
 static void set_view(struct fetch *fetch, const struct client_read_result *result)
@@ -320,7 +318,7 @@ static bool follow_view(struct fetch *fetch, const struct client_read_result *re
 static void note_records(struct fetch *fetch)
 {
     note_progress(fetch);
-    fetch->pause_ns = 0;
+    backoff_end(&fetch->stream.pace.backoff);
     fetch->next_read_ns = fetch->now_ns;
 }
 
@@ -350,7 +348,10 @@ static void receive_read(void *context, const struct client_read_result *result)
     ASSERT(fetch->read_pending);
     fetch->read_pending = false;
     if (result->outcome == CLIENT_UNANSWERED) {
-        fetch->next_read_ns = fetch->now_ns; /* The timeout was a pause already. */
+        fetch->next_read_ns = fetch->now_ns;
+        if (fetch->now_ns - fetch->read_sent_ns >= CLIENT_READ_TIMEOUT_NS) {
+            retry_later(fetch); /* An earlier end means that the leader has a successor. */
+        }
         if (fetch->sought_ns != 0 && client_has_node(fetch->client, result->node)) {
             client_recheck_version(fetch->client, result->node);
         }
@@ -417,6 +418,7 @@ static void receive_streamed(void *context, const struct client_read_result *res
         fetch->has_new_proof = true;
         return;
     }
+    fetch->read_sent_ns = stream->sent_ns;
     if (fetch->config.node == 0 && fetch->source.node == 0) {
         (void)client_follow_hint(fetch->client, result->node, result->reply.leader, result->now_ns);
     }

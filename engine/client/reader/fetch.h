@@ -97,7 +97,6 @@ struct fetch {
     uint64_t begun_ns;
     uint64_t read_sent_ns;
     uint64_t next_read_ns; /* No read is sent earlier. */
-    uint64_t pause_ns;     /* Behind the last read; 0: it brought records. */
     uint32_t pieces_bytes; /* Received of the record at `offset`. */
     uint8_t *pieces;       /* RECORD_BYTES_MAX. */
     struct read_source source;

@@ -24,12 +24,12 @@ void read_stream_init(struct read_stream *stream,
     if (nic->rx_buffer_bytes >= bytes_min && nic->rx_buffer_bytes < bytes_max) {
         bytes_max = nic->rx_buffer_bytes; /* The kernel would drop the rest. */
     }
-    window_init(&stream->window, bytes_min, bytes_max);
+    pace_init(&stream->pace, bytes_min, bytes_max, client_id(client) + lane->number);
 }
 
 static uint32_t window_frames(const struct read_stream *stream)
 {
-    uint32_t frames = stream->window.bytes / stream->buffer.frame_bytes;
+    uint32_t frames = stream->pace.window_bytes / stream->buffer.frame_bytes;
     uint32_t port_bytes = stream->sharers > 1 ? client_nic(stream->client)->rx_buffer_bytes : 0;
     if (port_bytes == 0) {
         return frames;
@@ -81,7 +81,8 @@ static void send_credit(struct read_stream *stream, bool asks, uint64_t now_ns)
         stream->granted = stream->received + credit;
     }
     send_state(stream, asks);
-    stream->probes = stream->asks == 0 ? probes_begin(now_ns) : (struct probes){0};
+    stream->probes =
+        stream->asks == 0 ? client_begin_probes(stream->client, now_ns) : (struct probes){0};
     stream->sent_ns = now_ns;
     if (asks && stream->asks++ == 0) {
         stream->asked_ns = now_ns;
@@ -98,8 +99,7 @@ void read_stream_open(
         .client = stream->client,
         .lane = stream->lane,
         .buffer = stream->buffer,
-        .trip = {.smoothed_ns = stream->trip.smoothed_ns, .spread_ns = stream->trip.spread_ns},
-        .window = stream->window,
+        .pace = stream->pace,
         .node = node,
         .sharers = stream->sharers,
         .client_id = client_id(stream->client),
@@ -136,8 +136,8 @@ static uint32_t count_frame(struct read_stream *stream,
     uint32_t lost = step - (step > 0 && frame->record_count > 0);
     lost = lost < stream->buffer.capacity ? lost : stream->buffer.capacity;
     stream->received += step;
-    stream->window.sent_frames += lost + (step > lost);
-    stream->window.lost_frames += lost;
+    stream->pace.sent_frames += lost + (step > lost);
+    stream->pace.lost_frames += lost;
     stream->heard_ns = result->now_ns;
     stream->asks = 0;
     if (!read_point_is_before(frame->end, stream->sent)) {
@@ -148,12 +148,13 @@ static uint32_t count_frame(struct read_stream *stream,
         stream->probes = probes_begin(result->now_ns);
     }
     if (step > 0 || stream->is_at_log_end) {
-        stream->trip.backoff = 0;
+        stream->timeouts = 0;
+        backoff_end(&stream->pace.backoff);
     }
     if (stream->timed_ns != 0 && numbers_after(stream->received, stream->timed_after) > 0) {
-        round_trip_add(&stream->trip, result->now_ns - stream->timed_ns);
-        stream->window.was_full = true;
-        window_answered(&stream->window, stream->timed_ns, result->now_ns);
+        round_trip_add(&stream->pace.trip, result->now_ns - stream->timed_ns);
+        stream->pace.was_full = true;
+        pace_answered(&stream->pace, stream->timed_ns, result->now_ns);
         stream->timed_ns = 0;
     }
     if (stream->is_at_log_end) {
@@ -179,9 +180,9 @@ void read_stream_put(struct read_stream *stream,
     }
 }
 
-static uint64_t retry_ns(const struct read_stream *stream)
+static uint64_t retry_ns(const struct read_stream *stream, uint64_t sent_ns)
 {
-    return round_trip_timeout_ns(&stream->trip, FETCH_RETRY_MIN_NS);
+    return pace_overdue_ns(&stream->pace, sent_ns, FETCH_RETRY_MIN_NS);
 }
 
 /* Request the hole from `begin` to the frame. The size of a hole is an estimate, so each attempt
@@ -206,7 +207,7 @@ static uint32_t repair_holes(struct read_stream *stream, struct read_point have,
     for (uint32_t i = 0; i < stream->buffer.count && count < FETCH_REPAIRS_MAX; i++) {
         struct read_frame *frame = read_buffer_at(&stream->buffer, i);
         if (read_point_is_before(have, frame->begin)) {
-            bool overdue = frame->repair_ns != 0 && now_ns - frame->repair_ns >= retry_ns(stream);
+            bool overdue = frame->repair_ns != 0 && now_ns >= retry_ns(stream, frame->repair_ns);
             if (overdue) {
                 client_doubt_path(stream->client, stream->node, now_ns);
             }
@@ -215,7 +216,7 @@ static uint32_t repair_holes(struct read_stream *stream, struct read_point have,
                 frame->repair_ns = now_ns;
                 count++;
             }
-            uint64_t again_ns = frame->repair_ns + retry_ns(stream);
+            uint64_t again_ns = retry_ns(stream, frame->repair_ns);
             stream->repair_ns = again_ns < stream->repair_ns ? again_ns : stream->repair_ns;
         }
         have = read_point_is_before(have, frame->end) ? frame->end : have;
@@ -223,15 +224,20 @@ static uint32_t repair_holes(struct read_stream *stream, struct read_point have,
     return count;
 }
 
+static uint64_t last_exchange_ns(const struct read_stream *stream)
+{
+    return stream->heard_ns > stream->sent_ns ? stream->heard_ns : stream->sent_ns;
+}
+
 /* When to ask where the node's stream is. That also keeps the stream open there. */
 static uint64_t question_ns(const struct read_stream *stream)
 {
     if (stream->asks > 0) {
-        return stream->sent_ns + retry_ns(stream);
+        return retry_ns(stream, stream->sent_ns);
     }
     uint64_t renewal_ns = stream->sent_ns + READ_HOLD_NS;
-    uint64_t last_ns = stream->heard_ns > stream->sent_ns ? stream->heard_ns : stream->sent_ns;
-    uint64_t overdue_ns = stream->is_at_log_end ? UINT64_MAX : last_ns + retry_ns(stream);
+    uint64_t overdue_ns =
+        stream->is_at_log_end ? UINT64_MAX : retry_ns(stream, last_exchange_ns(stream));
     return overdue_ns < renewal_ns ? overdue_ns : renewal_ns;
 }
 
@@ -239,7 +245,7 @@ static uint64_t question_ns(const struct read_stream *stream)
 static uint64_t probe_ns(const struct read_stream *stream)
 {
     bool expects_frames = !stream->is_at_log_end && stream->sent.offset < stream->end;
-    return expects_frames ? probes_due_ns(&stream->probes, &stream->trip) : UINT64_MAX;
+    return expects_frames ? probes_due_ns(&stream->probes, &stream->pace.trip) : UINT64_MAX;
 }
 
 static bool needs_credit(const struct read_stream *stream)
@@ -252,7 +258,7 @@ static bool needs_credit(const struct read_stream *stream)
  * large frames are lost. */
 static bool restarts_in_vain(const struct read_stream *stream, uint64_t now_ns)
 {
-    return stream->trip.backoff > 1 && now_ns - stream->sent_ns >= READ_STREAM_SILENCE_NS / 2;
+    return stream->timeouts > 1 && now_ns - stream->sent_ns >= READ_STREAM_SILENCE_NS / 2;
 }
 
 uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivered, uint64_t now_ns)
@@ -261,7 +267,7 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     uint32_t frame_bytes = client_use_path(stream->client, stream->node, now_ns);
     if (UNLIKELY(frame_bytes < stream->frame_bytes)) {
         /* Most frames in flight are lost, and a node of 0.3.0 keeps the first size of a stream. */
-        window_restart(&stream->window);
+        pace_restart(&stream->pace);
         read_stream_open(stream, stream->node, delivered, stream->end, now_ns);
         return 1;
     }
@@ -269,12 +275,13 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     uint32_t work = now_ns >= stream->repair_ns ? repair_holes(stream, delivered, now_ns) : 0;
     if (now_ns >= question_ns(stream)) {
         if (stream->asks > 0) {
-            window_congested(&stream->window, stream->asked_ns, now_ns);
+            pace_congested(&stream->pace, stream->asked_ns, now_ns);
         } else if (restarts_in_vain(stream, now_ns)) {
             client_doubt_path(stream->client, stream->node, now_ns);
         }
         if (stream->asks > 0 || !stream->is_at_log_end) {
-            round_trip_back_off(&stream->trip);
+            stream->timeouts++;
+            backoff_fail(&stream->pace.backoff, last_exchange_ns(stream));
         }
         send_credit(stream, true, now_ns);
         stream->timed_ns = 0; /* It is not known which credit the node will use. */

@@ -9,17 +9,15 @@
 #ifndef ENGINE_CLIENT_READER_READ_STREAM_H
 #define ENGINE_CLIENT_READER_READ_STREAM_H
 
-#include "engine/base/time/round_trip.h"
 #include "engine/client/protocol/client.h"
-#include "engine/client/protocol/window.h"
+#include "engine/client/protocol/pace.h"
 #include "engine/client/reader/read_buffer.h"
 
 struct read_stream {
     struct client *client;
     const struct read_lane *lane;
     struct read_buffer buffer;
-    struct round_trip trip;
-    struct window window;
+    struct pace pace;
     uint8_t node;       /* 0: the stream is closed. */
     bool has_batches;   /* The node marks them. */
     uint32_t sharers;   /* The caller may say how many streams fill the buffer of the port. */
@@ -35,6 +33,7 @@ struct read_stream {
     uint64_t heard_ns;
     uint64_t asked_ns;    /* When the first question without a reply was sent. */
     uint32_t asks;        /* Questions without a reply. */
+    uint32_t timeouts;    /* Since the last progress. */
     struct probes probes; /* Since the last credit or frame. */
     uint64_t repair_ns;   /* When to look for holes; UINT64_MAX: there are none. */
     uint64_t timed_ns;    /* When credit was sent whose use is being timed; 0: none is. */

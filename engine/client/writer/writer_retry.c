@@ -4,21 +4,21 @@
 
 _Static_assert(WRITER_RETRY_MIN_NS <= CLIENT_RETRY_FIRST_NS, "retry times are in order");
 _Static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in order");
-_Static_assert(WRITER_PAUSE_MIN_NS <= WRITER_PAUSE_MAX_NS, "pauses grow");
 
 /* ---- Times. ---- */
 
-uint64_t writer_retry_ns(const struct writer *writer)
+uint64_t writer_open_overdue_ns(const struct writer *writer)
 {
-    return round_trip_timeout_ns(&writer->trip, WRITER_RETRY_MIN_NS);
+    return pace_overdue_ns(&writer->pace, writer->opening.sent_ns, WRITER_RETRY_MIN_NS);
 }
 
 /* When a request that is not due becomes so. A path that has lost a frame may have lost its repeat,
  * so that is probed early. */
 uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_request *request)
 {
-    uint64_t min_ns = request->has_loss ? PROBE_MIN_NS : WRITER_RETRY_MIN_NS;
-    return request->sent_ns + round_trip_timeout_ns(&writer->trip, min_ns);
+    return request->has_loss
+               ? request->sent_ns + round_trip_timeout_ns(&writer->pace.trip, PROBE_MIN_NS)
+               : pace_overdue_ns(&writer->pace, request->sent_ns, WRITER_RETRY_MIN_NS);
 }
 
 /* Make all unanswered requests from this one on due. The leader may still hold those that it has
@@ -63,18 +63,28 @@ void writer_note_leader(struct writer *writer, uint8_t node)
     }
 }
 
+static void note_failure(struct writer *writer, uint64_t sent_ns)
+{
+    if (writer->pace.backoff.since_ns == 0) {
+        writer->awaited_leader = client_leader(writer->client);
+    }
+    backoff_fail(&writer->pace.backoff, sent_ns);
+}
+
 void writer_pause(struct writer *writer, uint64_t queue_index)
 {
-    uint64_t pause_ns = writer->pause_ns == 0 ? WRITER_PAUSE_MIN_NS : writer->pause_ns * 2;
-    writer->pause_ns = pause_ns > WRITER_PAUSE_MAX_NS ? WRITER_PAUSE_MAX_NS : pause_ns;
-    writer->pause_until_ns = writer->now_ns + writer->pause_ns;
+    note_failure(writer, writer->now_ns);
+    writer->pause_until_ns =
+        backoff_due_ns(&writer->pace.backoff, writer->now_ns, BACKOFF_REFUSED_NS);
     writer_repeat_from(writer, queue_index);
 }
 
 void writer_progress(struct writer *writer)
 {
     writer->progress_ns = writer->now_ns;
-    writer->pause_ns = 0;
+    writer->pause_until_ns = 0;
+    pace_progress(&writer->pace, writer->awaited_leader == client_leader(writer->client),
+                  writer->now_ns);
     writer->timeouts = 0;
     writer->redirects = 0;
     writer->any_reply = false;
@@ -96,11 +106,12 @@ void writer_receive_path(void *context, const struct wire_frame *frame, uint64_t
         }
     }
     writer->timeouts = 0;
-    window_restart(&writer->window);
+    pace_restart(&writer->pace);
 }
 
 /* ---- The leader. ---- */
 
+/* The writer tries all members before it pauses. */
 void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint)
 {
     writer->counters.not_leader++;
@@ -112,10 +123,11 @@ void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint)
     if (hint == writer->ignored_leader && writer->now_ns < writer->ignored_until_ns) {
         hint = 0;
     }
-    bool named = client_follow_hint(writer->client, from, hint, writer->now_ns);
+    bool is_named = client_follow_hint(writer->client, from, hint, writer->now_ns);
     writer->timeouts = 0;
     repeat_all(writer);
-    if (!named || ++writer->redirects > NODES_MAX) {
+    struct client_node members[NODES_MAX];
+    if (++writer->redirects >= client_members(writer->client, members) + is_named) {
         writer->redirects = 0;
         writer_pause(writer, writer->request_head);
     }
@@ -127,16 +139,17 @@ void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint)
  * has just failed arrive then. */
 void writer_handle_timeout(struct writer *writer, uint64_t sent_ns)
 {
-    round_trip_back_off(&writer->trip);
+    note_failure(writer, sent_ns);
     if (writer->leader_replied_ns >= sent_ns + (writer->now_ns - sent_ns) / 2) {
         return;
     }
     writer->counters.silences++;
-    if (++writer->timeouts < WRITER_TIMEOUTS_MAX) {
+    writer->redirects = 0;
+    if (++writer->timeouts < WRITER_TIMEOUTS_MAX &&
+        client_leader(writer->client) != writer->silent_leader) {
         return;
     }
     writer->timeouts = 0;
-    writer->trip.backoff = 0; /* The next node gets the same times as this one. */
     if (writer->silent_leader == 0 && writer->state == WRITER_OPEN) {
         writer->silent_leader = client_leader(writer->client);
     }
@@ -153,7 +166,7 @@ void writer_follow_successor(struct writer *writer)
         writer->successors = successors;
         writer->silent_leader = 0;
         writer->timeouts = 0;
-        writer->trip.backoff = 0;
+        writer->awaited_leader = 0;
         writer->pause_until_ns = 0;
         repeat_all(writer);
     }

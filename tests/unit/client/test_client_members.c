@@ -337,8 +337,8 @@ static void idle_client_asks_the_leader_and_all_nodes_when_that_is_silent(void *
     list.leader = 1;
     reply(1, 1);
     client_set_leader(client, 1);
-    for (uint32_t i = 0; i < 240; i++) { /* A minute. */
-        now_ns += MEMBERS_REFRESH_NS;
+    for (uint32_t i = 0; i < 60; i++) { /* The backoff stretches the later waits. */
+        now_ns += i < 4 ? MEMBERS_REFRESH_NS : BACKOFF_MAX_NS;
         (void)client_poll(client, now_ns);
         assert_int_not_equal(receive_requests(1), 0);
         assert_int_equal(receive_requests(2) != 0, i > 0);

@@ -228,7 +228,7 @@ static void admission_number_of_a_new_leader_costs_no_pause_and_no_window(void *
     uint64_t begin_ns = c->w->now_ns;
     client_world_append(c, WARM_RECORDS + 1, 1024);
     assert_true(sum_of(c).busy > 0);
-    assert_in_range(c->w->now_ns - begin_ns, 0, WRITER_PAUSE_MIN_NS);
+    assert_in_range(c->w->now_ns - begin_ns, 0, BACKOFF_REFUSED_NS);
     assert_int_equal(window_frames(c, WARM_RECORDS + 1), window_frames_after_probes(0));
     client_world_close(c);
 }

@@ -1,8 +1,8 @@
-/* test_client_window.c: the window against a model of a path, and the estimate of the round trip.
+/* test_client_window.c: the window against a model of a path, the round trip, and the backoff.
  *
  * The path is one link with an unbounded queue, and then a fixed delay. All times are the model's.
  */
-#include "engine/client/protocol/window.h"
+#include "engine/client/protocol/pace.h"
 
 #include "engine/base/limits.h"
 #include "engine/base/prng.h"
@@ -28,7 +28,7 @@ struct flight {
 };
 
 static struct path {
-    struct window window;
+    struct pace pace;
     struct prng prng;
     uint64_t delay_ns;
     uint32_t loss_ppm;
@@ -52,21 +52,21 @@ static void path_init(uint64_t delay_ns, uint32_t bytes_max)
 {
     path = (struct path){.delay_ns = delay_ns, .offered_frames = FRAMES_MAX, .now_ns = MS};
     prng_init(&path.prng, SEED);
-    window_init(&path.window, BYTES_MIN, bytes_max);
+    pace_init(&path.pace, BYTES_MIN, bytes_max, SEED);
 }
 
 static void send_frames(void)
 {
     while (path.tail - path.head < path.offered_frames) {
-        if ((path.tail - path.head + 1) * FRAME_BYTES > path.window.bytes) {
-            path.window.was_full = true;
+        if ((path.tail - path.head + 1) * FRAME_BYTES > path.pace.window_bytes) {
+            path.pace.was_full = true;
             return;
         }
         uint64_t begin_ns = path.link_free_ns > path.now_ns ? path.link_free_ns : path.now_ns;
         path.link_free_ns = begin_ns + FRAME_NS;
         path.flights[path.tail++ % FRAMES_MAX] =
             (struct flight){path.now_ns, path.link_free_ns + path.delay_ns};
-        path.window.sent_frames++;
+        path.pace.sent_frames++;
     }
 }
 
@@ -80,13 +80,13 @@ static struct outcome run(uint64_t duration_ns)
         const struct flight flight = path.flights[path.head++ % FRAMES_MAX];
         path.now_ns = flight.due_ns > path.now_ns ? flight.due_ns : path.now_ns;
         if (prng_chance(&path.prng, path.loss_ppm)) {
-            path.window.lost_frames++;
+            path.pace.lost_frames++;
             continue;
         }
-        uint32_t before = path.window.bytes;
-        window_answered(&path.window, flight.sent_ns, path.now_ns);
-        uint32_t bytes = path.window.bytes;
-        assert_in_range(bytes, BYTES_MIN, path.window.bytes_max);
+        uint32_t before = path.pace.window_bytes;
+        pace_answered(&path.pace, flight.sent_ns, path.now_ns);
+        uint32_t bytes = path.pace.window_bytes;
+        assert_in_range(bytes, BYTES_MIN, path.pace.bytes_max);
         uint64_t took_ns = path.now_ns - flight.sent_ns;
         outcome.longest_ns = took_ns > outcome.longest_ns ? took_ns : outcome.longest_ns;
         outcome.largest_bytes = bytes > outcome.largest_bytes ? bytes : outcome.largest_bytes;
@@ -109,15 +109,15 @@ static void assert_full_with_a_short_queue(void)
 static void first_window_lies_within_its_bounds(void **state)
 {
     (void)state;
-    struct window window;
-    window_init(&window, BYTES_MIN, BYTES_MAX);
-    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES);
-    window_init(&window, BYTES_MIN, BYTES_MIN);
-    assert_int_equal(window.bytes, BYTES_MIN);
-    window_init(&window, MIB, BYTES_MAX);
-    assert_int_equal(window.bytes, MIB);
-    expect_assert_failure(window_init(&window, 0, BYTES_MAX));
-    expect_assert_failure(window_init(&window, BYTES_MAX, BYTES_MIN));
+    struct pace pace;
+    pace_init(&pace, BYTES_MIN, BYTES_MAX, SEED);
+    assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES);
+    pace_init(&pace, BYTES_MIN, BYTES_MIN, SEED);
+    assert_int_equal(pace.window_bytes, BYTES_MIN);
+    pace_init(&pace, MIB, BYTES_MAX, SEED);
+    assert_int_equal(pace.window_bytes, MIB);
+    expect_assert_failure(pace_init(&pace, 0, BYTES_MAX, SEED));
+    expect_assert_failure(pace_init(&pace, BYTES_MAX, BYTES_MIN, SEED));
 }
 
 static void window_fills_a_long_pipe_within_a_few_round_trips(void **state)
@@ -161,7 +161,7 @@ static void loss_of_one_percent_does_not_shrink_the_window(void **state)
     path_init(20 * MS, MIB); /* Too small for a queue that would shrink it. */
     path.loss_ppm = 10000;
     assert_int_equal(run(10000 * MS).shrink_count, 0);
-    assert_int_equal(path.window.bytes, MIB);
+    assert_int_equal(path.pace.window_bytes, MIB);
 }
 
 static void loss_of_ten_percent_shrinks_the_window_while_it_lasts(void **state)
@@ -169,13 +169,13 @@ static void loss_of_ten_percent_shrinks_the_window_while_it_lasts(void **state)
     (void)state;
     path_init(20 * MS, MIB);
     (void)run(1000 * MS);
-    assert_int_equal(path.window.bytes, MIB);
+    assert_int_equal(path.pace.window_bytes, MIB);
     path.loss_ppm = 100000;
     (void)run(1000 * MS);
     assert_in_range(run(10000 * MS).largest_bytes, BYTES_MIN, MIB / 8);
     path.loss_ppm = 0;
     (void)run(2000 * MS);
-    assert_int_equal(path.window.bytes, MIB);
+    assert_int_equal(path.pace.window_bytes, MIB);
 }
 
 static void window_follows_a_lasting_change_of_the_delay(void **state)
@@ -199,43 +199,43 @@ static void window_follows_a_lasting_change_of_the_delay(void **state)
 static void congestion_halves_the_window_once_for_all_that_was_in_flight(void **state)
 {
     (void)state;
-    struct window window;
-    window_init(&window, BYTES_MIN, BYTES_MAX);
-    window_congested(&window, 1 * MS, 3 * MS);
-    window_congested(&window, 2 * MS, 4 * MS);
-    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2);
+    struct pace pace;
+    pace_init(&pace, BYTES_MIN, BYTES_MAX, SEED);
+    pace_congested(&pace, 1 * MS, 3 * MS);
+    pace_congested(&pace, 2 * MS, 4 * MS);
+    assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES / 2);
     for (uint64_t i = 0; i < 10; i++) {
-        window_congested(&window, (5 + 2 * i) * MS, (6 + 2 * i) * MS);
+        pace_congested(&pace, (5 + 2 * i) * MS, (6 + 2 * i) * MS);
         uint32_t bytes = WINDOW_FIRST_BYTES / 4 >> i;
-        assert_int_equal(window.bytes, bytes > BYTES_MIN ? bytes : BYTES_MIN);
+        assert_int_equal(pace.window_bytes, bytes > BYTES_MIN ? bytes : BYTES_MIN);
     }
 }
 
 static void window_grows_by_an_eighth_after_it_has_shrunk(void **state)
 {
     (void)state;
-    struct window window;
-    window_init(&window, KIB, BYTES_MAX);
-    window_congested(&window, 1 * MS, 3 * MS);
-    window.was_full = true;
-    window_answered(&window, 2 * MS, 4 * MS); /* It was sent before this round. */
-    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2);
-    window_answered(&window, 3 * MS, 5 * MS);
-    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
+    struct pace pace;
+    pace_init(&pace, KIB, BYTES_MAX, SEED);
+    pace_congested(&pace, 1 * MS, 3 * MS);
+    pace.was_full = true;
+    pace_answered(&pace, 2 * MS, 4 * MS); /* It was sent before this round. */
+    assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES / 2);
+    pace_answered(&pace, 3 * MS, 5 * MS);
+    assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
 }
 
 static void window_does_not_double_while_round_trips_rise(void **state)
 {
     (void)state;
-    struct window window;
-    window_init(&window, KIB, BYTES_MAX);
-    window.was_full = true;
-    window_answered(&window, 0, 20 * MS);
-    assert_int_equal(window.bytes, 2 * WINDOW_FIRST_BYTES);
-    window.was_full = true;
-    window_answered(&window, 1 * MS, 40 * MS);
-    window_answered(&window, 20 * MS, 80 * MS);
-    assert_int_equal(window.bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
+    struct pace pace;
+    pace_init(&pace, KIB, BYTES_MAX, SEED);
+    pace.was_full = true;
+    pace_answered(&pace, 0, 20 * MS);
+    assert_int_equal(pace.window_bytes, 2 * WINDOW_FIRST_BYTES);
+    pace.was_full = true;
+    pace_answered(&pace, 1 * MS, 40 * MS);
+    pace_answered(&pace, 20 * MS, 80 * MS);
+    assert_int_equal(pace.window_bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
 }
 
 /* ---- The round trip. ---- */
@@ -289,17 +289,72 @@ static void pause_of_the_client_is_soon_forgotten(void **state)
     assert_in_range(round_trip_timeout_ns(&trip, MS), MS, 2 * MS);
 }
 
-static void backoff_doubles_the_timeout_up_to_its_limit(void **state)
+/* ---- The backoff, and the delay. ---- */
+
+static void backoff_follows_the_time_without_progress(void **state)
 {
     (void)state;
-    struct round_trip trip = {0};
-    round_trip_add(&trip, 100 * US);
-    uint64_t timeout_ns = MS;
-    for (uint32_t i = 0; i < 100; i++) {
-        assert_int_equal(round_trip_timeout_ns(&trip, MS), timeout_ns);
-        round_trip_back_off(&trip);
-        timeout_ns = 2 * timeout_ns < CLIENT_RETRY_MAX_NS ? 2 * timeout_ns : CLIENT_RETRY_MAX_NS;
+    struct backoff backoff = {.seed = SEED};
+    uint64_t now_ns = MS;
+    while (now_ns < 60000 * MS) {
+        uint64_t waited_ns = now_ns - MS;
+        uint64_t most_ns = waited_ns < 19 * MS ? waited_ns + MS : 20 * MS;
+        most_ns = waited_ns > 160 * MS ? waited_ns / 8 : most_ns;
+        most_ns = waited_ns > 500 * MS ? waited_ns * waited_ns / (4000 * MS) : most_ns;
+        most_ns = waited_ns > 2000 * MS ? 1000 * MS : most_ns;
+        uint64_t next_ns = backoff_next_ns(&backoff, now_ns, MS);
+        assert_in_range(next_ns - now_ns, (most_ns + MS) / 2, most_ns);
+        now_ns = next_ns;
     }
+    struct backoff rested = backoff;
+    assert_int_equal(backoff_next_ns(&rested, now_ns + 10000 * MS, MS), now_ns + 10001 * MS);
+    backoff_stay_short(&backoff, now_ns);
+    assert_in_range(backoff_next_ns(&backoff, now_ns, MS) - now_ns, 10 * MS, 20 * MS);
+    backoff_end(&backoff);
+    assert_int_equal(backoff_next_ns(&backoff, now_ns, MS), now_ns + MS);
+}
+
+static void clients_that_fail_together_repeat_apart(void **state)
+{
+    (void)state;
+    uint32_t counts[10] = {0};
+    for (uint64_t seed = 0; seed < 1000; seed++) {
+        const struct backoff backoff = {.seed = seed, .since_ns = MS, .latest_ns = 2001 * MS};
+        counts[(backoff_due_ns(&backoff, 2001 * MS, 0) - 2501 * MS - 1) / (50 * MS)]++;
+    }
+    for (uint32_t i = 0; i < 10; i++) {
+        assert_in_range(counts[i], 60, 140);
+    }
+}
+
+static struct pace pace_after_a_wait(bool was_crowded)
+{
+    struct pace pace;
+    pace_init(&pace, BYTES_MIN, BYTES_MIN, SEED);
+    backoff_fail(&pace.backoff, 100 * MS);
+    pace_progress(&pace, was_crowded, 200 * MS);
+    return pace;
+}
+
+static void delay_outlasts_one_answer_but_not_many_or_a_long_time(void **state)
+{
+    (void)state;
+    struct pace pace = pace_after_a_wait(true);
+    assert_int_equal(pace_gap_ns(&pace, 1, true), 200 * MS);
+    assert_in_range(pace_overdue_ns(&pace, 200 * MS, MS), 300 * MS, 400 * MS);
+    assert_int_equal(pace_delay_ns(&pace, 1000 * MS), 0);
+    for (uint64_t i = 0; i < 50; i++) {
+        pace_progress(&pace, true, (200 + i) * MS);
+        assert_true(i > 0 || pace_gap_ns(&pace, 1, true) > 150 * MS);
+    }
+    assert_int_equal(pace_gap_ns(&pace, 1, true), 0);
+}
+
+static void failover_leaves_no_delay(void **state)
+{
+    (void)state;
+    const struct pace pace = pace_after_a_wait(false);
+    assert_int_equal(pace_delay_ns(&pace, 200 * MS), 0);
 }
 
 int main(void)
@@ -320,7 +375,10 @@ int main(void)
         cmocka_unit_test(timeout_follows_the_formula_of_tcp),
         cmocka_unit_test(timeout_lies_above_jitter_and_follows_a_change),
         cmocka_unit_test(pause_of_the_client_is_soon_forgotten),
-        cmocka_unit_test(backoff_doubles_the_timeout_up_to_its_limit),
+        cmocka_unit_test(backoff_follows_the_time_without_progress),
+        cmocka_unit_test(clients_that_fail_together_repeat_apart),
+        cmocka_unit_test(delay_outlasts_one_answer_but_not_many_or_a_long_time),
+        cmocka_unit_test(failover_leaves_no_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
