@@ -53,7 +53,7 @@ sim = executable(
   'sim/library/appends.c', 'sim/library/library.c', 'sim/library/polls.c', 'sim/library/process.c',
   'sim/library/queries.c', 'sim/library/readers.c',
   'sim/latency/application.c', 'sim/latency/events.c', 'sim/latency/measure.c', 'sim/latency/of_clients.c',
-  'sim/latency/of_nodes.c',
+  'sim/latency/of_crowds.c', 'sim/latency/of_nodes.c', 'sim/latency/of_pipeline.c', 'sim/latency/layers.c',
   'sim/faults/age.c', 'sim/faults/behind.c', 'sim/faults/corruption.c', 'sim/faults/decay.c', 'sim/faults/faults.c',
   'sim/faults/full.c', 'sim/faults/keys.c', 'sim/faults/machines.c', 'sim/faults/members.c', 'sim/faults/minority.c',
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',

@@ -23,6 +23,19 @@ TITLES = {
     "small_entries_are_unlimited": "`small_entries` is `0`",
     "small_entries_are_limited": "`small_entries` is `10k`",
     "checkpoint_of_many_sessions": "a checkpoint of 16,000 sessions",
+    "zones_have_a_light_load": "20,000 records/s, with a round trip of 1 ms between the nodes",
+    "zones_limit_small_entries": "the same, and `small_entries` is `2k`",
+    "zones_have_a_bulk_load": "16 bulk writers, with a round trip of 1.5 ms",
+    "bulk_writers_stream": "16 bulk writers beside small ones; the disks take 10 us or 2 ms",
+    "bulk_writers_fill_narrow_disks": "16 bulk writers, on disks of 1 ms and 250 MB/s",
+    "crowd_of_64": "64 writers on the hardware of the crowds",
+    "crowd_of_1000_writers": "1,000 writers",
+    "crowd_of_10000_writers": "10,000 writers",
+    "crowd_waits_for_disks": "1,000 writers offer 51 MB/s to disks of 25 MB/s",
+    "crowd_outlasts_a_pause":
+        "2,000 writers offer 8,000 records/s, a frame costs 12 us, and the followers pause for 1 s",
+    "crowd_outlasts_a_restart":
+        "3,000 writers with keys; nodes with an eighth of a core are down for 5 s",
 }
 
 

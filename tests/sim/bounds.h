@@ -16,14 +16,14 @@
 #define SIM_LIBRARY_ENDPOINT   (SIM_FIRST_PROGRAM + SIM_LIBRARY_PROGRAM)
 #define SIM_UNKNOWN_SENDER     (SIM_FIRST_PROGRAM + SIM_PROGRAMS_MAX)
 #define SIM_ENDPOINTS_MAX      (SIM_UNKNOWN_SENDER + 1u)
-#define SIM_APPLICATIONS_MAX   128u   /* Of latency/. Their endpoints follow the others. */
-#define SIM_CAPTURED_MAX       32u    /* Frames that the unknown sender remembers. */
-#define SIM_FRAMES_MAX         16384u /* In flight in the network, late ones included. */
-#define SIM_LATE_MAX           256u   /* Late duplicates in flight. */
-#define SIM_RX_MAX             2048u  /* In the receive queue of one port. */
-#define SIM_RX_FRAMES          256u   /* The same in a run with faults. */
-#define SIM_EVENTS_MAX         32768u /* Planned at the same time. */
-#define SIM_INDEX_MAX          65536u /* Entries of one seed. */
+#define SIM_APPLICATIONS_MAX   10240u  /* Of latency/. Their endpoints follow the others. */
+#define SIM_CAPTURED_MAX       32u     /* Frames that the unknown sender remembers. */
+#define SIM_FRAMES_MAX         65536u  /* In flight in the network, late ones included. */
+#define SIM_LATE_MAX           256u    /* Late duplicates in flight. */
+#define SIM_RX_MAX             4096u   /* In the receive queue of one port. */
+#define SIM_RX_FRAMES          256u    /* The same in a run with faults. */
+#define SIM_EVENTS_MAX         524288u /* Planned at the same time. */
+#define SIM_INDEX_MAX          65536u  /* Entries of one seed. */
 #define SIM_CONFIGURATIONS_MAX 4096u
 #define SIM_PORT               7000u /* Of a node that has not moved, and of clients. */
 #define SIM_TERMS_MAX          16384u

@@ -166,8 +166,11 @@ static uint32_t tx_burst_timed(struct nic *nic, const struct nic_send *sends, ui
                   sends[i].head[KIND_OFFSET], bytes, is_lost ? ", lost" : "");
         uint32_t slot = is_lost ? UINT32_MAX : frame_fill(sim, port->endpoint, to, &sends[i]);
         if (slot != UINT32_MAX) {
-            frame_plan(sim, slot, port->link_free_ns - sim->now_ns + sim->swarm.delay_min_ns);
+            bool joins_nodes = port->endpoint < SIM_NODES_MAX && to < SIM_NODES_MAX;
+            uint64_t wire_ns = sim->swarm.delay_min_ns + (joins_nodes ? hardware->zone_ns : 0);
+            frame_plan(sim, slot, port->link_free_ns - sim->now_ns + wire_ns);
         }
+        port->sent_bytes += bytes;
     }
     nic->counters.tx_frames += count;
     return count;
@@ -208,7 +211,11 @@ void link_open(struct sim *sim, struct sim_nic *nic, uint32_t endpoint, uint32_t
                 .frame_bytes_max = frame_bytes},
         .sim = sim,
         .endpoint = endpoint,
+        .top = &nic->nic,
     };
+    if (sim->swarm.hardware.handshake_ns != 0) {
+        layers_open(sim, nic);
+    }
     if (sim->swarm.has_keys) {
         keys_open(sim, endpoint, nic == &sim->stray.nic);
     }
@@ -424,8 +431,8 @@ static uint32_t frame_begin(struct sim *sim, uint32_t from, uint32_t to, uint32_
     }
     struct sim_frame *frame = &sim->frames[slot];
     ASSERT(byte_count <= sizeof frame->data);
-    frame->from = (uint8_t)from;
-    frame->to = (uint8_t)to;
+    frame->from = (uint16_t)from;
+    frame->to = (uint16_t)to;
     frame->from_port = port_of(sim, from);
     frame->from_stray = false;
     frame->to_stray = false;

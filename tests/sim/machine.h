@@ -11,8 +11,8 @@
 /* link.c */
 struct sim_frame {
     uint32_t bytes;
-    uint8_t from; /* Endpoint. */
-    uint8_t to;
+    uint16_t from; /* Endpoint. */
+    uint16_t to;
     uint16_t from_port;
     bool from_stray; /* The stray node on the host `from` has sent it ... */
     bool to_stray;   /* ... or the one on the host `to` gets it. */
@@ -30,6 +30,8 @@ struct sim_nic {
     struct sim *sim;
     uint32_t endpoint;
     uint64_t link_free_ns; /* When its link has sent all frames, if that has a rate. */
+    uint64_t sent_bytes;   /* In a timed run, with the headers of the packets. */
+    struct nic *top;       /* What its owner uses: this port, or the layer of latency/layers.c. */
     uint32_t rx_head;
     uint32_t rx_count;
     uint32_t rx[SIM_RX_MAX]; /* Slots of `frames`. */

@@ -18,10 +18,12 @@ struct sim_quota {
 struct sim_hardware {
     uint64_t link_bits_per_s;  /* Of each sender, which has one queue. */
     uint64_t disk_bytes_per_s; /* Of each disk, which has one queue. */
+    uint64_t zone_ns;          /* The wire between two nodes takes so much longer. */
     uint64_t read_ns;
     uint64_t write_ns[SIM_NODES_MAX];
-    uint64_t iteration_ns;           /* CPU time of a node's iteration that works, ... */
-    uint64_t frame_ns;               /* ... and for each frame that it receives or sends. */
+    uint64_t iteration_ns; /* CPU time of a node's iteration that works, ... */
+    uint64_t frame_ns;     /* ... and for each frame that it receives or sends. */
+    uint64_t handshake_ns; /* CPU time of a node that answers one; 0: the hosts have no keys. */
     uint64_t checkpoint_bytes_per_s; /* At which a node works on a checkpoint. */
 };
 

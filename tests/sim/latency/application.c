@@ -7,19 +7,24 @@
 #include "tests/sim/latency/latency.h"
 
 #include "engine/wire/outbox.h"
+#include "tests/sim/library/process.h"
 
 #include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
-#define STEP_NS           200u /* CPU time of one poll. */
-#define BULK_MEMORY_BYTES (4 * MIB)
-#define FLOOD_GAP_NS      (10 * US)
-#define FLOOD_FIRST_ID    1000u
+#define STEP_NS            200u /* CPU time of one poll. */
+#define BULK_MEMORY_BYTES  (4 * MIB)
+#define CROWD_MEMORY_BYTES (2 * MIB)
+#define HISTOGRAMS_MAX     128u
+#define FLOOD_GAP_NS       (10 * US)
+#define FLOOD_FIRST_ID     1000u
 
 static struct application applications[SIM_APPLICATIONS_MAX];
 static uint32_t application_count;
+static struct histogram histograms[HISTOGRAMS_MAX];
+static uint32_t histogram_count;
 
 /* ---- What the library reports. A record's tag and its first bytes are its due time. ---- */
 
@@ -27,7 +32,7 @@ static void note_record(struct application *application, uint64_t offset, uint64
 {
     application->next_offset = offset + 1;
     application->count++;
-    histogram_record(&application->latency, application->sim->now_ns - due_ns);
+    histogram_record(application->latency, application->sim->now_ns - due_ns);
 }
 
 static void receive_outcome(void *context, const struct thole_completion *completion)
@@ -82,15 +87,19 @@ static bool append(struct application *application, uint64_t due_ns)
     return result > 0;
 }
 
+static uint64_t draw_gap_ns(const struct application *application)
+{
+    struct prng *prng = &application->sim->random_client;
+    double uniform = (double)prng_between(prng, 1, UINT32_MAX) / UINT32_MAX;
+    return (uint64_t)(-log(uniform) * 1e9 / (double)application->config.records_per_s);
+}
+
 static void append_due(struct application *application)
 {
-    struct sim *sim = application->sim;
-    uint64_t rate = application->config.records_per_s;
-    while (application->due_ns <= sim->now_ns && append(application, application->due_ns)) {
-        double uniform = (double)prng_between(&sim->random_client, 1, UINT32_MAX) / UINT32_MAX;
-        application->due_ns =
-            rate == 0 ? SIM_NEVER
-                      : application->due_ns + (uint64_t)(-log(uniform) * 1e9 / (double)rate);
+    bool has_rate = application->config.records_per_s != 0;
+    while (application->due_ns <= application->sim->now_ns &&
+           append(application, application->due_ns)) {
+        application->due_ns = has_rate ? application->due_ns + draw_gap_ns(application) : SIM_NEVER;
     }
 }
 
@@ -193,6 +202,13 @@ void application_wake(struct sim *sim, uint32_t endpoint)
     wake_at(&applications[endpoint - SIM_ENDPOINTS_MAX], sim->now_ns + STEP_NS);
 }
 
+/* A writer of a crowd is a program with blocking calls, so it does not poll between its records. */
+static bool is_asleep(const struct application *application)
+{
+    return application->config.records_max != 0 && thole_pending(application->client) == 0 &&
+           application->nic.rx_count == 0;
+}
+
 void application_poll(struct sim *sim, const struct sim_event *event)
 {
     struct application *application = &applications[event->target - SIM_ENDPOINTS_MAX];
@@ -206,7 +222,7 @@ void application_poll(struct sim *sim, const struct sim_event *event)
     }
     act(application);
     uint64_t next_ns = SIM_NEVER;
-    if (application->client != NULL) {
+    if (application->client != NULL && !is_asleep(application)) {
         bool has_worked = thole_step(application->client, sim->now_ns) > 0;
         next_ns = has_worked ? 0 : thole_deadline_ns(application->client);
     }
@@ -215,7 +231,9 @@ void application_poll(struct sim *sim, const struct sim_event *event)
         next_ns = application->due_ns;
     }
     /* A planned poll cannot be withdrawn from the queue, so none is planned far ahead. */
-    next_ns = next_ns != SIM_NEVER && next_ns > sim->now_ns + MS ? sim->now_ns + MS : next_ns;
+    bool is_in_crowd = application->config.records_max != 0;
+    uint64_t latest_ns = sim->now_ns + (is_in_crowd ? 500 * MS : MS);
+    next_ns = next_ns != SIM_NEVER && next_ns > latest_ns ? latest_ns : next_ns;
     wake_at(application, next_ns > sim->now_ns + STEP_NS ? next_ns : sim->now_ns + STEP_NS);
 }
 
@@ -226,13 +244,18 @@ static void open_client(struct application *application)
     struct sim *sim = application->sim;
     enum application_kind kind = application->config.kind;
     struct thole_port port = {
-        .nic = &application->nic.nic, .cluster = SIM_CLUSTER, .node_count = sim->swarm.node_count};
+        .nic = application->nic.top, .cluster = SIM_CLUSTER, .node_count = sim->swarm.node_count};
     for (uint32_t i = 0; i < port.node_count; i++) {
         port.nodes[i] = (struct client_node){(uint8_t)(i + 1), node_address(sim, i)};
     }
+    char name[SESSION_NAME_MAX];
+    snprintf(name, sizeof name, "writer-%u", application->nic.endpoint);
+    uint64_t memory_bytes = kind == APPLICATION_BULK ? BULK_MEMORY_BYTES : 0;
     const struct thole_settings settings = {
-        .session = application->config.session,
-        .memory_bytes = kind == APPLICATION_BULK ? BULK_MEMORY_BYTES : 0,
+        .session = application->config.has_own_name ? name : application->config.session,
+        .memory_bytes = application->config.records_max != 0 ? CROWD_MEMORY_BYTES : memory_bytes,
+        .records_max = application->config.records_max,
+        .timeout_ns = application->config.timeout_ns,
         .on_completion = receive_outcome,
         .context = application,
     };
@@ -242,7 +265,10 @@ static void open_client(struct application *application)
         .only_reads = kind == APPLICATION_REPLAYER || kind == APPLICATION_TAIL,
     };
     struct fault fault = {0};
-    if (thole_open_with(&settings, &setup, &application->client, &fault) != 0) {
+    process_set_running(true); /* Only the pages that the client writes take memory. */
+    int result = thole_open_with(&settings, &setup, &application->client, &fault);
+    process_set_running(false);
+    if (result != 0) {
         sim_violation(sim, "%s", fault.text);
     }
 }
@@ -257,12 +283,25 @@ struct application *application_start(struct sim *sim, const struct application_
                                         .sim = sim,
                                         .wake_ns = SIM_NEVER,
                                         .due_ns = has_times ? sim->now_ns : SIM_NEVER};
+    application->latency = config->latency;
+    if (application->latency == NULL) {
+        ASSERT(histogram_count < HISTOGRAMS_MAX);
+        application->latency = &histograms[histogram_count++];
+        histogram_reset(application->latency);
+    }
     link_open(sim, &application->nic, endpoint, FRAME_BYTES_USUAL);
     if (config->kind != APPLICATION_FLOOD) {
         open_client(application);
     }
     application_wake(sim, endpoint);
     return application;
+}
+
+void application_set_rate(struct application *application, uint64_t records_per_s)
+{
+    application->config.records_per_s = records_per_s;
+    application->due_ns = application->sim->now_ns + draw_gap_ns(application);
+    wake_at(application, application->due_ns);
 }
 
 void application_stop(struct application *application)
@@ -278,12 +317,15 @@ void applications_stop(void)
     while (application_count > 0) {
         application_stop(&applications[--application_count]);
     }
+    histogram_count = 0;
 }
 
 void applications_begin(void)
 {
     for (uint32_t i = 0; i < application_count; i++) {
         applications[i].count = 0;
-        histogram_reset(&applications[i].latency);
+    }
+    for (uint32_t i = 0; i < histogram_count; i++) {
+        histogram_reset(&histograms[i]);
     }
 }

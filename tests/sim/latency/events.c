@@ -8,15 +8,16 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#define ELECTION_WAIT_NS (2000 * MS)
+#define ELECTIONS_AWAITED 7u
 
 static const struct latency_event *chosen;
 
 /* Returns NULL behind the last event. */
 static const struct latency_event *event_at(uint32_t number)
 {
-    const struct latency_event *const lists[] = {latency_events_of_nodes,
-                                                 latency_events_of_clients};
+    const struct latency_event *const lists[] = {latency_events_of_nodes, latency_events_of_clients,
+                                                 latency_events_of_pipeline,
+                                                 latency_events_of_crowds};
     for (uint32_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         for (const struct latency_event *event = lists[i]; event->name != NULL; event++) {
             if (number-- == 0) {
@@ -51,7 +52,7 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
         .election_max_ns = 300 * MS,
         .heartbeat_ns = 15 * MS,
         .disk_stall_ns = 1000 * MS,
-        .rx_frames = SIM_RX_MAX,
+        .rx_frames = PORT_DESCRIPTORS,
         .log_memory_bytes = 4 * MIB,
         .segment_bytes = SEGMENT_BYTES_DEFAULT,
         .retention_bytes = 64 * MIB,
@@ -98,7 +99,6 @@ static void disks_clear(struct sim *sim)
 
 static void before(struct sim *sim)
 {
-    applications_stop(); /* Those of a run that ended with a violation. */
     process_set_clock(&sim->now_ns);
     disks_clear(sim);
 }
@@ -108,18 +108,24 @@ static void play(struct sim *sim)
     sim->calm = true;
     sim->upgrade_ns = 0;
     printf("%s, seed %lu\n", chosen->name, sim->seed);
-    latency_run(sim, ELECTION_WAIT_NS);
+    latency_run(sim, ELECTIONS_AWAITED * sim->swarm.election_max_ns);
     if (latency_leader(sim) == sim->swarm.node_count) {
         sim_violation(sim, "the nodes have elected no leader");
     }
     chosen->play(sim);
+}
+
+static void after(void)
+{
     applications_stop();
+    layers_free();
     process_set_clock(NULL);
 }
 
 const struct sim_mode *latency_mode(uint32_t number)
 {
-    static const struct sim_mode mode = {.before = before, .prepare = prepare, .play = play};
+    static const struct sim_mode mode = {
+        .before = before, .prepare = prepare, .play = play, .after = after};
     chosen = event_at(number);
     return &mode;
 }

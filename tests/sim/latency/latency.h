@@ -4,8 +4,9 @@
  * links of 25 Gbit/s, and disks that write in 10 us. Each *event* is a run of its own, in which one
  * thing happens. Virtual time is exact, so an event holds its figures to bounds.
  *
- *     events.c       the list of events, and the hardware
+ *     events.c       the list, and the hardware        layers.c       the keys of the hosts
  *     of_nodes.c     events that happen to nodes       of_clients.c   events that clients cause
+ *     of_crowds.c    thousands of writers              of_pipeline.c  zones and bulk writers
  *     application.c  writers, readers and locks        measure.c      what the events share
  */
 #ifndef TESTS_SIM_LATENCY_LATENCY_H
@@ -28,6 +29,8 @@ struct latency_event {
 /* Each list ends with an event without a name. */
 extern const struct latency_event latency_events_of_nodes[];
 extern const struct latency_event latency_events_of_clients[];
+extern const struct latency_event latency_events_of_crowds[];
+extern const struct latency_event latency_events_of_pipeline[];
 
 /* ---- application.c ---- */
 
@@ -43,6 +46,7 @@ enum application_kind {
 struct application_config {
     enum application_kind kind;
     const char *session;
+    bool has_own_name; /* Its session is named after its endpoint. */
     uint32_t record_bytes;
     uint32_t batch_records; /* A bulk writer appends batches of so many records; 0: none. */
     uint64_t records_per_s; /* Poisson arrivals; 0: a writer waits for each outcome, ... */
@@ -50,6 +54,9 @@ struct application_config {
     uint8_t node;           /* To read from; 0: the default. */
     uint32_t session_count; /* Of a flood. */
     uint64_t lease_ns;
+    uint32_t records_max;      /* Without an outcome; 0: the default. */
+    uint64_t timeout_ns;       /* 0: the default. */
+    struct histogram *latency; /* Shared with other applications; NULL: it has its own. */
 };
 
 struct application {
@@ -65,10 +72,12 @@ struct application {
     /* Since latency_begin(): records or sessions, and the time from when each record was due until
      * its outcome, or until it was read. */
     uint64_t count;
-    struct histogram latency;
+    struct histogram *latency;
 };
 
 struct application *application_start(struct sim *sim, const struct application_config *config);
+/* A writer begins to append so many records a second, and forgets those that are overdue. */
+void application_set_rate(struct application *application, uint64_t records_per_s);
 void application_stop(struct application *application);
 void applications_stop(void);
 
@@ -102,6 +111,17 @@ uint64_t latency_await_catch_up(struct sim *sim, uint32_t number, uint64_t durat
 
 /* Append so many bytes, in records of 1 KiB. */
 void latency_fill(struct sim *sim, uint64_t bytes);
+
+/* Equal applications, which share one histogram. */
+struct crowd {
+    struct application *writers;
+    uint32_t count;
+    const struct histogram *latency;
+};
+
+/* Start one application in each `gap_ns`. */
+struct crowd
+crowd_start(struct sim *sim, uint32_t count, struct application_config config, uint64_t gap_ns);
 
 /* The usual writer: 50,000 records of 100 bytes a second. */
 struct application *latency_writer(struct sim *sim);

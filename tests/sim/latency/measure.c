@@ -91,6 +91,18 @@ void latency_fill(struct sim *sim, uint64_t bytes)
     latency_run(sim, SETTLE_NS);
 }
 
+struct crowd
+crowd_start(struct sim *sim, uint32_t count, struct application_config config, uint64_t gap_ns)
+{
+    struct application *first = application_start(sim, &config);
+    config.latency = first->latency;
+    for (uint32_t i = 1; i < count; i++) {
+        latency_run(sim, gap_ns);
+        (void)application_start(sim, &config);
+    }
+    return (struct crowd){first, count, first->latency};
+}
+
 struct application *latency_writer(struct sim *sim)
 {
     return application_start(sim, &(struct application_config){.kind = APPLICATION_WRITER,
@@ -100,10 +112,10 @@ struct application *latency_writer(struct sim *sim)
 
 uint64_t latency_tail_ns(const struct application *application)
 {
-    if (!histogram_supports(&application->latency, 99.9)) {
+    if (!histogram_supports(application->latency, 99.9)) {
         sim_violation(application->sim, "%lu records are too few for a p99.9", application->count);
     }
-    return histogram_percentile(&application->latency, 99.9);
+    return histogram_percentile(application->latency, 99.9);
 }
 
 struct figure {

@@ -1,11 +1,13 @@
 /* of_clients.c: events that the network or other clients cause. */
 #include "tests/sim/latency/latency.h"
 
-#define MEASURE_NS   (300 * MS)
-#define LOSS_PPM     1000u
-#define PAUSE_COUNT  50u
-#define BULK_WRITERS 16u
-#define TAIL_READERS 100u
+#define MEASURE_NS       (300 * MS)
+#define LOSS_PPM         1000u
+#define PAUSE_COUNT      50u
+#define BULK_WRITERS     16u
+#define FAILOVERS        20u
+#define FAILOVER_WRITERS 16u
+#define TAIL_READERS     100u
 /* The wire, the iterations of both nodes, and the frames that the leader sends first. */
 #define HOP_NS (10 * US)
 
@@ -18,7 +20,7 @@ static struct application *start_lone_writer(struct sim *sim, uint64_t pause_ns)
 
 static uint64_t median_ns(const struct application *application)
 {
-    return histogram_percentile(&application->latency, 50);
+    return histogram_percentile(application->latency, 50);
 }
 
 /* ---- Lost frames, and frames that only seem lost. ---- */
@@ -158,8 +160,8 @@ static void many_readers_follow(struct sim *sim)
                  .kind = APPLICATION_WRITER, .record_bytes = 100, .records_per_s = 5000});
     latency_begin(sim);
     latency_run(sim, MEASURE_NS);
-    latency_expect_ns(sim, "the longest wait of a reader", reader->latency.max, 300 * US);
-    latency_expect_ns(sim, "the longest commit", writer->latency.max, 150 * US);
+    latency_expect_ns(sim, "the longest wait of a reader", reader->latency->max, 300 * US);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 150 * US);
 }
 
 /* ---- Writers. ---- */
@@ -179,6 +181,36 @@ static void writer_was_idle(struct sim *sim)
     uint64_t usual_ns = median_ns(busy) + 2 * US;
     latency_expect_ns(sim, "p50 without a session name", median_ns(unnamed), usual_ns);
     latency_expect_ns(sim, "p50 with a session name", median_ns(named), usual_ns);
+}
+
+/* The time from the end of each election to the next commit of each writer. */
+static void leader_dies(struct sim *sim)
+{
+    struct application *writers[FAILOVER_WRITERS];
+    for (uint32_t i = 0; i < FAILOVER_WRITERS; i++) {
+        writers[i] = start_lone_writer(sim, 20 * MS);
+    }
+    uint64_t waited_ns = 0;
+    for (uint32_t round = 0; round < FAILOVERS; round++) {
+        latency_run(sim, MEASURE_NS);
+        uint32_t leader = latency_leader(sim);
+        latency_kill(sim, leader);
+        while (latency_leader(sim) == sim->swarm.node_count) {
+            latency_run(sim, 100 * US);
+        }
+        applications_begin();
+        for (uint32_t waiting = FAILOVER_WRITERS; waiting > 0;) {
+            latency_run(sim, 100 * US);
+            waited_ns += waiting * (100 * US);
+            waiting = 0;
+            for (uint32_t i = 0; i < FAILOVER_WRITERS; i++) {
+                waiting += writers[i]->count == 0;
+            }
+        }
+        latency_restart(sim, leader);
+    }
+    latency_expect_ns(sim, "a writer's mean wait after the election",
+                      waited_ns / FAILOVERS / FAILOVER_WRITERS, 20 * MS);
 }
 
 /* The disks are the limit, so the leader always holds requests. */
@@ -212,7 +244,7 @@ static void batches_stream(struct sim *sim)
     latency_expect_min(sim, "records of a new client after seven writes", small->count, 1);
     applications_begin();
     latency_run(sim, 2000 * MS);
-    latency_expect_ns(sim, "the longest commit of a small request", small->latency.max,
+    latency_expect_ns(sim, "the longest commit of a small request", small->latency->max,
                       3 * write_ns + MS);
     latency_expect_min(sim, "the lock with a lease of 200 ms is kept", holder->holds_lock, 1);
     uint64_t fewest = UINT64_MAX;
@@ -224,19 +256,6 @@ static void batches_stream(struct sim *sim)
     }
     latency_expect_min(sim, "batches of the slowest stream, in % of the fastest",
                        fewest * 100 / most, 90);
-}
-
-static void bulk_writers_stream(struct sim *sim)
-{
-    for (uint32_t i = 0; i < BULK_WRITERS; i++) {
-        (void)application_start(
-            sim, &(struct application_config){.kind = APPLICATION_BULK, .record_bytes = 1024});
-    }
-    struct application *small = application_start(
-        sim, &(struct application_config){.kind = APPLICATION_WRITER, .record_bytes = 2000});
-    latency_begin(sim);
-    latency_run(sim, 100 * MS);
-    latency_expect_ns(sim, "the longest commit of two frames", small->latency.max, MS);
 }
 
 /* ---- The limit on nearly empty entries. ---- */
@@ -273,7 +292,7 @@ static void small_entries_are_limited(struct sim *sim)
     latency_begin(sim);
     latency_run(sim, 10 * MS);
     latency_expect_max(sim, "commits of a lone writer in 10 ms", lone->count, 101);
-    latency_expect_ns(sim, "its longest commit", lone->latency.max, 110 * US);
+    latency_expect_ns(sim, "its longest commit", lone->latency->max, 110 * US);
     struct application *large =
         application_start(sim, &(struct application_config){.kind = APPLICATION_WRITER,
                                                             .record_bytes = PAGE_BYTES / 2});
@@ -293,8 +312,8 @@ const struct latency_event latency_events_of_clients[] = {
     {"reader_follows_a_follower", reader_follows_a_follower},
     {"many_readers_follow", many_readers_follow},
     {"writer_was_idle", writer_was_idle},
+    {"leader_dies", leader_dies},
     {"batches_stream", batches_stream, prepare_slow_disks},
-    {"bulk_writers_stream", bulk_writers_stream},
     {"small_entries_are_unlimited", small_entries_are_unlimited},
     {"small_entries_are_limited", small_entries_are_limited, prepare_small_entries},
     {0},

@@ -26,7 +26,7 @@ static void nothing_happens(struct sim *sim)
     struct application *writer = latency_writer(sim);
     latency_begin(sim);
     latency_run(sim, MEASURE_NS);
-    latency_expect_ns(sim, "the writer's p50", histogram_percentile(&writer->latency, 50), 45 * US);
+    latency_expect_ns(sim, "the writer's p50", histogram_percentile(writer->latency, 50), 45 * US);
     latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 70 * US);
 }
 
@@ -64,7 +64,7 @@ static void follower_pauses_under_bulk(struct sim *sim)
                                                             .records_per_s = 8000});
     latency_begin(sim);
     pause_and_await(sim);
-    latency_expect_ns(sim, "the longest commit at 480 MB/s", writer->latency.max, 5 * MS);
+    latency_expect_ns(sim, "the longest commit at 480 MB/s", writer->latency->max, 5 * MS);
 }
 
 /* The retention leaves the three segments that a log needs. */
@@ -105,7 +105,7 @@ static void follower_returns_beside_a_quiet_writer(struct sim *sim)
     latency_restart(sim, follower);
     latency_expect_ns(sim, "the follower is back after",
                       latency_await_catch_up(sim, follower, CATCH_UP_NS), 300 * MS);
-    latency_expect_ns(sim, "the longest commit", writer->latency.max, 500 * US);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 500 * US);
 }
 
 static void prepare_slow_links(struct sim_swarm *swarm)
@@ -123,7 +123,7 @@ static void hang_and_measure(struct sim *sim, uint32_t follower)
     latency_pause(sim, follower, 1000 * MS);
     latency_run(sim, 100 * MS);
     latency_expect_min(sim, "records", writer->count, 500);
-    latency_expect_ns(sim, "the longest commit", writer->latency.max, 5 * MS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 5 * MS);
 }
 
 static void follower_hangs(struct sim *sim)
@@ -206,7 +206,7 @@ static void transfer_to_a_dead_node(struct sim *sim)
     latency_begin(sim);
     latency_kill(sim, target); /* It has just answered, and has the whole log. */
     transfer_to(sim, target, 2 * MEASURE_NS);
-    latency_expect_ns(sim, "the longest commit", writer->latency.max, TAIL_NS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, TAIL_NS);
 }
 
 static void transfer_to_a_lagging_node(struct sim *sim)
@@ -219,7 +219,7 @@ static void transfer_to_a_lagging_node(struct sim *sim)
     latency_begin(sim);
     transfer_to(sim, target, CATCH_UP_NS);
     latency_expect_min(sim, "the node leads in the end", latency_leader(sim) == target, 1);
-    latency_expect_ns(sim, "the longest commit, with the election", writer->latency.max, 700 * US);
+    latency_expect_ns(sim, "the longest commit, with the election", writer->latency->max, 700 * US);
 }
 
 /* The target receives each entry at once, and lacks only a few. */
@@ -232,7 +232,7 @@ static void transfer_to_a_slow_node(struct sim *sim)
     sim->swarm.hardware.write_ns[target] = 100 * MS;
     latency_begin(sim);
     transfer_to(sim, target, CATCH_UP_NS);
-    latency_expect_ns(sim, "the longest commit", writer->latency.max, TAIL_NS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, TAIL_NS);
 }
 
 static void stop_leader(struct sim *sim)
@@ -260,7 +260,7 @@ static void leader_stops(struct sim *sim)
         latency_restart(sim, leader);
         latency_run(sim, 50 * MS);
     }
-    latency_expect_ns(sim, "the quiet writer's longest commit", writer->latency.max, 2 * MS);
+    latency_expect_ns(sim, "the quiet writer's longest commit", writer->latency->max, 2 * MS);
 }
 
 static void leader_stops_beside_a_dead_node(struct sim *sim)
@@ -270,7 +270,7 @@ static void leader_stops_beside_a_dead_node(struct sim *sim)
     latency_kill(sim, latency_leader(sim) == 0 ? 1 : 0); /* It is the first among equals. */
     stop_leader(sim);
     latency_run(sim, 50 * MS);
-    latency_expect_ns(sim, "the longest commit", writer->latency.max, 2 * MS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 2 * MS);
 }
 
 static void prepare_five_nodes(struct sim_swarm *swarm)

@@ -6,7 +6,7 @@
 
 #include <sys/mman.h>
 
-#define MAPPINGS_MAX (1u + LIBRARY_READERS_MAX + LIBRARY_QUERIES_MAX)
+#define MAPPINGS_MAX (SIM_APPLICATIONS_MAX + LIBRARY_READERS_MAX + LIBRARY_QUERIES_MAX)
 
 static struct {
     const uint64_t *now_ns;
@@ -73,9 +73,10 @@ void process_mem_close(struct mem *mem)
 {
     const void *base = mem->base;
     real_mem_close(mem);
-    for (uint32_t slot = 0; slot < process.count; slot++) {
-        if (process.mappings[slot].base == base) {
-            unmap(slot);
+    for (uint32_t end = process.count; end > 0; end--) {
+        if (process.mappings[end - 1].base == base) {
+            unmap(end - 1);
+            return;
         }
     }
 }
