@@ -27,9 +27,9 @@
 #define LEVEL_TIME        4u /* Times in entries; clocks in votes and ACKs. */
 #define LEVEL_COMMITS     5u /* ACKs that request each new commit index. */
 #define LEVEL_BATCHES     5u /* Records that say whether their batch continues. */
-#define LEVEL_PIPELINE                                                                             \
-    6u /* More than UNCOMMITTED_CLIENT_FIRST_MAX uncommitted entries.                              \
-        */
+/* More than UNCOMMITTED_CLIENT_FIRST_MAX uncommitted entries. */
+#define LEVEL_PIPELINE 6u
+
 #define LEVEL_NEWEST 6u
 
 #endif

@@ -47,8 +47,8 @@
 /* The commit gate (engine/requests/gate.h), in entries. */
 #define UNCOMMITTED_MIN   2u /* So many small ones never wait. */
 #define UNCOMMITTED_USUAL 8u /* The depth until the gate has measured one. */
-#define UNCOMMITTED_SPARE                                                                          \
-    2u /* It leaves room for a trim, and for the entry that a transfer seals. */
+/* The gate leaves room for a trim, and for the entry that a transfer seals. */
+#define UNCOMMITTED_SPARE 2u
 
 #define EFFECTS_BATCH_MAX 64u /* Effects that a replica gets from one raft_drain(). */
 

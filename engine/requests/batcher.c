@@ -112,7 +112,9 @@ static struct pipeline pipeline_of(const struct batcher *batcher,
     return (struct pipeline){.count = uncommitted_count(context),
                              .bytes = context->log->end_position - context->commit_position,
                              .level = batcher->limits.level,
-                             .memory_bytes = context->log->ring_bytes};
+                             .memory_bytes = context->log->ring_bytes,
+                             .unwritten_bytes =
+                                 context->log->end_position - context->durable_position};
 }
 
 bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context *context)

@@ -19,10 +19,19 @@ void gate_reset(struct gate *gate)
     *gate = (struct gate){.depth_bytes = UNCOMMITTED_USUAL * ENTRY_BYTES_MAX};
 }
 
+/* A leader hands over when its disk lacks half of the log's memory. A deep pipeline alone must not
+ * cause that, so it leaves room for a usual one. */
+static bool disk_keeps_up(struct pipeline pipeline)
+{
+    const uint64_t usual_bytes = UNCOMMITTED_USUAL * ENTRY_BYTES_MAX;
+    return pipeline.bytes + ENTRY_BYTES_MAX <= usual_bytes ||
+           pipeline.unwritten_bytes + ENTRY_BYTES_MAX + usual_bytes <= pipeline.memory_bytes / 2;
+}
+
 /* Rule L2: a new leader needs memory for its no-op behind the entries that it inherits. */
 static bool has_room(const struct gate *gate, struct pipeline pipeline)
 {
-    return pipeline.bytes + ENTRY_BYTES_MAX <= gate->depth_bytes &&
+    return pipeline.bytes + ENTRY_BYTES_MAX <= gate->depth_bytes && disk_keeps_up(pipeline) &&
            pipeline.count + UNCOMMITTED_SPARE < uncommitted_client_max(pipeline.level) &&
            2 * (pipeline.bytes + ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= pipeline.memory_bytes;
 }
@@ -56,6 +65,7 @@ void gate_note_large(struct gate *gate, uint32_t bytes, struct pipeline ahead)
     entry->is_alone = ahead.count == 0;
     entry->flight_bytes = bytes + (entry->is_alone ? 0 : (uint32_t)ahead.bytes);
     ahead.count++;
+    ahead.unwritten_bytes += bytes;
     ahead.bytes = entry->flight_bytes;
     gate->was_full |= !has_room(gate, ahead);
 }

@@ -28,8 +28,9 @@ _Static_assert(GATE_TIMED_MAX >= UNCOMMITTED_CLIENT_MAX, "the gate times each cl
 struct pipeline {
     uint64_t count;
     uint64_t bytes;
-    uint32_t level;        /* The feature level in force. */
-    uint64_t memory_bytes; /* Of the log in memory. */
+    uint32_t level;           /* The feature level in force. */
+    uint64_t memory_bytes;    /* Of the log in memory. */
+    uint64_t unwritten_bytes; /* Of the entries that the leader's disk lacks, committed or not. */
 };
 
 struct gate_entry {
@@ -53,7 +54,7 @@ struct gate {
     struct gate_entry entries[GATE_TIMED_MAX];
 };
 
-/* How far a client entry may be above the commit index. Followers refuse one that is further. */
+/* How far a client entry may be above the commit index. */
 static inline uint32_t uncommitted_client_max(uint32_t level)
 {
     return level >= LEVEL_PIPELINE ? UNCOMMITTED_CLIENT_MAX : UNCOMMITTED_CLIENT_FIRST_MAX;

@@ -57,15 +57,6 @@ static bool submits_stall(struct replica *r)
     return r->context.now_ns < r->status->submit_stalled_ns;
 }
 
-/* Whether unwritten entries fill half of the log's memory. A deep pipeline nearly does that by
- * itself, so most of that half must be committed already. */
-static bool disk_lags(const struct replica *r)
-{
-    uint64_t durable_position = wal_durable(r->wal).position;
-    return r->log.end_position > durable_position + r->log.ring_bytes / 2 &&
-           r->context.commit_position > durable_position + r->log.ring_bytes / 8 * 3;
-}
-
 static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
 {
     if (!replicated_is_complete(&r->replicated)) {
@@ -122,7 +113,10 @@ void replica_watch_health(struct replica *r)
     oldest_ns = oldest_read_ns < oldest_ns ? oldest_read_ns : oldest_ns;
     uint64_t age_ns = stall_age_ns(&r->status->stall, r->context.now_ns, oldest_ns);
     bool stalled = submits_stall(r) || age_ns > r->config.disk_stall_ns;
-    stalled = stalled || (raft_is_leader(r->raft) && disk_lags(r));
+    if (raft_is_leader(r->raft)) {
+        uint64_t pending_bytes = r->log.end_position - wal_durable(r->wal).position;
+        stalled = stalled || pending_bytes > r->log.ring_bytes / 2;
+    }
     r->counters.disk_stalls += stalled && !r->status->stalled;
     r->status->stalled = stalled;
     bool has_outsiders = replica_is_alone_by_mistake(r);

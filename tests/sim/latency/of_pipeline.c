@@ -114,6 +114,15 @@ static void bulk_writers_stream(struct sim *sim)
     latency_expect_max(sim, "elections", latency_status(sim, 0).term - term, 0);
 }
 
+static void leader_has_the_slowest_disk(struct sim *sim)
+{
+    uint64_t term = latency_status(sim, 0).term;
+    set_disks(&sim->swarm, 25 * MS);
+    sim->swarm.hardware.write_ns[latency_leader(sim)] = 45 * MS;
+    expect_bulk_rate(sim, start_bulk(sim), 1000 * MS, 20);
+    latency_expect_max(sim, "elections", latency_status(sim, 0).term - term, 0);
+}
+
 /* Like a volume of a cloud. */
 static void prepare_narrow_disks(struct sim_swarm *swarm)
 {
@@ -132,5 +141,6 @@ const struct latency_event latency_events_of_pipeline[] = {
     {"zones_have_a_bulk_load", zones_have_a_bulk_load, prepare_far_zones},
     {"bulk_writers_stream", bulk_writers_stream},
     {"bulk_writers_fill_narrow_disks", bulk_writers_fill_narrow_disks, prepare_narrow_disks},
+    {"leader_has_the_slowest_disk", leader_has_the_slowest_disk},
     {0},
 };
