@@ -38,6 +38,10 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
         swap->silences = 0;
         swap->due_ns = now_ns;
     }
+    if (swap->is_urgent) {
+        backoff_stay_short(&swap->backoff, now_ns);
+        client_hurry(client);
+    }
     bool is_probe = now_ns < swap->due_ns;
     if (!is_probe && swap->silences == WRITER_TIMEOUTS_MAX) {
         swap->silences = 0;

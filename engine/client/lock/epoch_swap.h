@@ -22,6 +22,7 @@ struct epoch_swap {
     uint64_t owner;         /* Of the new epoch; not 0. */
     uint64_t due_ns;        /* When to send the request. */
     struct round_trip trip; /* That of the swap before. */
+    bool is_urgent;         /* A lease is running out, so the waits stay short. */
 
     uint64_t token;
     uint64_t first_sent_ns;

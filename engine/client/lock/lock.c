@@ -33,6 +33,7 @@ static void request(struct lock *lock, enum lock_step step, uint64_t due_ns)
         .owner = prng_next(&lock->prng) | 1,
         .due_ns = due_ns,
         .trip = swap->trip,
+        .is_urgent = lock->state == LOCK_HELD,
     };
     switch (step) {
     case LOCK_STEP_READ_LOCK:

@@ -282,6 +282,9 @@ void client_note_probe(struct client *client, struct probes *probes, uint64_t no
 /* The client's own questions slow down with this pace, which is that of its writer. */
 void client_follow_pace(struct client *client, const struct pace *pace);
 
+/* The next search for a leader comes after the usual wait. */
+void client_hurry(struct client *client);
+
 /* The probes for a frame that is sent now. There are none while the searches for a leader have
  * slowed down, because a lost frame is then not the likely reason for silence. */
 struct probes client_begin_probes(const struct client *client, uint64_t now_ns);

@@ -213,6 +213,25 @@ static void leader_dies(struct sim *sim)
                       waited_ns / FAILOVERS / FAILOVER_WRITERS, 20 * MS);
 }
 
+/* The nodes return shortly before the lease ends, and losing the lock is a violation. */
+static void lock_outlasts_an_outage(struct sim *sim)
+{
+    struct application *holder = application_start(
+        sim, &(struct application_config){.kind = APPLICATION_LOCK, .lease_ns = 8000 * MS});
+    latency_run(sim, 100 * MS);
+    for (uint32_t round = 0; round < 5; round++) {
+        for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+            latency_kill(sim, i);
+        }
+        latency_run(sim, (uint64_t)thole_lock_left_ms(holder->client) * MS - 600 * MS);
+        for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+            latency_restart(sim, i);
+        }
+        latency_run(sim, 1000 * MS);
+    }
+    latency_expect_min(sim, "the lock with a lease of 8 s is kept", holder->holds_lock, 1);
+}
+
 /* The disks are the limit, so the leader always holds requests. */
 static void prepare_slow_disks(struct sim_swarm *swarm)
 {
@@ -313,6 +332,7 @@ const struct latency_event latency_events_of_clients[] = {
     {"many_readers_follow", many_readers_follow},
     {"writer_was_idle", writer_was_idle},
     {"leader_dies", leader_dies},
+    {"lock_outlasts_an_outage", lock_outlasts_an_outage},
     {"batches_stream", batches_stream, prepare_slow_disks},
     {"small_entries_are_unlimited", small_entries_are_unlimited},
     {"small_entries_are_limited", small_entries_are_limited, prepare_small_entries},
