@@ -11,6 +11,18 @@
 #define SHORT_TURNS    20u         /* A holder releases the lock in one of so many turns. */
 #define LONG_TURNS     1000u
 
+/* A contender must watch a dead holder for a whole lease. It cannot if each pause of a node ends
+ * its attempt, and quotas outlast the faults. */
+static uint64_t timeout_ns(const struct sim *sim, const struct sim_program *program)
+{
+    uint64_t least_ns = program->writing.timeout_ns;
+    for (uint32_t i = 0; sim->calm && i < sim->swarm.node_count; i++) {
+        uint64_t period_ns = sim->swarm.quotas[i].period_ns;
+        least_ns = 2 * period_ns > least_ns ? 2 * period_ns : least_ns;
+    }
+    return least_ns;
+}
+
 void locking_start(struct sim *sim, struct sim_program *program)
 {
     struct sim_locking *locking = &program->locking;
@@ -51,7 +63,7 @@ static void acquire(struct sim *sim, struct sim_program *program)
         .client = program->client,
         .writer = program->writing.writer,
         .lease_ns = program->locking.lease_ns,
-        .timeout_ns = program->writing.timeout_ns,
+        .timeout_ns = timeout_ns(sim, program),
         .seed = prng_next(&sim->random_client),
     };
     lock_acquire(&program->locking.lock, &config, "sim", sim->now_ns);

@@ -379,8 +379,10 @@ find_error(struct sim *sim, const struct sim_commands *commands, const struct si
         ask->target.timeout_ns + SIM_POLL_AGAIN_NS) {
         return "outlasts its timeout";
     }
+    uint64_t wait_ns = (sim->now_ns - request->page_ns) / 2; /* The backoff stays below that. */
+    wait_ns = wait_ns < 3ull * ASK_RESEND_NS ? ASK_RESEND_NS : wait_ns;
     if (!request->kind->finds_leader &&
-        commands_awake_ns(sim, commands, request->sent_ns) > ASK_RESEND_NS + SIM_POLL_AGAIN_NS) {
+        commands_awake_ns(sim, commands, request->sent_ns) > wait_ns + SIM_POLL_AGAIN_NS) {
         return "is not repeated";
     }
     if (ask->state == ASK_PENDING || commands->stray_heard_ns >= request->begun_ns) {
