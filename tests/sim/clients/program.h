@@ -91,15 +91,21 @@ struct sim_lock_holder {
     uint64_t until_ns; /* The end of its lease; 0: it has released the lock. */
 };
 
+struct sim_moment {
+    uint64_t at_ns;
+    uint32_t rounds;
+};
+
 /* program_identity.c: what the client can know of the nodes. */
 struct sim_knowledge {
     uint32_t first_incarnation; /* Earlier ones are of other processes. */
     raft_set listed;            /* By its file. */
     raft_set answered;          /* At any time. */
-    uint64_t member_heard_ns;   /* When a member last named its log, or the client started. */
     uint64_t asked_ns;
-    uint32_t silent_rounds; /* How often it has asked since. */
-    uint64_t heard_members; /* Bit = number. */
+    uint32_t rounds; /* How often it has asked. */
+    struct sim_moment started;
+    struct sim_moment heard[SIM_NODES_MAX]; /* When each member last named its log. */
+    uint64_t heard_members;                 /* Bit = number. */
     uint64_t
         knows_later_voters; /* Nodes (bit = number) whose last report outdates the stray node. */
     bool has_stray_claim;   /* The last report under that node's id was its own. */

@@ -19,7 +19,7 @@ void identity_start(struct sim *sim, struct sim_program *program, struct client_
     struct sim_knowledge *knowledge = &program->knowledge;
     const struct sim_stray_node *stray = &sim->stray;
     *knowledge = (struct sim_knowledge){.first_incarnation = sim->ledger.incarnation_count,
-                                        .member_heard_ns = program_now_ns(sim, program)};
+                                        .started.at_ns = program_now_ns(sim, program)};
     knowledge->uses_test_bed = stray->state == SIM_STRAY_RUNS && stray->kind == SIM_TEST_BED &&
                                !sim->calm && prng_below(&sim->random_mode, 2) == 0;
     sim->totals->covers.test_bed_clients += knowledge->uses_test_bed;
@@ -39,8 +39,8 @@ note_member(struct sim *sim, struct sim_program *program, const struct wire_fram
     uint32_t number = frame->header.from - 1u;
     if (reply->count > 0 && reply->bootstrapped && !reply->empty && members_include(sim, number) &&
         frame->header.from_store == sim->nodes[number].store && number != sim->stray.number) {
-        knowledge->member_heard_ns = program_now_ns(sim, program);
-        knowledge->silent_rounds = 0;
+        knowledge->heard[number] =
+            (struct sim_moment){program_now_ns(sim, program), knowledge->rounds};
         knowledge->heard_members |= 1ull << number;
     } else if (reply->count == 0 || reply->empty) {
         knowledge->heard_members &= ~(1ull << number); /* It has lost its log since. */
@@ -125,7 +125,7 @@ void identity_sent(struct sim *sim,
     if (kind == WIRE_MEMBERS && !is_to_stray &&
         knowledge->asked_ns != program_now_ns(sim, program)) {
         knowledge->asked_ns = program_now_ns(sim, program);
-        knowledge->silent_rounds++;
+        knowledge->rounds++;
     }
     if (is_to_stray && (kind == WIRE_OPEN || kind == WIRE_REQUEST) && !knowledge->is_misled &&
         knows_stray_is_outdated(knowledge)) {
@@ -140,8 +140,13 @@ static const char *find_objection(const struct sim *sim, const struct sim_progra
     const struct sim_knowledge *knowledge = &program->knowledge;
     bool is_first = client_log_number(program->client) == 1;
     bool is_majority = __builtin_popcountll(knowledge->listed) == 1;
-    bool has_waited = knowledge->silent_rounds >= SILENT_ROUNDS &&
-                      program_now_ns(sim, program) - knowledge->member_heard_ns >= SILENT_NS;
+    struct sim_moment last = knowledge->started;
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+        bool counts = (knowledge->heard_members >> i & 1) != 0;
+        last = counts && knowledge->heard[i].at_ns > last.at_ns ? knowledge->heard[i] : last;
+    }
+    bool has_waited = knowledge->rounds - last.rounds >= SILENT_ROUNDS &&
+                      program_now_ns(sim, program) - last.at_ns >= SILENT_NS;
     if (!is_first && !is_majority) {
         return "that is no majority of its file";
     }
