@@ -184,6 +184,20 @@ static void send_committed(struct replica *r,
     }
 }
 
+/* Damage may hide this node's later configurations. A former only voter on an old disk would take
+ * what is left for a report that nothing has changed, and would lead this node. */
+static bool would_mislead(const struct replica *r,
+                          const struct member_list *list,
+                          const struct wire_frame *frame,
+                          struct nic_address from)
+{
+    static const struct raft_configuration none;
+    const struct raft_configuration *members = list != NULL ? list->members : &none;
+    return !r->opened && members->index < r->members->kept.index &&
+           set_count(members->voters | members->outgoing) <= 1 &&
+           is_from_node(r, members, frame->header.from_store, from);
+}
+
 void replica_answer_members(struct replica *r,
                             const struct wire_frame *frame,
                             struct nic_address from)
@@ -198,6 +212,9 @@ void replica_answer_members(struct replica *r,
     }
     struct member_list list;
     bool has_list = !replica_is_superseded(r) && find_list(r, &list);
+    if (would_mislead(r, has_list ? &list : NULL, frame, from)) {
+        return;
+    }
     send_list(r, frame, from, has_list ? &list : NULL);
     if (has_list && r->begun) {
         send_committed(r, frame, from, &list);

@@ -124,6 +124,35 @@ static void learner_that_reports_later_committed_members_is_never_led(void **sta
     assert_int_equal(traffic.append_count, 0);
 }
 
+/* Overwrite the first page of an entry on node 2's disk. */
+static void damage_second(struct world *w, uint64_t index)
+{
+    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    const struct entry_header *header = entry_header_of(page);
+    struct disk_io io = {.op = DISK_READ, .buffer = page, .bytes = PAGE_BYTES};
+    struct disk_done done;
+    assert_int_equal(w->inner[1]->in_flight, 0);
+    do {
+        io.offset += PAGE_BYTES;
+        assert_int_equal(disk_submit(w->inner[1], &io, 1), 1);
+        assert_int_equal(disk_poll(w->inner[1], &done, 1), 1);
+    } while (header->cluster != WORLD_CLUSTER || header->index != index);
+    page[ENTRY_BODY_OFFSET] ^= 1;
+    io.op = DISK_WRITE;
+    assert_int_equal(disk_submit(w->inner[1], &io, 1), 1);
+    assert_int_equal(disk_poll(w->inner[1], &done, 1), 1);
+}
+
+static void learner_whose_damage_hides_later_members_is_not_led(void **state)
+{
+    struct world *w = *state;
+    uint64_t first_later_index = world_commit_index(w, 0) + 1;
+    exchange_roles(w, WORLD_FIRST_STORE);
+    damage_second(w, first_later_index);
+    start_on_the_old_disk(w, UINT32_MAX);
+    assert_int_equal(traffic.append_count, 0);
+}
+
 /* The disk lacks only a write that had not completed, as after a power cut. */
 static void learner_is_led_again_after_a_crash_has_taken_its_promotion(void **state)
 {
@@ -147,6 +176,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(learner_that_reports_later_committed_members_is_never_led,
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_is_led_again_after_a_crash_has_taken_its_promotion,
+                                        open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(learner_whose_damage_hides_later_members_is_not_led,
                                         open_with_a_learner, close_world),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
