@@ -14,7 +14,7 @@
 #define FLOOD_FRAMES 2000u /* Several buffers. */
 #define NODE_KIND    17u
 
-enum sender { CLIENT, OTHER_CLIENT, NODE, NAMELESS_NODE, STRANGER, SENDERS };
+enum sender { CLIENT, OTHER_CLIENT, NODE, NAMELESS_NODE, UNKNOWN_SENDER, SENDERS };
 
 struct test_frame {
     uint8_t magic[4];
@@ -96,7 +96,7 @@ static int tear_down(void **state)
 static void send_from(enum sender sender, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        const struct test_frame frame = {.magic = {sender != STRANGER, 2, 3, 4},
+        const struct test_frame frame = {.magic = {sender != UNKNOWN_SENDER, 2, 3, 4},
                                          .node = sender == NODE,
                                          .kind = sender == NAMELESS_NODE ? NODE_KIND : 0,
                                          .sender = (uint16_t)sender,
@@ -168,7 +168,7 @@ static void lost_frames_of_clients_count_apart_from_unwanted_ones(void **state)
     (void)state;
     overload();
     drain();
-    send_from(STRANGER, 5);
+    send_from(UNKNOWN_SENDER, 5);
     send_from(NODE, 1);
     send_from(CLIENT, 1);
     struct pollfd second = {.fd = nic_socket_facts(rig.port).clients_fd, .events = POLLIN};
