@@ -574,6 +574,12 @@ const struct raft_configuration *raft_configuration(const struct raft *r)
     return &r->configuration;
 }
 
+uint64_t raft_peer_incarnation(const struct raft *r, uint8_t peer)
+{
+    ASSERT(peer <= NODE_ID_MAX);
+    return r->peers[peer].incarnation;
+}
+
 struct raft_replication raft_replication(const struct raft *r, uint8_t peer)
 {
     const struct peer *p = &r->peers[peer];

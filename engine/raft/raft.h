@@ -435,6 +435,9 @@ struct raft_replication {
 };
 struct raft_replication raft_replication(const struct raft *r, uint8_t peer);
 
+/* The incarnation of a peer whose messages count; 0: the next one that is heard. */
+uint64_t raft_peer_incarnation(const struct raft *r, uint8_t peer);
+
 /* The newest token of this node's requests, and the members that have answered a later APPEND. */
 uint64_t raft_token(const struct raft *r);
 raft_set raft_heard_after(const struct raft *r, uint64_t token);

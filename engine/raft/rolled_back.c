@@ -56,6 +56,19 @@ static void rolled_back_set_threshold(struct raft *r, uint64_t commit_index)
     r->dirty = true;
 }
 
+/* Replace the known report. A readmitted node counts its incarnations on from its old disk, so they
+ * may be lower than the one that this node has heard. */
+static void rolled_back_set_report(struct raft *r, raft_set nodes, uint64_t term, uint64_t token)
+{
+    for (raft_set rest = r->rolled_back & ~nodes; UNLIKELY(rest != 0); rest &= rest - 1) {
+        r->peers[set_first(rest)].incarnation = 0;
+    }
+    r->rolled_back = nodes;
+    r->readmitting = 0;
+    r->rolled_back_term = term;
+    r->rolled_back_token = token;
+}
+
 /* A follower adopts the leader's report. It may name this node. */
 void rolled_back_adopt_report(struct raft *r, const struct raft_message *m)
 {
@@ -63,10 +76,8 @@ void rolled_back_adopt_report(struct raft *r, const struct raft_message *m)
 
     ASSERT(r->role == RAFT_FOLLOWER);
     ASSERT(m->term == r->state.term);
-    r->rolled_back = m->append.rolled_back;
-    r->readmitting = 0;
-    r->rolled_back_term = m->term;
-    r->rolled_back_token = m->token;
+    rolled_back_set_report(r, m->append.rolled_back, m->term, m->token);
+    r->peers[m->from].incarnation = m->from_incarnation; /* The leader may be readmitted itself. */
     if (is_rolled_back(r, r->config.self) && !known) {
         rolled_back_set_threshold(r, m->append.commit_index);
     }
@@ -83,10 +94,7 @@ void rolled_back_on_vote_reply(struct raft *r, const struct raft_message *m)
         (term == r->rolled_back_term && token <= r->rolled_back_token)) {
         return;
     }
-    r->rolled_back = m->vote_reply.rolled_back & ~set_of(r->config.self);
-    r->readmitting = 0;
-    r->rolled_back_term = term;
-    r->rolled_back_token = token;
+    rolled_back_set_report(r, m->vote_reply.rolled_back & ~set_of(r->config.self), term, token);
 }
 
 /* Add the newest report that this node knows, which may be its own as a leader. */

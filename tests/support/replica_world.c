@@ -192,14 +192,25 @@ world_open_scrub(uint32_t frame_bytes_max, uint64_t scrub_bytes_per_s, uint64_t 
     return w;
 }
 
+static void node_kill(struct world *w, uint32_t node)
+{
+    struct disk_done done;
+    while (disk_poll(w->inner[node], &done, 1) > 0) {
+    }
+    mem_close(&w->mems[node]);
+}
+
 static void world_end(struct world *w)
 {
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        struct disk_done done;
-        while (disk_poll(w->inner[i], &done, 1) > 0) {
-        }
-        mem_close(&w->mems[i]);
+        node_kill(w, i);
     }
+}
+
+void world_restart_one(struct world *w, uint32_t node)
+{
+    node_kill(w, node);
+    replica_begin(w, node, 0);
 }
 
 void world_restart_wiped(struct world *w, uint32_t node)

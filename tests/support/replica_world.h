@@ -113,6 +113,9 @@ void world_restart_each(struct world *w, const uint64_t retention_bytes[WORLD_NO
 /* The same, but `node` gets an empty log with another store id. */
 void world_restart_wiped(struct world *w, uint32_t node);
 
+/* Kill one node, and start it again from its disk without a retention. */
+void world_restart_one(struct world *w, uint32_t node);
+
 void world_close(struct world *w);
 
 /* Advance the time by `step_ns` and poll every node once, `iterations` times. */

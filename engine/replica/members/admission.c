@@ -93,6 +93,15 @@ bool replica_drops(struct replica *r, const struct wire_header *header, struct n
     return false;
 }
 
+/* Incarnations rise within a store, and a log that was formatted anew starts again. Only the core
+ * can tell a peer that has rolled back from a late frame. */
+static bool replaces_incarnation(const struct replica *r, const struct wire_header *header)
+{
+    return header->from_store != r->members->peer_stores[header->from] ||
+           header->from_incarnation > r->members->peer_incarnations[header->from] ||
+           header->from_incarnation == raft_peer_incarnation(r->raft, header->from);
+}
+
 enum sender
 replica_note_sender(struct replica *r, const struct wire_header *header, struct nic_address from)
 {
@@ -112,9 +121,8 @@ replica_note_sender(struct replica *r, const struct wire_header *header, struct 
         replica_note_outsider(r, sender.id);
         return SENDER_OUTSIDER;
     }
-    /* Incarnations only rise within a store. A log that was formatted anew starts again. */
-    if (members->peer_stores[sender.id] != sender.store ||
-        header->from_incarnation > members->peer_incarnations[sender.id]) {
+    if (UNLIKELY(header->from_incarnation != members->peer_incarnations[sender.id]) &&
+        replaces_incarnation(r, header)) {
         members->peer_incarnations[sender.id] = header->from_incarnation;
     }
     members->peer_stores[sender.id] = sender.store;

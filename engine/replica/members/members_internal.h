@@ -123,7 +123,7 @@ struct members_state {
     raft_set addressed;     /* The members whose replicated addresses are in `addresses`. */
     bool started_elsewhere; /* This node's log had another address for it than its file. */
     uint64_t peer_stores[NODE_ID_MAX + 1];       /* In the last frame of each node that is known. */
-    uint64_t peer_incarnations[NODE_ID_MAX + 1]; /* The highest seen of that store. */
+    uint64_t peer_incarnations[NODE_ID_MAX + 1]; /* The current one of that store. */
     raft_set other_stores;                       /* See replica_other_stores(). */
     struct elsewhere elsewhere;
     struct kept_members kept; /* See replica_kept_members(). */

@@ -414,10 +414,32 @@ static void new_leader_waits_for_a_restart_that_it_sees(void **state)
     assert_int_equal(raft_rolled_back(core.raft), 0);
 }
 
+static bool answers_pre_vote_of_node_3(uint64_t incarnation)
+{
+    struct raft_message request = core_vote_request(3, raft_term(core.raft) + 1, id(2, 3));
+    request.kind = RAFT_PRE_VOTE;
+    reply_as(incarnation, request);
+    core_settle();
+    return core_sent(RAFT_PRE_VOTE_REPLY, 3) != NULL;
+}
+
+/* The copy of its disk is several starts old. */
+static void follower_hears_a_readmitted_node_in_an_older_incarnation(void **state)
+{
+    (void)state;
+    assert_true(answers_pre_vote_of_node_3(7));
+    receive_report(1, 0);
+    assert_false(answers_pre_vote_of_node_3(3));
+    receive_report(2, set_of(3));
+    receive_report(3, 0);
+    assert_true(answers_pre_vote_of_node_3(4));
+}
+
 /* Node 2 knows that node 3 was readmitted, and node 1 does not. */
 static void newer_report_readmits_the_vote_of_a_node(void **state)
 {
     (void)state;
+    assert_true(answers_pre_vote_of_node_3(7));
     receive_report(1, set_of(3));
     core_pre_campaign();
     struct raft_message no = core_reply(core_sent(RAFT_PRE_VOTE, 2), false);
@@ -503,6 +525,7 @@ int main(void)
         CORE_TEST(follower_adopts_the_readmission_of_a_node, core_three_nodes),
         CORE_TEST(candidate_adopts_the_newest_report_of_its_voters, core_three_nodes),
         CORE_TEST(new_leader_waits_for_a_restart_that_it_sees, core_three_nodes),
+        CORE_TEST(follower_hears_a_readmitted_node_in_an_older_incarnation, core_three_nodes),
         CORE_TEST(newer_report_readmits_the_vote_of_a_node, core_three_nodes),
         CORE_TEST(peer_may_report_the_loss_of_an_entry_that_was_trimmed_since, core_three_nodes),
         CORE_TEST(peer_may_report_the_loss_of_an_entry_that_it_acknowledged_after_a_trim,

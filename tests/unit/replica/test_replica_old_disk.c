@@ -1,5 +1,7 @@
-/* test_replica_old_disk.c: node 1 starts on a disk from the time when it was the only voter, and
- * node 2 its learner. It must not replicate to a node 2 that has followed later leaders. */
+/* test_replica_old_disk.c: node 1 starts on an older copy of its disk.
+ *
+ * In most cases the copy is from the time when node 1 was the only voter, and node 2 its learner.
+ * Node 1 must not replicate to a node 2 that has followed later leaders. */
 #include "engine/raft/quorum.h"
 #include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
@@ -165,9 +167,46 @@ static void learner_is_led_again_after_a_crash_has_taken_its_promotion(void **st
     assert_int_equal(world_commit_index(w, 1), world_commit_index(w, 0));
 }
 
+static void restart_first(struct world *w)
+{
+    world_restart_one(w, 0);
+    world_run_by(w, 500, WORLD_MS);
+}
+
+/* The node must still lead a second later, so its followers must acknowledge to it. */
+static void transfer_to(struct world *w, uint8_t id)
+{
+    world_begin_transfer(w, world_wait_leader(w), id);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_int_equal(world_leader(w), id - 1);
+}
+
+static void readmitted_node_leads_although_its_peers_heard_later_incarnations(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_MAX, 0);
+    transfer_to(w, 2);
+    copy_disk(w, DISK_READ);
+    for (uint32_t i = 0; i < 4; i++) {
+        restart_first(w);
+    }
+    transfer_to(w, 1); /* Both peers hear this incarnation. */
+    transfer_to(w, 2);
+    copy_disk(w, DISK_WRITE);
+    restart_first(w);
+    assert_int_equal(raft_rolled_back(replica_raft(w->replica[2])), set_of(1));
+    restart_first(w);
+    transfer_to(w, 3); /* In the term of its vote threshold, node 1 is no target of a transfer. */
+    transfer_to(w, 1);
+    assert_int_equal(fill(w, 1), 1);
+    check_in_step(w);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(readmitted_node_leads_although_its_peers_heard_later_incarnations),
         cmocka_unit_test_setup_teardown(
             old_disk_gets_its_proof_from_a_configuration_without_its_store, open_with_a_learner,
             close_world),
