@@ -42,7 +42,9 @@ int disk_transfer(struct disk *disk, const struct disk_io *io)
     struct disk_done done;
     uint64_t waited_ns = 0;
     while (disk_poll(disk, &done, 1) == 0) {
-        if (waited_ns >= DISK_DEAD_NS) {
+        if (waited_ns >= DISK_DEAD_NS && disk->is_patient) {
+            atomic_store(&disk->is_overdue, true);
+        } else if (waited_ns >= DISK_DEAD_NS) {
             disk->hangs = true;
             return -ETIMEDOUT;
         }
@@ -51,6 +53,7 @@ int disk_transfer(struct disk *disk, const struct disk_io *io)
         }
         waited_ns += transfer_wait(disk);
     }
+    atomic_store_explicit(&disk->is_overdue, false, memory_order_relaxed);
     ASSERT(done.cookie == io->cookie);
     ASSERT(done.result <= 0);
     ASSERT(disk->in_flight == 0);

@@ -55,7 +55,9 @@ struct disk {
     bool posix;         /* It does without io_uring (storage/disks/disk_posix.h). */
     /* disk_transfer() waited DISK_DEAD_NS in vain. The disk gets no more requests. */
     bool hangs;
-    _Atomic bool cancelled;           /* By disk_cancel(). */
+    bool is_patient;         /* Its owner waits for a request however long that takes, ... */
+    _Atomic bool is_overdue; /* ... and has now waited for more than DISK_DEAD_NS. */
+    _Atomic bool cancelled;  /* By disk_cancel(). */
     _Atomic uint64_t transfer_bytes;  /* Read and written by disk_transfer() so far. */
     uint64_t written_bytes;           /* Of all writes that were submitted. */
     uint64_t submit_ns;               /* Time spent in submits that can block. */
@@ -139,8 +141,8 @@ static inline bool disk_close_unless_busy(struct disk *disk)
 /* Submit one request and wait for it; for start-up, repair and tools. Nothing else may be in
  * flight.
  *
- * Returns 0 or -errno. After DISK_DEAD_NS the disk `hangs`, and this and every later call returns
- * -ETIMEDOUT. After disk_cancel() it is -ECANCELED.
+ * Returns 0 or -errno. After DISK_DEAD_NS a disk that is not patient `hangs`, and this and every
+ * later call returns -ETIMEDOUT. After disk_cancel() it is -ECANCELED.
  */
 MUST_USE int disk_transfer(struct disk *disk, const struct disk_io *io);
 

@@ -57,6 +57,10 @@ void node_disk_print(const struct node *node, FILE *out);
  * stays open, because the kernel uses its buffers. */
 void node_disk_close(struct node *node);
 
+/* On the loop's thread, after the replica has failed. If a request is only late, and the process
+ * has other groups, wait for it until the process ends. Returns whether a request has ended. */
+MUST_USE bool node_disk_await(struct node *node);
+
 /* node_report.c, on the poll loop's thread */
 
 /* The replica was opened: print what differs from the configuration, and whether its log needs a

@@ -252,6 +252,7 @@ int node_create(struct node *node,
 static void open_loop(struct node *node)
 {
     node->opened_disk = node->disk;
+    node->disk->is_patient = node->loop_count > 1; /* Otherwise its service restarts the process. */
     struct poll_loop_set set = {
         .task_count = 1,
         .tasks = {{

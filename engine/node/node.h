@@ -93,6 +93,7 @@ struct node {
     struct node_opening opening;
     struct disk_watch disk_watch;
     bool is_stuck;          /* A submit has blocked the loop's thread for DISK_DEAD_NS. */
+    bool awaits_disk;       /* It is in NODE_STOPPED only until a late request ends. */
     struct node_cause stop; /* Why it is in NODE_STOPPED. Only for the main thread. */
     struct peer_hosts peer_hosts;
     char address_texts[NODES_MAX][MEMBER_ADDRESS_BYTES]; /* For struct replica_node. */
@@ -128,7 +129,7 @@ enum node_state {
     NODE_REPAIRING, /* The log is damaged: it serves when its peers have sent the missing entries.
                      */
     NODE_SERVING,
-    NODE_STOPPED, /* Its disk has failed. A group that has not run yet may still begin. */
+    NODE_STOPPED, /* Its disk has failed, is late, or has no log. Only a failure is final. */
 };
 
 enum node_state node_state(const struct node *node);

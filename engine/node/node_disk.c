@@ -14,6 +14,7 @@
 
 #define CLOSE_NAPS_MAX 2000u /* From when the process ends. */
 #define CLOSE_NAP_NS   1000000u
+#define AWAIT_NAP_NS   10000000u
 
 uint64_t node_disk_memory_bytes(const struct node_config *config)
 {
@@ -100,6 +101,22 @@ void node_disk_print(const struct node *node, FILE *out)
     if (node->config.cluster->durability == CONFIG_DSYNC) {
         fprintf(out, "disk %s: %s\n", node->config.log_path, disk_device_text(&node->device, text));
     }
+}
+
+bool node_disk_await(struct node *node)
+{
+    if (!node->disk->is_patient || !replica_awaits_disk(node->replica)) {
+        return false;
+    }
+    atomic_store(&node->disk->is_overdue, true);
+    while (!atomic_load(&node->shared->is_ending)) {
+        if (replica_try_resume(node->replica)) {
+            atomic_store(&node->disk->is_overdue, false);
+            return true;
+        }
+        clock_sleep_ns(AWAIT_NAP_NS);
+    }
+    return false;
 }
 
 void node_disk_close(struct node *node)

@@ -372,7 +372,7 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
     if (UNLIKELY(status.vote_threshold.index != 0) && !node->has_threshold) {
         report_rolled_back(node, &status);
     }
-    if (UNLIKELY(status.failed != 0)) {
+    if (UNLIKELY(status.failed != 0) && !node_disk_await(node)) {
         node_report_failure(node, status.failed, replica_fault(node->replica));
     }
     raft_set before = atomic_load_explicit(&node->low_mtu_peers, memory_order_relaxed);

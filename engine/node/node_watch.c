@@ -3,7 +3,8 @@
  *
  * Invariant: in a process with several groups the main thread makes no system call on a group's
  * disk, because any such call may never return. A group runs at most once: after a failed write
- * only a recovery can tell what the log contains.
+ * only a recovery can tell what the log contains. A late request has not failed, so its group
+ * counts as stopped only while it waits.
  */
 #define _GNU_SOURCE /* pthread_setname_np() */
 #include "engine/node/internal.h"
@@ -93,10 +94,18 @@ static void watch_loop(struct node *node)
 {
     int failure = atomic_load_explicit(&node->failure, memory_order_acquire);
     node->is_stuck = disk_is_stuck(node->opened_disk, &node->disk_watch, clock_now_ns());
-    if (node->stop.result == 0 && (failure != 0 || node->is_stuck)) {
-        node->stop = failure != 0 ? (struct node_cause){failure, node->fault}
-                                  : (struct node_cause){.result = -ETIMEDOUT};
+    /* A process that ends because of a late request must exit with that cause. */
+    bool may_go_on = node->awaits_disk && !atomic_load(&node->shared->is_ending);
+    if (node->stop.result != 0 && !may_go_on) {
+        return;
+    }
+    node->awaits_disk =
+        failure == 0 && (node->is_stuck || atomic_load(&node->opened_disk->is_overdue));
+    if (failure != 0) {
+        node->stop = (struct node_cause){failure, node->fault};
         node_leave(node);
+    } else {
+        node->stop = (struct node_cause){.result = node->awaits_disk ? -ETIMEDOUT : 0};
     }
 }
 

@@ -17,6 +17,8 @@
  */
 #include "engine/replica/internal.h"
 
+#include <errno.h>
+
 struct loop_state {
     uint64_t short_until_ns; /* From then on iterations are full ones; 0: already now. */
     uint64_t deadline_ns;    /* replica_deadline_ns(), unless short_until_ns is 0. */
@@ -281,6 +283,22 @@ void replica_note_unopened(struct replica *r, uint8_t node, uint64_t store)
         require_full_iteration(r);
         replica_bootstrap_without(r, (struct raft_member){node, store});
     }
+}
+
+bool replica_awaits_disk(const struct replica *r)
+{
+    return r->failed == -ETIMEDOUT && r->opened && wal_failed(r->wal) == 0;
+}
+
+bool replica_try_resume(struct replica *r)
+{
+    ASSERT(replica_awaits_disk(r));
+    if (replica_poll_disk(r) == 0 && wal_failed(r->wal) == 0) {
+        return false;
+    }
+    r->failed = wal_failed(r->wal);
+    require_full_iteration(r);
+    return true;
 }
 
 void replica_hold_trim(struct replica *r, uint64_t position)

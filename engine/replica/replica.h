@@ -195,6 +195,13 @@ void replica_note_unopened(struct replica *replica, uint8_t node, uint64_t store
 /* The reason why replica_status.failed is not 0; NULL: no more than that errno is known. */
 const struct fault *replica_fault(const struct replica *replica);
 
+/* Whether the replica has failed only because a request to its disk is late. */
+bool replica_awaits_disk(const struct replica *replica);
+
+/* Poll only the disk of such a replica. Returns whether a request has ended. If it has succeeded,
+ * the replica goes on as after a pause of its process. */
+MUST_USE bool replica_try_resume(struct replica *replica);
+
 /* When replica_poll() must be called even if nothing arrives. */
 uint64_t replica_deadline_ns(const struct replica *replica);
 

@@ -160,7 +160,8 @@ static void note_stopped_group(struct health *health, const struct health_nodes 
     if (stopped != 0) {
         health_add(health, FINDING_group_stopped,
                    "this group has stopped on %s: its disk has failed, hangs, or holds no usable "
-                   "log. See the node's messages, repair or replace the disk, and restart the node",
+                   "log. See the node's messages. It goes on when a late disk answers. Otherwise "
+                   "repair or replace the disk, and restart the node",
                    health_name_nodes(stopped, names));
     }
 }

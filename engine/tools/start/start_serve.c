@@ -150,8 +150,9 @@ static void report_stop(const struct node *node, struct progress *progress)
         (void)command_fail(&fault);
         fprintf(node->out, "STOPPED: node %u goes on with its other groups. %s\n",
                 node->config.self->id,
-                node->stop.result == -ENOENT
-                    ? "This one begins when its log is there"
+                node->stop.result == -ENOENT ? "This one begins when its log is there"
+                : node->awaits_disk
+                    ? "This one goes on when its disk answers"
                     : "Repair or replace the disk of this one, and restart the node");
     }
     progress->stop_result = node->stop.result;

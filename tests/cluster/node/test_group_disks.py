@@ -100,8 +100,39 @@ class Serving(Disks):
         self.assertEqual(thole("read", "-c", made.group(0).path, "--node", "1",
                                "--linearizable").stdout, "a\na\n")
 
+    def test_a_group_goes_on_when_late_writes_succeed_on_all_nodes(self) -> None:
+        made = self.formatted(3)
+        disks = [slow_disk(node, 0) for node in made.nodes]
+        made.start()
+        made.wait_healthy()
+        for disk in disks:
+            disk.set(FOREVER_S)
+        self.append(made, 0, code=4)
+        for node in made.nodes:
+            wait_said(node, "group 0: STOPPED")
+        for disk in disks:
+            disk.set(0)
+        self.append(made, 0)
+        self.assert_exit(thole("check", "-c", made.path, "--wait", "60s"), 0)
+
+    def test_a_group_goes_on_when_a_blocked_submit_returns(self) -> None:
+        made = self.formatted()
+        self.block_a_submit(made)
+        for name in os.listdir(self.folder):
+            os.remove(self.path(name))
+        made[1].pause()  # That interrupts the held call, and the kernel repeats it.
+        made[1].resume()
+        self.append(made, 0)
+        self.assert_exit(thole("check", "-c", made.path, "--wait", "60s"), 0)
+
     def test_a_signal_ends_a_node_whose_loop_never_returns_from_a_submit(self) -> None:
         made = self.formatted()
+        self.block_a_submit(made)
+        self.append(made, 1)
+        self.assertEqual(made[1].stop(), 0, made[1].said())
+        self.assertIn("group 1: port counted", made[1].said())
+
+    def block_a_submit(self, made: Cluster) -> None:
         made[1].place = forbidden(f"HOLD@{self.folder}")
         made.start()
         made.wait_healthy()
@@ -110,9 +141,6 @@ class Serving(Disks):
         os.mknod(self.path(loops[0]))
         self.append(made, 0, code=4)
         self.assert_stopped(made[1], 0)
-        self.append(made, 1)
-        self.assertEqual(made[1].stop(), 0, made[1].said())
-        self.assertIn("group 1: port counted", made[1].said())
 
 
 class Starting(Disks):
@@ -160,6 +188,14 @@ class Starting(Disks):
             self.assertLess(said.index("group 2: serves"), said.index(f"group {group}: STOPPED"))
         self.append(made, 2)
         self.assertEqual(made[1].stop(), 0, made[1].said())
+
+    def test_a_recovery_goes_on_when_its_late_write_succeeds(self) -> None:
+        made = self.formatted()
+        disk = SlowDisk(made[1])
+        made[1].start("--io", "posix", "--slow-disk", f"{FOREVER_S}s,file={disk.path},group=1")
+        self.assert_stopped(made[1], 1)
+        disk.set(0)
+        self.append(made, 1)
 
     def test_a_node_without_a_working_group_ends(self) -> None:
         made = self.formatted()
