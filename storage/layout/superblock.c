@@ -194,7 +194,7 @@ static int findings_refuse(const struct superblock_findings *findings, struct fa
     }
     fault_set(fault, FAULT_FAILED,
               "the superblock is damaged: no copy of it can be read, so the last vote may be lost; "
-              "this node must not start, and nothing was written");
+              "this node must not start, and nothing was written. " REPLACE_LOG_ADVICE);
     return -EBADMSG;
 }
 
@@ -252,7 +252,8 @@ int superblock_load(struct disk *disk,
         if (!set->valid[slot][0] && !set->valid[slot][1]) {
             fault_set(fault, FAULT_FAILED,
                       "the superblock is damaged: neither copy of slot %u can be read, so the last "
-                      "vote may be lost; this node must not start, and nothing was written",
+                      "vote may be lost; this node must not start, and nothing was "
+                      "written. " REPLACE_LOG_ADVICE,
                       slot);
             return -EBADMSG;
         }

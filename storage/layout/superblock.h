@@ -17,6 +17,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define REPLACE_LOG_ADVICE                                                                         \
+    "If other nodes serve, replace this one with `thole member replace`; if not, keep the file"
+
 /* All four copies as read, and the newest valid one. */
 struct superblock_set {
     struct superblock copies[SUPERBLOCK_SLOTS][SUPERBLOCK_COPIES];

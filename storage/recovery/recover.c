@@ -99,17 +99,15 @@ static int identity_check(const struct recovery *found,
     return 0;
 }
 
-/* Refuse a file that is shorter than its superblock says. If the user made it longer with zeros,
- * they would look like pages that were never written, and the loss would go unnoticed. Random bytes
- * are bad pages, which the node repairs from its peers. */
+/* Refuse a file that is shorter than its superblock says. No padding makes it sound again: zeros
+ * hide the loss, and other bytes stay in the ring as damage. */
 static int length_check(uint64_t file_bytes, uint64_t needed_bytes, struct fault *fault)
 {
     if (file_bytes < needed_bytes) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "the log is truncated: the file has %" PRIu64 " bytes and its superblock says "
-                  "%" PRIu64 "; append bytes that are not zero (`head -c %" PRIu64 " /dev/urandom "
-                  ">>FILE`), and the node gets what was lost from the other nodes",
-                  file_bytes, needed_bytes, needed_bytes - file_bytes);
+                  "%" PRIu64 ". Do not extend it. " REPLACE_LOG_ADVICE,
+                  file_bytes, needed_bytes);
         return -ENOTSUP;
     }
     return 0;

@@ -100,8 +100,10 @@ class Doctor(DoctorCase):
         self.assertEqual(row["severity"], "error")
         self.assertIn("the log is truncated: the file has 12582912 bytes", row["current"])
         self.assertIn("truncated", thole("start", "-c", config, "--node", "1").stderr)
-        subprocess.run(["sh", "-c", row["mend"]], cwd=self.folder, check=True)
-        self.assertEqual(self.examine("-c", config)["log whole"]["severity"], "ok")
+        self.assertIn("thole member replace", row["current"])
+        self.assertEqual(row["mend"], "")
+        os.remove(log)
+        self.assert_exit(thole("format", "-c", config, "--node", "1"), 0)
         with open(log, "r+b") as file:
             file.write(bytes(range(256)) * 16)
             file.seek(131072)

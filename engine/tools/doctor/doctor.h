@@ -99,7 +99,6 @@ struct doctor_facts {
     struct recovery found;      /* ... what recovery finds. */
     bool has_old_damage;        /* Below the checkpoint, so `found` does not show it. */
     uint64_t old_damage_offset; /* Of the first record from there. */
-    uint64_t log_missing_bytes; /* How much shorter a truncated file is than it was; else 0. */
 
     bool has_interface; /* The interface of the port spec exists: */
     struct survey_interface interface;

@@ -152,14 +152,6 @@ static void check_found(struct doctor_facts *facts)
 {
     const struct recovery *found = &facts->found;
     if (found->refused != 0) {
-        struct geometry geometry;
-        struct stat file;
-        bool truncated = found->refused == FAULT_ENVIRONMENT && !facts->disk.is_device &&
-                         stat(facts->plan.log, &file) == 0;
-        if (truncated && geometry_init(&geometry, found->ring_bytes, found->segment_bytes,
-                                       found->window_bytes)) {
-            facts->log_missing_bytes = geometry_file_bytes(&geometry) - (uint64_t)file.st_size;
-        }
         fault_set(&facts->log, found->refused, "%s", found->what);
     } else if (!recover_is_whole(found) && (found->beyond_repair || !facts->plan.has_peers)) {
         int result = wal_damage_refuse(found, &facts->log);

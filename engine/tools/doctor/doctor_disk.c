@@ -202,12 +202,7 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
     }
     if (facts->log.code != 0) {
         row = doctor_add(rows, name, DOCTOR_ERROR, required, "%s", facts->log.text);
-        if (facts->log_missing_bytes != 0) {
-            doctor_remedy(row, "head -c %" PRIu64 " /dev/urandom >>%s", facts->log_missing_bytes,
-                          plan->log);
-        } else {
-            doctor_remedy(row, "%s", facts->log.remedy);
-        }
+        doctor_remedy(row, "%s", facts->log.remedy);
     } else if (!recover_is_whole(found)) {
         row = doctor_add(
             rows, name, DOCTOR_WARNING, required,

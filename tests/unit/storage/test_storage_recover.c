@@ -68,7 +68,7 @@ static void recover_refuses_a_truncated_file(void **state)
     assert_true(log_recover(log, &found, &fault) < 0);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
     assert_non_null(strstr(fault.text, "truncated"));
-    assert_non_null(strstr(fault.text, "head -c 4096 /dev/urandom"));
+    assert_non_null(strstr(fault.text, "thole member replace"));
 }
 
 static void superblocks_overwrite(struct log_fixture *log, uint8_t byte)

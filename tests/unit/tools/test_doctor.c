@@ -605,8 +605,6 @@ static void log_is_judged_as_its_start_judges_it(void **state)
     fault_set(&facts.log, FAULT_FAILED, "the superblock is damaged. Fix it so");
     expect(name, DOCTOR_ERROR, "");
     assert_string_equal(row_of(name)->current, "the superblock is damaged. Fix it so");
-    facts.log_missing_bytes = 8192;
-    expect(name, DOCTOR_ERROR, "head -c 8192 /dev/urandom >>n1/log");
     facts.log_denied = true;
     facts.log_judged = false;
     expect(name, DOCTOR_NOTE, "");
