@@ -121,6 +121,7 @@ struct node {
     raft_set low_mtu_printed;
     _Atomic raft_set missing;                    /* replica_missing() */
     _Atomic uint64_t unopened_stores[NODES_MAX]; /* By slot in the configuration. */
+    _Atomic uint64_t unopened_levels[NODES_MAX]; /* Each is written before its store. */
     uint64_t missing_ns;                         /* When `missing` is reported next. */
 };
 
@@ -158,9 +159,9 @@ bool node_port_is_blocked(const struct node *node);
 void node_print_low_mtu_peers(struct node *node, FILE *out);
 
 /* Before the cluster's first commit: voters that are silent. If the caller finds that the log of
- * one was never opened, it passes that log's store id to node_note_unopened(), and the cluster
+ * one was never opened, it passes that log to node_note_unopened(), and the cluster
  * begins without that voter. */
 raft_set node_missing(const struct node *node);
-void node_note_unopened(struct node *node, uint8_t id, uint64_t store);
+void node_note_unopened(struct node *node, struct unopened_log log);
 
 #endif

@@ -306,7 +306,9 @@ static void watch_missing(struct node *node, uint64_t now_ns)
         uint64_t store =
             atomic_exchange_explicit(&node->unopened_stores[i], 0, memory_order_acquire);
         if (store != 0) {
-            replica_note_unopened(node->replica, cluster->nodes[i].id, store);
+            const struct unopened_log log = {cluster->nodes[i].id, store,
+                                             atomic_load(&node->unopened_levels[i])};
+            replica_note_unopened(node->replica, log);
         }
     }
     if (now_ns >= node->missing_ns) {
@@ -408,12 +410,13 @@ raft_set node_missing(const struct node *node)
     return atomic_load_explicit(&node->missing, memory_order_acquire);
 }
 
-void node_note_unopened(struct node *node, uint8_t id, uint64_t store)
+void node_note_unopened(struct node *node, struct unopened_log log)
 {
     const struct config *cluster = node->config.cluster;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        if (cluster->nodes[i].id == id) {
-            atomic_store_explicit(&node->unopened_stores[i], store, memory_order_release);
+        if (cluster->nodes[i].id == log.node) {
+            atomic_store(&node->unopened_levels[i], log.level);
+            atomic_store_explicit(&node->unopened_stores[i], log.store, memory_order_release);
         }
     }
 }

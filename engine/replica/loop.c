@@ -277,11 +277,11 @@ enum raft_transfer replica_transfer(struct replica *r, uint8_t to)
     return replica_request_transfer(r, to);
 }
 
-void replica_note_unopened(struct replica *r, uint8_t node, uint64_t store)
+void replica_note_unopened(struct replica *r, struct unopened_log log)
 {
-    if (set_has(replica_missing(r), node)) { /* Otherwise it has replied meanwhile. */
+    if (set_has(replica_missing(r), log.node)) { /* Otherwise it has replied meanwhile. */
         require_full_iteration(r);
-        replica_bootstrap_without(r, (struct raft_member){node, store});
+        replica_bootstrap_without(r, log);
     }
 }
 

@@ -188,9 +188,16 @@ void replica_dispute(const struct replica *replica, struct replica_dispute *disp
 
 /* Leader, before the cluster's first commit: voters that have been silent for some seconds. */
 raft_set replica_missing(const struct replica *replica);
-/* The caller found that the log of such a voter was never opened. It has this store id. The cluster
- * can begin without that voter, because its log holds nothing. */
-void replica_note_unopened(struct replica *replica, uint8_t node, uint64_t store);
+
+struct unopened_log {
+    uint8_t node;
+    uint64_t store;
+    uint64_t level; /* The newest one of the program that formatted it; 0: not known. */
+};
+
+/* The caller found that the log of such a voter was never opened. The cluster can begin without
+ * that voter, because its log holds nothing. */
+void replica_note_unopened(struct replica *replica, struct unopened_log log);
 
 /* The reason why replica_status.failed is not 0; NULL: no more than that errno is known. */
 const struct fault *replica_fault(const struct replica *replica);

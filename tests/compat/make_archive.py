@@ -77,9 +77,14 @@ def begin(made, release, level):
     numbers = (1, 2, 5) if level >= 3 else (1, 2, 3)
     made.nodes = [made.create(number, address(number)) for number in numbers]
     made.write_all()
+    last = made.nodes[-1]
+    program = last.program
+    if level < release.level and release.level > released.V0_4_0.level:
+        last.program = released.V0_4_0.build().thole  # Its format names no level.
     made.format()
+    last.program = program
     for node in made.nodes:
-        if node is made.nodes[-1] and level < release.level:  # Without it they begin at level 1.
+        if node is last and level < release.level:  # Without it they begin at level 1.
             made.wait_status(lambda found: found["available"], "two nodes have begun")
         node.start()
     made.wait_healthy()

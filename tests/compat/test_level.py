@@ -108,7 +108,8 @@ class ThirdLevel(changing.Case):
     def begin(self, programs):
         """The first two nodes begin at level 1; a node of 0.2.0 raises the level of all three."""
         made = self.made
-        made.format()  # By today's program, whichever serves.
+        made[3].program = self.old  # Its format names no level.
+        made.format()  # The other logs by today's program, whichever serves.
         for node, program in zip(made.nodes, programs):
             node.program = program
             if node.number == 3:

@@ -213,7 +213,7 @@ class Cluster:
             node.format()
 
     def start(self):
-        """All at once: a new cluster begins at feature level 1 if a node is seconds late."""
+        """All at once: released versions begin at feature level 1 if a node is seconds late."""
         for node in self.nodes:
             node.start(waits=False)
         for node in self.nodes:

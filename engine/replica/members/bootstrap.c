@@ -96,18 +96,20 @@ raft_set replica_missing(const struct replica *r)
     return missing;
 }
 
-void replica_bootstrap_without(struct replica *r, struct raft_member voter)
+void replica_bootstrap_without(struct replica *r, struct unopened_log log)
 {
-    ASSERT(set_has(replica_missing(r), voter.id));
+    ASSERT(set_has(replica_missing(r), log.node));
     struct raft_event event = {
         .kind = RAFT_EVENT_NEW_LOG,
-        .new_log = {.node = voter.id, .store = voter.store},
+        .new_log = {.node = log.node, .store = log.store},
     };
     if (replica_step(r, &event) != RAFT_ACCEPTED) {
         return; /* The voter has reported another store id before. */
     }
-    r->members->reports[voter.id].voters = own_voters(r);
-    r->members->bootstrap.unopened |= set_of(voter.id);
+    r->members->reports[log.node].voters = own_voters(r);
+    uint32_t level = log.level < LEVEL_NEWEST ? (uint32_t)log.level : LEVEL_NEWEST;
+    r->members->reports[log.node].level_newest = level != 0 ? level : LEVEL_FIRST;
+    r->members->bootstrap.unopened |= set_of(log.node);
 }
 
 uint32_t replica_level_first(const struct replica *r)
@@ -116,7 +118,8 @@ uint32_t replica_level_first(const struct replica *r)
     bool all_known = true;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         bool unopened = set_has(r->members->bootstrap.unopened, r->outs[i].peer);
-        uint32_t known = unopened ? LEVEL_FIRST : replica_peer_level(r, r->outs[i].peer);
+        uint32_t known = unopened ? r->members->reports[r->outs[i].peer].level_newest
+                                  : replica_peer_level(r, r->outs[i].peer);
         all_known = all_known && known != 0;
         level = known != 0 && known < level ? known : level;
     }

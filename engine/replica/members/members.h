@@ -167,7 +167,7 @@ uint32_t replica_level_first(const struct replica *r);
 /* Voters that the leader needs before it can create that entry, or that lack it on disk. */
 raft_set replica_bootstrap_waits_for(const struct replica *r);
 /* Begin without a voter of replica_missing(), whose log was never opened. */
-void replica_bootstrap_without(struct replica *r, struct raft_member voter);
+void replica_bootstrap_without(struct replica *r, struct unopened_log log);
 /* Outside nodes that recently sent to this one as to a member, if that shows a wrong file. */
 raft_set replica_outsiders(const struct replica *r);
 /* This node is the only voter of its cluster, and other nodes count it among theirs. */

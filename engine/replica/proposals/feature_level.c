@@ -1,10 +1,10 @@
 /* feature_level.c: raise the cluster's feature level (engine/base/level.h).
  *
  * The first entry of a log names the newest level that every voter knows. A voter that never ran
- * counts as one that knows only LEVEL_FIRST. Later only an operator raises the level (UPGRADE), by
- * a configuration with the same members, or without one that cannot be upgraded. So neither a
- * restart nor a new program version raises it, and until then every node can go back to an older
- * version. members/reports.c knows the levels of the peers.
+ * has the level of the program that formatted its log. Later only an operator raises the level
+ * (UPGRADE), by a configuration with the same members, or without one that cannot be upgraded. So
+ * neither a restart nor a new program version raises it, and until then every node can go back to
+ * an older version. members/reports.c knows the levels of the peers.
  */
 #include "engine/replica/proposals/proposals_internal.h"
 

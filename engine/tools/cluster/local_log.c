@@ -54,13 +54,13 @@ void local_log_find_processes(const struct config *config, struct node_answer an
     }
 }
 
-uint64_t local_log_unused_store(const struct config *config, const struct config_node *node)
+bool local_log_is_unused(const struct config *config,
+                         const struct config_node *node,
+                         struct superblock *superblock)
 {
     char path[PATH_MAX];
     struct disk_lock_owner owner;
-    struct superblock superblock;
-    bool unused = log_path(node, path) && !disk_lock_owner_find(path, &owner) &&
-                  is_log_of(config, node, path, &superblock) && superblock.incarnation == 0 &&
-                  superblock.bootstrapped == 0;
-    return unused ? superblock.store : 0;
+    return log_path(node, path) && !disk_lock_owner_find(path, &owner) &&
+           is_log_of(config, node, path, superblock) && superblock->incarnation == 0 &&
+           superblock->bootstrapped == 0;
 }

@@ -15,9 +15,11 @@
  * when none can be read. */
 MUST_USE bool local_log_superblock(const char *path, struct superblock *superblock);
 
-/* The store id of a node's log on this machine, if it belongs to this cluster and no node has
- * opened it since its format; else 0. */
-uint64_t local_log_unused_store(const struct config *config, const struct config_node *node);
+/* Whether the node has a log of this cluster on this machine that no node has opened since its
+ * format. If so, `superblock` is set. */
+MUST_USE bool local_log_is_unused(const struct config *config,
+                                  const struct config_node *node,
+                                  struct superblock *superblock);
 
 /* For every node that did not answer, find the process that has its log open. The log of another
  * node or cluster at the same path does not count: the node runs on another machine then. */

@@ -143,10 +143,11 @@ void start_report_unopened_logs(struct node *node)
     for (uint32_t i = 0; missing != 0 && i < cluster->node_count; i++) {
         const struct config_node *other = &cluster->nodes[i];
         bool here = other->address.ipv4 == node->config.self->address.ipv4;
-        uint64_t store =
-            here && (missing >> other->id & 1) != 0 ? local_log_unused_store(cluster, other) : 0;
-        if (store != 0) {
-            node_note_unopened(node, other->id, store);
+        struct superblock found;
+        if (here && (missing >> other->id & 1) != 0 &&
+            local_log_is_unused(cluster, other, &found)) {
+            node_note_unopened(node,
+                               (struct unopened_log){other->id, found.store, found.format_level});
         }
     }
 }

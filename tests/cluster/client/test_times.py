@@ -198,6 +198,17 @@ class Backups(Timed):
         self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
         self.assertFalse(self.warns(made, b"retention_age"))
 
+    @harness.part("commands")
+    def test_a_cluster_that_begins_without_a_node_has_times(self):
+        made = self.cluster(raft=HASTY)
+        made.format()
+        made[1].start()
+        made[2].start()
+        self.append(made, b"early\n")
+        made[3].start()
+        made.wait_healthy()
+        self.assertEqual(self.read(made, "--since", "1h", "--node", "3"), [(0, b"early")])
+
     def test_a_restore_warns_about_records_that_are_older_than_the_age(self):
         made, _ = self.healthy(count=1, raft=HASTY)
         self.append(made, b"record\n")

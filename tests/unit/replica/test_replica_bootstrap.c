@@ -189,10 +189,10 @@ static void first_start_waits_for_a_silent_voter_unless_its_log_was_never_opened
     assert_int_equal(replica_missing(w->replica[1 - leader]), 0);
     assert_int_equal(status_of(w, leader).last_index, 0);
     /* Ignored: that node answers. */
-    replica_note_unopened(w->replica[leader], (uint8_t)(2 - leader), 1001);
+    replica_note_unopened(w->replica[leader], (struct unopened_log){(uint8_t)(2 - leader), 1001});
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(status_of(w, leader).last_index, 0);
-    replica_note_unopened(w->replica[leader], 3, status_of(w, 2).store);
+    replica_note_unopened(w->replica[leader], (struct unopened_log){3, status_of(w, 2).store});
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(append(w, leader, 1), WIRE_OK);
     assert_int_equal(status_of(w, 2).last_index, 0);
@@ -214,7 +214,7 @@ static void interrupted_first_start_continues_without_the_silent_voter(void **st
     world_run_by(w, 3 * PATIENCE, STEP_NS);
     uint32_t leader = leader_of_two(w);
     w->disk[1 - leader].held = true;
-    replica_note_unopened(w->replica[leader], 3, status_of(w, 2).store);
+    replica_note_unopened(w->replica[leader], (struct unopened_log){3, status_of(w, 2).store});
     world_run_by(w, PATIENCE / 100, STEP_NS);
     assert_int_equal(status_of(w, leader).last_index, 1);
     assert_int_equal(status_of(w, leader).commit_index, 0);
@@ -223,11 +223,12 @@ static void interrupted_first_start_continues_without_the_silent_voter(void **st
     leader = leader_of_two(w);
     assert_int_equal(status_of(w, leader).commit_index, 0);
     assert_int_equal(replica_missing(w->replica[leader]), 1u << 3);
-    replica_note_unopened(w->replica[leader], 3,
-                          999); /* Another store than the first entry names. */
+    replica_note_unopened(
+        w->replica[leader],
+        (struct unopened_log){3, 999}); /* Another store than the first entry names. */
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(status_of(w, leader).commit_index, 0);
-    replica_note_unopened(w->replica[leader], 3, status_of(w, 2).store);
+    replica_note_unopened(w->replica[leader], (struct unopened_log){3, status_of(w, 2).store});
     assert_int_equal(append(w, leader, 1), WIRE_OK);
     world_close(w);
 }
@@ -243,7 +244,7 @@ static void node_that_joins_late_starts_no_second_log_with_a_wiped_node(void **s
     w->net.context = w;
     world_run_by(w, 3 * PATIENCE, STEP_NS);
     uint32_t leader = leader_of_two(w);
-    replica_note_unopened(w->replica[leader], 3, status_of(w, 2).store);
+    replica_note_unopened(w->replica[leader], (struct unopened_log){3, status_of(w, 2).store});
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(append(w, leader, 1), WIRE_OK);
     uint64_t committed = status_of(w, leader).commit_index;

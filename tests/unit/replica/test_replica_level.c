@@ -77,9 +77,8 @@ lose_one(void *context, struct nic_address from, struct nic_address to, const ui
     return its_own && !nic_address_equal(from, client) && !nic_address_equal(to, client);
 }
 
-static void cluster_that_begins_without_a_voter_begins_with_the_first_level(void **state)
+static struct world *begin_without_a_voter(uint64_t format_level)
 {
-    (void)state;
     struct world *w = world_open_levels(all_new);
     isolated = 2;
     w->net.lose = lose_one;
@@ -88,10 +87,26 @@ static void cluster_that_begins_without_a_voter_begins_with_the_first_level(void
     struct replica_status status;
     replica_status(w->replica[2], &status);
     for (uint32_t node = 0; node < 2; node++) {
-        replica_note_unopened(w->replica[node], 3, status.store);
+        replica_note_unopened(w->replica[node],
+                              (struct unopened_log){3, status.store, format_level});
     }
     (void)world_wait_leader(w);
     w->net.lose = NULL;
+    return w;
+}
+
+static void late_voter_counts_with_the_level_of_its_format(void **state)
+{
+    (void)state;
+    struct world *w = begin_without_a_voter(LEVEL_NEWEST);
+    check_levels(w, LEVEL_NEWEST);
+    world_close(w);
+}
+
+static void late_voter_with_an_older_format_counts_with_the_first_level(void **state)
+{
+    (void)state;
+    struct world *w = begin_without_a_voter(0);
     check_levels(w, LEVEL_FIRST);
     assert_int_equal(upgrade(w, world_wait_leader(w), LEVEL_NEWEST).outcome, WIRE_UPGRADE_DONE);
     check_levels(w, LEVEL_NEWEST);
@@ -295,7 +310,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_cluster_begins_with_the_newest_level_that_all_voters_know),
-        cmocka_unit_test(cluster_that_begins_without_a_voter_begins_with_the_first_level),
+        cmocka_unit_test(late_voter_counts_with_the_level_of_its_format),
+        cmocka_unit_test(late_voter_with_an_older_format_counts_with_the_first_level),
         cmocka_unit_test(old_cluster_keeps_its_level_until_an_operator_raises_it),
         cmocka_unit_test(upgrade_is_refused_naming_members_that_do_not_know_the_level),
         cmocka_unit_test(uncommitted_level_is_truncated_with_its_entry),
