@@ -489,6 +489,10 @@ int thole_reader_next(struct thole_reader *reader, const struct thole_item **ite
  * Returns 0, or an error like thole_reader_next(). */
 int thole_reader_bounds(struct thole_reader *reader, struct thole_bounds *bounds, int timeout_ms);
 
+/* Once the bounds are known: whether the search for the period has met records without a time.
+ * These count as older than all others, so the period may be wrong. */
+bool thole_reader_meets_untimed(const struct thole_reader *reader);
+
 /* Replace `from`, `last` and `count` of the range, for example after a look at the bounds. Returns
  * 0; -EBUSY after the first thole_reader_next(); -EINVAL or -E2BIG. */
 int thole_reader_narrow(struct thole_reader *reader, const struct thole_range *range);

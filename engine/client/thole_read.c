@@ -46,6 +46,10 @@ static bool passes_period(struct thole_reader *reader, const struct fetch_record
 static void receive_record(void *context, const struct fetch_record *record)
 {
     struct thole_reader *reader = context;
+    if (UNLIKELY(reader->state == READING_PREVIOUS)) {
+        reader->meets_untimed = record->time_ns == 0;
+        return;
+    }
     if (!passes_period(reader, record)) {
         return;
     }
@@ -148,7 +152,6 @@ static void begin_range(struct thole_reader *reader)
     if (bounds->period_start > bounds->start && from < bounds->period_start) {
         from = bounds->period_start;
     }
-    reader->is_open = range->follow && bounds->period_end == reader->fetch.view.committed_offset;
     set_counted_range(reader, from);
 }
 
@@ -170,7 +173,7 @@ static void seek(struct thole_reader *reader, enum reading_state state, uint64_t
     fetch_seek(&reader->fetch, time_ns < TIME_NS_MAX ? time_ns : TIME_NS_MAX);
 }
 
-/* The fetch has found the view, or an end of the period. */
+/* The fetch has found the view, an end of the period, or the record before it. */
 static void continue_view(struct thole_reader *reader)
 {
     const struct fetch *fetch = &reader->fetch;
@@ -183,15 +186,24 @@ static void continue_view(struct thole_reader *reader)
     } else if (reader->state == READING_SINCE) {
         bounds->period_start = fetch->found_offset;
         bounds->may_lack_records = fetch->found_is_first;
-    } else {
+    } else if (reader->state == READING_UNTIL) {
         bounds->period_end = fetch->found_offset;
     }
-    if (fetch->ended != FETCH_ACTIVE) {
+    bool has_previous = reader->state == READING_PREVIOUS;
+    if (!has_previous) { /* That read moves the view. */
+        reader->is_open =
+            reader->range.follow && bounds->period_end == fetch->view.committed_offset;
+    }
+    uint64_t found = reader->range.since_ns != 0 ? bounds->period_start : bounds->period_end;
+    if (fetch->ended != FETCH_ACTIVE && !(has_previous && fetch->ended == FETCH_TRIMMED)) {
         finish_stale(reader);
     } else if (reader->state < READING_SINCE && reader->range.since_ns != 0) {
         seek(reader, READING_SINCE, reader->range.since_ns);
     } else if (reader->state < READING_UNTIL && reader->range.until_ns != 0) {
         seek(reader, READING_UNTIL, reader->range.until_ns);
+    } else if (reader->state != READING_VIEW && !has_previous && found > bounds->start) {
+        reader->state = READING_PREVIOUS;
+        fetch_range(&reader->fetch, found - 1, found);
     } else {
         bounds->size = sizeof *bounds;
         reader->client->read_log = fetch->log;

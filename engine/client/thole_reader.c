@@ -201,6 +201,11 @@ int thole_reader_bounds(struct thole_reader *reader, struct thole_bounds *bounds
     return thole_struct_out("bounds", bounds, &found, sizeof found, &reader->client->fault);
 }
 
+bool thole_reader_meets_untimed(const struct thole_reader *reader)
+{
+    return reader->meets_untimed;
+}
+
 static bool records_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;

@@ -11,10 +11,11 @@
 
 enum reading_state {
     READING_NEW,
-    READING_VIEW,  /* It determines where the log starts and ends. */
-    READING_SINCE, /* It looks for the start of its period, ... */
-    READING_UNTIL, /* ... and for the end. */
-    READING_READY, /* It has its bounds, and the program has not asked for a record. */
+    READING_VIEW,     /* It determines where the log starts and ends. */
+    READING_SINCE,    /* It looks for the start of its period, ... */
+    READING_UNTIL,    /* ... and for the end. */
+    READING_PREVIOUS, /* It reads the record before the first offset that it has found. */
+    READING_READY,    /* It has its bounds, and the program has not asked for a record. */
     READING_RANGE,
     READING_OVER,
 };
@@ -28,6 +29,7 @@ struct thole_reader {
     int error; /* The reader pauses until the program has got it. Final in READING_OVER. */
     struct fault fault;
     bool is_open; /* It follows the log, which had not reached the end of its period. */
+    bool meets_untimed;
     bool wants_records;
     bool has_delivered;
     bool is_paused; /* Between two calls of thole_fetch(). */

@@ -87,8 +87,12 @@ class Reader:
         if not self.is_over:
             result = connection.call_part(library.thole_reader_bounds, self._part, self._bounds,
                                           NO_POLL)
-            self._has_bounds = result == 0
+            had_bounds, self._has_bounds = self._has_bounds, result == 0
             self._note(connection, result)
+            if (self._has_bounds and not had_bounds
+                    and connection.call_part(library.thole_reader_meets_untimed, self._part) == 1):
+                warnings.warn("the period may be wrong: records from before feature level 4 have "
+                              "no time, and count as older than any", Unnoticed)
         return self._has_bounds or self.is_over
 
     def has_news(self, connection: Connection) -> bool:

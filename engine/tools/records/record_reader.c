@@ -199,6 +199,14 @@ int record_reader_deliver(struct record_reader *reader, struct fault *fault)
     const struct fetch *fetch = thole_reader_fetch(reader->reader);
     int result = thole_reader_narrow(reader->reader, &reader->range);
     ASSERT(result == 0);
+    if (thole_reader_meets_untimed(reader->reader)) {
+        fprintf(stderr,
+                "thole: the period may be wrong: the records before offset %" PRIu64
+                " have no time, and count as older than any. Records get times from feature level "
+                "4 on: see `thole upgrade`\n",
+                reader->range.since_ns != 0 ? reader->bounds.period_start
+                                            : reader->bounds.period_end);
+    }
     if (run(reader, fault) != 0 && fault->code == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
         fault_set(fault, FAULT_FAILED,
                   "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64

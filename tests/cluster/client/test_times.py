@@ -187,6 +187,7 @@ class Backups(Timed):
         self.assertTrue(self.warns(made, b"retention_age"))
         self.append(made, b"old\nold\n")
         self.assertEqual(self.read(made, "--since", "@0"), [])
+        self.assert_ran(run("read", "-c", made.path, "--since", "1h"), 0, "offset 2 have no time")
         self.assert_ran(run("upgrade", "--yes", "-c", made.path), 0)
         for _ in range(2):
             self.append(made, b"new\n")
@@ -196,6 +197,10 @@ class Backups(Timed):
         self.assertEqual((version, level, self.times(made)), (3, 6, times))
         self.assertEqual(self.read(made, "--since", "1h"), [(2, b"new"), (3, b"new")])
         self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
+        self.assert_ran(run("read", "-c", made.path, "--until", "1h"), 0, "offset 2 have no time")
+        self.assertNotIn(b"no time", run("read", "-c", made.path, "--since", "2100-01-01").stderr)
+        with thole.Client(made.path) as log, self.assertWarns(thole.Unnoticed):
+            self.assertEqual(log.offset_at("1h"), 2)
         self.assertFalse(self.warns(made, b"retention_age"))
 
     @harness.part("commands")
