@@ -30,7 +30,7 @@ tool_sources = view_sources + files(
   'admin/cmd_check.c', 'admin/cmd_leader.c', 'admin/cmd_member.c', 'admin/cmd_net_stat.c',
   'admin/cmd_status.c', 'admin/cmd_trim.c', 'admin/cmd_upgrade.c', 'admin/member_refusal.c',
   'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
-  'backup/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c',
+  'common/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c', 'backup/backup_verify.c',
   'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',
   'backup/restore_groups.c', 'backup/restore_id.c', 'backup/restore_log.c', 'backup/restore_nodes.c',
   'backup/restore_set.c', 'backup/survivors.c',

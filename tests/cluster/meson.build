@@ -26,7 +26,7 @@ foreach folder, names : {
   'python': ['cancel', 'interrupts', 'outcomes', 'pip', 'python', 'python_speed'],
   'replication': ['behind', 'catch_up', 'faults', 'history', 'leader', 'minority', 'partitions'],
   'storage': ['checkpoints', 'devices', 'disk', 'full', 'hang', 'log', 'mend', 'resize', 'retention', 'scrub'],
-  'tools': ['backup', 'bench', 'group_commands', 'lab', 'largest', 'recover'],
+  'tools': ['backup', 'backup_checks', 'bench', 'group_commands', 'lab', 'largest', 'recover'],
 }
   foreach name : names
     cluster_files += {name: files(folder / 'test_' + name + '.py')}
@@ -82,7 +82,7 @@ python_tests += {
   'cluster_key_cost': {'file': cluster_files['key_cost'], 'suite': ['key_cost']},
 }
 python_tests += {'cluster_alerts': {'file': cluster_files['alerts'], 'suite': ['tools']}}
-foreach name : ['findings', 'group_count', 'largest']
+foreach name : ['backup_checks', 'findings', 'group_count', 'largest']
   python_tests += {'cluster_' + name: {'file': cluster_files[name], 'suite': ['commands', 'asan']}}
 endforeach
 python_tests += {'cluster_container': {'file': cluster_files['container'], 'suite': ['commands']}}

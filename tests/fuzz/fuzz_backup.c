@@ -6,7 +6,7 @@
  */
 #define _GNU_SOURCE /* memfd_create */
 #include "engine/base/crc.h"
-#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/backup_file.h"
 
 #include <stddef.h>
 #include <stdint.h>

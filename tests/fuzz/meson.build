@@ -7,7 +7,7 @@
 # and one to the list of replays. Write fuzz_NAME.c, and save a first input with corpus.py.
 frame_sources = files('../support/client_frames.c', '../support/frames.c')
 fuzz_targets = {
-  'backup': files('../../engine/tools/backup/backup_file.c'),
+  'backup': files('../../engine/tools/common/backup_file.c'),
   'config': [],
   'wire': frame_sources,
   'keyholder': frame_sources + files('../support/seal_world.c'),
@@ -28,7 +28,7 @@ replay_lib = static_library(
 )
 # The name of each target, its sources beside fuzz_NAME.c, and arguments for a run of a few seconds.
 foreach name, parts : {
-  'backup': [files('../../engine/tools/backup/backup_file.c'), []],
+  'backup': [files('../../engine/tools/common/backup_file.c'), []],
   'config': [[], []],
   'wire': [[], []],
   'keyholder': [[], ['--rounds', '200']],

@@ -266,7 +266,7 @@ static int upgrade_run(void *arguments)
 {
     struct upgrade *upgrade = arguments;
     struct fault fault = {0};
-    if (group_agreement_load(upgrade->flags.path, &fault) != 0) {
+    if (group_agreement_load(upgrade->flags.path, NULL, &fault) != 0) {
         return command_fail(&fault);
     }
     return groups_each(&(struct groups_job){groups_covered(), GROUPS_UNTIL_FAILURE,

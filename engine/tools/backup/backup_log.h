@@ -7,8 +7,8 @@
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_LOG_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_LOG_H
 
-#include "engine/tools/backup/backup_file.h"
 #include "engine/tools/backup/backup_output.h"
+#include "engine/tools/common/backup_file.h"
 #include "engine/tools/inspect/offline.h"
 
 struct backup_log {

@@ -9,7 +9,7 @@
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
 
-#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/backup_file.h"
 #include "engine/tools/common/option.h"
 
 #include <limits.h>

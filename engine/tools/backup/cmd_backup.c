@@ -9,6 +9,7 @@
  * not return them, so the command reports how many it left out.
  */
 #include "engine/tools/backup/backup_output.h"
+#include "engine/tools/backup/backup_verify.h"
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
@@ -29,14 +30,15 @@
 
 struct backup {
     struct backup_flags flags; /* First: the shared flags fill it. */
+    const char *verify_path;
     struct record_reader reader;
     const struct config *config;
     const struct fetch *fetch;
     struct backup_output output;
     struct backup_writer writer;
-    uint32_t level; /* Of the node, like the next three. */
-    uint32_t group; /* A configuration of one group does not name it. */
-    uint32_t group_count;
+    uint32_t level;       /* Of the node, like the next three. */
+    uint32_t group;       /* A configuration of one group does not name it. */
+    uint32_t group_count; /* Or of another node, if that runs more. */
     uint8_t protection;
     bool has_outgrown_level; /* A record has what that level lacks. */
     bool begun;              /* The header is written. */
@@ -50,7 +52,9 @@ struct backup {
 };
 
 static const struct option_row backup_options[] = {
-    OPTION_CONFIG(struct backup, reader.path),
+    {"config", "FILE",
+     "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")",
+     OPTION_TEXT(struct backup, reader.path), .letter = 'c'},
     OPTION_GROUP,
     {"node", "N", "Copy from this node (the leader)",
      OPTION_NODE(struct backup, reader.range.node)},
@@ -58,6 +62,10 @@ static const struct option_row backup_options[] = {
      "Copy all records that were committed before the call: a leader confirms its leadership and "
      "says where the log ends (what the node knows to be committed)",
      OPTION_SWITCH(struct backup, reader.range.linearizable)},
+    {"timeout", "DURATION", "Give up after this time without an answer (5s)",
+     OPTION_DURATION(struct backup, reader.timeout_ns, 1, UINT64_MAX)},
+    {"verify", "FILE", "Only check whether this backup is whole; - for stdin",
+     OPTION_TEXT(struct backup, verify_path)},
     OPTION_TABLE(backup_output_options),
     {0},
 };
@@ -144,7 +152,8 @@ static int ask_facts(struct backup *backup, struct fault *fault)
     }
     backup->level = level < LEVEL_NEWEST ? (uint32_t)level : LEVEL_NEWEST;
     backup->group = (uint32_t)report_number_or(&report, REPORT_group, 0);
-    backup->group_count = (uint32_t)report_number(&report, REPORT_groups);
+    uint32_t count = (uint32_t)report_number(&report, REPORT_groups);
+    backup->group_count = count > backup->group_count ? count : backup->group_count;
     backup->protection = reported_protection(&report);
     return 0;
 }
@@ -200,12 +209,30 @@ static void count_left_out(struct backup *backup)
     }
 }
 
+/* Refuse a backup that would lack groups. A file with the id of a higher group comes from `thole
+ * config --group`. That of group 0 looks like the file from before the cluster grew. */
+static int check_groups(const struct backup *backup, struct fault *fault)
+{
+    uint32_t own = groups_file()->group_count;
+    if (groups_has_choice() || backup->group_count <= own || (own == 1 && backup->group != 0)) {
+        return 0;
+    }
+    return option_refuse(
+        fault,
+        "nothing was copied: the cluster runs %u groups, but %.200s has %u. Set `groups = %u` in "
+        "its [cluster], or give --group 0 to copy only that group",
+        backup->group_count, backup->reader.path, own, backup->group_count);
+}
+
 /* Copy the reader's range. Returns 0 or -errno; after -EAGAIN another attempt may succeed. */
 static int try_copy(struct backup *backup, struct fault *fault)
 {
     const struct fetch *fetch = backup->fetch;
     if (ask_facts(backup, fault) != 0) {
         return -EAGAIN;
+    }
+    if (check_groups(backup, fault) != 0) {
+        return fault_errno(fault);
     }
     if (record_reader_deliver(&backup->reader, fault) != 0 && fetch->ended == FETCH_TRIMMED) {
         fault_set(fault, FAULT_FAILED,
@@ -369,11 +396,28 @@ static int back_up_group(void *arguments)
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
+static int check_flags(void *arguments, struct fault *fault)
+{
+    struct backup *backup = arguments;
+    if (backup->verify_path == NULL) {
+        int result = option_default_config(NULL, NULL, &backup->reader.path, fault);
+        return result != 0 ? result : backup_check_flags(arguments, fault);
+    }
+    bool copies = backup->flags.path != NULL || backup->flags.replace || groups_has_choice() ||
+                  backup->reader.range.node != 0 || backup->reader.range.linearizable;
+    return copies ? option_refuse(fault, "--verify copies nothing: make the backup with one "
+                                         "command, and check it with another")
+                  : 0;
+}
+
 static int backup_run(void *arguments)
 {
     struct backup *backup = arguments;
     struct fault fault = {0};
-    if (group_agreement_load(backup->reader.path, &fault) != 0) {
+    if (backup->verify_path != NULL) {
+        return backup_verify(backup->verify_path, backup->flags.json);
+    }
+    if (group_agreement_load(backup->reader.path, &backup->group_count, &fault) != 0) {
         return command_fail(&fault);
     }
     return backup_each_group(&backup->flags, sizeof *backup, groups_covered(), back_up_group);
@@ -383,22 +427,23 @@ const struct command command_backup = {
     .name = "backup",
     .summary = "Copy the committed records to one file",
     .usage = "[-c FILE]",
-    .help =
-        "Copy the records of a running cluster to one file: from the log start to the last "
-        "record that the node knows to be committed when the copy begins. `thole restore` "
-        "creates a new cluster from it, with every record at its offset. FILE gets its name "
-        "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
-        "leader, entries at the end of the node's log that are not known to be committed are "
-        "left out, and their number is reported. With several groups, group G goes to FILE.G, "
-        "and older files are replaced only if all groups were copied. If a trim overtakes the "
-        "copy, it begins again at the new log start."
-        "\vExit codes: 0 copied; 1 the log is trimmed faster than it is copied, or "
-        "--node is no member and lacks records; 3 "
-        "cannot write, or FILE holds a backup that reaches further; 4 there is no leader, or no "
-        "answer.\n\n"
-        "Example:\n  thole backup -c cluster.ini --output cluster.bak",
+    .help = "Copy the records of a running cluster to one file: from the log start to the last "
+            "record that the node knows to be committed when the copy begins. `thole restore` "
+            "creates a new cluster from it, with every record at its offset. FILE gets its name "
+            "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
+            "leader, entries at the end of the node's log that are not known to be committed are "
+            "left out, and their number is reported. With several groups, group G goes to FILE.G, "
+            "and older files are replaced only if all groups were copied. If a trim overtakes the "
+            "copy, it begins again at the new log start."
+            "\vExit codes: 0 copied; 1 --verify finds damage, the log is trimmed faster than it is "
+            "copied, or "
+            "--node is no member and lacks records; 2 the configuration lacks groups; 3 "
+            "cannot read or write, or FILE holds a backup that reaches further; 4 there is no "
+            "leader, or no "
+            "answer.\n\n"
+            "Example:\n  thole backup -c cluster.ini --output cluster.bak",
     .options = backup_options,
     .arguments = &(struct backup){.flags = {0}},
-    .check = backup_check_flags,
+    .check = check_flags,
     .run = backup_run,
 };

@@ -11,7 +11,7 @@
 #define ENGINE_TOOLS_BACKUP_RESTORE_ID_H
 
 #include "engine/config/config.h"
-#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/backup_file.h"
 
 #define RESTORE_ID_BYTES 40u /* Of its text, terminator included. */
 

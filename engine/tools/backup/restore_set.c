@@ -5,11 +5,21 @@
 #include "engine/tools/common/groups.h"
 
 #include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static int read_header(const char *path, struct backup_header *header, struct fault *fault)
 {
     static struct backup_reader reader; /* Large. */
+    struct stat file;
+    if (stat(path, &file) == 0 ? S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode)
+                               : strcmp(path, "-") == 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "%.200s is a pipe, but a restore reads its backup more than once: save it "
+                         "to a file first",
+                         path);
+    }
     if (backup_open(&reader, path, fault) == 0) {
         *header = reader.header;
         backup_close(&reader);

@@ -168,7 +168,7 @@ static struct cluster_view *open_first_group(const char *path, struct fault *fau
     return cluster_open(&cluster, &config, path, fault) == 0 ? &cluster : NULL;
 }
 
-int group_agreement_load(const char *path, struct fault *fault)
+int group_agreement_load(const char *path, uint32_t *reported, struct fault *fault)
 {
     bool asks = groups_load(path, fault) == 0 && !groups_has_choice();
     struct cluster_view *cluster = asks ? open_first_group(path, fault) : NULL;
@@ -176,6 +176,9 @@ int group_agreement_load(const char *path, struct fault *fault)
         return fault_errno(fault);
     }
     uint32_t most = ask_nodes(cluster);
+    if (reported != NULL) {
+        *reported = most;
+    }
     cluster_close(cluster);
     *fault = cluster->denied;
     if (most == 0 && fault->code == 0) {

@@ -24,8 +24,9 @@ MUST_USE int group_agreement_check(const struct cluster_view *cluster, struct fa
 MUST_USE bool group_agreement_covers(struct cluster_view *cluster);
 
 /* The same before another command for all groups, which loads the file. Silent nodes only cause a
- * warning, because the command waits for them by itself. */
-MUST_USE int group_agreement_load(const char *path, struct fault *fault);
+ * warning, because the command waits for them by itself. If it asks the nodes, `reported` gets the
+ * most groups that one runs. It may be NULL. */
+MUST_USE int group_agreement_load(const char *path, uint32_t *reported, struct fault *fault);
 
 /* With --group-by: refuse a wrong number before the command begins. The command's own client checks
  * it too, but gets no answer from a group that does not exist. */

@@ -6,6 +6,7 @@
 #include "engine/log/replicated_state.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/cluster/status_print.h"
+#include "engine/tools/common/backup_file.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/json_output.h"
 
@@ -93,6 +94,12 @@ int offline_open(struct offline *offline,
     offline->visitor = visitor;
     if (!data_log_path(data, offline->path, sizeof offline->path)) {
         return fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", data);
+    }
+    if (backup_file_has_magic(data)) {
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "%.200s is a backup, not a log: check it with `thole backup --verify`, or "
+                         "make logs of it with `thole restore`",
+                         data);
     }
     int result = tool_disk_open(&offline->tool, offline->path, DISK_ACCESS_READ,
                                 RECOVER_BUFFER_BYTES + extra_bytes, fault);

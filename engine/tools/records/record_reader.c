@@ -173,7 +173,9 @@ static void await_node(struct thole *client, uint8_t node)
 int record_reader_open(struct record_reader *reader, struct fault *fault)
 {
     const struct thole_settings settings = {
-        .config_path = reader->path, .timeout_ns = READ_TIMEOUT_NS, .records_max = 1};
+        .config_path = reader->path,
+        .timeout_ns = reader->timeout_ns != 0 ? reader->timeout_ns : READ_TIMEOUT_NS,
+        .records_max = 1};
     static struct config config; /* Large. */
     const struct thole_setup setup = {.config = &config, .only_reads = true};
     if (groups_config(reader->path, &config, fault) != 0 ||

@@ -13,6 +13,7 @@ struct record_reader {
     struct thole_range range; /* record_reader_open() sets its size. */
     bool (*on_record)(void *context, const struct thole_item *item); /* False ends the read. */
     void *context;
+    uint64_t timeout_ns; /* Without progress; 0: the default. */
 
     struct thole *client;
     struct thole_reader *reader;

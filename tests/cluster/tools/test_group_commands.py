@@ -211,7 +211,10 @@ class Running(GroupCase):
         for command in (["backup", "--output", "b"], ["upgrade", "--yes"]):
             self.on(made, *command, path=two, code=2, says=["groups = 3"])
             self.assertEqual(glob.glob(os.path.join(made.folder, "b.*")), [])
-            self.on(made, *command, path=one, says=["3 groups"])
+        self.on(made, "upgrade", "--yes", path=one, says=["3 groups"])
+        self.on(made, "backup", "--output", "b", path=one, code=2, says=["groups = 3", "--group 0"])
+        self.assertEqual(glob.glob(os.path.join(made.folder, "b*")), [])
+        self.on(made, "backup", "--output", "b", "--group", "0", path=one)
         self.on(made, "backup", "--output", "c", "--group", "1", path=two)
 
     def test_a_group_at_a_lower_level_is_named_and_stops_a_change_in_all(self):
@@ -391,7 +394,6 @@ class BackupSets(GroupCase):
             self.append(made, 0, name)
             self.append(made, 1, name)
             self.on(made, "backup", "-o", name)
-        self.on(made, "backup", "-o", "one", path=self.variant(made, "one.ini", groups=None))
         made.stop()
         level = self.summaries(made, "n1")[0][1]
 
@@ -405,7 +407,7 @@ class BackupSets(GroupCase):
             shutil.rmtree(folder / "new")
 
         restores("b", 0, [2, 2, 0])
-        restores("one", 2, [2])
+        restores("b.0", 2, [2])
         (folder / "b.2").unlink()
         restores("b", 2, [2, 2])
         (folder / "b.0").unlink()

@@ -1,6 +1,6 @@
 /* test_backup_file.c: the file format of a backup: checks cover every byte and the end of the file,
  * and a refusal names the position of the damage. Also the id of a restore. */
-#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/backup_file.h"
 
 #include "engine/base/crc.h"
 #include "engine/base/level.h"

@@ -9,8 +9,8 @@
  *
  * Does not know where the records come from, or what the reader does with them.
  */
-#ifndef ENGINE_TOOLS_BACKUP_BACKUP_FILE_H
-#define ENGINE_TOOLS_BACKUP_BACKUP_FILE_H
+#ifndef ENGINE_TOOLS_COMMON_BACKUP_FILE_H
+#define ENGINE_TOOLS_COMMON_BACKUP_FILE_H
 
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"

@@ -1,5 +1,5 @@
 /* backup_file.c: see backup_file.h. */
-#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/backup_file.h"
 
 #include "engine/base/crc.h"
 #include "engine/base/entry.h"

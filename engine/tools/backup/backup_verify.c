@@ -1,0 +1,121 @@
+/* backup_verify.c: see backup_verify.h. */
+#include "engine/tools/backup/backup_verify.h"
+
+#include "engine/tools/common/backup_file.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/json_output.h"
+
+#include "engine/config/group.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAME_BYTES (PATH_MAX + 16)
+
+/* Read the whole file. Returns 0 or -errno. */
+static int read_file(const char *path, struct backup_header *header, struct fault *fault)
+{
+    static struct backup_reader reader; /* Large. */
+    if (backup_open(&reader, strcmp(path, "-") == 0 ? "/dev/stdin" : path, fault) == 0) {
+        while (backup_next(&reader, fault) == 1) {
+        }
+        *header = reader.header;
+        backup_close(&reader);
+    }
+    return fault_errno(fault);
+}
+
+/* Returns an exit code, like the next two. */
+static int print_file(const char *path, const struct backup_header *header, bool json)
+{
+    uint64_t count = header->end_offset - header->first_offset;
+    if (!json) {
+        printf("%s is whole: %" PRIu64 " records of cluster %016" PRIx64 ", offsets %" PRIu64
+               " to before %" PRIu64 "\n",
+               path, count, header->cluster, header->first_offset, header->end_offset);
+        return 0;
+    }
+    json_t *object = output_object((struct output_member[]){
+        {"file", output_path(path)},
+        {"cluster", output_id(header->cluster)},
+        {"first_offset", output_number(header->first_offset)},
+        {"end_offset", output_number(header->end_offset)},
+        {"records", output_number(count)},
+        {"level", output_number(backup_level(header))},
+        {0},
+    });
+    return output_print_json(object, JSON_COMPACT);
+}
+
+static int verify_file(const char *name, bool json)
+{
+    struct backup_header header = {0};
+    struct fault fault = {0};
+    if (read_file(name, &header, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    if (header.group_count > 1) {
+        fprintf(stderr,
+                "warning: this is only group %u of %u. Name the backup without its number to check "
+                "all\n",
+                header.group, header.group_count);
+    }
+    return print_file(name, &header, json);
+}
+
+static const char *name_group(const char *name, uint32_t group, char path[NAME_BYTES])
+{
+    (void)snprintf(path, NAME_BYTES, "%.*s.%u", PATH_MAX, name, group);
+    return path;
+}
+
+/* Files that belong to no set do not name the number of groups. Then `count` stands for it. */
+static int verify_set(const char *name, bool json, uint32_t count)
+{
+    struct backup_header first = {0};
+    struct fault fault = {0};
+    int code = 0;
+    for (uint32_t group = 0; group < count && code == 0; group++) {
+        char path[NAME_BYTES];
+        struct backup_header header = {0};
+        if (read_file(name_group(name, group, path), &header, &fault) != 0) {
+            return command_fail(&fault);
+        }
+        first = group == 0 ? header : first;
+        count = first.group_count != 0 ? first.group_count : count;
+        if (header.cluster != config_group_id(first.cluster, group) ||
+            header.run_ns != first.run_ns) {
+            fault_set(&fault, FAULT_FAILED, "%.200s is not group %u of the run that wrote %.200s.0",
+                      path, group, name);
+            return command_fail(&fault);
+        }
+        code = print_file(path, &header, json);
+    }
+    return code;
+}
+
+/* One more than the highest group that has a file. */
+static uint32_t count_files(const char *name)
+{
+    char path[NAME_BYTES];
+    uint32_t count = GROUPS_MAX;
+    while (count > 0 && access(name_group(name, count - 1, path), F_OK) != 0) {
+        count--;
+    }
+    return count;
+}
+
+/* A cluster that has gained groups leaves its last single file beside the set. But BACKUP.1 without
+ * BACKUP.0 may be a rotated file. */
+int backup_verify(const char *name, bool json)
+{
+    char first[NAME_BYTES];
+    uint32_t count = count_files(name);
+    bool is_set =
+        access(name_group(name, 0, first), F_OK) == 0 || (count > 0 && access(name, F_OK) != 0);
+    bool is_file = !is_set || access(name, F_OK) == 0;
+    int code = is_file ? verify_file(name, json) : 0;
+    return code == 0 && is_set ? verify_set(name, json, count) : code;
+}

@@ -1,0 +1,13 @@
+/* backup_verify.h: `thole backup --verify`: checks a backup without a cluster. */
+#ifndef ENGINE_TOOLS_BACKUP_BACKUP_VERIFY_H
+#define ENGINE_TOOLS_BACKUP_BACKUP_VERIFY_H
+
+#include "engine/base/assert.h"
+
+#include <stdbool.h>
+
+/* Check the file or the set of this name, or stdin for "-", and print a line for each file. It
+ * reads a file once, so that may be a pipe. Returns the exit code. */
+MUST_USE int backup_verify(const char *name, bool json);
+
+#endif
