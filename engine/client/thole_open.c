@@ -77,22 +77,21 @@ static int add_node(struct config *config, const char *text, struct fault *fault
     }
     struct config_node *node = &config->nodes[config->node_count];
     *node = (struct config_node){.id = (uint8_t)id};
-    if (!config_resolve_address(address, &node->address)) {
+    char plain[NODE_TEXT_BYTES];
+    if (!ascii_text(address, plain, sizeof plain) ||
+        (!config_parse_address(plain, &node->address) &&
+         !config_host_parse(plain, node->host, &node->port))) {
         fault_set(
             fault, FAULT_USAGE,
             "options.addresses: `%s` is not IPV4:PORT, NODE=IPV4:PORT or the same with a host "
-            "name that can be resolved, e.g. 127.0.0.1:7001,db2.example:7001",
+            "name, e.g. 127.0.0.1:7001,db2.example:7001",
             text);
         return -EINVAL;
     }
-    char plain[NODE_TEXT_BYTES];
-    if (!ascii_text(address, plain, sizeof plain) ||
-        !config_host_parse(plain, node->host, &node->port)) {
-        node->host[0] = '\0'; /* Only a name is kept, for later lookups. */
-    }
+    bool is_found = config_resolve_address(plain, &node->address); /* Or else by a later lookup. */
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (config->nodes[i].id == id ||
-            nic_address_equal(config->nodes[i].address, node->address)) {
+            (is_found && nic_address_equal(config->nodes[i].address, node->address))) {
             fault_set(fault, FAULT_USAGE, "options.addresses: `%s`: this node was named before",
                       text);
             return -EINVAL;
@@ -114,7 +113,14 @@ static int parse_addresses(struct config *config, const char *list, struct fault
         }
         cursor = cursor[bytes] == ',' ? cursor + bytes + 1 : NULL;
     }
-    return 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (config->nodes[i].address.port != 0) {
+            return 0;
+        }
+    }
+    fault_set(fault, FAULT_USAGE, "options.addresses: no host name of `%.300s` can be resolved",
+              list);
+    return -EINVAL;
 }
 
 static int
@@ -125,7 +131,8 @@ find_cluster(struct config *config, const struct thole_settings *settings, struc
                       "no cluster is given: set either options.config_path or options.addresses");
     }
     if (settings->config_path != NULL) {
-        return config_load(config, settings->config_path, fault);
+        const struct host_search search = {config_host_resolve, config_hosts_in_turn};
+        return config_load_with(config, settings->config_path, NULL, search, fault);
     }
     if (settings->cluster == 0) {
         return refuse(fault, -EINVAL,

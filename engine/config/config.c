@@ -600,15 +600,11 @@ static int64_t read_file(const char *path, char *text, struct fault *fault)
     return result;
 }
 
-int config_load(struct config *config, const char *path, struct fault *fault)
-{
-    return config_load_generated(config, path, NULL, fault);
-}
-
-int config_load_generated(struct config *config,
-                          const char *path,
-                          const char *origin,
-                          struct fault *fault)
+int config_load_with(struct config *config,
+                     const char *path,
+                     const char *origin,
+                     struct host_search search,
+                     struct fault *fault)
 {
     ASSERT(config != NULL);
     ASSERT(path != NULL);
@@ -627,7 +623,7 @@ int config_load_generated(struct config *config,
         config->nodes[i].data_is_device = is_device(config->nodes[i].data);
     }
     if (result == 0) {
-        result = config_host_resolve_all(config, path, config_host_resolve, fault);
+        result = config_host_resolve_all(config, path, search, fault);
     }
     if (result != 0) {
         *config = (struct config){0};

@@ -14,8 +14,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PORT_MAX      65535u
-#define HOST_PAUSE_NS 250000000
+#define PORT_MAX             65535u
+#define HOST_PAUSE_NS        250000000
+#define OWN_HOST_PATIENCE_NS 5000000000ull
 
 bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t *port)
 {
@@ -106,43 +107,43 @@ static int check_addresses(const struct config *config, const char *path, struct
     return 0;
 }
 
-/* Resolve the hosts without an address: either those of this machine, or all others. Returns
- * whether another attempt may find one of them. */
-static bool
-resolve_hosts(struct config *config, bool own, config_host_resolver resolve, uint64_t deadline_ns)
+/* A node cannot start without its own name, and the name server may start later than the node. */
+void config_host_look_up(const struct host_lookup *lookup)
 {
-    bool again = false;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        struct config_node *node = &config->nodes[i];
-        if (node->host[0] == '\0' || node->address.port != 0 || is_own_name(node->host) != own) {
-            continue;
-        }
-        uint32_t ipv4 = 0;
-        node->host_error = clock_now_ns() < deadline_ns ? resolve(node->host, 0, &ipv4) : EAI_AGAIN;
-        if (node->host_error == 0) {
-            node->address = (struct nic_address){.ipv4 = ipv4, .port = node->port};
-        }
-        again = again || node->host_error == EAI_AGAIN;
+    const struct timespec pause = {.tv_nsec = HOST_PAUSE_NS};
+    struct config_node *node = lookup->node;
+    uint64_t until_ns = is_own_name(node->host) ? clock_now_ns() + OWN_HOST_PATIENCE_NS : 0;
+    uint32_t ipv4 = 0;
+    while ((node->host_error = lookup->resolve(node->host, 0, &ipv4)) == EAI_AGAIN &&
+           clock_now_ns() < until_ns) {
+        (void)nanosleep(&pause, NULL);
     }
-    return again;
+    if (node->host_error == 0) {
+        node->address = (struct nic_address){.ipv4 = ipv4, .port = node->port};
+    }
+}
+
+void config_hosts_in_turn(struct host_lookup *lookups, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        config_host_look_up(&lookups[i]);
+    }
 }
 
 int config_host_resolve_all(struct config *config,
                             const char *path,
-                            config_host_resolver resolve,
+                            struct host_search search,
                             struct fault *fault)
 {
-    const struct timespec pause = {.tv_nsec = HOST_PAUSE_NS};
-    uint64_t deadline_ns = clock_now_ns() + CONFIG_HOST_BUDGET_NS;
-    /* This machine's own name comes first and is repeated, because a node cannot start without
-     * it. The other names may use up the time, and the name server may start later than this
-     * program. */
-    bool again = resolve_hosts(config, true, resolve, deadline_ns);
-    (void)resolve_hosts(config, false, resolve, deadline_ns);
-    while (again && clock_now_ns() < deadline_ns) {
-        (void)nanosleep(&pause, NULL);
-        again = resolve_hosts(config, true, resolve, deadline_ns);
+    struct host_lookup lookups[NODES_MAX];
+    uint32_t count = 0;
+    for (struct config_node *node = config->nodes; node < config->nodes + config->node_count;
+         node++) {
+        if (node->host[0] != '\0' && node->address.port == 0) {
+            lookups[count++] = (struct host_lookup){node, search.resolve};
+        }
     }
+    search.run(lookups, count);
     return check_addresses(config, path, fault);
 }
 

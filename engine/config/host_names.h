@@ -5,10 +5,6 @@
 
 #include "engine/config/config.h"
 
-/* config_host_resolve_all() starts no further request after this time. A single request may take
- * longer if the name server does not answer. */
-#define CONFIG_HOST_BUDGET_NS 5000000000ull
-
 /* Resolves a host name. Returns 0 and sets the address, or returns an error of getaddrinfo().
  * `known` is the last known address, or 0. If the host has several addresses, that one is kept
  * while it is among them. */
@@ -19,12 +15,36 @@ typedef int (*config_host_resolver)(const char *host, uint32_t known, uint32_t *
  * It chooses a loopback address only if there is no other. */
 MUST_USE int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4);
 
+struct host_lookup {
+    struct config_node *node;
+    config_host_resolver resolve;
+};
+
+/* Set the node's address or its host_error. */
+void config_host_look_up(const struct host_lookup *lookup);
+
+/* Two ways to do that for several nodes. The library starts no threads, so it uses the first. */
+void config_hosts_in_turn(struct host_lookup *lookups, uint32_t count);
+void config_hosts_side_by_side(struct host_lookup *lookups, uint32_t count);
+
+struct host_search {
+    config_host_resolver resolve;
+    void (*run)(struct host_lookup *lookups, uint32_t count);
+};
+
+/* The body of config_load() and config_load_generated(). `origin` may be NULL. */
+MUST_USE int config_load_with(struct config *config,
+                              const char *path,
+                              const char *origin,
+                              struct host_search search,
+                              struct fault *fault);
+
 /* Resolve the host of every node that has no address yet. A host that is not found keeps the
  * address {0, 0}, to which no port sends. Returns 0, or -EINVAL with the fault set if two nodes
  * have the same address. */
 MUST_USE int config_host_resolve_all(struct config *config,
                                      const char *path,
-                                     config_host_resolver resolve,
+                                     struct host_search search,
                                      struct fault *fault);
 
 /* Set a fault that says why the host of a node was not found, and in which line it is. The code is

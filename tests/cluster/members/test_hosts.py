@@ -93,6 +93,22 @@ class Hosts(cluster.Light):
         made.wait_healthy()
         made.wait(lambda: "node 2 now has the address 127.0.0.2" in made[1].said(), "it says so")
 
+    @harness.part("commands")
+    def test_clients_with_a_file_or_addresses_work_without_one_name(self):
+        made = self.made
+        self.tell_all()
+        self.format()
+        made.start()
+        made.wait_healthy()
+        made[1].stop()
+        self.tell({2: "127.0.0.2", 3: "127.0.0.3"})
+        addresses = ",".join(f"db{node.number}.test:{node.address.split(':')[1]}"
+                             for node in made.nodes)
+        done = made.place.run(sys.executable, "-c", APPENDER, made.path, addresses,
+                              cluster.CLUSTER_ID, input="a\n", capture_output=True, text=True,
+                              env={**os.environ, "PYTHONPATH": library.CLIENT})
+        self.assertEqual(done.stdout, "0 1 2 3\n", done.stderr)
+
     def test_a_node_that_moves_is_found_at_its_new_address(self):
         made = self.made
         self.tell_all()

@@ -6,6 +6,7 @@
 #include "tests/unit/config/config_fixture.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,6 +22,8 @@ static int resolve_some(const char *host, uint32_t known, uint32_t *ipv4)
     return *ipv4 == 0 ? -2 : 0;
 }
 
+static const struct host_search in_turn = {resolve_some, config_hosts_in_turn};
+
 #define HOSTS                                                                                      \
     "[cluster]\nid = 1\n[node 1]\naddress = db1.example:7001\n[node 2]\naddress = db2:7001\n"
 
@@ -33,7 +36,7 @@ static void hosts_are_resolved_after_parsing(void **state)
     assert_int_equal(config.nodes[0].address.port, 0);
     assert_int_equal(config.nodes[2].address.port, 7001);
     resolve_count = 0;
-    assert_int_equal(config_host_resolve_all(&config, "c.ini", resolve_some, &fault), 0);
+    assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
     assert_int_equal(resolve_count, 2);
     assert_int_equal(config.nodes[0].address.ipv4, 0x0a000001);
     assert_int_equal(config.nodes[0].address.port, 7001);
@@ -45,7 +48,7 @@ static void host_that_is_not_found_does_not_affect_others(void **state)
     (void)state;
     struct fault fault = {0};
     struct config config = parse(HOSTS "[node 3]\naddress = db3:7001\n");
-    assert_int_equal(config_host_resolve_all(&config, "c.ini", resolve_some, &fault), 0);
+    assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
     assert_int_equal(config.nodes[1].address.port, 7001);
     assert_int_equal(config.nodes[2].address.port, 0);
     assert_int_equal(config.nodes[2].address.ipv4, 0);
@@ -55,12 +58,34 @@ static void host_that_is_not_found_does_not_affect_others(void **state)
     assert_non_null(strstr(fault.text, "the host db3 of [node 3], line 8 of"));
 }
 
+static pthread_barrier_t both_lookups;
+
+static int resolve_together(const char *host, uint32_t known, uint32_t *ipv4)
+{
+    (void)known;
+    (void)pthread_barrier_wait(&both_lookups);
+    *ipv4 = 0x0a000002;
+    return strcmp(host, "db2") == 0 ? 0 : -2;
+}
+
+static void second_lookup_begins_before_the_first_has_ended(void **state)
+{
+    (void)state;
+    struct fault fault = {0};
+    struct config config = parse(HOSTS);
+    const struct host_search search = {resolve_together, config_hosts_side_by_side};
+    assert_int_equal(pthread_barrier_init(&both_lookups, NULL, 2), 0);
+    assert_int_equal(config_host_resolve_all(&config, "c.ini", search, &fault), 0);
+    assert_int_equal(config.nodes[0].address.port, 0);
+    assert_int_equal(config.nodes[1].address.port, 7001);
+}
+
 static void own_host_on_loopback_is_refused_if_peers_are_remote(void **state)
 {
     (void)state;
     struct fault fault = {0};
     struct config config = parse(HOSTS);
-    assert_int_equal(config_host_resolve_all(&config, "c.ini", resolve_some, &fault), 0);
+    assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
     config.nodes[0].address.ipv4 = 0x7f000101; /* Debian's installer writes this to /etc/hosts. */
     assert_int_equal(config_host_check_self(&config, &config.nodes[0], &fault), -EHOSTUNREACH);
     assert_non_null(strstr(fault.text, "db1.example, line 4 of the configuration, has the address "
@@ -74,14 +99,14 @@ static void hosts_with_the_same_address_are_refused(void **state)
     (void)state;
     struct fault fault = {0};
     struct config config = parse(HOSTS "[node 3]\naddress = 10.0.0.2:7001\n");
-    assert_int_equal(config_host_resolve_all(&config, "c.ini", resolve_some, &fault), -EINVAL);
+    assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), -EINVAL);
     assert_non_null(strstr(fault.text,
                            "c.ini:6: [node 3] has the same address as [node 2]: `db2` is "
                            "10.0.0.2"));
     expect_refused(HOSTS "[node 3]\naddress = DB2:7001\n", 8,
                    "[node 3] has the same address as [node 2]");
     config = parse(HOSTS "[node 3]\naddress = db2:7002\n"); /* Another port. */
-    assert_int_equal(config_host_resolve_all(&config, "c.ini", resolve_some, &fault), 0);
+    assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
 }
 
 static void nodes_on_different_machines_may_have_the_same_folder(void **state)
@@ -143,6 +168,7 @@ int main(void)
         cmocka_unit_test(file_lists_16_nodes_but_only_7_can_begin_a_cluster),
         cmocka_unit_test(hosts_are_resolved_after_parsing),
         cmocka_unit_test(host_that_is_not_found_does_not_affect_others),
+        cmocka_unit_test(second_lookup_begins_before_the_first_has_ended),
         cmocka_unit_test(own_host_on_loopback_is_refused_if_peers_are_remote),
         cmocka_unit_test(hosts_with_the_same_address_are_refused),
         cmocka_unit_test(nodes_on_different_machines_may_have_the_same_folder),

@@ -1,0 +1,40 @@
+/* host_threads.c: programs load a configuration with a thread for each host name, so that the waits
+ * for slow names do not add up. The library must not refer to this file. */
+#include "engine/config/host_names.h"
+
+#include <pthread.h>
+
+static void *run_lookup(void *lookup)
+{
+    config_host_look_up(lookup);
+    return NULL;
+}
+
+void config_hosts_side_by_side(struct host_lookup *lookups, uint32_t count)
+{
+    ASSERT(count <= NODES_MAX);
+    pthread_t threads[NODES_MAX];
+    uint32_t started = 0;
+    while (started + 1 < count &&
+           pthread_create(&threads[started], NULL, run_lookup, &lookups[started]) == 0) {
+        started++;
+    }
+    config_hosts_in_turn(lookups + started, count - started);
+    for (uint32_t i = 0; i < started; i++) {
+        (void)pthread_join(threads[i], NULL);
+    }
+}
+
+int config_load(struct config *config, const char *path, struct fault *fault)
+{
+    return config_load_generated(config, path, NULL, fault);
+}
+
+int config_load_generated(struct config *config,
+                          const char *path,
+                          const char *origin,
+                          struct fault *fault)
+{
+    const struct host_search search = {config_host_resolve, config_hosts_side_by_side};
+    return config_load_with(config, path, origin, search, fault);
+}
