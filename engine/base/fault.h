@@ -10,6 +10,9 @@
 #define FAULT_TEXT_BYTES   512u
 #define FAULT_REMEDY_BYTES 320u
 
+#define FULL_LOG_ADVICE                                                                            \
+    "Enlarge it with `thole log resize`, or delete old records with `thole trim`"
+
 /* The program's exit codes beside 0. */
 enum fault_code {
     FAULT_FAILED = 1,      /* A check failed: unhealthy, corrupt, invalid or refused. */

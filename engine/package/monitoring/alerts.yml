@@ -98,7 +98,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The log of group {{ $labels.group }} is full, and the leader refuses appends."
-          description: Use `thole trim`, or set a retention.
+          description: Enlarge the log with `thole log resize`, use `thole trim`, or set a retention.
 
       # A retention in bytes keeps a log from filling, however much of it is used.
       - alert: TholeLogFilling
@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A log of group {{ $labels.group }} is {{ $value | humanizePercentage }} full."
-          description: Use `thole trim`, or set a retention.
+          description: Enlarge the log with `thole log resize`, use `thole trim`, or set a retention.
 
       # Under load every follower lacks the last few entries.
       - alert: TholeFollowerLags

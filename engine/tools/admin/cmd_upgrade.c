@@ -106,14 +106,14 @@ static void fault_refused(struct cluster_view *cluster, const struct upgrade *up
             reply->level, health_name_nodes(reply->nodes, names), reply->wanted);
     } else if (reply->outcome == WIRE_UPGRADE_FULL && reply->level >= LEVEL_SNAPSHOTS) {
         fault_set(fault, FAULT_FAILED,
-                  "the cluster stays at feature level %u: its log is full. Make room with `thole "
-                  "trim`, then repeat this command",
+                  "the cluster stays at feature level %u: its log is full. " FULL_LOG_ADVICE
+                  ". Then repeat this command",
                   reply->level);
     } else if (reply->outcome == WIRE_UPGRADE_FULL) {
         fault_set(fault, FAULT_FAILED,
                   "the cluster stays at feature level %u: its log is full, and level %u reserves "
-                  "some space in it. Set `retention` in [storage] on every node, restart them one "
-                  "by one, then repeat this command",
+                  "some space in it. Enlarge it with `thole log resize`, or set `retention` in "
+                  "[storage] on every node and restart them one by one. Then repeat this command",
                   reply->level, reply->wanted);
     } else if (reply->outcome == WIRE_UPGRADE_BUSY && upgrade->request.remove != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,

@@ -224,7 +224,7 @@ void member_fault_refused(struct member_steps *steps,
         member_fault_old_level(steps);
         return;
     case WIRE_CHANGE_FULL:
-        refuse(steps, FAULT_FAILED, "the log is full. Make room with `thole trim`");
+        refuse(steps, FAULT_FAILED, "the log is full. " FULL_LOG_ADVICE);
         return;
     default:
         fault_set(&steps->cluster->fault, FAULT_UNAVAILABLE,

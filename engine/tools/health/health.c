@@ -254,9 +254,9 @@ static void note_full(struct health *health, const struct health_nodes *nodes, u
         return;
     }
     health_add(health, FINDING_log_full,
-               "the log is full%s: appends are refused. Set `retention` in [storage] of the "
-               "configuration, so that old records are trimmed, and restart all nodes, one after "
-               "the other%s",
+               "the log is full%s: appends are refused. `thole log resize` enlarges it, and keeps "
+               "all records. To delete old ones, set `retention` in [storage] and restart all "
+               "nodes, one after the other%s",
                which, health->level >= LEVEL_SNAPSHOTS ? "; or run `thole trim`" : "");
 }
 

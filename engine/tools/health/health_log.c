@@ -53,11 +53,10 @@ static void warn_full(struct health *health, const struct health_nodes *nodes)
     }
     if (fullest > 0) {
         health_add(health, FINDING_log_filling,
-                   "the log of node %u is %u %% full: %s in [storage] before appends are refused",
+                   "the log of node %u is %u %% full: %s in [storage], or enlarge it with `thole "
+                   "log resize`, before appends are refused",
                    node, fullest,
-                   health_has_age(nodes)
-                       ? "replace it with a larger one, or shorten `retention_age`"
-                       : "set `retention`");
+                   health_has_age(nodes) ? "shorten `retention_age`" : "set `retention`");
     }
 }
 

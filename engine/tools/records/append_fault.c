@@ -144,8 +144,8 @@ static void full_fault(const struct append *append, const char *where, struct fa
     bool is_refused = append->failure.outcome == THOLE_REFUSED;
     bool has_age = thole_config(append->client)->retention_age_ns != 0;
     fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE,
-              "line %" PRIu64 " was %s: the log of a voter is full; %s. Make room: set "
-              "`retention` in [storage], so that old records are trimmed, or use `thole trim`%s",
+              "line %" PRIu64 " was %s: the log of a voter is full; %s. " FULL_LOG_ADVICE
+              " or with `retention` in [storage]%s",
               append->acked + 1, is_refused ? "refused" : "not acknowledged", where,
               has_age ? ". Or wait until records reach `retention_age`" : "");
 }

@@ -77,7 +77,7 @@ static void fault_refused(struct cluster_view *cluster, const struct wire_positi
                   READERS_MAX);
     } else {
         fault_set(&cluster->fault, FAULT_FAILED,
-                  "nothing was changed: the log is full. Make room with `thole trim`");
+                  "nothing was changed: the log is full. " FULL_LOG_ADVICE);
     }
 }
 

@@ -222,8 +222,8 @@ static bool end_session(struct cluster_view *cluster, void *context)
     /* Fenced: an earlier copy of the request, or another operator, has ended it. */
     if (is_answered && status == WIRE_FULL) {
         fault_set(&cluster->fault, FAULT_FAILED,
-                  "the log is full, so the end of a session cannot be appended: set `retention` in "
-                  "[storage], so that old records are trimmed, or use `thole trim`");
+                  "the log is full, so the end of a session cannot be appended. " FULL_LOG_ADVICE
+                  " or with `retention` in [storage]");
     } else if (!is_answered || (status != WIRE_OK && status != WIRE_FENCED)) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "the end of session %s was not confirmed within %u s, but the session may still "

@@ -89,7 +89,7 @@ class Full(Records):
                          [node["id"] == found["leader"] for node in found["nodes"]])
         done = thole("check", "-c", made.path)
         self.assert_exit(done, 1)
-        self.assertIn("the log is full: appends are refused. Set `retention`", done.stdout)
+        self.assertIn("the log is full: appends are refused. `thole log resize`", done.stdout)
         for _ in range(5):
             leader = made.wait_full()["leader"]
             self.assert_exit(thole("leader", "transfer", "-c", made.path), 0)
