@@ -7,6 +7,9 @@
  */
 #include "engine/seal/internal.h"
 
+#define REFUSAL_VALID_NS                                                                           \
+    5000000000ull /* A client that waits sends several HELLO frames in this time. */
+
 static struct destination *destination_find(struct seal *seal, struct nic_address address)
 {
     for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
@@ -268,6 +271,7 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     link_enter(seal, link, LINK_PROVEN);
     link_note_heard(seal, link);
     backoff_end(&destination->backoff);
+    destination->refused_ns = 0;
     end_handshake(seal, destination);
     if (link->granted >= seal->refusal.needed) {
         seal->refusal = (struct seal_refusal){0};
@@ -299,10 +303,19 @@ void initiator_refused(struct seal *seal, const struct nic_frame *frame)
         return;
     }
     if (refused.cause == WIRE_REFUSED_KEY) {
+        destination->refused_ns = seal->now_ns;
         seal_note_refusal(seal, SEAL_UNKNOWN_KEY, frame->from);
     } else if (refused.cause == WIRE_REFUSED_SUITE && link->suite == SUITE_AESGCM) {
         begin_handshake(seal, destination, SUITE_CHACHAPOLY); /* It is slower, but as safe. */
     }
+}
+
+bool seal_is_key_refused_at(struct nic *nic, struct nic_address address)
+{
+    const struct destination *destination =
+        seal_is_layer(nic) ? destination_find(to_seal(nic), address) : NULL;
+    return destination != NULL && destination->refused_ns != 0 &&
+           to_seal(nic)->now_ns - destination->refused_ns < REFUSAL_VALID_NS;
 }
 
 uint64_t initiator_poll(struct seal *seal)

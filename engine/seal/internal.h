@@ -78,6 +78,7 @@ struct destination {
     uint64_t used_ns;       /* 0: unused. */
     uint64_t hello_ns;      /* When the latest HELLO left. */
     uint64_t repeat_ns;     /* When the next one is due; 0: never. */
+    uint64_t refused_ns;    /* When the node last refused the key; 0: it has accepted it since. */
     struct backoff backoff; /* Of its HELLO frames, through all handshakes that have failed. */
     uint32_t opening;       /* The number of the session of the handshake, if that still exists. */
     uint32_t held_next;

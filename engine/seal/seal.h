@@ -105,6 +105,10 @@ struct seal_refusal {
  * wire_receive(), as WIRE_DROP_key_required. */
 struct seal_refusal seal_refusal(const struct nic *nic);
 
+/* Whether the node at this address has lately said that it does not know the key. Unlike
+ * seal_refusal(), that outlasts the answers of other nodes. */
+bool seal_is_key_refused_at(struct nic *nic, struct nic_address address);
+
 struct seal_facts {
     /* Of all secrets with their roles, in any order. It reveals no secret, and is below 2^53. */
     uint64_t fingerprint;

@@ -16,7 +16,7 @@ foreach folder, names : {
     'records', 'sessions', 'times',
   ],
   'health': ['alerts', 'facts', 'findings', 'lag', 'metrics'],
-  'keys': ['key_cost', 'keys', 'protection'],
+  'keys': ['key_cost', 'key_lag', 'keys', 'protection'],
   'members': [
     'addresses', 'change_refusals', 'changes', 'hosts', 'identity', 'joining', 'level', 'machine_died', 'members',
     'strays',
@@ -82,7 +82,7 @@ python_tests += {
   'cluster_key_cost': {'file': cluster_files['key_cost'], 'suite': ['key_cost']},
 }
 python_tests += {'cluster_alerts': {'file': cluster_files['alerts'], 'suite': ['tools']}}
-foreach name : ['backup_checks', 'findings', 'group_count', 'largest']
+foreach name : ['backup_checks', 'findings', 'group_count', 'key_lag', 'largest']
   python_tests += {'cluster_' + name: {'file': cluster_files[name], 'suite': ['commands', 'asan']}}
 endforeach
 python_tests += {'cluster_container': {'file': cluster_files['container'], 'suite': ['commands']}}

@@ -108,6 +108,16 @@ static void explain_leader(const struct config *config,
     }
 }
 
+/* The node that must answer, if it has refused the key; else 0. */
+static uint8_t find_refuser(const struct unavailable *unavailable)
+{
+    if (unavailable->lacking_key == 0) {
+        return 0;
+    }
+    uint8_t node = unavailable->node != 0 ? unavailable->node : find_named_leader(unavailable->log);
+    return node != 0 && set_has(unavailable->lacking_key, node) ? node : 0;
+}
+
 void unavailable_explain(const struct config *config,
                          const char *path,
                          const struct unavailable *unavailable,
@@ -124,7 +134,12 @@ void unavailable_explain(const struct config *config,
         (void)nic_address_text(unavailable->address, addresses);
     }
     units_format_duration(unavailable->waited_ns, waited);
-    if (unavailable->is_outsider) {
+    if (find_refuser(unavailable) != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "unknown key: node %u%s does not know the key of this client. Add its line to "
+                  "the key file of every node",
+                  find_refuser(unavailable), unavailable->node != 0 ? "" : ", which leads,");
+    } else if (unavailable->is_outsider) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "
                   "another node from `thole member list -c %.100s`, or none",
