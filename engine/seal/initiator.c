@@ -227,11 +227,31 @@ void initiator_repeat_elsewhere(struct seal *seal, const struct link *link)
     }
 }
 
+struct nic_address
+initiator_origin(struct seal *seal, struct prefix_layout prefix, struct nic_address source)
+{
+    struct nic_address origin = source;
+    for (const struct link *link = seal->links; link < seal->links + seal->peer_slots; link++) {
+        bool is_named = prefix.kind == WIRE_REFUSED && link->state == LINK_PROVEN
+                            ? link->remote_number == prefix.session
+                            : link->is_initiator && link->number == prefix.session;
+        if (!is_named || link->address.ipv4 != source.ipv4) {
+            continue;
+        }
+        if (link->address.port == source.port) {
+            return source;
+        }
+        origin = link->address;
+    }
+    return origin;
+}
+
 void initiator_welcome(struct seal *seal, const struct nic_frame *frame)
 {
     struct welcome_layout welcome;
     memcpy(&welcome, frame->data, sizeof welcome);
-    struct destination *destination = destination_find(seal, frame->from);
+    struct destination *destination =
+        destination_find(seal, initiator_origin(seal, welcome.prefix, frame->from));
     struct link *link = destination == NULL ? NULL : opening_link(seal, destination);
     if (link == NULL) {
         seal->counters.rx_replayed++;
@@ -247,6 +267,7 @@ void initiator_welcome(struct seal *seal, const struct nic_frame *frame)
     struct job *job = job_add(seal, JOB_READ_WELCOME, link);
     job->noise = destination->noise; /* A copy, so a forged WELCOME cannot spoil the handshake. */
     job->welcome = welcome;
+    job->reply_port = frame->from.port;
     job_submit(seal);
 }
 
@@ -268,6 +289,7 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     link->granted = (enum nic_role)job->grant.role;
     link->encrypts = job->grant.encrypts != 0;
     link->instance = job->grant.instance;
+    link->reply_port = job->reply_port;
     link_enter(seal, link, LINK_PROVEN);
     link_note_heard(seal, link);
     backoff_end(&destination->backoff);

@@ -55,6 +55,7 @@ struct link {
     uint8_t rx_key[CRYPTO_KEY_BYTES];
     struct hello_layout hello; /* Both are kept to be repeated. */
     struct welcome_layout welcome;
+    uint16_t reply_port; /* Of an initiator: the source port of the WELCOME. */
 };
 
 enum direction { DIRECTION_TX, DIRECTION_RX, DIRECTION_COUNT };
@@ -121,6 +122,7 @@ struct job {
     struct grant_layout grant;
     uint8_t initiator_key[CRYPTO_KEY_BYTES];
     uint8_t responder_key[CRYPTO_KEY_BYTES];
+    uint16_t reply_port; /* For the link. */
 };
 
 #define JOBS_MAX 64u
@@ -282,6 +284,11 @@ uint64_t jobs_due_ns(const struct seal *seal);
 /* Keep a short frame for a node, and begin a handshake if `link` is missing or old. Returns whether
  * the frame is kept. */
 bool initiator_prepare(struct seal *seal, const struct nic_send *send, const struct link *link);
+/* A NAT may give replies another source port. Returns the address of the session that a frame
+ * names, if only its port differs from `source`. This side must have begun the session, unless the
+ * frame refuses it. Otherwise returns `source`. */
+struct nic_address
+initiator_origin(struct seal *seal, struct prefix_layout prefix, struct nic_address source);
 void initiator_welcome(struct seal *seal, const struct nic_frame *frame);
 void initiator_hello_written(struct seal *seal, const struct job *job);
 void initiator_welcome_read(struct seal *seal, const struct job *job);

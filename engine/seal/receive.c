@@ -34,13 +34,18 @@ static bool unseal(struct seal *seal,
 
 /* Returns the sender's role, or NIC_ROLE_NONE to drop the frame. So do the next two. */
 static enum nic_role receive_sealed(struct seal *seal,
-                                    const struct nic_frame *frame,
+                                    struct nic_frame *frame,
                                     struct prefix_layout prefix,
                                     uint8_t *out)
 {
     struct link *link = link_find(seal, prefix.session, frame->from);
     if (UNLIKELY(link == NULL)) {
         link = link_find_elsewhere(seal, prefix.session, frame->from);
+    }
+    bool has_other_port = UNLIKELY(link == NULL);
+    if (has_other_port) {
+        link = link_find(seal, prefix.session, initiator_origin(seal, prefix, frame->from));
+        link = link != NULL && link->reply_port == frame->from.port ? link : NULL;
     }
     if (UNLIKELY(link == NULL || link->state < LINK_UNPROVEN)) {
         seal->counters.rx_unknown_session++;
@@ -70,6 +75,9 @@ static enum nic_role receive_sealed(struct seal *seal,
     if (UNLIKELY(seal->refusal.cause != SEAL_NOT_REFUSED) &&
         seal->refusal.cause != SEAL_ROLE_TOO_LOW) {
         seal->refusal = (struct seal_refusal){0};
+    }
+    if (has_other_port) {
+        frame->from = link->address;
     }
     seal->key_used_ns[link->key] = seal->now_ns;
     seal->counters.rx_sealed++;
@@ -108,7 +116,8 @@ static enum nic_role receive_plain(struct seal *seal,
     return seal->keys.plain_role;
 }
 
-static enum nic_role receive(struct seal *seal, const struct nic_frame *frame, uint8_t *out)
+/* It may replace frame->from: see initiator_origin(). */
+static enum nic_role receive(struct seal *seal, struct nic_frame *frame, uint8_t *out)
 {
     struct prefix_layout prefix = {0};
     if (LIKELY(frame->bytes >= FRAME_BYTES_MIN && frame->bytes <= FRAME_BYTES_MAX)) {
@@ -127,6 +136,7 @@ static enum nic_role receive(struct seal *seal, const struct nic_frame *frame, u
     } else if (prefix.kind == WIRE_WELCOME && frame->bytes == sizeof(struct welcome_layout)) {
         initiator_welcome(seal, frame);
     } else if (prefix.kind == WIRE_REFUSED && frame->bytes == sizeof(struct refused_layout)) {
+        frame->from = initiator_origin(seal, prefix, frame->from);
         initiator_refused(seal, frame);
     } else {
         seal->counters.handshakes_invalid++;

@@ -1,6 +1,8 @@
 /* admission.c: which frames of other nodes count, and what they show about their senders. */
 #include "engine/replica/members/members_internal.h"
 
+#include "engine/seal/seal.h"
+
 /* The sender is a stray node, a member that has moved, or a member behind a NAT. */
 static void note_elsewhere(struct replica *r, uint8_t node, const struct nic_frame *received)
 {
@@ -54,7 +56,8 @@ bool replica_receive_reply(struct replica *r, const struct nic_frame *received)
     }
     uint8_t peer = reply.header.from;
     if (replica_peer_slot(r, peer) == r->context.peer_count ||
-        !nic_address_equal(replica_address_of(r, peer), received->from)) {
+        (!nic_address_equal(replica_address_of(r, peer), received->from) &&
+         !seal_is_same_node(r->nic, replica_address_of(r, peer), received->from))) {
         return true;
     }
     if (reply.header.token >= PATH_TOKEN_FIRST) {

@@ -66,6 +66,31 @@ class Commands(Case):
 
 
 @harness.part("network")
+class OtherSourcePort(keys.Case):
+    def test_a_node_whose_replies_leave_from_another_port_follows_and_leads(self):
+        network.need()
+        harness.need_programs("nft")
+        net = network.Network(["home", "n1", "n2", "n3"])
+        self.addCleanup(net.close)
+        made = self.keyed(net=net)
+        for port in (1024, 1025):
+            made[3].stop()
+            nat.shell(net["n3"], f"""nft 'flush ruleset; table ip ports {{
+                chain outbound {{
+                    type filter hook output priority filter
+                    udp sport 7001 udp sport set {port}
+                }}
+                chain inbound {{
+                    type filter hook prerouting priority raw
+                    udp dport {port} udp dport set 7001
+                }}
+            }}'""")
+            made[3].start()
+            for words in (["check", "--wait", WAIT], ["leader", "transfer", "3"], ["append"]):
+                self.assert_exit(self.client(made, keys.ALL, *words, input="a\n"), 0)
+
+
+@harness.part("network")
 class SeveralAddresses(Case):
     """Each machine has three addresses. Its node advertises the second, and a client uses the
     third. The kernel would send from the first."""

@@ -51,6 +51,25 @@ static void a_peer_is_the_same_from_another_port_until_it_restarts(void **state)
     assert_false(seal_is_same_node(node->layer, home, peer->port.self));
 }
 
+/* The peer has begun the session that it now refuses. */
+static void a_restarted_peer_is_reached_although_it_answers_from_another_port(void **state)
+{
+    (void)state;
+    exchange(peer, node, WIRE_VOTE);
+    seal_host_restart(peer);
+    struct datagram request;
+    seal_world_frame(node, peer, WIRE_PRE_VOTE, &request);
+    seal_host_send(node, &request);
+    uint32_t accepted = 0;
+    while (world.head != world.tail) {
+        struct datagram *datagram = seal_world_take(&world);
+        bool is_answer = nic_address_equal(datagram->from, peer->port.self);
+        datagram->from.port = is_answer ? 1024 : datagram->from.port;
+        accepted += seal_host_receive(is_answer ? node : peer, datagram);
+    }
+    assert_int_equal(accepted, 1);
+}
+
 static void fill_without_instance(void *context, uint8_t *out, uint32_t bytes)
 {
     (void)context;
@@ -110,6 +129,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_peer_is_the_same_from_another_port_until_it_restarts,
                                         open_world, close_world),
+        cmocka_unit_test_setup_teardown(
+            a_restarted_peer_is_reached_although_it_answers_from_another_port, open_world,
+            close_world),
         cmocka_unit_test_setup_teardown(a_peer_that_names_no_instance_is_never_the_same, open_world,
                                         close_world),
         cmocka_unit_test_setup_teardown(
