@@ -67,6 +67,14 @@ int mem_open_secret(struct mem *mem, uint64_t bytes)
     return result;
 }
 
+/* qemu-user reports success for advice that it ignores, and so also for an invalid one. */
+bool mem_wipe_on_fork(struct mem *mem)
+{
+    const int invalid_advice = -1;
+    return madvise(mem->base, mem->bytes, invalid_advice) != 0 &&
+           madvise(mem->base, mem->bytes, MADV_WIPEONFORK) == 0;
+}
+
 #if defined(__x86_64__)
 /* A caller expects every call to change all vector registers. */
 __attribute__((noinline)) void mem_wipe_registers(void)

@@ -43,6 +43,10 @@ MUST_USE int mem_open_huge(struct mem *mem, uint64_t bytes);
 /* Like mem_open(), but no core dump contains the memory. */
 MUST_USE int mem_open_secret(struct mem *mem, uint64_t bytes);
 
+/* Let a child of fork() find zeros in a region of mem_open(). Returns whether the kernel does that.
+ */
+MUST_USE bool mem_wipe_on_fork(struct mem *mem);
+
 /* Zero the vector registers, through which memcpy() and ciphers pass secrets. A core dump contains
  * them, and signals and the dynamic linker save them on the stack. Only on x86-64 and aarch64. */
 void mem_wipe_registers(void);

@@ -37,7 +37,7 @@ client_core = declare_dependency(
 # soversion with every incompatible change of thole.h, also of struct thole_options.
 thole_soversion = '0'
 thole_sources = files(
-  'thole.c', 'thole_append.c', 'thole_compat.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
+  'thole.c', 'thole_append.c', 'thole_compat.c', 'thole_fork.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
   'thole_net.c', 'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_reader.c',
   'thole_request.c', 'thole_session.c', 'thole_settings.c', 'thole_status.c', 'thole_wait.c',
 )

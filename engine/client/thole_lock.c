@@ -31,6 +31,11 @@ static int fail_not_held(struct thole *client)
                           "lock `%s` is lost: another client has broken it, its session has ended, "
                           "or the cluster was formatted anew",
                           name);
+    case LOCK_END_COPIED:
+        return thole_fail(
+            client, -ENOLCK,
+            "lock `%s` has stayed with the parent of this process: call thole_lock() after fork()",
+            name);
     case LOCK_END_APPEND:
         return thole_fail(client, -ENOLCK, "lock `%s` is lost: an append timed out", name);
     case LOCK_END_FULL:
@@ -76,6 +81,7 @@ uint32_t thole_lock_step(struct thole *client)
 /* Start to wait for the lock, unless the client waits for it or holds it already. */
 static int begin(struct thole *client, const char *name, uint64_t lease_ns)
 {
+    thole_check_fork(client);
     struct lock *lock = &client->lock;
     lease_ns = lease_ns == 0 ? THOLE_LEASE_DEFAULT_NS : lease_ns;
     if (name == NULL || name[0] == '\0' || strlen(name) > THOLE_LOCK_NAME_MAX) {
@@ -140,6 +146,7 @@ int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int ti
 
 int thole_lock_left_ms(struct thole *client)
 {
+    thole_check_fork(client);
     uint64_t left_ns = lock_check(&client->lock, clock_now_ns());
     if (left_ns == 0) {
         (void)fail_not_held(client);

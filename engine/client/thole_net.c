@@ -106,5 +106,6 @@ int thole_net_open(struct thole *client,
         .frame_bytes_min = setup->only_asks ? WIRE_HEAD_BYTES_MAX : port.frame_bytes_min,
         .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
     };
+    client->has_socket = true;
     return nic_socket_open(&client->nic, mem, &socket, fault);
 }

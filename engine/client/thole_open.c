@@ -29,7 +29,7 @@ struct plan {
     uint32_t slots; /* Of the rings `tags` and `done`. */
 };
 
-static uint64_t random_seed(void)
+uint64_t thole_random_seed(void)
 {
     uint64_t seed = 0;
     ssize_t got = getrandom(&seed, sizeof seed, 0);
@@ -275,7 +275,7 @@ static int plan_make(struct plan *plan, const struct thole_settings *settings, s
         return result;
     }
     uint64_t timeout_ns = settings->timeout_ns == 0 ? THOLE_TIMEOUT_DEFAULT : settings->timeout_ns;
-    prng_init(&plan->prng, setup->seed == 0 ? random_seed() : setup->seed);
+    prng_init(&plan->prng, setup->seed == 0 ? thole_random_seed() : setup->seed);
     uint64_t id = random_nonzero(&plan->prng);
     plan->client = (struct client_config){
         .cluster = plan->config.cluster,
@@ -366,7 +366,11 @@ static int open_plan(struct thole **out,
     if (settings->config_path != NULL) {
         (void)snprintf(client->path, sizeof client->path, "%s", settings->config_path);
     }
-    client->process = getpid();
+    result = thole_fork_init(client, fault);
+    if (result != 0) {
+        mem_close(&mem);
+        return result;
+    }
     client->owns_nic = plan->setup->port == NULL;
     if (client->owns_nic) {
         result = open_port(client, &mem, plan, fault);
@@ -374,6 +378,7 @@ static int open_plan(struct thole **out,
         client->nic = plan->setup->port->nic;
     }
     if (result != 0) {
+        mem_close(&client->fork_mark);
         mem_close(&mem);
         return result;
     }
@@ -403,7 +408,9 @@ void thole_close(struct thole *client)
 {
     if (client != NULL) {
         ASSERT(!client->in_callback);
-        if (getpid() == client->process) { /* A child of fork() leaves the session to its parent. */
+        if (thole_is_inherited(client)) {
+            lock_abandon(&client->lock);
+        } else {
             writer_leave(client->writer);
         }
         while (client->requests != NULL) {
@@ -413,6 +420,7 @@ void thole_close(struct thole *client)
         if (client->owns_nic) {
             nic_close(client->nic);
         }
+        mem_close(&client->fork_mark);
         struct mem mem = client->mem; /* `client` is in this memory. */
         mem_close(&mem);
     }

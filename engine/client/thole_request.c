@@ -108,6 +108,7 @@ bool thole_requests_wait(const struct thole *client)
 static int
 begin(struct thole *client, const struct thole_query *query, struct thole_request *request)
 {
+    thole_check_fork(client);
     struct thole_query *known = &request->query;
     int result = thole_struct_in("query", query, known, offsetof(struct thole_query, reserved),
                                  &client->fault);
@@ -192,6 +193,18 @@ int thole_request_wait(struct thole_request *request, struct thole_answer *answe
     }
     request->was_collected |= result == 0;
     return result;
+}
+
+void thole_requests_abandon(struct thole *client)
+{
+    for (struct thole_request *request = client->requests; request != NULL;
+         request = request->next) {
+        if (request->result == -EINPROGRESS) {
+            finish(request, thole_fail(client, -ECANCELED,
+                                       "the request has stayed with the parent of this process"));
+            client->event_count++;
+        }
+    }
 }
 
 void thole_request_close(struct thole_request *request)

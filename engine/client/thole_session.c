@@ -17,6 +17,7 @@ enum thole_reason thole_stop_reason(const struct thole *client)
     case WRITER_OPEN:
         return THOLE_NONE;
     case WRITER_FENCED:
+    case WRITER_COPIED:
         return THOLE_FENCED;
     case WRITER_EXPIRED:
         return THOLE_EXPIRED;
@@ -72,6 +73,12 @@ int thole_fail_stopped(struct thole *client)
                           "this version on all nodes. Then continue with thole_reopen()",
                           client_leader(client->core));
     }
+    if (writer_state(client->writer) == WRITER_COPIED) {
+        return thole_fail(client, -ESHUTDOWN,
+                          "the session has stopped in this child of fork(): its parent had records "
+                          "without an outcome or numbers of thole_set_first(), or the child got no "
+                          "socket. Continue with thole_reopen()");
+    }
     if (writer_log_changed(client->writer)) {
         return thole_fail(client, -ESHUTDOWN,
                           "this is another log: the cluster was formatted anew since the session "
@@ -125,6 +132,7 @@ static bool connect_finished(const struct thole *client, uint64_t events_before)
 
 static int begin_open(struct thole *client)
 {
+    thole_check_fork(client);
     if (client->lock.state != LOCK_UNUSED) {
         return fail_uses_lock(client);
     }
@@ -189,6 +197,7 @@ void thole_cancel_open(struct thole *client)
 
 int thole_set_first(struct thole *client, uint64_t sequence)
 {
+    thole_check_fork(client);
     if (client->lock.state != LOCK_UNUSED) {
         return fail_uses_lock(client);
     }
@@ -204,6 +213,7 @@ int thole_set_first(struct thole *client, uint64_t sequence)
 
 int thole_reopen(struct thole *client)
 {
+    thole_check_fork(client);
     if (client->lock.state != LOCK_UNUSED) {
         return fail_uses_lock(client);
     }

@@ -280,6 +280,8 @@ int thole_flush(struct thole *client)
 
 int thole_fd(const struct thole *client)
 {
+    /* An event loop must get the socket that the child will use. */
+    thole_check_fork(client->self);
     return nic_wait_fd(client->nic);
 }
 

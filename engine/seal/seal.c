@@ -5,7 +5,6 @@
 #include "engine/base/clock.h"
 
 #include <errno.h>
-#include <sys/mman.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -274,12 +273,8 @@ static struct seal *allocate(const struct seal_config *config)
                                    sizeof *seal->destinations, LINE_BYTES);
     seal->peer_slots = peer_slots;
     seal->slot_count = slots;
-    /* A child of fork() that went on in a session would repeat the nonces of its parent.
-     * qemu-user reports success for advice that it ignores, and so also for an invalid one. */
-    const int invalid_advice = -1;
-    bool is_wiped = madvise(state->base, state->bytes, invalid_advice) != 0 &&
-                    madvise(state->base, state->bytes, MADV_WIPEONFORK) == 0;
-    seal->process = is_wiped ? 0 : getpid();
+    /* A child of fork() that went on in a session would repeat the nonces of its parent. */
+    seal->process = mem_wipe_on_fork(state) ? 0 : getpid();
     return seal;
 }
 

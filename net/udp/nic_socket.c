@@ -5,8 +5,10 @@
 #include "net/udp/nic_socket_internal.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <netinet/udp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -302,12 +304,9 @@ static int frame_limit(const struct nic_socket_config *config,
     return 0;
 }
 
-int nic_socket_open(struct nic **out,
-                    struct mem *mem,
-                    const struct nic_socket_config *given,
-                    struct fault *fault)
+/* Returns the descriptor, or -errno with `fault` set. */
+static int socket_create(struct fault *fault)
 {
-    struct nic_socket_config config = config_with_defaults(given);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         int error = errno;
@@ -316,6 +315,19 @@ int nic_socket_open(struct nic **out,
                   "whether a sandbox forbids IPv4 sockets",
                   strerror(error));
         return -error;
+    }
+    return fd;
+}
+
+int nic_socket_open(struct nic **out,
+                    struct mem *mem,
+                    const struct nic_socket_config *given,
+                    struct fault *fault)
+{
+    struct nic_socket_config config = config_with_defaults(given);
+    int fd = socket_create(fault);
+    if (fd < 0) {
+        return fd;
     }
     uint32_t mtu = 0;
     uint32_t frame_bytes_max = 0;
@@ -358,6 +370,36 @@ int nic_socket_open(struct nic **out,
     nic_socket_tx_init(udp);
     *out = &udp->nic;
     return 0;
+}
+
+int nic_socket_renew(struct nic *nic, struct fault *fault)
+{
+    ASSERT(nic->ops == &socket_ops);
+    struct nic_socket *udp = to_nic_socket(nic);
+    ASSERT(udp->facts.clients_fd < 0);
+    int fd = socket_create(fault);
+    if (fd < 0) {
+        return fd;
+    }
+    const struct nic_socket_config config = {.bind.ipv4 = nic->self.ipv4, .accept = udp->rx.accept};
+    bool is_replaceable = nic_socket_sender_prepare(fd);
+    int result = socket_bind(fd, &config, fault);
+    if (result == 0 && dup3(fd, udp->fd, O_CLOEXEC) < 0) {
+        result =
+            fault_set(fault, FAULT_ENVIRONMENT, "cannot replace a UDP socket: %s", strerror(errno));
+    }
+    if (result == 0) {
+        int takes_runs = udp->rx.takes_runs;
+        (void)setsockopt(fd, SOL_UDP, UDP_GRO, &takes_runs, sizeof(takes_runs));
+        (void)nic_socket_buffer_set(fd, SO_RCVBUFFORCE, SO_RCVBUF, udp->facts.rx_buffer_bytes);
+        (void)nic_socket_buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, udp->facts.tx_buffer_bytes);
+        nic_socket_sender_close(udp);
+        udp->sender = (struct socket_sender){.fd = udp->fd, .is_replaceable = is_replaceable};
+        udp->rx.kernel_drops[0] = 0;
+        nic->self = bound_address(fd);
+    }
+    (void)close(fd);
+    return result;
 }
 
 uint64_t nic_socket_memory_bytes(uint32_t run_buffers)

@@ -75,6 +75,11 @@ MUST_USE int nic_socket_open(struct nic **out,
                              const struct nic_socket_config *config,
                              struct fault *fault);
 
+/* For a client in a child of fork(): stop sharing the parent's socket. The new one has another UDP
+ * port, and the same descriptor. Returns 0, or -errno with `fault` set and the old socket in use.
+ */
+MUST_USE int nic_socket_renew(struct nic *nic, struct fault *fault);
+
 uint64_t nic_socket_memory_bytes(uint32_t run_buffers);
 
 /* What a socket with `source_ipv4` allocates besides. */

@@ -8,12 +8,15 @@ example_kv = executable(
 file_copy = executable(
   'file_copy', 'client/file_copy.c', include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
+forks = executable(
+  'forks', 'client/forks.c', include_directories: include_directories('../../engine/client'), link_with: libthole,
+)
 # The file FOLDER/test_NAME.py of each name.
 cluster_files = {}
 foreach folder, names : {
   'client': [
-    'batches', 'client_ports', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers', 'reads',
-    'records', 'sessions', 'times',
+    'batches', 'client_ports', 'forks', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers',
+    'reads', 'records', 'sessions', 'times',
   ],
   'health': ['alerts', 'facts', 'findings', 'lag', 'metrics'],
   'keys': ['key_cost', 'key_lag', 'keys', 'protection'],
@@ -88,6 +91,7 @@ endforeach
 python_tests += {'cluster_container': {'file': cluster_files['container'], 'suite': ['commands']}}
 python_tests += {'cluster_protection': {'file': cluster_files['protection'], 'suite': ['default', 'asan']}}
 python_tests += {'cluster_group_disks': {'file': cluster_files['group_disks'], 'suite': ['faults', 'asan', 'tsan']}}
+python_tests += {'cluster_forks': {'file': cluster_files['forks'], 'depends': [forks], 'suite': ['ci']}}
 python_tests += {'cluster_lag': {'file': cluster_files['lag'], 'suite': ['faults']}}
 usual_send_buffer = shared_module(
   'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],

@@ -546,6 +546,8 @@ static void library_create(struct thole *library, struct mem *mem)
                                    .timeout_ns = TIMEOUT_NS,
                                    .records_max = RECORDS_MAX,
                                    .bytes_max = 2 * WRITER_BYTES_MIN};
+    int result = thole_fork_init(library, &library->fault);
+    ASSERT(result == 0);
     library->nic = &world->ports[LIBRARY].nic;
     prng_init(&library->prng, CLIENT_ID);
     library->timeout_ns = TIMEOUT_NS;

@@ -356,3 +356,11 @@ void lock_deny(struct lock *lock)
         finish(lock, LOCK_END_DENIED);
     }
 }
+
+void lock_abandon(struct lock *lock)
+{
+    lock->owner = 0;
+    if (lock_is_active(lock)) {
+        finish(lock, LOCK_END_COPIED);
+    }
+}

@@ -51,6 +51,7 @@ enum lock_end {
     LOCK_END_DENIED,
     LOCK_END_TOO_SLOW, /* Each acquisition used up more than half of the lease. */
     LOCK_END_NO_EPOCHS,
+    LOCK_END_COPIED, /* lock_abandon() */
 };
 
 /* The request in flight. */
@@ -132,5 +133,8 @@ static inline bool lock_is_active(const struct lock *lock)
 /* Stop to acquire or release the lock, because the nodes refuse the client's key. A holder keeps it
  * until its lease ends. */
 void lock_deny(struct lock *lock);
+
+/* In a copy of the client: leave the lock to the original, and neither renew nor release it. */
+void lock_abandon(struct lock *lock);
 
 #endif

@@ -39,6 +39,7 @@ enum writer_state {
     WRITER_TIMED_OUT,   /* The time limit of a record has passed. */
     WRITER_UNSUPPORTED, /* A batch is next, and the presumed leader has an older version. */
     WRITER_DENIED,      /* writer_deny() */
+    WRITER_COPIED,      /* writer_abandon() */
 };
 
 enum writer_result {
@@ -152,6 +153,12 @@ uint64_t writer_deadline_ns(const struct writer *writer);
  * random id, so the session gets a new epoch, and the cluster refuses earlier requests that arrive
  * late. The next writer_open() or append opens the session. Without a name it is a new session. */
 void writer_reopen(struct writer *writer, uint64_t id);
+
+/* In a copy of the client: leave the epoch of the session to the original. That may still send
+ * every pending record, so `done` gets those without an answer as WRITER_UNKNOWN. Then the writer
+ * acts like writer_reopen(), unless it `stops`, repeats numbers, or had stopped before. */
+void writer_abandon(
+    struct writer *writer, uint64_t id, bool stops, writer_done done, void *context);
 
 /* Continue in an epoch of the session `name` that the caller has opened for `owner`, with this
  * reply. The client gets `owner` as its id. All outcomes must be reported. */

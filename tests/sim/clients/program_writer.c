@@ -455,6 +455,7 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         covers->batches_unsupported++;
         break;
     case WRITER_DENIED:
+    case WRITER_COPIED:
     case WRITER_REFUSED:
     case WRITER_GAP:
     case WRITER_IDLE:

@@ -6,7 +6,9 @@
 
 #include <sys/mman.h>
 
-#define MAPPINGS_MAX (SIM_APPLICATIONS_MAX + LIBRARY_READERS_MAX + LIBRARY_QUERIES_MAX)
+#define MAPPINGS_MAX                                                                               \
+    (2 * (SIM_APPLICATIONS_MAX + LIBRARY_READERS_MAX +                                             \
+          LIBRARY_QUERIES_MAX)) /* A client has its memory and its fork mark. */
 
 static struct {
     const uint64_t *now_ns;

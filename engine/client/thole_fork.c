@@ -1,0 +1,53 @@
+/* thole_fork.c: a client of the public library in a child of fork().
+ *
+ * The cluster recognises a repeated record by its number alone. If two processes numbered records
+ * in one epoch of a session, each would get the outcomes of the other. So at its first call the
+ * child takes another id, and leaves the session and the lock to its parent.
+ */
+#include "engine/client/thole_internal.h"
+
+#include "net/udp/nic_socket.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+static void mark_process(struct thole *client)
+{
+    bool is_wiped = mem_wipe_on_fork(&client->fork_mark);
+    *client->fork_mark.base = is_wiped;
+    client->process = is_wiped ? 0 : getpid();
+}
+
+int thole_fork_init(struct thole *client, struct fault *fault)
+{
+    if (mem_open(&client->fork_mark, PAGE_BYTES) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client");
+        return -ENOMEM;
+    }
+    client->self = client;
+    mark_process(client);
+    return 0;
+}
+
+bool thole_is_inherited(const struct thole *client)
+{
+    return *client->fork_mark.base == 0 && client->process != getpid();
+}
+
+void thole_leave_parent(struct thole *client)
+{
+    if (!thole_is_inherited(client)) {
+        return;
+    }
+    mark_process(client);
+    prng_init(&client->prng, thole_random_seed());
+    /* On one socket each process would take replies of the other. */
+    bool shares_socket =
+        client->has_socket && nic_socket_renew(nic_device(client->nic), &client->fault) != 0;
+    bool may_have_gap = client->has_session_name && writer_pending(client->writer) > 0;
+    client->event_count += lock_is_active(&client->lock);
+    thole_requests_abandon(client);
+    lock_abandon(&client->lock);
+    writer_abandon(client->writer, thole_random(client), shares_socket || may_have_gap,
+                   thole_receive_outcome, client);
+}

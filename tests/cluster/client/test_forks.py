@@ -1,0 +1,45 @@
+"""A C program uses its client on both sides of fork(): see forks.c."""
+import os
+
+import harness
+from harness import keys, thole
+
+PROGRAM = os.path.join(harness.BUILD, "tests", "cluster", "forks")
+
+
+class Forks(keys.Case):
+    def failures(self, *arguments, keyed=True):
+        """The outcomes other than committed. The log must have exactly the committed records."""
+        made = self.keyed(count=1) if keyed else self.healthy(count=1)[0]
+        done = thole(made.path, *arguments, program=PROGRAM)
+        self.assert_exit(done, 0)
+        lines = [line.split() for line in done.stdout.splitlines()]
+        self.assertEqual(lines[-1][0], "last", done.stderr)
+        stored = thole("read", "-c", made.path, "--linearizable").stdout.split()
+        self.assertCountEqual(
+            [(int(offset), text) for text, outcome, offset in lines if outcome == "committed"],
+            enumerate(stored))
+        return {text: outcome for text, outcome, _ in lines if outcome != "committed"}
+
+    def test_parent_and_children_append_at_the_same_time(self):
+        for keyed in (False, True):
+            self.assertEqual(self.failures("workers", keyed=keyed), {})
+
+    def test_a_daemon_goes_on_with_or_without_a_name(self):
+        self.assertEqual(self.failures("daemon"), {})
+        self.assertEqual(self.failures("daemon", "orders"), {})
+
+    def test_only_the_parent_sends_a_record_from_before_the_fork(self):
+        self.assertEqual(self.failures("pending"), {"inherited": "unknown"})
+        self.assertEqual(self.failures("pending", "orders"),
+                         {"inherited": "unknown", "child": "stopped"})
+
+    def test_chosen_numbers_stay_with_the_parent(self):
+        self.assertEqual(self.failures("numbers", "orders"), {"child": "stopped"})
+
+    def test_the_lock_stays_with_the_parent(self):
+        self.assertEqual(self.failures("lock"), {"child": "unlocked"})
+
+
+if __name__ == "__main__":
+    harness.main()
