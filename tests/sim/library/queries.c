@@ -107,7 +107,11 @@ static bool is_status_true(const struct sim *sim, const struct thole_status *sta
     for (uint32_t i = 0; i < status->node_count && !sim->swarm.has_strays; i++) {
         const struct thole_node *node = &status->nodes[i];
         bool leads = node->reachable && node->role == THOLE_LEADER;
-        is_true &= leads ? sim->leaders[node->term] == node->id : node->id != status->leader;
+        /* Nodes that wait to join may elect one of themselves, which accepts no append. */
+        bool only_waits = node->durable_index == 0 && node->commit_index == 0 &&
+                          !(node->id == status->leader && status->available);
+        is_true &=
+            leads ? only_waits || sim->leaders[node->term] == node->id : node->id != status->leader;
         is_true &= !node->reachable || node->commit_index <= sim->commit_index;
     }
     return is_true;
