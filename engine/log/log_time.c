@@ -3,16 +3,22 @@
 
 void log_time_advance(struct log_time *time, const struct log *log, uint64_t term, uint64_t now_ns)
 {
+    /* Entries since the last call have the earlier offset, so a step forward counts only from now.
+     */
+    int64_t lower_ns =
+        time->offset_ns < time->advanced_offset_ns ? time->offset_ns : time->advanced_offset_ns;
+    uint64_t reached_ns = log_time_at(lower_ns, now_ns);
     uint64_t wall_ns = log_time_at(time->offset_ns, now_ns);
     if (log->last_wall_ns == 0 || log->next_offset == log->start.offset) {
         time->retention_ns = wall_ns; /* No record has a time, so a step ages none. */
     } else if (time->term != term) {
         time->retention_ns =
             log->last_time_ns < log->last_wall_ns ? log->last_time_ns : log->last_wall_ns;
-    } else if (wall_ns > time->retention_ns) {
+    } else if (reached_ns > time->retention_ns) {
         uint64_t most_ns = time->retention_ns + 2 * (now_ns - time->advanced_ns);
-        time->retention_ns = wall_ns < most_ns ? wall_ns : most_ns;
+        time->retention_ns = reached_ns < most_ns ? reached_ns : most_ns;
     }
     time->term = term;
     time->advanced_ns = now_ns;
+    time->advanced_offset_ns = time->offset_ns;
 }

@@ -16,10 +16,11 @@
 #include "engine/log/log.h"
 
 struct log_time {
-    uint64_t term;         /* The rest is valid while this node leads in this term. */
-    int64_t offset_ns;     /* The time that a quorum confirms, minus the monotonic clock. */
-    uint64_t retention_ns; /* The retention clock, ... */
-    uint64_t advanced_ns;  /* ... as of this monotonic time. */
+    uint64_t term;              /* The rest is valid while this node leads in this term. */
+    int64_t offset_ns;          /* The time that a quorum confirms, minus the monotonic clock. */
+    uint64_t retention_ns;      /* The retention clock, ... */
+    uint64_t advanced_ns;       /* ... as of this monotonic time, ... */
+    int64_t advanced_offset_ns; /* ... at which offset_ns was this. */
 };
 
 /* What a wall clock with this offset shows: 1 to TIME_NS_MAX. */

@@ -2,6 +2,7 @@
 #include "engine/log/retention.h"
 
 #include "engine/base/limits.h"
+#include "engine/log/log_time.h"
 #include "tests/support/cmocka.h"
 
 #define SEGMENT     (256u << 10)
@@ -132,9 +133,26 @@ static void entries_that_a_member_lacks_are_kept_while_there_is_room(void **stat
     assert_int_equal(held, 2 * SEGMENT + ENTRY_BYTES_MAX + LOG_RESERVE_BYTES);
 }
 
+static void record_from_just_before_a_step_of_the_clock_ages_at_most_twice_as_fast(void **state)
+{
+    (void)state;
+    static struct log log = {.next_offset = 1, .last_wall_ns = 1000, .last_time_ns = 1000};
+    struct log_time time = {0};
+    log_time_advance(&time, &log, 1, 1000);
+    const uint64_t created_ns = 1090;
+    log.last_wall_ns = log_time_next(&time, &log, created_ns);
+    time.offset_ns = 1000000;
+    for (uint64_t now_ns = 1100; now_ns <= 1500; now_ns += 100) {
+        log_time_advance(&time, &log, 1, now_ns);
+        assert_true(time.retention_ns - log.last_wall_ns <= 2 * (now_ns - created_ns));
+    }
+    assert_int_equal(time.retention_ns, 1100 + 2 * 400);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(record_from_just_before_a_step_of_the_clock_ages_at_most_twice_as_fast),
         cmocka_unit_test(log_beyond_the_retention_is_trimmed),
         cmocka_unit_test(voter_that_follows_a_trim_late_causes_no_other_trim),
         cmocka_unit_test(smaller_log_loses_its_oldest_segment_earlier),
