@@ -25,14 +25,16 @@ static uint32_t line_at(const struct input *input, const char *place)
 /* Returns 0 or an errno; EFBIG as soon as the text exceeds the limit. */
 static int read_all(struct input *input, FILE *file)
 {
-    size_t got_bytes = CHUNK_BYTES;
-    while (got_bytes == CHUNK_BYTES) {
-        char *text = realloc(input->text, input->bytes + CHUNK_BYTES + 1);
+    size_t room_bytes = 0;
+    size_t got_bytes = 0;
+    while (got_bytes == room_bytes) {
+        room_bytes = CHUNK_BYTES + input->bytes / 2; /* Each realloc() may copy the whole text. */
+        char *text = realloc(input->text, input->bytes + room_bytes + 1);
         if (text == NULL) {
             return ENOMEM;
         }
         input->text = text;
-        got_bytes = fread(text + input->bytes, 1, CHUNK_BYTES, file);
+        got_bytes = fread(text + input->bytes, 1, room_bytes, file);
         input->bytes += got_bytes;
         text[input->bytes] = '\0';
         if (input->bytes > (size_t)INPUT_MIB_MAX << 20) {
