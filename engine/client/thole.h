@@ -36,9 +36,8 @@
  * fork(): in the child, records without an outcome end as THOLE_UNKNOWN, and stop a named session.
  * Parent and child must not both use a DPDK port.
  *
- * A failed assertion is a bug of the library
- * and aborts the process. Functions return 0 or more, or a negative errno; thole_error_text() then
- * explains the error.
+ * A failed assertion is a bug of the library and aborts the process. Functions return 0 or more, or
+ * a negative errno; thole_error_text() then explains the error.
  *
  * Link with `pkg-config --cflags --libs libthole`. The library's documentation includes an example,
  * example.c.

@@ -28,8 +28,8 @@ struct thole_reader {
     enum reading_state state;
     int error; /* The reader pauses until the program has got it. Final in READING_OVER. */
     struct fault fault;
-    bool is_open; /* It follows the log, which had not reached the end of its period. */
-    bool meets_untimed;
+    bool is_open;       /* It follows the log, which had not reached the end of its period. */
+    bool meets_untimed; /* The record of READING_PREVIOUS has no time. */
     bool wants_records;
     bool has_delivered;
     bool is_paused; /* Between two calls of thole_fetch(). */

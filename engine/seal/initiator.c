@@ -7,8 +7,8 @@
  */
 #include "engine/seal/internal.h"
 
-#define REFUSAL_VALID_NS                                                                           \
-    5000000000ull /* A client that waits sends several HELLO frames in this time. */
+/* A client that waits sends several HELLO frames in this time. */
+#define REFUSAL_VALID_NS 5000000000ull
 
 static struct destination *destination_find(struct seal *seal, struct nic_address address)
 {

@@ -84,8 +84,8 @@ struct superblock {
     uint64_t start_incomplete; /* 1: see wal_trim_incomplete(). Version 0.1.0 writes 0. */
     struct kept_members members;
     uint64_t protection; /* PROTECTION_*. Versions before 0.4.0 write 0. */
-    uint64_t
-        format_level; /* LEVEL_NEWEST of the program that formatted the log; 0: before 0.5.0. */
+    /* LEVEL_NEWEST of the program that formatted the log; 0: before 0.5.0. */
+    uint64_t format_level;
 };
 _Static_assert(sizeof(struct superblock) == 520, "no padding in the superblock");
 
