@@ -130,6 +130,14 @@ static void raft_note_store(struct raft *r, const struct raft_message *m)
     }
 }
 
+/* A quorum has elected the sender. It may have been readmitted while this node was cut off. */
+static bool raft_is_new_leader(const struct raft *r, const struct raft_message *m)
+{
+    return m->kind == RAFT_APPEND && r->role != RAFT_LEADER &&
+           (m->term > r->state.term ||
+            (m->term == r->state.term && r->term_leader == RAFT_NO_NODE));
+}
+
 /* A newer incarnation means that the peer has restarted, and may lack what was not durable: its log
  * is probed again. Messages of earlier incarnations do not count. */
 static bool raft_accept_incarnation(struct raft *r, const struct raft_message *m)
@@ -142,7 +150,7 @@ static bool raft_accept_incarnation(struct raft *r, const struct raft_message *m
     if (LIKELY(m->from_incarnation == peer->incarnation)) {
         return true;
     }
-    if (m->from_incarnation < peer->incarnation) {
+    if (m->from_incarnation < peer->incarnation && !raft_is_new_leader(r, m)) {
         r->counters.stale_session++;
         raft_on_older_incarnation(r, m);
         return false;

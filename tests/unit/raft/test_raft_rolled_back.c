@@ -435,6 +435,16 @@ static void follower_hears_a_readmitted_node_in_an_older_incarnation(void **stat
     assert_true(answers_pre_vote_of_node_3(4));
 }
 
+static void follower_that_missed_the_readmission_follows_that_node(void **state)
+{
+    (void)state;
+    assert_true(answers_pre_vote_of_node_3(7));
+    struct raft_message append = core_append(3, id(2, 3));
+    append.term = raft_term(core.raft) + 1;
+    reply_as(4, append);
+    assert_int_equal(raft_leader(core.raft), 3);
+}
+
 /* Node 2 knows that node 3 was readmitted, and node 1 does not. */
 static void newer_report_readmits_the_vote_of_a_node(void **state)
 {
@@ -526,6 +536,7 @@ int main(void)
         CORE_TEST(candidate_adopts_the_newest_report_of_its_voters, core_three_nodes),
         CORE_TEST(new_leader_waits_for_a_restart_that_it_sees, core_three_nodes),
         CORE_TEST(follower_hears_a_readmitted_node_in_an_older_incarnation, core_three_nodes),
+        CORE_TEST(follower_that_missed_the_readmission_follows_that_node, core_three_nodes),
         CORE_TEST(newer_report_readmits_the_vote_of_a_node, core_three_nodes),
         CORE_TEST(peer_may_report_the_loss_of_an_entry_that_was_trimmed_since, core_three_nodes),
         CORE_TEST(peer_may_report_the_loss_of_an_entry_that_it_acknowledged_after_a_trim,
