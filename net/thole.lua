@@ -30,7 +30,7 @@ local STATUSES = {
     [0] = "ok", "busy", "full", "not leader", "trimmed", "gap", "condition failed", "fenced",
     "no session", "forgotten",
 }
-local REPAIR_RESULTS = {[0] = "absent", "faulty", "trimmed"}
+local REPAIR_RESULTS = {[0] = "absent", "faulty", "trimmed", "same"}
 local ROLES = {[0] = "follower", "candidate", "leader", "learner"}
 local OUTCOMES = {
     [0] = "under way", "not the leader", "too early", "another is under way", "not a voter",
@@ -173,7 +173,7 @@ local KINDS = {
     [32] = {"REQUEST", "request", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"expected_offset", 8, {any = true}},
         {"epoch", 4}, {"record_count", 4}, {"request_bytes", 4}, {"offset", 2},
-        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}}}}, zero(1),
+        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}, {"wants_next", 4}}}}, zero(1),
     }, payload = "records", summary = {"first_sequence", "record_count"}},
     [33] = {"REPLY", "reply", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"first_offset", 8}, {"detail", 8},

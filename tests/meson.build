@@ -56,6 +56,7 @@ sim = executable(
   'sim/latency/of_crowds.c', 'sim/latency/of_nodes.c', 'sim/latency/of_pipeline.c', 'sim/latency/layers.c',
   'sim/faults/age.c', 'sim/faults/behind.c', 'sim/faults/corruption.c', 'sim/faults/decay.c', 'sim/faults/faults.c',
   'sim/faults/full.c', 'sim/faults/keys.c', 'sim/faults/machines.c', 'sim/faults/members.c', 'sim/faults/minority.c',
+  'sim/faults/histories.c',
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c',
   'sim/time/clocks.c', 'sim/time/time_check.c',

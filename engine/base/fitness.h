@@ -7,7 +7,7 @@ enum fitness {
     FITNESS_STALLED,        /* Its disk stalls. */
     FITNESS_LACKS_SESSIONS, /* Its log has discarded entries without a trim. */
     FITNESS_TOO_SMALL,      /* Its log has no room to restate the sessions. */
-    FITNESS_UNSETTLED,      /* It is not sure to which cluster it belongs. */
+    FITNESS_UNSETTLED,      /* It is not sure to which cluster or history it belongs. */
 };
 
 #endif

@@ -28,7 +28,8 @@
 #define LEVEL_COMMITS     5u /* ACKs that request each new commit index. */
 #define LEVEL_BATCHES     5u /* Records that say whether their batch continues. */
 /* More than UNCOMMITTED_CLIENT_FIRST_MAX uncommitted entries. */
-#define LEVEL_PIPELINE 6u
+#define LEVEL_PIPELINE   6u
+#define LEVEL_WANTS_NEXT 6u /* Requests with the flag `wants_next`. */
 
 #define LEVEL_NEWEST 6u
 

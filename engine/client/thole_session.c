@@ -18,6 +18,7 @@ enum thole_reason thole_stop_reason(const struct thole *client)
         return THOLE_NONE;
     case WRITER_FENCED:
     case WRITER_COPIED:
+    case WRITER_OVERTAKEN:
         return THOLE_FENCED;
     case WRITER_EXPIRED:
         return THOLE_EXPIRED;
@@ -78,6 +79,13 @@ int thole_fail_stopped(struct thole *client)
                           "the session has stopped in this child of fork(): its parent had records "
                           "without an outcome or numbers of thole_set_first(), or the child got no "
                           "socket. Continue with thole_reopen()");
+    }
+    if (writer_state(client->writer) == WRITER_OVERTAKEN) {
+        return thole_fail(
+            client, -ESHUTDOWN,
+            "the session has stopped, because a copy of this client has used its "
+            "numbers: the machine was cloned, or has returned to a snapshot. Start the "
+            "program again, and read the log to see which records it has");
     }
     if (writer_log_changed(client->writer)) {
         return thole_fail(client, -ESHUTDOWN,

@@ -40,7 +40,7 @@ struct replica_context {
     bool repairing;         /* The log is being repaired, so the core does not run yet. */
     uint64_t repair_term;   /* The term of this node meanwhile. */
     bool stopping;          /* The replica accepts nothing new. */
-    bool refuses_appends;   /* It is the only voter, and other nodes or its disk dispute that. */
+    bool refuses_appends;   /* It is diverged, or it is disputed that it is the only voter. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
     bool has_spare_disk;    /* Catch-up has no limit, because commits leave the disk idle. */
     struct log_start start; /* Of the log on disk. */

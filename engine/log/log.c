@@ -130,6 +130,7 @@ void log_append(struct log *log, const struct entry_header *header, bool residen
         .first_offset = header->first_offset,
         .body_bytes = header->body_bytes,
         .record_count = header->record_count,
+        .header_crc = header->crc,
         .pages = header->pages,
         .kind = header->kind,
     };

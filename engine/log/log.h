@@ -28,6 +28,7 @@ struct log_entry {
     uint64_t first_offset;
     uint32_t body_bytes;
     uint32_t record_count;
+    uint32_t header_crc;
     uint8_t pages;
     uint8_t kind; /* An enum entry_kind. */
 };

@@ -110,6 +110,7 @@ struct node {
     bool is_waiting;         /* As reported last, like `is_removed`; see struct replica_status. */
     bool is_removed;
     bool is_superseded;
+    bool is_diverged;
     bool is_overloaded;
     int overload_mark; /* Only while it is: the result of overload_mark_open(). */
     uint64_t snapshots_reported;

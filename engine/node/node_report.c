@@ -229,8 +229,29 @@ static void report_waiting(const struct node *node)
             id, id, address, id, address);
 }
 
+static void watch_history(struct node *node, const struct replica_status *status)
+{
+    if (LIKELY(status->is_diverged == node->is_diverged)) {
+        return;
+    }
+    node->is_diverged = status->is_diverged;
+    if (!status->is_diverged) {
+        fprintf(node->out, "node %u serves again: a quorum has the history of its log\n",
+                status->id);
+        return;
+    }
+    fprintf(
+        node->out,
+        "node %u is diverged: a leader lacks entries of its log, because a disk went back to an "
+        "old copy. The node keeps its records, and neither follows that leader nor serves reads. "
+        "Stop it, and save its records with `thole log backup`. Then replace it, or continue its "
+        "history with `thole recover`\n",
+        status->id);
+}
+
 static void watch_membership(struct node *node, const struct replica_status *status)
 {
+    watch_history(node, status);
     if (UNLIKELY(status->is_superseded) && !node->is_superseded) {
         node->is_superseded = true;
         fprintf(

@@ -1,6 +1,8 @@
 /* repair.c: see repair.h. */
 #include "engine/repair/repair.h"
 
+#include "engine/repair/comparison.h"
+
 #include <errno.h>
 
 #define NS_PER_S 1000000000ull
@@ -137,10 +139,10 @@ static bool log_is_intact(const struct replica_context *context)
     return !context->repairing && raft_vote_threshold(context->raft).index == 0;
 }
 
-static void send_refusal(const struct replica_context *context,
-                         const struct repair_request *request,
-                         const struct wanted_entry *want,
-                         enum wire_repair_refusal reason)
+static void send_result(const struct replica_context *context,
+                        const struct repair_request *request,
+                        const struct wanted_entry *want,
+                        enum wire_repair_result reason)
 {
     struct wire_frame frame = answer_frame(context, WIRE_REPAIR_REPLY, request);
     frame.repair_reply = (struct wire_repair_reply){
@@ -174,6 +176,12 @@ static void send_entry(const struct replica_context *context,
     context->counters->mend_answers++;
 }
 
+static struct comparison comparison_of(const struct repair_request *request,
+                                       const struct wanted_entry *want)
+{
+    return (struct comparison){*want, (uint32_t)request->header.token};
+}
+
 /* Answer without reading the disk, if possible. Returns false if it is not. */
 static bool answer_from_memory(const struct replica_context *context,
                                const struct repair_request *request,
@@ -181,18 +189,26 @@ static bool answer_from_memory(const struct replica_context *context,
 {
     const struct log *log = context->log;
     if (want->id.index <= log->start.last.index) {
-        send_refusal(context, request, want, WIRE_REPAIR_TRIMMED);
+        send_result(context, request, want, WIRE_REPAIR_TRIMMED);
         return true;
     }
     if (want->id.index > log->last.index) {
-        send_refusal(context, request, want,
-                     log_is_intact(context) ? WIRE_REPAIR_ABSENT : WIRE_REPAIR_FAULTY);
+        send_result(context, request, want,
+                    log_is_intact(context) ? WIRE_REPAIR_ABSENT : WIRE_REPAIR_FAULTY);
         return true;
     }
     uint64_t term = raft_entry_term(context->raft, want->id.index);
     if (term != 0 && term != want->id.term) {
-        send_refusal(context, request, want, WIRE_REPAIR_ABSENT);
+        send_result(context, request, want, WIRE_REPAIR_ABSENT);
         return true;
+    }
+    if (wire_is_comparison(&request->header)) {
+        const struct comparison peer = comparison_of(request, want);
+        enum wire_repair_result result = comparison_by_memory(context, &peer);
+        if (result != WIRE_REPAIR_FAULTY) {
+            send_result(context, request, want, result);
+        }
+        return result != WIRE_REPAIR_FAULTY;
     }
     const uint8_t *bytes = log_bytes(log, want->id.index);
     if (bytes == NULL) {
@@ -210,7 +226,7 @@ static void answer_from_disk(struct repair *repair,
 {
     uint64_t start = context->log->start.position;
     if (want->end_position <= start || want->end_position > context->durable_position) {
-        send_refusal(context, request, want, WIRE_REPAIR_FAULTY);
+        send_result(context, request, want, WIRE_REPAIR_FAULTY);
         return;
     }
     for (uint32_t i = 0; i < REPAIR_READS; i++) {
@@ -239,12 +255,14 @@ void repair_answer(struct repair *repair,
         .id = {.term = frame->repair_request.id.term, .index = frame->repair_request.id.index},
         .end_position = frame->repair_request.end_position,
     };
+    bool may_send_entry = repair->active || !wire_is_comparison(&frame->header);
     /* A node without a term has no entries, and peers reject frames of term 0. */
-    if (replica_context_term(context) == 0 || repair->answered == REPAIR_ANSWERS_MAX) {
+    if (replica_context_term(context) == 0 ||
+        (may_send_entry && repair->answered == REPAIR_ANSWERS_MAX)) {
         context->counters->mend_dropped++;
         return;
     }
-    repair->answered++;
+    repair->answered += may_send_entry;
     if (!repair->active) {
         if (!answer_from_memory(context, &request, &want)) {
             answer_from_disk(repair, context, &request, &want);
@@ -257,7 +275,7 @@ void repair_answer(struct repair *repair,
         send_entry(context, &request, repair->answer);
         context->counters->mend_answers_faulty++;
     } else {
-        send_refusal(context, &request, &want, WIRE_REPAIR_FAULTY);
+        send_result(context, &request, &want, WIRE_REPAIR_FAULTY);
     }
 }
 
@@ -272,11 +290,15 @@ uint32_t repair_serve(struct repair *repair, const struct replica_context *conte
         repair->answered++;
         const uint8_t *entry =
             log_repair_find(&job->want, context->header.cluster, job->buffer, job->bytes);
-        if (entry != NULL) {
+        if (wire_is_comparison(&job->request.header)) {
+            const struct comparison peer = comparison_of(&job->request, &job->want);
+            send_result(context, &job->request, &job->want,
+                        comparison_by_pages(context, &peer, job->buffer, job->bytes));
+        } else if (entry != NULL) {
             send_entry(context, &job->request, entry);
         } else {
             damaged_ranges_note(context->damaged_ranges, job->want.end_position - PAGE_BYTES);
-            send_refusal(context, &job->request, &job->want, WIRE_REPAIR_FAULTY);
+            send_result(context, &job->request, &job->want, WIRE_REPAIR_FAULTY);
         }
         job->state = REPAIR_FREE;
         count++;

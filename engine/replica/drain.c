@@ -149,6 +149,9 @@ static uint32_t send_to_leader(struct replica *r)
     struct raft_message reply;
     request_commits(r);
     (void)stream_in_deliver(&r->in, &r->context);
+    if (UNLIKELY(r->in.allowed_index != UINT64_MAX)) {
+        replica_compare_history(r);
+    }
     if (stream_in_ack_due(&r->in, &r->context)) {
         if (raft_ack(r->raft, &reply)) {
             send_ack(r, &reply);

@@ -56,6 +56,10 @@ static void receive(struct replica *r, const struct nic_frame *received)
     if (replica_receive_reply(r, received) || !replica_decode(r, received, &frame)) {
         return;
     }
+    if (frame.header.from != 0 && replica_is_diverged(r)) { /* A repair would mix the histories. */
+        r->counters.frames_dropped++;
+        return;
+    }
     /* Another log may have an entry of the same term and index. */
     bool is_reply =
         frame.header.kind == WIRE_REPAIR_ENTRY || frame.header.kind == WIRE_REPAIR_REPLY;

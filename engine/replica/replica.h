@@ -127,6 +127,7 @@ struct replica_status {
     bool is_waiting; /* Its log is empty, and the cluster that it has found lacks it. */
     bool is_removed;
     bool is_superseded; /* It was the only voter, and its log has later voters on other nodes. */
+    bool is_diverged;   /* Its log has another history than a leader's. */
     uint32_t level;     /* The feature level in force; 0: unknown during a repair of the log. */
     int failed;         /* 0, or the negative errno of the disk: the replica has stopped. */
 };

@@ -128,6 +128,7 @@ struct stream_in {
     uint64_t reported_ns;
     uint64_t credit_position;        /* The highest credit granted in this session. */
     uint64_t commit_index;           /* The highest in the leader's frames. */
+    uint64_t allowed_index;          /* Later entries wait. The caller sets it. */
     uint8_t *staging;                /* ENTRY_BYTES_MAX. */
     struct reassembly *reassemblies; /* By index & (REASSEMBLY_MAX - 1). */
     /* The runs of the entry that was checked last, and its index; 0: it was invalid. Only after a

@@ -26,7 +26,7 @@ uint64_t stream_memory_bytes(uint32_t peers)
 
 void stream_in_init(struct stream_in *in, struct mem *mem)
 {
-    *in = (struct stream_in){0};
+    *in = (struct stream_in){.allowed_index = UINT64_MAX};
     in->staging = mem_alloc(mem, "staging slot", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
     in->reassemblies =
         mem_alloc(mem, "reassemblies", REASSEMBLY_MAX, sizeof(struct reassembly), 64);
@@ -220,6 +220,11 @@ static struct reassembly *find_or_begin(struct stream_in *in,
         } else {
             return NULL; /* Another conflicting entry. There is one staging slot, for the first. */
         }
+    } else if (UNLIKELY(entry->position != context->log->end_position) &&
+               entry->id.index == context->log->last.index + 1 &&
+               entry->previous_term == context->log->last.term) {
+        context->counters->entries_unfit++; /* It continues an entry of another size. */
+        return NULL;
     }
     release_reassembly(in, reassembly);
     *reassembly = begun;
@@ -408,7 +413,8 @@ uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *c
     while (is_current_leader && delivered < REASSEMBLY_MAX) {
         uint64_t index = raft_verified_index(context->raft) + 1;
         struct reassembly *next = reassembly_at(in, index);
-        if (next->index != index || !next->complete || !deliver_entry(in, context, next)) {
+        if (next->index != index || !next->complete || index > in->allowed_index ||
+            !deliver_entry(in, context, next)) {
             break;
         }
         delivered++;

@@ -242,6 +242,7 @@ struct request {
     uint32_t epoch;
     uint32_t count;
     bool conditional;
+    bool wants_next;
     const uint8_t *records; /* NULL: none of them is new. */
     uint32_t bytes;
 };
@@ -449,6 +450,7 @@ static void process_session_records(struct batcher *batcher,
         return;
     case SESSION_OLD:
         reply.first_offset = decision.offset;
+        reply.detail = request->wants_next ? decision.next_sequence : 0;
         context->counters->repeated_records += decision.count;
         break;
     case SESSION_REFUSED:
@@ -513,6 +515,7 @@ static struct request request_of(const struct client_request *received, const ui
         .epoch = head->epoch,
         .count = head->record_count,
         .conditional = head->conditional,
+        .wants_next = head->wants_next,
         .records = records,
         .bytes = head->request_bytes,
     };

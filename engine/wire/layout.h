@@ -25,6 +25,7 @@
 #define READ_STREAMED        2u
 #define REQUEST_PIPELINED    1u
 #define REQUEST_ASKS         2u
+#define REQUEST_WANTS_NEXT   4u
 #define RANGE_ONCE           1u
 #define RANGE_ASKS           2u
 #define RANGE_BATCHES        4u

@@ -143,16 +143,26 @@ struct wire_repair_request {
     uint64_t end_position; /* Where the entry ends. */
 };
 
-/* REPAIR_REPLY: why a node cannot send the entry. */
-enum wire_repair_refusal {
+/* A request with this bit in its token only asks whether the receiver has the same entry. The low
+ * half of the token is the CRC of the entry's header. */
+#define WIRE_COMPARISON_TOKEN (1ull << 63)
+
+static inline bool wire_is_comparison(const struct wire_header *header)
+{
+    return (header->token & WIRE_COMPARISON_TOKEN) != 0;
+}
+
+/* REPAIR_REPLY: why a node does not send the entry. */
+enum wire_repair_result {
     WIRE_REPAIR_ABSENT,  /* Its log is intact, and has no such entry. */
     WIRE_REPAIR_FAULTY,  /* Its log is damaged. */
     WIRE_REPAIR_TRIMMED, /* Its log begins above the entry. */
+    WIRE_REPAIR_SAME,    /* The request was a comparison, and its log has that entry. */
     WIRE_REPAIR_COUNT
 };
 
 struct wire_repair_reply {
-    uint8_t what; /* An enum wire_repair_refusal. */
+    uint8_t what; /* An enum wire_repair_result. */
     struct entry_id id;
     /* The last entry of its log; {0,0}: the log is damaged, empty, or lost its end. */
     struct entry_id last;
@@ -203,6 +213,8 @@ struct wire_request {
      * such a request may have both several records and several fragments. It has a session. */
     bool pipelined;
     bool asks; /* With `pipelined`: the last frame that the client sends of the request for now. */
+    /* With `pipelined`: an OK for repeated records names the session's next number. */
+    bool wants_next;
 };
 
 /* A leader's first admission number in a term. It counts on in the lower half. */
@@ -241,7 +253,7 @@ struct wire_reply {
     uint64_t first_sequence;
     uint64_t first_offset; /* OK: the offset of the first record. The others follow. */
     /* Described at GAP, CONDITION and FENCED. BUSY and FULL: the leader's admission number, if the
-     * request had one, or 0. */
+     * request had one, or 0. OK: see `wants_next`. */
     uint64_t detail;
     uint32_t record_count;
     uint8_t status; /* An enum wire_status. */

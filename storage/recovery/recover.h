@@ -49,7 +49,8 @@ struct recovery {
     struct hard_state hard; /* With the vote threshold of an earlier loss, if there was one. */
     struct kept_members members;
     uint16_t version;
-    uint32_t protection; /* PROTECTION_* */
+    uint32_t protection;     /* PROTECTION_* */
+    uint64_t diverged_index; /* As in the superblock. */
     uint64_t epoch;
     uint64_t truncate_position;
     struct entry_id truncate_last;

@@ -236,6 +236,7 @@ int wal_open(struct wal *wal,
     wal->recorded_position = found->end_position;
     wal->want_version = wal->current.version;
     wal->members = wal->current.members;
+    wal->diverged_index = wal->current.diverged_index;
     wal->checkpoint.next_area = checkpoint_other_area(found->checkpoint_area);
     wal->open = true;
     return 0;
@@ -387,6 +388,13 @@ void wal_set_members(struct wal *wal, const struct kept_members *members)
     ASSERT(wal->open);
     wal->want_members = wal->want_members || memcmp(&wal->members, members, sizeof *members) != 0;
     wal->members = *members;
+}
+
+void wal_set_diverged(struct wal *wal, uint64_t index)
+{
+    ASSERT(wal->open);
+    wal->diverged_index = index;
+    wal->want_members = true;
 }
 
 void wal_add_protection(struct wal *wal, uint32_t protection)

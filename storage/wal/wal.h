@@ -145,6 +145,9 @@ void wal_set_hard_state(struct wal *wal, const struct hard_state *hard);
  */
 void wal_set_members(struct wal *wal, const struct kept_members *members);
 
+/* Keep this `diverged_index` in the superblock. */
+void wal_set_diverged(struct wal *wal, uint64_t index);
+
 /* Add these bits (engine/base/keys/protection.h) to the superblock. If the log is not open yet, its
  * opening writes them. */
 void wal_add_protection(struct wal *wal, uint32_t protection);

@@ -107,13 +107,14 @@ struct wal {
     bool truncating; /* `next` has a truncation. */
     /* Requested for the next update. */
     bool want_hard_state;
-    bool want_members; /* Or `protection`. */
+    bool want_members; /* Or `protection`, or `diverged_index`. */
     bool want_truncate;
     bool want_start;
     bool want_install;     /* Truncation and start at `start`, wherever the log ends. */
     uint16_t want_version; /* At least the durable one. */
     struct hard_state hard;
     struct kept_members members;
+    uint64_t diverged_index;
     uint32_t protection;
     struct entry_id truncate_keep;
     uint64_t truncate_position;

@@ -51,6 +51,7 @@ void wal_update_begin(struct wal *wal)
         wal->want_hard_state = false;
     }
     wal->next.members = wal->members;
+    wal->next.diverged_index = wal->diverged_index;
     wal->next.protection |= wal->protection;
     wal->want_members = false;
     if (wal->want_install || truncate_may_begin(wal)) {

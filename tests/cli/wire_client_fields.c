@@ -57,9 +57,11 @@ static void put_request(const struct wire_frame *frame)
     put("request.record_count", request->record_count);
     put("request.request_bytes", request->request_bytes);
     put("request.offset", request->offset);
-    put("request.flags", (request->pipelined ? 1u : 0) | (request->asks ? 2u : 0));
+    put("request.flags",
+        (request->pipelined ? 1u : 0) | (request->asks ? 2u : 0) | (request->wants_next ? 4u : 0));
     put("request.flags.pipelined", request->pipelined);
     put("request.flags.asks", request->asks);
+    put("request.flags.wants_next", request->wants_next);
     if (request->offset == 0 && request->request_bytes == frame->payload_bytes) {
         put_records(frame->payload, frame->payload_bytes, request->record_count);
     }

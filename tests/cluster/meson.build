@@ -28,7 +28,9 @@ foreach folder, names : {
   'node': ['group_disks', 'container', 'messages', 'node_groups', 'processes', 'spread', 'start'],
   'python': ['cancel', 'interrupts', 'outcomes', 'pip', 'python', 'python_speed'],
   'replication': ['behind', 'catch_up', 'faults', 'history', 'leader', 'minority', 'partitions'],
-  'storage': ['checkpoints', 'devices', 'disk', 'full', 'hang', 'log', 'mend', 'resize', 'retention', 'scrub'],
+  'storage': [
+    'checkpoints', 'devices', 'disk', 'diverged', 'full', 'hang', 'log', 'mend', 'resize', 'retention', 'scrub',
+  ],
   'tools': ['backup', 'backup_checks', 'bench', 'group_commands', 'lab', 'largest', 'recover'],
 }
   foreach name : names
@@ -92,6 +94,7 @@ python_tests += {'cluster_container': {'file': cluster_files['container'], 'suit
 python_tests += {'cluster_protection': {'file': cluster_files['protection'], 'suite': ['default', 'asan']}}
 python_tests += {'cluster_group_disks': {'file': cluster_files['group_disks'], 'suite': ['faults', 'asan', 'tsan']}}
 python_tests += {'cluster_forks': {'file': cluster_files['forks'], 'depends': [forks], 'suite': ['ci']}}
+python_tests += {'cluster_diverged': {'file': cluster_files['diverged'], 'suite': ['faults']}}
 python_tests += {'cluster_lag': {'file': cluster_files['lag'], 'suite': ['faults']}}
 usual_send_buffer = shared_module(
   'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],

@@ -93,7 +93,8 @@ static struct wire_header header_from(uint8_t peer, enum wire_kind kind)
 static void peer_frame_deliver(struct wire_frame *frame)
 {
     const struct wire_header *header = &frame->header;
-    if (header->kind != WIRE_ENTRY && header->kind != WIRE_ACK) {
+    if (header->kind != WIRE_ENTRY && header->kind != WIRE_ACK &&
+        header->kind != WIRE_REPAIR_REPLY) {
         frame->message.from = header->from;
         frame->message.to = header->to;
         frame->message.from_store = header->from_store;
@@ -349,6 +350,24 @@ static void entry_deliver(uint8_t peer, uint64_t term, const uint8_t *entry)
     }
 }
 
+/* The entries of a new leader wait for this answer. It takes no byte of the input. */
+static void comparison_answer(uint8_t peer)
+{
+    struct wire_frame *request = &program.world->sent[peer][WIRE_REPAIR_REQUEST];
+    if (!wire_is_comparison(&request->header)) {
+        return;
+    }
+    struct wire_frame frame = {.header = request->header,
+                               .repair_reply = {WIRE_REPAIR_SAME, request->repair_request.id}};
+    frame.header.kind = WIRE_REPAIR_REPLY;
+    frame.header.from = peer;
+    frame.header.to = FUZZ_SELF;
+    frame.header.from_store = program.world->stores[peer];
+    frame.header.from_incarnation = program.world->incarnations[peer];
+    request->header.token = 0;
+    peer_frame_deliver(&frame);
+}
+
 static void operation_entry(void)
 {
     static _Alignas(PAGE_BYTES) uint8_t entry[2 * ENTRY_BYTES_MAX];
@@ -386,6 +405,7 @@ static void operation_entry(void)
     if (entry_header_of(entry)->pages == entry_pages(header.body_bytes) &&
         entry_header_of(entry)->body_bytes == header.body_bytes &&
         entry_header_of(entry)->index > 0) {
+        comparison_answer(peer);
         entry_deliver(peer, term, entry);
     }
 }

@@ -160,6 +160,7 @@ static void log_page_note(struct sim_disk *disk, uint64_t offset, bool whole)
         .term = header->term,
         .position = header->position,
         .pages = header->pages,
+        .header_crc = header->crc,
     };
 }
 
@@ -560,13 +561,16 @@ void sim_disk_complete(struct sim *sim, struct sim_node *node, uint32_t slot)
                           disk->node + 1);
         }
         overtake_count(disk, io);
-        checkpoint_check_write(sim, node, &io->io);
+        if (!sim->has_two_histories) {
+            checkpoint_check_write(sim, node, &io->io);
+        }
         bool is_snapshot = !is_log(disk, io->io.offset) && io->io.offset >= LAYOUT_SNAPSHOTS_AT &&
                            io->io.offset % SNAPSHOT_SLOT_BYTES == 0;
-        if (is_snapshot) {
+        if (is_snapshot && !sim->has_two_histories) {
             check_snapshot(sim, node, io->io.buffer);
         }
-        install_interrupt(sim, node, is_snapshot && is_install(node, &io->io));
+        install_interrupt(sim, node,
+                          is_snapshot && !sim->has_two_histories && is_install(node, &io->io));
         if (!sim->calm && sim_happens(&sim->random_disk, sim->swarm.write_error_ppm)) {
             sim->totals->faults.write_error++;
             node->write_failed = true;

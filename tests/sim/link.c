@@ -502,8 +502,10 @@ void link_send(struct sim *sim, uint32_t from, uint32_t to, const struct nic_sen
     frame->to_stray = stray_node_is_at(sim, send->to);
     frame->stray_kind = (uint8_t)sim->stray.kind;
     uint8_t kind = link_frame_kind(frame);
-    if (from < sim->swarm.node_count && to < sim->swarm.node_count &&
-        (kind == WIRE_PATH || kind == WIRE_PATH_REPLY)) {
+    if (from < sim->swarm.node_count && sim->has_two_histories) {
+        histories_check_sent(sim, from, frame);
+    } else if (from < sim->swarm.node_count && to < sim->swarm.node_count &&
+               (kind == WIRE_PATH || kind == WIRE_PATH_REPLY)) {
         answers_allowed_check(sim, from, to); /* A test of a path is no part of Raft. */
     } else if (from < sim->swarm.node_count) {
         check_sent(sim, from, to, frame);
@@ -604,7 +606,8 @@ bool link_deliver(struct sim *sim, const struct sim_event *event)
         sim->stray.wake_ns = sim->now_ns;
         return rx_push(sim, &sim->stray.nic, event->slot);
     }
-    if (event->target == SIM_UNKNOWN_SENDER || frame->to_stray) {
+    if (event->target == SIM_UNKNOWN_SENDER || frame->to_stray ||
+        (sim->has_two_histories && event->target >= sim->swarm.node_count)) {
         link_release(sim, event->slot);
         return true;
     }

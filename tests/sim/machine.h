@@ -59,6 +59,7 @@ struct sim_entry {
     uint64_t term;
     uint64_t position;
     uint32_t pages;
+    uint32_t header_crc;
 };
 
 struct sim_disk {

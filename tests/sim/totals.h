@@ -50,7 +50,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(writers_expired) X(writers_timed_out) X(writers_full) X(writers_reopened) X(fetched)         \
     X(fetched_in_pieces) \
     X(fetched_in_batch) X(fetched_at_tail) X(fetched_from_chosen) X(fetches_paused)               \
-    X(deep_entries)                                                                                \
+    X(deep_entries) X(nodes_diverged) X(terms_used_twice)                                          \
     X(fetches_completed) X(fetches_trimmed) X(frames_too_new) X(batches) X(batches_unsupported)    \
     X(requests_spanning) X(request_pieces) X(receipts) X(read_streams) X(read_repairs)             \
     X(read_frames) X(read_proofs) X(read_blocks) X(locks_acquired) X(locks_broken)                 \

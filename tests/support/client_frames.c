@@ -71,6 +71,7 @@ static void request_random(struct prng *prng, struct wire_frame *frame, uint8_t 
     request->expected_offset = request->conditional ? number_random(prng, 0, NUMBER_LIMIT - 1) : 0;
     request->pipelined = request->session != 0 && prng_chance(prng, 500000);
     request->asks = request->pipelined && prng_chance(prng, 500000);
+    request->wants_next = request->pipelined && prng_chance(prng, 500000);
     uint32_t part_bytes = wire_request_bytes(FRAME_BYTES_MAX);
     if (prng_chance(prng, 700000)) {
         frame->payload_bytes = records_random(prng, payload, part_bytes, request);

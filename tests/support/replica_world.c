@@ -55,6 +55,7 @@ static struct replica_config config_of(struct world *w, uint32_t i, uint64_t ret
                                     .catchup_bytes_per_s = CATCHUP_BYTES_PER_S,
                                     .scrub_bytes_per_s = w->scrub_bytes_per_s,
                                     .scrub_every_ns = w->scrub_every_ns,
+                                    .checkpoint_every_bytes = w->checkpoint_every_bytes,
                                     .disk_stall_ns = 1000000000,
                                     .log_memory_bytes = LOG_MEMORY_MIN,
                                     .retention_bytes = retention_bytes,
@@ -77,6 +78,7 @@ static void replica_begin(struct world *w, uint32_t i, uint64_t retention_bytes)
     struct replica_config *config = &w->config[i];
     *config = config_of(w, i, retention_bytes);
     struct disk *disk = held_open(&w->disk[i], w->inner[i]);
+    disk->durable = w->checkpoint_every_bytes != 0; /* Only such a disk gets checkpoints. */
     struct fault fault = {0};
     int result = mem_open_huge(&w->mems[i], replica_memory_bytes(config));
     assert_int_equal(result, 0);
@@ -234,6 +236,20 @@ void world_restart(struct world *w, uint64_t retention_bytes)
 {
     const uint64_t each[WORLD_NODES] = {retention_bytes, retention_bytes, retention_bytes};
     world_restart_each(w, each);
+}
+
+void world_copy_disk(struct world *w, uint32_t node, enum disk_op op, uint8_t *copy)
+{
+    struct disk_done done;
+    while (w->inner[node]->in_flight > 0) {
+        world_run(w, 1);
+    }
+    for (uint64_t at = 0; at < WORLD_DISK_BYTES; at += PAGE_BYTES) {
+        const struct disk_io io = {
+            .op = op, .offset = at, .buffer = copy + at, .bytes = PAGE_BYTES};
+        assert_int_equal(disk_submit(w->inner[node], &io, 1), 1);
+        assert_int_equal(disk_poll(w->inner[node], &done, 1), 1);
+    }
 }
 
 void world_close(struct world *w)

@@ -45,6 +45,7 @@ struct world {
     uint64_t window_bytes;               /* 0: WRITE_WINDOW_BYTES. */
     uint64_t scrub_bytes_per_s;
     uint64_t scrub_every_ns;
+    uint64_t checkpoint_every_bytes; /* From the next restart on; 0: no checkpoints. */
     uint64_t now_ns;
     uint64_t retention_age_ns[WORLD_NODES]; /* In each file, from the next restart on. */
     int64_t clock_errors_ns[WORLD_NODES]; /* Each wall clock shows WORLD_DATE_NS + now_ns + this. */
@@ -115,6 +116,9 @@ void world_restart_wiped(struct world *w, uint32_t node);
 
 /* Kill one node, and start it again from its disk without a retention. */
 void world_restart_one(struct world *w, uint32_t node);
+
+/* Read a disk of WORLD_DISK_BYTES into `copy`, or write it back. A restart must follow a write. */
+void world_copy_disk(struct world *w, uint32_t node, enum disk_op op, uint8_t *copy);
 
 void world_close(struct world *w);
 

@@ -293,7 +293,7 @@ uint64_t lock_check(struct lock *lock, uint64_t now_ns)
     }
     enum writer_state writer = writer_state(lock->config.writer);
     uint64_t end_ns = lock->renewed_ns + lock->config.lease_ns;
-    if (writer == WRITER_FENCED || writer == WRITER_EXPIRED) {
+    if (writer == WRITER_FENCED || writer == WRITER_EXPIRED || writer == WRITER_OVERTAKEN) {
         finish(lock, LOCK_END_FENCED);
     } else if (writer == WRITER_DENIED) {
         finish(lock, LOCK_END_REVOKED);

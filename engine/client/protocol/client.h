@@ -237,6 +237,8 @@ bool client_node_is_current(const struct client *client, uint8_t node);
 
 /* The same for those of LEVEL_BATCHES. */
 bool client_node_knows_batches(const struct client *client, uint8_t node);
+/* Whether the presumed leader is known to accept requests with `wants_next`. */
+bool client_leader_names_next(const struct client *client);
 
 /* False if the node is known not to answer MEMBERS. */
 bool client_node_lists_members(const struct client *client, uint8_t node);

@@ -67,6 +67,7 @@ struct node_version {
     bool needs_recheck;  /* It was silent, and may have restarted with any incarnation. */
     bool is_known;
     bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
+    bool names_next;    /* It knows LEVEL_WANTS_NEXT. */
     bool knows_batches; /* It knows LEVEL_BATCHES. */
     bool lacks_members; /* It does not answer MEMBERS. */
 };

@@ -33,6 +33,11 @@ bool client_node_knows_batches(const struct client *client, uint8_t node)
     return client->versions[client_slot(client, node)].knows_batches;
 }
 
+bool client_leader_names_next(const struct client *client)
+{
+    return client->versions[client->leader_slot].names_next;
+}
+
 bool client_node_lists_members(const struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
@@ -137,6 +142,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
         version->needs_recheck = false;
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
         version->knows_batches = level >= LEVEL_BATCHES;
+        version->names_next = level >= LEVEL_WANTS_NEXT;
         version->lacks_members = level < LEVEL_MEMBERS;
     }
 }

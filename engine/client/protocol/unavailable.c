@@ -118,6 +118,30 @@ static uint8_t find_refuser(const struct unavailable *unavailable)
     return node != 0 && set_has(unavailable->lacking_key, node) ? node : 0;
 }
 
+static void explain_silence(const struct unavailable *unavailable,
+                            const char *addresses,
+                            const char *file,
+                            struct fault *fault)
+{
+    char waited[UNITS_TEXT_BYTES];
+    units_format_duration(unavailable->waited_ns, waited);
+    if (unavailable->log != NULL &&
+        set_has(log_identity_answering(unavailable->log), unavailable->node)) {
+        fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "no answer from %s for %s: node %u has stopped, or serves no reads because its log "
+            "is damaged or diverged. See `thole check -c %.100s`",
+            addresses, waited, unavailable->node, file);
+    } else {
+        fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "no answer from %s for %s: nothing runs there, or not with this [cluster] id%s%s. "
+            "Start a node with `thole start -c %.100s --node N`",
+            addresses, waited, unavailable->has_key ? ", or without keys" : "",
+            unavailable->is_by_key ? ", or with fewer groups" : "", file);
+    }
+}
+
 void unavailable_explain(const struct config *config,
                          const char *path,
                          const struct unavailable *unavailable,
@@ -178,11 +202,6 @@ void unavailable_explain(const struct config *config,
     } else if (unavailable->any_reply) {
         explain_leader(config, unavailable, file, fault);
     } else {
-        fault_set(
-            fault, FAULT_UNAVAILABLE,
-            "no answer from %s for %s: nothing runs there, or not with this [cluster] id%s%s. "
-            "Start a node with `thole start -c %.100s --node N`",
-            addresses, waited, unavailable->has_key ? ", or without keys" : "",
-            unavailable->is_by_key ? ", or with fewer groups" : "", file);
+        explain_silence(unavailable, addresses, file, fault);
     }
 }

@@ -40,6 +40,7 @@ enum writer_state {
     WRITER_UNSUPPORTED, /* A batch is next, and the presumed leader has an older version. */
     WRITER_DENIED,      /* writer_deny() */
     WRITER_COPIED,      /* writer_abandon() */
+    WRITER_OVERTAKEN,   /* A copy of this writer has used its numbers. */
 };
 
 enum writer_result {

@@ -93,7 +93,7 @@ bool replica_drops(struct replica *r, const struct wire_header *header, struct n
         replica_discover(r, header->from, from);
         return true;
     }
-    return false;
+    return replica_is_diverged(r) && replica_history_drops(r, header, from);
 }
 
 /* Incarnations rise within a store, and a log that was formatted anew starts again. Only the core

@@ -23,6 +23,7 @@ void replica_members_init(struct replica *r, struct mem *mem)
 void replica_members_recovered(struct replica *r)
 {
     r->members->kept = r->found.members;
+    r->members->history.diverged_index = r->found.diverged_index;
 }
 
 void replica_members_begin(struct replica *r)
@@ -31,6 +32,7 @@ void replica_members_begin(struct replica *r)
     ASSERT(!r->opened); /* So the addresses in the log count as older than the file. */
     members->discovery.report = (struct raft_report){0}; /* The core does not have it. */
     members->discovery.led_ns = r->context.now_ns;
+    members->history.heard_ns = r->context.now_ns;
     members->bootstrap.opened_ns = r->context.now_ns;
     replica_peers_update(r);
     members->started_elsewhere = replica_file_differs(r, r->config.self);

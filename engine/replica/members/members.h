@@ -154,6 +154,25 @@ MUST_USE int replica_check_discard(const struct replica *r, struct fault *fault)
 /* Whether a configuration of this log names the node and its store. */
 bool replica_knows(const struct replica *r, struct raft_member node);
 
+/* history.c */
+
+/* Whether this log has another history than a leader's. The node then serves no reads, and neither
+ * discards its own entries nor makes a peer discard any. */
+bool replica_is_diverged(const struct replica *r);
+/* Whether a diverged node must not lead, because the other history may still have a quorum. */
+bool replica_yields_to_others(const struct replica *r);
+/* Call this for each APPEND of a node that the core hears, after the core has seen it. */
+void replica_note_heartbeat(struct replica *r,
+                            const struct wire_header *header,
+                            struct nic_address from);
+/* Request the comparison that the stream waits for, unless it is under way. */
+void replica_compare_history(struct replica *r);
+void replica_receive_comparison(struct replica *r, const struct wire_frame *frame);
+/* A frame has contradicted committed entries of this log. */
+void replica_note_contradiction(struct replica *r);
+/* Call this in every full iteration. */
+void replica_watch_history(struct replica *r);
+
 /* bootstrap.c */
 
 /* Whether every voter knows the same voters, so that the first entry may be created. */

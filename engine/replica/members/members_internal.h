@@ -116,7 +116,22 @@ struct clocks {
     uint64_t wait_end_ns; /* ... until then. */
 };
 
+/* See history.c. */
+struct history {
+    uint64_t diverged_index;   /* A leader lacked this entry; 0: the node is not diverged. */
+    struct wire_header leader; /* Of an APPEND of the leader that the fields below are about. */
+    struct nic_address address;
+    uint64_t heard_ns;    /* Its last APPEND, or the start of this node. */
+    uint64_t asked_index; /* The entry of the open comparison; 0: none is open. */
+    uint64_t asked_token;
+    uint64_t asked_ns;
+    enum { HISTORY_UNANSWERED, HISTORY_CONFIRMED, HISTORY_UNCONFIRMED } answer;
+    uint32_t contradictions; /* After HISTORY_UNCONFIRMED, ... */
+    uint64_t last_index;     /* ... while this log has still ended here. */
+};
+
 struct members_state {
+    struct history history;
     struct clocks clocks;
     /* Each peer's stream has its `current` address. */
     struct node_addresses addresses[NODE_ID_MAX + 1];
@@ -133,6 +148,12 @@ struct members_state {
     struct bootstrap bootstrap;
     struct peer_paths paths;
 };
+
+/* history.c */
+
+/* replica_drops() for a diverged node. */
+__attribute__((cold)) bool
+replica_history_drops(struct replica *r, const struct wire_header *header, struct nic_address from);
 
 /* own_log.c */
 

@@ -86,7 +86,7 @@ static void discard_as_follower(struct replica *r)
 
 void replica_full_discard(struct replica *r)
 {
-    if (r->replicated.wanted_start.position > r->log.start.position) {
+    if (r->replicated.wanted_start.position > r->log.start.position || replica_is_diverged(r)) {
         return;
     }
     uint64_t index = raft_is_leader(r->raft) ? leader_discardable_index(r) : 0;

@@ -54,11 +54,10 @@ static uint8_t smallest_log(const struct replica *r)
     return differ ? smallest : 0;
 }
 
-/* Whether a peer recently contradicted entries that are committed here. A leader that does so
- * repeats it with every heartbeat. */
+/* A recent contradiction counts too, because followers before 0.5.0 compare no entries. */
 static bool is_diverged(const struct replica *r)
 {
-    return replica_is_superseded(r) ||
+    return replica_is_superseded(r) || replica_is_diverged(r) ||
            (r->status->violation_ns != 0 &&
             r->context.now_ns - r->status->violation_ns <= 2 * r->config.election_max_ns);
 }

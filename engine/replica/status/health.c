@@ -1,8 +1,8 @@
 /* health.c: whether this node may lead, and whether it is overloaded.
  *
  * It must not lead while its disk stalls, while its log lacks client sessions or is too small for
- * them, while other nodes or its superblock dispute that it is a cluster of its own, or while it
- * joins a cluster that began without it (rule B8, design D11).
+ * them, while other nodes or its superblock dispute that it is a cluster of its own, while it is
+ * diverged, or while it joins a cluster that began without it (rule B8, design D11).
  */
 #include "engine/replica/status/status_internal.h"
 
@@ -66,7 +66,7 @@ static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
     if (replica_trims(r) && !replica_restates_sessions(r, wal_ring_bytes(r->wal))) {
         return FITNESS_TOO_SMALL;
     }
-    if (is_disputed || replica_joins_late(r)) {
+    if (is_disputed || replica_joins_late(r) || replica_yields_to_others(r)) {
         return FITNESS_UNSETTLED;
     }
     return r->status->stalled ? FITNESS_STALLED : FITNESS_FIT;
@@ -75,9 +75,11 @@ static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
 static void watch_violations(struct replica *r)
 {
     uint64_t count = raft_counters(r->raft)->protocol_violations + r->counters.entries_unfit;
-    r->status->violation_ns =
-        count != r->status->protocol_violations ? r->context.now_ns : r->status->violation_ns;
-    r->status->protocol_violations = count;
+    if (UNLIKELY(count != r->status->protocol_violations)) {
+        r->status->violation_ns = r->context.now_ns;
+        r->status->protocol_violations = count;
+        replica_note_contradiction(r);
+    }
 }
 
 /* rx_kernel_drops does not count, because it includes the datagrams of other programs. */
@@ -107,6 +109,7 @@ void replica_watch_health(struct replica *r)
 {
     replica_watch_overload(r);
     watch_violations(r);
+    replica_watch_history(r);
     watch_lost_time(r);
     uint64_t oldest_ns = wal_oldest_write_ns(r->wal);
     uint64_t oldest_read_ns = wal_oldest_read_ns(r->wal);
@@ -124,7 +127,7 @@ void replica_watch_health(struct replica *r)
     /* From LEVEL_MEMBERS on a node with outsiders leads, so that they can be added. */
     bool is_disputed =
         lacks_voters || (has_outsiders && replicated_last_level(&r->replicated) < LEVEL_MEMBERS);
-    r->context.refuses_appends = has_outsiders || lacks_voters;
+    r->context.refuses_appends = has_outsiders || lacks_voters || replica_is_diverged(r);
     r->fitness = judge_fitness(r, is_disputed);
     if (age_ns > DISK_DEAD_NS) {
         r->failed = -ETIMEDOUT;

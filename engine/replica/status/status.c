@@ -20,6 +20,7 @@ static void status_during_repair(const struct replica *r, struct replica_status 
         .log_durable_position = found->end_position,
         .commit_position = found->start.position,
         .durable = r->disk->durable,
+        .is_diverged = replica_is_diverged(r),
         .failed = r->failed,
     };
 }
@@ -52,6 +53,7 @@ void replica_status(const struct replica *r, struct replica_status *status)
         .is_waiting = replica_is_waiting(r),
         .is_removed = raft_is_removed(r->raft),
         .is_superseded = replica_is_superseded(r),
+        .is_diverged = replica_is_diverged(r),
         .level = replicated_level(&r->replicated),
         .vote_threshold = raft_vote_threshold(r->raft),
         .failed = r->failed,

@@ -111,7 +111,12 @@ static int check_source(struct backup *backup, struct fault *fault)
             backup->furthest_offset = status->end_offset;
         }
     }
-    if (outsider != NULL && outsider->end_offset < backup->furthest_offset) {
+    if (outsider != NULL && outsider->diverged && outsider->role != WIRE_LEADER) {
+        fault_set(fault, FAULT_FAILED,
+                  "nothing was copied: node %u is diverged, and serves no reads. Stop it, and copy "
+                  "its log with `thole log backup`",
+                  node);
+    } else if (outsider != NULL && outsider->end_offset < backup->furthest_offset) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was copied: node %u was removed, or has a new log. Its records end "
                   "before offset %" PRIu64 ", and those of node %u before %" PRIu64

@@ -115,6 +115,13 @@ int survivors_choose(const struct survivors *survivors, char best[PATH_MAX], str
                                  "%.200s and %.200s are logs of different clusters or groups: name "
                                  "only the `data` of the old cluster's nodes",
                                  best, path);
+        } else if (best[0] != '\0' &&
+                   (found.diverged_index == 0) != (best_found.diverged_index == 0)) {
+            return option_refuse(
+                fault,
+                "%.150s and %.150s have different histories, because one of them is "
+                "diverged: name only the logs of the history that you keep",
+                best, path);
         } else if (best[0] == '\0' || is_better(&found, &best_found)) {
             memcpy(best, path, strlen(path) + 1);
             best_found = found;

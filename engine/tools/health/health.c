@@ -305,8 +305,8 @@ static void note_leader(struct health *health, const struct health_nodes *nodes)
 static void note_diverged(struct health *health)
 {
     static const char remedy[] = "a disk holds an old copy, or a log has another history. Stop the "
-                                 "nodes, copy their logs, compare them with `thole log diff`, and "
-                                 "restore the right one";
+                                 "node, and run `thole log backup` and `thole log diff`. Then "
+                                 "replace it, or keep its history with `thole recover`";
     char names[HEALTH_NAMES_BYTES];
     if (health->diverged == 0) {
         return;
@@ -506,7 +506,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
         note_no_leader(health);
     }
     note_rolled_back(health, voters);
-    health->diverged = find_diverged(health, voters);
+    health->diverged |= find_diverged(health, voters);
     note_diverged(health);
     health_note_followers(health, voters);
     health_warn_log(health, voters);
@@ -525,6 +525,10 @@ void health_judge(struct health *health,
     voter_config.node_count = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         health->has_members |= answers[i].member != ANSWER_UNDECIDED;
+        if (answers[i].member == ANSWER_LEARNER && answers[i].reachable &&
+            answers[i].stray == ANSWER_NO_STRAY && answers[i].status.diverged) {
+            health->diverged |= set_of(config->nodes[i].id);
+        }
         if (answer_counts_as_voter(&answers[i])) {
             voter_config.nodes[voter_config.node_count] = config->nodes[i];
             voter_answers[voter_config.node_count] = answers[i];

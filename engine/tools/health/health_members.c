@@ -232,7 +232,7 @@ void health_note_others(struct health *health, const struct health_nodes *nodes)
         outsiders |= nodes->answers[i].member == ANSWER_OUTSIDER ? 1ull << id : 0;
         if (nodes->answers[i].member == ANSWER_LEARNER && nodes->answers[i].reachable) {
             learners |= 1ull << id;
-            if (nodes->leader != NULL) {
+            if (nodes->leader != NULL && !set_has(health->diverged, id)) {
                 note_learner(health, id, &nodes->answers[i], &nodes->leader->status);
             }
         } else if (nodes->answers[i].member == ANSWER_LEARNER &&

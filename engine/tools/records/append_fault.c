@@ -214,6 +214,15 @@ void append_fault(const struct append *append, struct fault *fault)
                   client_leader(thole_core(append->client)), where);
         return;
     case THOLE_FENCED:
+        if (writer_state(thole_writer(append->client)) == WRITER_OVERTAKEN) {
+            fault_set(fault, FAULT_FAILED,
+                      "line %" PRIu64
+                      " may be missing: a copy of this command has used its number, "
+                      "because the machine was cloned or has returned to a snapshot. `thole read` "
+                      "shows which lines the log has",
+                      line);
+            return;
+        }
         fault_set(fault, FAULT_FAILED,
                   "line %" PRIu64 " was refused: another writer has opened session %s; %s. %s, "
                   "after the other writer has ended",

@@ -445,6 +445,9 @@ void check_polled(struct sim *sim, uint32_t number)
         sim_violation(sim, "node %u considers a peer rolled back whose disk kept everything",
                       number + 1);
     }
+    if (node->disk.superblock.diverged_index != 0) {
+        sim_violation(sim, "node %u is diverged, although there is one history", number + 1);
+    }
     node->leads = leads_cluster(sim, node);
     node->term = term;
     answers_check(sim);

@@ -456,6 +456,7 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         break;
     case WRITER_DENIED:
     case WRITER_COPIED:
+    case WRITER_OVERTAKEN:
     case WRITER_REFUSED:
     case WRITER_GAP:
     case WRITER_IDLE:

@@ -30,6 +30,7 @@ const struct sim_fault *const sim_faults[FAULT_KINDS] = {
     [FAULT_LOCK] = &lock_fault,
     [FAULT_COMMANDS] = &commands_fault,
     [FAULT_LIBRARY] = &library_fault,
+    [FAULT_HISTORIES] = &histories_fault,
 };
 
 /* A fault of the running seed. */

@@ -17,6 +17,7 @@
 #include <stdbool.h>
 
 struct sim;
+struct sim_frame;
 struct sim_swarm;
 
 /* A later fault may override the parameters that an earlier one has prepared. */
@@ -47,6 +48,7 @@ enum sim_fault_kind {
     FAULT_LOCK,
     FAULT_COMMANDS,
     FAULT_LIBRARY,
+    FAULT_HISTORIES,
     FAULT_KINDS
 };
 
@@ -84,7 +86,7 @@ extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_f
     programs_fault, storm_fault, slow_clock_fault, trim_fault, behind_fault, mistakes_fault,
     members_fault, decay_fault, tear_fault, rot_fault, rollback_fault, age_fault, full_fault,
     quota_fault, minority_fault, links_fault, window_fault, keys_fault, lock_fault, commands_fault,
-    library_fault;
+    library_fault, histories_fault;
 
 /* faults.c */
 extern const struct sim_fault *const sim_faults[FAULT_KINDS];
@@ -127,7 +129,17 @@ bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped);
 /* Whether the node's disk has damage that the node may not know of. */
 bool rot_is_present(const struct sim *sim, uint32_t number);
 
+/* histories.c */
+/* The last part of a seed, after its final checks. */
+void histories_play(struct sim *sim);
+/* These replace the checks of check.c meanwhile. */
+void histories_check_sent(struct sim *sim, uint32_t number, const struct sim_frame *frame);
+void histories_check_polled(struct sim *sim, uint32_t number);
+
 /* rollback.c */
+/* Keep a copy of the node's disk, and let that copy replace the disk. */
+void rollback_save(struct sim *sim, uint32_t number);
+void rollback_restore(struct sim *sim, uint32_t number);
 /* Whether a member does not count the node's votes, because it is not readmitted yet. */
 bool rollback_excludes(const struct sim *sim, uint32_t number);
 

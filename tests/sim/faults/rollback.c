@@ -42,8 +42,9 @@ static void begin(struct sim *sim)
     sim->unknown_sender.ppm = 0;
 }
 
-static void copy_save(struct sim *sim, const struct sim_node *node)
+void rollback_save(struct sim *sim, uint32_t number)
 {
+    const struct sim_node *node = &sim->nodes[number];
     const struct sim_disk *disk = &node->disk;
     copy.saved = true;
     copy.store = node->store;
@@ -58,8 +59,9 @@ static void copy_save(struct sim *sim, const struct sim_node *node)
 }
 
 /* The node no longer knows what it promised since the copy; only the others do. */
-static void copy_restore(struct sim *sim, struct sim_node *node)
+void rollback_restore(struct sim *sim, uint32_t number)
 {
+    struct sim_node *node = &sim->nodes[number];
     struct sim_disk *disk = &node->disk;
     copy.saved = false;
     disk->superblock = copy.superblock;
@@ -69,7 +71,6 @@ static void copy_restore(struct sim *sim, struct sim_node *node)
     node->promised_index = 0;
     node->promised_term = 0;
     sim->rolled_back |= set_of((uint8_t)(disk->node + 1));
-    sim->totals->covers.went_back++;
     SIM_TRACE(sim, "node %u: the copy replaces its disk", disk->node + 1);
 }
 
@@ -233,7 +234,8 @@ static void roll_back(struct sim *sim, uint32_t number)
         uint64_t index = raft_replication(leader, (uint8_t)(number + 1)).match_index;
         struct entry_id acked = {raft_entry_term(leader, index), index};
         node_crash(sim, number, QUIET_ELECTIONS * sim->swarm.election_max_ns);
-        copy_restore(sim, &sim->nodes[number]);
+        rollback_restore(sim, number);
+        sim->totals->covers.went_back++;
         notice_await(sim, number, acked);
     }
     stalled_crash(sim, stalled, number);
@@ -249,7 +251,7 @@ static void act(struct sim *sim)
     } else if (node->state == SIM_UP && !copy_is_current(sim) && node->configuration.index > 0 &&
                node->configuration.index <= node->promised_index &&
                !rot_is_present(sim, copy.number)) {
-        copy_save(sim, node);
+        rollback_save(sim, copy.number);
     }
 }
 

@@ -251,6 +251,7 @@ static void check_refusal(const struct author *author)
         [WRITER_FENCED] = WIRE_FENCED,     [WRITER_EXPIRED] = WIRE_NO_SESSION,
         [WRITER_FULL] = WIRE_FULL,         [WRITER_GAP] = WIRE_GAP,
         [WRITER_REFUSED] = WIRE_CONDITION, [WRITER_TIMED_OUT] = WIRE_OK,
+        [WRITER_OVERTAKEN] = WIRE_OK, /* This model may forget records that are in flight. */
     };
     struct writer_outcome refusal = writer_refusal(author->writer);
     assert_int_equal(refusal.first_number, author->accepted);

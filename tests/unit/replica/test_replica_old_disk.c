@@ -30,21 +30,6 @@ watch_frames(void *context, struct nic_address from, struct nic_address to, cons
     return is_lost;
 }
 
-/* Read node 1's disk into `old_disk`, or write it back. */
-static void copy_disk(struct world *w, enum disk_op op)
-{
-    struct disk_done done;
-    while (w->inner[0]->in_flight > 0) {
-        world_run(w, 1);
-    }
-    for (uint64_t at = 0; at < WORLD_DISK_BYTES; at += PAGE_BYTES) {
-        const struct disk_io io = {
-            .op = op, .offset = at, .buffer = old_disk + at, .bytes = PAGE_BYTES};
-        assert_int_equal(disk_submit(w->inner[0], &io, 1), 1);
-        assert_int_equal(disk_poll(w->inner[0], &done, 1), 1);
-    }
-}
-
 static int open_with_a_learner(void **state)
 {
     const raft_set files[WORLD_NODES] = {set_of(1), set_of(1) | set_of(2), set_of(2) | set_of(3)};
@@ -53,7 +38,7 @@ static int open_with_a_learner(void **state)
     (void)world_wait_leader(w);
     isolate(w, WORLD_NODES);
     world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
-    copy_disk(w, DISK_READ);
+    world_copy_disk(w, 0, DISK_READ, old_disk);
     *state = w;
     return 0;
 }
@@ -79,7 +64,7 @@ static void start_on_the_old_disk(struct world *w, uint32_t list_max)
 {
     const struct raft *second = replica_raft(w->replica[1]);
     assert_true(raft_configuration(second)->index > raft_commit_index(second));
-    copy_disk(w, DISK_WRITE);
+    world_copy_disk(w, 0, DISK_WRITE, old_disk);
     traffic = (struct traffic){.list_max = list_max};
     w->net.lose = watch_frames;
     w->net.context = w;
@@ -119,7 +104,7 @@ static void learner_that_reports_later_committed_members_is_never_led(void **sta
     world_change(w, (struct raft_change){RAFT_PROMOTE, .node = 2});
     world_change(w, (struct raft_change){RAFT_REMOVE, .node = 2});
     world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
-    copy_disk(w, DISK_READ);
+    world_copy_disk(w, 0, DISK_READ, old_disk);
     exchange_roles(w, WORLD_FIRST_STORE);
     start_on_the_old_disk(w, UINT32_MAX);
     assert_int_equal(status_of(w, 0).role, RAFT_LEADER);
@@ -186,13 +171,13 @@ static void readmitted_node_leads_although_its_peers_heard_later_incarnations(vo
     (void)state;
     struct world *w = world_open(FRAME_BYTES_MAX, 0);
     transfer_to(w, 2);
-    copy_disk(w, DISK_READ);
+    world_copy_disk(w, 0, DISK_READ, old_disk);
     for (uint32_t i = 0; i < 4; i++) {
         restart_first(w);
     }
     transfer_to(w, 1); /* Both peers hear this incarnation. */
     transfer_to(w, 2);
-    copy_disk(w, DISK_WRITE);
+    world_copy_disk(w, 0, DISK_WRITE, old_disk);
     restart_first(w);
     assert_int_equal(raft_rolled_back(replica_raft(w->replica[2])), set_of(1));
     restart_first(w);

@@ -153,7 +153,7 @@ static void diverged_node_is_named_with_the_remedy(void **state)
     assert_false(w.health.healthy);
     assert_int_equal(w.health.note_count, 1);
     assert_true(has_note(&w, "the leader lacks entries that node 3 committed: a disk"));
-    assert_true(has_note(&w, "`thole log diff`, and restore the right one"));
+    assert_true(has_note(&w, "replace it, or keep its history"));
     w = sound();
     w.answers[1].status.diverged = true; /* It leads. */
     judge(&w);

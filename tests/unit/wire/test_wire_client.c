@@ -305,8 +305,8 @@ static void only_some_statuses_have_a_detail(void **state)
         };
         assert_int_equal(decode_client_frame(&frame), WIRE_DROP_ok);
         frame.reply.detail = 1;
-        bool may = status == WIRE_GAP || status == WIRE_CONDITION || status == WIRE_FENCED ||
-                   status == WIRE_BUSY || status == WIRE_FULL;
+        bool may = status == WIRE_OK || status == WIRE_GAP || status == WIRE_CONDITION ||
+                   status == WIRE_FENCED || status == WIRE_BUSY || status == WIRE_FULL;
         assert_int_equal(decode_client_frame(&frame), may ? WIRE_DROP_ok : WIRE_DROP_bad_field);
     }
 }
