@@ -1,6 +1,17 @@
 /* log_time.c: see log_time.h. */
 #include "engine/log/log_time.h"
 
+/* A monotonic clock must not fall, and a retention clock must not gain. */
+void log_time_distinguish(struct entry_header *header, uint64_t now_ns)
+{
+    uint64_t noise_ns = (uint16_t)now_ns;
+    if (header->time_ns == 0) {
+        header->leader_time_ns += noise_ns;
+    } else if (header->leader_time_ns > noise_ns) {
+        header->leader_time_ns -= noise_ns;
+    }
+}
+
 void log_time_advance(struct log_time *time, const struct log *log, uint64_t term, uint64_t now_ns)
 {
     /* Entries since the last call have the earlier offset, so a step forward counts only from now.

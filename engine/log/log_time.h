@@ -42,6 +42,10 @@ log_time_next(const struct log_time *time, const struct log *log, uint64_t now_n
     return time_ns > log->last_wall_ns ? time_ns : log->last_wall_ns;
 }
 
+/* The times of this new entry are inherited, and so the same at any leader. Let its header differ
+ * from that of a second leader in the term (rule M8). */
+void log_time_distinguish(struct entry_header *header, uint64_t now_ns);
+
 /* A quorum has confirmed time->offset_ns to the leader of `term`. */
 void log_time_advance(struct log_time *time, const struct log *log, uint64_t term, uint64_t now_ns);
 

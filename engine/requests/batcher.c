@@ -574,6 +574,10 @@ static struct entry_header next_header(const struct replica_context *context)
         header.leader_time_ns = context->time.retention_ns;
     } else if (header.time_ns == 0 && context->now_ns > log->last_time_ns) {
         header.leader_time_ns = context->now_ns;
+        return header;
+    }
+    if (UNLIKELY(header.time_ns == log->last_wall_ns)) {
+        log_time_distinguish(&header, context->now_ns);
     }
     return header;
 }

@@ -11,6 +11,7 @@ struct history {
     uint32_t records;
     uint32_t record_bytes;
     uint32_t elections; /* After the first one. */
+    int64_t clock_error_ns;
 };
 
 static void run_ms(struct world *w, uint32_t count)
@@ -32,6 +33,9 @@ static void append(struct world *w, struct history history)
 static void write_without(struct world *w, uint32_t absent, struct history history)
 {
     isolate(w, absent);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        w->clock_errors_ns[i] = history.clock_error_ns;
+    }
     for (uint32_t i = 0; i <= history.elections; i++) {
         world_restart(w, 0);
         run_ms(w, 1000);
@@ -84,6 +88,16 @@ static void entries_of_the_same_term_and_size_differ(void **state)
         assert_int_equal(status_of(w, THIRD).last_index, last_index);
         world_close(w);
     }
+}
+
+static void entries_differ_while_the_times_stand_still(void **state)
+{
+    (void)state;
+    const struct history both = {
+        .records = 2, .record_bytes = 8, .clock_error_ns = -WORLD_DATE_NS / 2};
+    struct world *w = open_forked(both, both);
+    check_only_third_is_diverged(w, 1000);
+    world_close(w);
 }
 
 static void leader_compares_an_old_entry_on_its_disk(void **state)
@@ -188,6 +202,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_of_the_same_term_and_size_differ),
+        cmocka_unit_test(entries_differ_while_the_times_stand_still),
         cmocka_unit_test(leader_compares_an_old_entry_on_its_disk),
         cmocka_unit_test(diverged_node_keeps_its_log_through_trims_and_restarts),
         cmocka_unit_test(snapshot_with_fewer_bytes_shows_another_history),
