@@ -39,6 +39,7 @@ class Job:
     computes: bool = False
     every_cpu: bool = False
     sanitized: bool = False
+    is_heavy: bool = False  # It needs a whole CPU, but only some time after its start.
     needs: list = dataclasses.field(default_factory=list)  # Jobs that must pass first.
 
     # What becomes of it.
@@ -53,7 +54,7 @@ class Job:
     @functools.cached_property
     def kind(self):
         """All that decides whether it can start."""
-        return (self.alone, self.computes, self.every_cpu, *self.needs)
+        return (self.alone, self.computes, self.every_cpu, self.is_heavy, *self.needs)
 
     def start(self, scratch):
         descriptor, self.log = tempfile.mkstemp(dir=scratch)

@@ -78,7 +78,7 @@ def job_of(choice):
         is_python=test.is_unittest, timeout_s=test.timeout_s * TIMEOUT_FACTOR,
         priority=test.priority, alone=case.alone,
         computes=bool(test.suites & {COMPUTES, EVERY_CPU}), every_cpu=EVERY_CPU in test.suites,
-        sanitized=bool(build.sanitizer))
+        sanitized=bool(build.sanitizer), is_heavy=build.sanitizer == "thread")
 
 
 def builds_of(choice):

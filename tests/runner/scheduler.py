@@ -60,6 +60,8 @@ class Scheduler:
             if job.every_cpu and any(other.every_cpu for other in alike):
                 return False
             return not alike or len(alike) + self.load < self.cpus
+        if job.is_heavy and sum(other.is_heavy for other in alike) >= self.cpus:
+            return False
         return len(alike) < self.cpus or (len(alike) < self.cpus * WAITING_PER_CPU_MAX
                                           and self.load < self.cpus * LOAD_PER_CPU_MAX)
 
