@@ -192,6 +192,7 @@ class Checkpoints(changing.Light):
         self.damage(made[1], 3)
         self.assert_exit(made.command("start", "--node", 1), 1, "--discard-damaged")
         made[1].start("--discard-damaged")
+        made.wait_status(lambda found: found["available"], "the node has elected itself")
         self.assertTrue(self.read(made) == lines(0, 3))
 
     @harness.part("faults")
