@@ -193,14 +193,16 @@ static void fenced_check(struct sim *sim,
     sim->totals->covers.fenced++;
 }
 
-/* The last epoch in which this client has opened the session; 0: it never has. */
+/* The first epoch in which this client has opened the session; 0: it never has. A late OPEN for an
+ * ended session of the same name can give it a further one, of which it does not know. */
 static uint32_t epoch_of(const struct sim *sim, const struct sim_stream *stream, uint64_t owner)
 {
     uint32_t at = stream == NULL ? 0 : stream->newest_register;
-    while (at != 0 && sim->ledger.registers[at].owner != owner) {
-        at = sim->ledger.registers[at].previous;
+    uint32_t epoch = 0;
+    for (; at != 0; at = sim->ledger.registers[at].previous) {
+        epoch = sim->ledger.registers[at].owner == owner ? sim->ledger.registers[at].epoch : epoch;
     }
-    return at == 0 ? 0 : sim->ledger.registers[at].epoch;
+    return epoch;
 }
 
 static void session_check(struct sim *sim, const struct sim_answer *answer)

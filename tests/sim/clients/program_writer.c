@@ -308,17 +308,20 @@ static const char *committed_fault(struct sim_writing *writing,
 static const char *rejected_fault(struct sim_record *known,
                                   bool is_own,
                                   bool has_admission,
+                                  bool has_duplicates,
                                   const struct writer_outcome *outcome)
 {
     if (outcome->status == WIRE_CONDITION) {
         bool agrees = known->outcome == SIM_REFUSED_RECORD && known->offset == outcome->detail;
         return agrees ? NULL : "was not refused at the reported tail";
     }
-    if (is_own && known->outcome == SIM_APPENDED) {
+    /* An older version may accept a duplicate of a request that it has refused as full, also while
+     * that outcome waits for earlier ones. */
+    bool is_final = outcome->status != WIRE_FULL || has_admission;
+    if (is_own && known->outcome == SIM_APPENDED && (is_final || !has_duplicates)) {
         return "is in the log";
     }
-    /* An older version may accept a duplicate of a request that it has refused as full. */
-    if (is_own && (outcome->status != WIRE_FULL || has_admission)) {
+    if (is_own && is_final) {
         known->reply = SIM_REPLY_REFUSED;
     }
     return NULL;
@@ -355,7 +358,8 @@ static const char *outcome_fault(struct sim *sim,
         return committed_fault(writing, known, is_own, outcome);
     case WRITER_REJECTED:
         sim->totals->covers.refusals_final += outcome->status == WIRE_FULL && record->has_admission;
-        return rejected_fault(known, is_own, record->has_admission, outcome);
+        return rejected_fault(known, is_own, record->has_admission,
+                              sim->swarm.late_ppm + sim->swarm.duplicate_ppm > 0, outcome);
     case WRITER_UNSENT:
         return "was sent";
     case WRITER_UNKNOWN:
