@@ -126,7 +126,7 @@ void readers_acked(struct readers *readers, const struct verify_acks *acks)
     }
 }
 
-void readers_unanswered(struct readers *readers, uint32_t count)
+void readers_unanswered(struct readers *readers, uint64_t count)
 {
     readers->unanswered += count;
 }

@@ -47,7 +47,7 @@ void readers_sending(struct readers *readers,
 void readers_acked(struct readers *readers, const struct verify_acks *acks);
 
 /* So many records may be in the log or not. */
-void readers_unanswered(struct readers *readers, uint32_t count);
+void readers_unanswered(struct readers *readers, uint64_t count);
 
 /* After a load: wait until the tail readers have every acknowledged record. Returns 0, or -errno
  * with `fault` set if one has failed, or gets no record for 10 s. */

@@ -60,7 +60,11 @@ static int run_load(struct run *run, uint64_t length_ns, bool measured, struct f
         cost_meter_resume(&run->meter);
         run->result.began_s = (double)clock_wall_ns() / 1e9;
     }
+    uint64_t unanswered = run->load.counts.unanswered;
     int code = driver_run(&run->driver, &plan, ticker, fault);
+    if (run->readers != NULL) { /* With the records that were under way at an interruption. */
+        readers_unanswered(run->readers, run->load.counts.unanswered - unanswered);
+    }
     if (measured) {
         cost_meter_stop(&run->meter);
         ticker_stop(&run->ticker);

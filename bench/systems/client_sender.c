@@ -185,9 +185,6 @@ static int report(struct client_sender *sender,
             SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
     }
     load_unanswered(&sender->run->load, first->tag, count, now_ns);
-    if (sender->run->readers != NULL) {
-        readers_unanswered(sender->run->readers, count);
-    }
     return 0;
 }
 
