@@ -119,13 +119,14 @@ void replica_note_heartbeat(struct replica *r,
     replica_compare_history(r);
 }
 
-/* Versions before 0.5.0 answer with the entry. False: this frame does not have its header. */
+/* Versions before 0.5.0 answer with the entry. False: this frame decides nothing. */
 static bool read_answer(const struct wire_frame *frame, struct wire_repair_reply *answer)
 {
     struct entry_header header;
     if (frame->header.kind == WIRE_REPAIR_REPLY) {
         *answer = frame->repair_reply;
-        return true;
+        /* Nodes that wait to join may elect one of themselves. Its empty log has no history. */
+        return answer->what != WIRE_REPAIR_ABSENT || answer->last.index != 0;
     }
     if (frame->entry.offset != 0 || frame->payload_bytes < sizeof header) {
         return false;

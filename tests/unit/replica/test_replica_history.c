@@ -3,6 +3,8 @@
 #include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
 
+#include <string.h>
+
 #define THIRD 2u
 
 static _Alignas(PAGE_BYTES) uint8_t copies[2][WORLD_DISK_BYTES];
@@ -198,6 +200,71 @@ static void follower_appends_nothing_without_an_answer(void **state)
     world_close(w);
 }
 
+static struct head_layout request; /* The last comparison. */
+
+static bool
+hold_comparisons(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context, (void)from, (void)to;
+    bool is_request = data[offsetof(struct header_layout, kind)] == WIRE_REPAIR_REQUEST;
+    if (is_request) {
+        memcpy(&request, data, wire_head_bytes(WIRE_REPAIR_REQUEST));
+    }
+    return is_request;
+}
+
+/* A restarted follower gets a false answer, by which the leader's log ends at `last`. Returns
+ * whether the follower is diverged until it gets the true one. */
+static bool believes_denial(struct entry_id last)
+{
+    struct world *w = world_open(8192, 0);
+    append(w, (struct history){3, 8, 0});
+    uint32_t leader = world_wait_leader(w);
+    uint32_t follower = (leader + 1) % WORLD_NODES;
+    w->net.lose = hold_comparisons;
+    world_restart_one(w, follower);
+    run_ms(w, 100);
+    const struct replica_status sender = status_of(w, leader);
+    const struct wire_frame denial = {
+        .header = {.kind = WIRE_REPAIR_REPLY,
+                   .from = sender.id,
+                   .to = (uint8_t)(follower + 1),
+                   .cluster = WORLD_CLUSTER,
+                   .from_store = sender.store,
+                   .from_incarnation = sender.incarnation,
+                   .term = sender.term,
+                   .token = request.header.token},
+        .repair_reply = {WIRE_REPAIR_ABSENT,
+                         {request.repair_request.term, request.repair_request.index},
+                         last},
+    };
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    const struct nic_send send = {.to = w->net.ports[follower].nic.self,
+                                  .head = head,
+                                  .head_bytes = wire_encode(&denial, head)};
+    assert_int_equal(nic_tx_burst(&w->net.ports[leader].nic, &send, 1), 1);
+    run_ms(w, 10);
+    bool believes = status_of(w, follower).is_diverged;
+    w->net.lose = NULL;
+    append(w, (struct history){1, 8, 0});
+    check_in_step(w);
+    assert_true(serves_reads(w, follower));
+    world_close(w);
+    return believes;
+}
+
+static void true_answer_undoes_a_forged_one(void **state)
+{
+    (void)state;
+    assert_true(believes_denial((struct entry_id){1, 1}));
+}
+
+static void leader_with_an_empty_log_has_no_other_history(void **state)
+{
+    (void)state;
+    assert_false(believes_denial((struct entry_id){0, 0}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +276,8 @@ int main(void)
         cmocka_unit_test(majority_goes_on_although_the_other_log_wins_an_election),
         cmocka_unit_test(node_serves_again_when_a_quorum_has_its_history),
         cmocka_unit_test(follower_appends_nothing_without_an_answer),
+        cmocka_unit_test(true_answer_undoes_a_forged_one),
+        cmocka_unit_test(leader_with_an_empty_log_has_no_other_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
