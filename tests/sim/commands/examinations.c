@@ -130,7 +130,7 @@ has_cause(const struct sim *sim, const struct lasting_faults *faults, enum findi
     case FINDING_first_start:
         return (faults->lost | faults->behind) != 0;
     case FINDING_log_rolled_back:
-        return (sim->rolled_back & faults->behind) != 0;
+        return (sim->rolled_back & (faults->behind | faults->down | faults->damaged)) != 0;
     case FINDING_log_end_lost:
         return faults->shortened != 0;
     case FINDING_log_damaged:
