@@ -124,9 +124,9 @@ class Life(cluster.Light):
             clients.wait_progress()
             step(made, clients)
             self.assertEqual(self.facts(made, "log.age_in_force"), {AGE_S * 10**9})
-        back_up, restore = recipe("backup.md", "Backup and restore")
+        back_up, verify, restore = recipe("backup.md", "Backup and restore")
         counts = [len(self.records(group, made[2])) for group in made.groups]
-        self.follow([back_up], made[2])
+        self.follow([back_up, verify], made[2])
         clients.wait_progress()
         clients.stop()
         clients.check_alive()
