@@ -50,23 +50,30 @@ static bool is_elsewhere(const struct sim *sim, uint32_t number)
     return false;
 }
 
+static void note_dispute(struct sim *sim, uint32_t number)
+{
+    const struct sim_node *node = &sim->nodes[number];
+    const struct replica_status status = status_of(sim, number);
+    uint64_t index = node->disk.superblock.diverged_index;
+    if (index != 0 && status.is_diverged && status.durable_index >= index) {
+        SIM_TRACE(sim, "node %u is diverged at entry %lu", number + 1, index);
+        disputed[number] =
+            (struct disputed){index, node->disk.entries[index].header_crc, node->life};
+        sim->totals->covers.nodes_diverged++;
+    }
+}
+
 void histories_check_polled(struct sim *sim, uint32_t number)
 {
     struct sim_node *node = &sim->nodes[number];
     const struct replica_status status = status_of(sim, number);
-    uint64_t index = node->disk.superblock.diverged_index;
     node->leads = status.role == RAFT_LEADER;
     node->term = status.term;
     if (disputed[number].index == 0) {
-        if (index != 0 && status.is_diverged && status.durable_index >= index) {
-            SIM_TRACE(sim, "node %u is diverged at entry %lu", number + 1, index);
-            disputed[number] =
-                (struct disputed){index, node->disk.entries[index].header_crc, node->life};
-            sim->totals->covers.nodes_diverged++;
-        }
+        note_dispute(sim, number);
         return;
     }
-    index = disputed[number].index;
+    uint64_t index = disputed[number].index;
     bool keeps = status.is_diverged && node->disk.superblock.start_index < index &&
                  node->disk.entries[index].header_crc == disputed[number].crc;
     if (!keeps && !node->leads && !is_elsewhere(sim, number)) {
