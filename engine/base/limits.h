@@ -91,10 +91,11 @@
 #define SEAL_HELD_FRAMES      4u    /* That wait for the session with one address. */
 #define SEAL_HELD_BYTES       512u  /* Of each. */
 #define SEAL_HELD_NS          200000000u
-#define SEAL_HELLO_REPEAT_NS  10000000u   /* The first wait for a WELCOME. */
-#define SEAL_HANDSHAKE_NS     3000000000u /* A handshake without an answer is given up. */
-#define SEAL_HELLOS_WAITING   64u         /* Of clients, and as many of peers. */
-#define SEAL_HANDSHAKES_PER_S 2000u       /* With clients, and as many with peers. */
+#define SEAL_HELLO_REPEAT_NS  10000000u      /* The first wait for a WELCOME. */
+#define SEAL_HANDSHAKE_NS     3000000000u    /* A handshake without an answer is given up. */
+#define SEAL_PATIENCE_NS      30000000000ull /* The same for a client that keeps sending. */
+#define SEAL_HELLOS_WAITING   64u            /* Of clients, and as many of peers. */
+#define SEAL_HANDSHAKES_PER_S 2000u          /* With clients, and as many with peers. */
 #define SEAL_CHECKS_PER_ANSWER                                                                     \
     8u /* HELLO frames with a wrong tag that cost as much as one answer. */
 #define SEAL_REFUSALS_PER_S 10000u
@@ -280,6 +281,7 @@
 
 #define PORT_QUEUES_MAX      64u
 #define PORT_XDP_QUEUES_MAX  32u       /* Each is a device, and DPDK has RTE_MAX_ETHPORTS. */
+#define PORT_XDP_PACKET_MAX  3456u     /* What is left of a page with cache lines of 128 bytes. */
 #define PORT_INBOX_SLOTS     2048u     /* Packets that other queues have received for one queue. */
 #define PORT_ABSENT_NS       20000000u /* A stand-in empties a queue that is not polled so long. */
 #define PORT_STAND_IN_NAP_NS 100000u   /* Between its polls while it finds packets. */

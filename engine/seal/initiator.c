@@ -3,7 +3,8 @@
  * The latest frames without payload are held even after they were sent. The node may have restarted
  * and lost the session, and a lost PRE_VOTE would cost a failover another election timeout.
  *
- * REFUSED is not authentic. It may start a handshake, but it never ends a session.
+ * REFUSED is not authentic. It may start a handshake, and pause a silent session while that takes
+ * long. It never ends a session.
  */
 #include "engine/seal/internal.h"
 
@@ -301,6 +302,22 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     initiator_release(seal, link);
 }
 
+/* A restarted node must refuse each frame of an old session, which delays a crowd's handshakes. So
+ * a client whose handshake is late pauses that session for as long as it has waited. */
+static void
+pause_refused(struct seal *seal, const struct destination *destination, struct link *link)
+{
+    const struct link *opening = opening_link(seal, destination);
+    if (seal->config.node != 0 || opening == NULL || link->heard_ns >= opening->made_ns) {
+        return;
+    }
+    uint64_t waited_ns = seal->now_ns - opening->made_ns;
+    if (waited_ns >= SEAL_HELD_NS) {
+        link->paused_until_ns =
+            seal->now_ns + (waited_ns < SEAL_HANDSHAKE_NS ? waited_ns : SEAL_HANDSHAKE_NS);
+    }
+}
+
 void initiator_refused(struct seal *seal, const struct nic_frame *frame)
 {
     struct refused_layout refused;
@@ -309,12 +326,13 @@ void initiator_refused(struct seal *seal, const struct nic_frame *frame)
     if (refused.cause == WIRE_REFUSED_PLAIN && seal->keys.sends_plain) {
         seal_note_refusal(seal, SEAL_KEY_REQUIRED, frame->from);
     } else if (refused.cause == WIRE_REFUSED_SESSION) {
-        const struct link *link = link_choose(seal, frame->from, false);
+        struct link *link = link_choose(seal, frame->from, false);
         if (link != NULL && refused.prefix.session == link->remote_number &&
             refused.prefix.counter < link->tx_counter) {
             struct destination *destination = destination_use(seal, frame->from);
             destination->group = link->hello.prefix.group;
             destination->has_lost_frames = true;
+            pause_refused(seal, destination, link);
             want_session(seal, destination);
         }
         return;
@@ -340,6 +358,16 @@ bool seal_is_key_refused_at(struct nic *nic, struct nic_address address)
            to_seal(nic)->now_ns - destination->refused_ns < REFUSAL_VALID_NS;
 }
 
+/* An overloaded node may answer a client after many seconds. A new handshake would waste that
+ * answer, and would be just as late. */
+static bool
+is_given_up(const struct seal *seal, const struct destination *destination, const struct link *link)
+{
+    bool is_needed =
+        seal->config.node == 0 && seal->now_ns - destination->used_ns < SEAL_HANDSHAKE_NS;
+    return seal->now_ns - link->made_ns >= (is_needed ? SEAL_PATIENCE_NS : SEAL_HANDSHAKE_NS);
+}
+
 uint64_t initiator_poll(struct seal *seal)
 {
     uint64_t due_ns = UINT64_MAX;
@@ -347,7 +375,7 @@ uint64_t initiator_poll(struct seal *seal)
         struct destination *destination = &seal->destinations[i];
         if (destination->repeat_ns != 0 && destination->repeat_ns <= seal->now_ns) {
             const struct link *link = opening_link(seal, destination);
-            if (link == NULL || seal->now_ns - link->made_ns >= SEAL_HANDSHAKE_NS) {
+            if (link == NULL || is_given_up(seal, destination, link)) {
                 end_handshake(seal, destination);
             } else {
                 send_hello(seal, destination, link);

@@ -48,7 +48,8 @@ struct link {
     struct instance_id instance; /* Of the other side. */
     uint64_t made_ns;
     uint64_t heard_ns;
-    uint64_t made_order; /* Values of seal_state.order, because times may be equal. */
+    uint64_t paused_until_ns; /* A client sends nothing in it meanwhile. */
+    uint64_t made_order;      /* Values of seal_state.order, because times may be equal. */
     uint64_t heard_order;
     struct replay_window window;
     uint8_t tx_key[CRYPTO_KEY_BYTES];

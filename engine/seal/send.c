@@ -100,6 +100,9 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
             out[out_count++] = *send;
             continue;
         }
+        if (link != NULL && UNLIKELY(seal->now_ns < link->paused_until_ns)) {
+            link = NULL;
+        }
         if (LIKELY(link != NULL)) {
             out[out_count] = seal_frame(seal, link, send, out_count);
             out_count++;

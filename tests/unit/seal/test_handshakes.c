@@ -56,6 +56,37 @@ static void a_lost_hello_is_repeated_at_the_deadline_and_given_up_at_last(void *
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
 }
 
+/* The node's queue delays the HELLO by 8 s, and the client sends ten frames a second. */
+static void a_client_spares_a_restarted_node_and_awaits_its_late_welcome(void **state)
+{
+    (void)state;
+    assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
+    seal_host_restart(node);
+    struct datagram hello = {0};
+    uint32_t refused = 0;
+    for (uint32_t i = 0; i < 80; i++) {
+        world.now_ns += 100000000;
+        (void)seal_host_receive(client, NULL);
+        send_frame(client, node, WIRE_STATUS);
+        while (under_way() > 0) {
+            struct datagram datagram = *seal_world_take(&world);
+            uint8_t kind = datagram.data[offsetof(struct prefix_layout, kind)];
+            refused += kind == WIRE_REFUSED;
+            if (kind != WIRE_HELLO) {
+                (void)seal_host_receive(kind == WIRE_REFUSED ? client : node, &datagram);
+            } else if (hello.bytes == 0) {
+                hello = datagram;
+            }
+        }
+    }
+    assert_in_range(refused, 3, 10);
+    (void)seal_host_receive(node, &hello);
+    struct datagram welcome = take(WIRE_WELCOME);
+    (void)seal_host_receive(client, &welcome);
+    assert_int_equal(seal_counters(client->layer)->sessions_made, 2);
+    assert_true(exchange(client, node, WIRE_STATUS) >= 1);
+}
+
 static void forged_refusals_and_old_hellos_end_no_session(void **state)
 {
     (void)state;
@@ -355,6 +386,8 @@ int main(void)
         cmocka_unit_test_setup(an_unproven_address_gets_no_more_than_it_sent, reopen_world),
         cmocka_unit_test_setup(the_first_vote_reaches_a_peer_that_has_restarted, reopen_world),
         cmocka_unit_test_setup(a_lost_hello_is_repeated_at_the_deadline_and_given_up_at_last,
+                               reopen_world),
+        cmocka_unit_test_setup(a_client_spares_a_restarted_node_and_awaits_its_late_welcome,
                                reopen_world),
         cmocka_unit_test_setup(forged_refusals_and_old_hellos_end_no_session, reopen_world),
         cmocka_unit_test_setup(sessions_are_renewed_without_loss_and_end_when_they_are_not,
