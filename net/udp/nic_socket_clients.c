@@ -17,6 +17,10 @@
 #define CALM_NS    1000000000u /* Ends the diversion. Each change compiles a program. */
 #define LASTING_NS 100000000u  /* A backlog counts in rx_backlogs once in this time. */
 
+/* A lasting backlog gets the buffer that the node empties in this time. Linux doubles it. */
+#define QUEUE_NS        125000000u
+#define QUEUE_BYTES_MIN (128u * 1024u)
+
 /* A late datagram or a broadcast may reach the second socket at any time, and would keep the caller
  * from sleeping. So one in so many empty fills is followed by a look at it. */
 #define EMPTY_FILLS 256u
@@ -39,10 +43,9 @@ static void fill_from_second(struct nic_socket *udp, uint32_t wanted)
     udp->nic.counters.rx_diverted += udp->rx.filled_count - first;
 }
 
-/* What the clients' datagrams in the slots add to a backlog. */
-static uint64_t clients_bytes(const struct nic_socket *udp)
+/* The clients' datagrams in the slots, each with at least `bytes_min`. */
+static uint64_t clients_bytes(const struct nic_socket *udp, uint32_t bytes_min)
 {
-    uint32_t bytes_min = udp->facts.rx_buffer_bytes / 2 / BACKLOG_DATAGRAMS;
     bytes_min = bytes_min > DATAGRAM_BYTES_MIN ? bytes_min : DATAGRAM_BYTES_MIN;
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < udp->rx.filled_count; i++) {
@@ -67,14 +70,33 @@ static bool has_several_clients(const struct socket_rx *rx)
     return false;
 }
 
+/* A slow node needs seconds for a full buffer. Its clients would repeat each frame many times
+ * before its turn, and never leave the crowd. The kernel drops their repeats at no cost for the
+ * node. */
+static void limit_queue(struct nic_socket *udp, uint64_t bytes)
+{
+    bytes = bytes > QUEUE_BYTES_MIN ? bytes : QUEUE_BYTES_MIN;
+    bool shortens = bytes < udp->facts.rx_buffer_bytes;
+    if (shortens || udp->clients.is_shortened) {
+        (void)nic_socket_buffer_set(udp->facts.clients_fd, SO_RCVBUFFORCE, SO_RCVBUF,
+                                    shortens ? (uint32_t)bytes : udp->facts.rx_buffer_bytes);
+    }
+    udp->clients.is_shortened = shortens;
+}
+
 /* If the kernel lacks the memory for a program, a later fill tries again. */
 static void steer(struct nic_socket *udp, bool has_backlog, bool is_drained)
 {
     struct socket_clients *clients = &udp->clients;
     uint64_t now_ns = clock_now_ns();
+    clients->served_bytes += clients_bytes(udp, 0);
     if (is_drained || !has_backlog || !clients->is_diverted) {
+        limit_queue(udp, UINT64_MAX);
+        clients->served_bytes = 0;
         clients->waiting_ns = now_ns;
     } else if (now_ns - clients->waiting_ns >= LASTING_NS && has_several_clients(&udp->rx)) {
+        limit_queue(udp, clients->served_bytes * QUEUE_NS / (now_ns - clients->waiting_ns));
+        clients->served_bytes = 0;
         clients->waiting_ns = now_ns;
         udp->nic.counters.rx_backlogs++;
     }
@@ -98,7 +120,7 @@ void nic_socket_clients_fill(struct nic_socket *udp, uint32_t wanted)
     if (UNLIKELY(clients->is_diverted) && !clients->has_turn) {
         fill_from_second(udp, wanted);
     }
-    uint64_t bytes = clients_bytes(udp);
+    uint64_t bytes = clients_bytes(udp, udp->facts.rx_buffer_bytes / 2 / BACKLOG_DATAGRAMS);
     bool is_drained = udp->rx.filled_count < wanted;
     bool has_backlog = clients->backlog_bytes + bytes >= udp->facts.rx_buffer_bytes / 2;
     clients->backlog_bytes = is_drained ? 0 : clients->backlog_bytes + bytes;

@@ -70,6 +70,8 @@ struct socket_clients {
     uint64_t backlog_bytes; /* Of clients, since the port was last empty. */
     uint64_t backlog_ns;    /* When that was last too much. */
     uint64_t waiting_ns;    /* When the backlog began, or last counted in rx_backlogs. */
+    uint64_t served_bytes;  /* Since then, about as the kernel has charged them. */
+    bool is_shortened;      /* The second socket has less than its usual buffer. */
 };
 
 struct nic_socket {

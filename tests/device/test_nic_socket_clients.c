@@ -217,6 +217,30 @@ static void lasting_backlog_counts_only_with_several_clients(void **state)
     assert_int_equal(rig.port->counters.rx_backlogs, 1);
 }
 
+static uint32_t frames_that_fit(void)
+{
+    uint32_t before = rig.received[CLIENT];
+    send_from(CLIENT, FLOOD_FRAMES);
+    drain();
+    return rig.received[CLIENT] - before;
+}
+
+static void slow_port_keeps_a_short_queue_until_its_backlog_ends(void **state)
+{
+    (void)state;
+    overload();
+    drain();
+    uint32_t usual = frames_that_fit();
+    for (uint32_t i = 0; i < 20; i++) {
+        send_from(CLIENT, RX_BURST_MAX / 2);
+        send_from(OTHER_CLIENT, RX_BURST_MAX / 2);
+        rig.now_s++;
+        assert_int_equal(receive(), RX_BURST_MAX);
+    }
+    assert_in_range(frames_that_fit(), usual / 4, usual * 3 / 4);
+    assert_int_equal(frames_that_fit(), usual);
+}
+
 static void second_port_on_the_address_is_refused(void **state)
 {
     (void)state;
@@ -240,6 +264,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(lasting_backlog_counts_only_with_several_clients, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(slow_port_keeps_a_short_queue_until_its_backlog_ends,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(second_port_on_the_address_is_refused, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
