@@ -52,8 +52,8 @@ endif
 isal = dependency('libisal')
 gnu11 = ['c_std=gnu11']
 if not client_only
-  dpdk = dependency('libdpdk').as_system()
-  uring = dependency('liburing')
+  dpdk = dependency('libdpdk', version: '>=22.11').as_system()
+  uring = dependency('liburing', version: '>=2.3')
   jansson = dependency('jansson')
   threads = dependency('threads')
 endif

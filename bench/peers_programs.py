@@ -132,14 +132,18 @@ def unpack(server: Server, home: pathlib.Path) -> None:
                 raise
 
 
+def home_of(system: str) -> pathlib.Path:
+    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+    return cache.absolute() / "thole-peers" / system
+
+
 def find_server(system: str) -> str:
     """Return the path of a system's server: from PATH, else from the cache, which is filled."""
     server = SERVERS[system]
     installed = shutil.which(server.program)
     if installed is not None:
         return installed
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-    home = cache.absolute() / "thole-peers" / system
+    home = home_of(system)
     if not (home / server.program).exists():
         if shutil.which("apt-get") is None:
             raise Unavailable(f"{server.program} is not on PATH, and there is no apt-get to get "

@@ -49,5 +49,5 @@ node_sources = files(
   'config/host_watch.c', 'node/handshake_thread.c', 'node/key_watch.c',
   'node/node.c', 'node/node_disk.c', 'node/node_groups.c', 'node/node_port.c', 'node/node_report.c',
   'node/node_stats.c', 'node/node_watch.c',
-  'node/overload_mark.c', 'node/peer_hosts.c',
+  'node/peer_hosts.c',
 )

@@ -10,9 +10,9 @@
 #define LINK_IPV4      0xc612fffeu /* 198.18.255.254, from a range that is never routed. */
 
 #define FORM                                                                                       \
-    "udp, memif:PATH or vhost:PATH, or one of af_packet:IF, af_xdp:IF, pci:BDF, tap:NAME and "     \
-    "vdev:RAW with ,address=A.B.C.D and a node's options. The device or path has at most 63 "      \
-    "characters, and no blank"
+    "udp, memif:PATH or vhost:PATH, or one of af_packet:IF, af_xdp:IF, pci:BDF, tap:NAME, "        \
+    "virtio:PATH and vdev:RAW with ,address=A.B.C.D and a node's options. The device or path "     \
+    "has at most 63 characters, and no blank"
 
 /* A text while it is divided into a spec and an address. */
 struct parts {
@@ -100,7 +100,7 @@ static const char *parse(const char *text, struct client_port_config *config)
         return "has a wrong address. Give the IPv4 address of one host, without a port or a "
                "prefix length, as in ,address=10.0.0.9";
     }
-    if (config->ipv4 == 0 && nic_kind_is_link(config->spec.kind)) {
+    if (config->ipv4 == 0 && nic_kind_is_direct(config->spec.kind)) {
         config->ipv4 = LINK_IPV4;
     }
     return config->ipv4 != 0 ? NULL

@@ -29,9 +29,9 @@ struct client_port_config {
     char *const *eal_argv;
 };
 
-/* Set `spec` from `text`, and `ipv4` if the text has an address. A link gets a default address if
- * `ipv4` is 0. NULL and a blank text stand for udp. `source` names the text in messages. Returns 0,
- * or -EINVAL with `fault` set. */
+/* Set `spec` from `text`, and `ipv4` if the text has an address. memif and vhost get a default
+ * address if `ipv4` is 0. NULL and a blank text stand for udp. `source` names the text in messages.
+ * Returns 0, or -EINVAL with `fault` set. */
 MUST_USE int client_port_parse(const char *text,
                                const char *source,
                                struct client_port_config *config,

@@ -28,6 +28,7 @@ static const struct {
     [NIC_VDEV] = {"vdev", true, false, false, false, false},
     [NIC_MEMIF] = {"memif", true, false, false, false, false},
     [NIC_VHOST] = {"vhost", true, false, false, false, false},
+    [NIC_VIRTIO] = {"virtio", true, false, true, false, false},
 };
 #define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
@@ -72,7 +73,7 @@ static bool gateway_read(const char *text, size_t bytes, struct nic_spec *spec)
     }
     spec->gateway_ipv4 = ipv4;
     return ipv4 != 0 && number_read(text, (size_t)(end - text), &spec->prefix_bits) &&
-           spec->prefix_bits >= 1 && spec->prefix_bits <= 31;
+           spec->prefix_bits >= 1 && spec->prefix_bits <= 32;
 }
 
 /* Read one of the options that every port on a segment accepts, at most once. */
@@ -108,12 +109,20 @@ static bool argument_read(const char *text, size_t bytes, struct nic_spec *spec)
     return is_printable(text, bytes);
 }
 
+/* Read an option without a value, at most once. */
+static bool flag_read(const char *text, size_t bytes, const char *name, bool *flag)
+{
+    bool is_read = !*flag && bytes == strlen(name) && strncmp(text, name, bytes) == 0;
+    *flag = *flag || is_read;
+    return is_read;
+}
+
 static bool option_read(const char *text, size_t bytes, struct nic_spec *spec)
 {
-    if (kinds[spec->kind].has_force && bytes == 5 && strncmp(text, "force", 5) == 0) {
-        bool first = !spec->force;
-        spec->force = true;
-        return first;
+    if ((kinds[spec->kind].has_force && flag_read(text, bytes, "force", &spec->force)) ||
+        (spec->kind == NIC_AF_XDP && flag_read(text, bytes, "generic", &spec->generic)) ||
+        (spec->kind == NIC_VIRTIO && flag_read(text, bytes, "server", &spec->server))) {
+        return true;
     }
     if (kinds[spec->kind].has_queue && bytes > 2 && strncmp(text, "q=", 2) == 0) {
         spec->has_queue = true;

@@ -3,14 +3,15 @@
  *     ring                       between the nodes of one process
  *     udp                        a kernel socket
  *     af_packet:IF[,force]
- *     af_xdp:IF[,q=N][,force]
+ *     af_xdp:IF[,q=N][,generic][,force]
  *     tap:NAME                   creates the kernel interface NAME; the node is its other end
  *     pci:BDF[,force][,arg=K=V]  a card that is bound to a driver for user space, e.g. 0000:03:00.0
  *     memif:PATH, vhost:PATH     a link in shared memory; the node listens at the socket PATH
- *     vdev:RAW                   any driver of DPDK, e.g. net_virtio_user0,path=/tmp/v
+ *     virtio:PATH[,server]       a link to a vhost-user port of a virtual switch
+ *     vdev:RAW                   any driver of DPDK, e.g. net_pcap0,iface=eth1
  *
- * af_packet, af_xdp, tap and pci also accept mtu=N, vlan=N and gateway=A.B.C.D/N, where the last N
- * is the length of the subnet's prefix. `arg` is for the card's driver, and may be repeated.
+ * af_packet, af_xdp, tap, pci and virtio also accept mtu=N, vlan=N and gateway=A.B.C.D/N, where the
+ * last N is the length of the subnet's prefix. `arg` is for the card's driver, and may be repeated.
  */
 #ifndef NET_SPEC_H
 #define NET_SPEC_H
@@ -26,10 +27,10 @@
 #define INTERFACE_NAME_BYTES 16u /* As in the kernel (IFNAMSIZ). */
 
 #define NIC_SPEC_FORM                                                                              \
-    "ring, udp, af_packet:IF[,force], af_xdp:IF[,q=N][,force], tap:NAME, "                         \
-    "memif:PATH, vhost:PATH, "                                                                     \
-    "pci:BDF[,force][,arg=KEY=VALUE] or vdev:RAW. af_packet, af_xdp, tap and pci also accept "     \
-    ",mtu=N ,vlan=N and ,gateway=A.B.C.D/N. The device has at most 63 characters"
+    "ring, udp, af_packet:IF[,force], af_xdp:IF[,q=N][,generic][,force], tap:NAME, "               \
+    "pci:BDF[,force][,arg=KEY=VALUE], virtio:PATH[,server], memif:PATH, vhost:PATH or vdev:RAW. "  \
+    "Those from af_packet to virtio also accept ,mtu=N ,vlan=N and ,gateway=A.B.C.D/N. The "       \
+    "device has at most 63 characters"
 
 enum nic_kind {
     NIC_RING,
@@ -41,12 +42,19 @@ enum nic_kind {
     NIC_VDEV,
     NIC_MEMIF,
     NIC_VHOST,
+    NIC_VIRTIO,
 };
+
+/* Whether the port connects one node with one client, through shared memory. */
+static inline bool nic_kind_is_direct(enum nic_kind kind)
+{
+    return kind == NIC_MEMIF || kind == NIC_VHOST;
+}
 
 /* Whether the port is a link: it connects two processes through shared memory. */
 static inline bool nic_kind_is_link(enum nic_kind kind)
 {
-    return kind == NIC_MEMIF || kind == NIC_VHOST;
+    return nic_kind_is_direct(kind) || kind == NIC_VIRTIO;
 }
 
 struct nic_spec {
@@ -60,6 +68,8 @@ struct nic_spec {
     uint32_t prefix_bits;           /* Of the subnet that needs no gateway. */
     bool has_queue;                 /* `queue` was given. */
     char arguments[NIC_SPEC_BYTES]; /* For a card's driver, each behind a comma. */
+    bool generic;                   /* Use generic XDP although the driver has native XDP. */
+    bool server;                    /* The port listens, and the switch connects. */
 };
 
 /* Returns false if `text` has none of these forms. */

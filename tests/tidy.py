@@ -37,7 +37,8 @@ INCLUDE_GATES = [
     (r'cmocka', ['tests/*']),
     (r'microhttpd', ['engine/tools/metrics/http.c']),
     (r'isa-l', ['engine/base/crc.c']),
-    (r'^(bpf|xdp)/', ['net/kernel/xdp.c']),
+    (r'^(bpf|xdp)/', ['net/kernel/xdp*.c', 'bench/speed/xdp_sockets.c',
+                      'tests/device/test_xdp_program.c']),
     (r'^libmnl/', ['net/kernel/netlink.c', 'tests/unit/net/test_net_netlink.c']),
 ]
 
@@ -83,9 +84,11 @@ FOLDER_USES = {
     'engine/repair': [*REPLICA_PARTS_USE, 'storage'],
     **{folder: REPLICA_USES + REPLICA_FOLDERS[:at] for at, folder in enumerate(REPLICA_FOLDERS)},
     'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/keys', 'engine/replica',
-                    'engine/replica/members/peer_address.h', 'net', 'storage'],
+                    'engine/replica/members/peer_address.h', 'engine/identity/node_mark.h', 'net',
+                    'storage'],
     'engine/tools/common': TOOLS_USE,
-    'engine/tools/health': ['engine/raft/quorum.h', 'engine/config', 'engine/client'],
+    'engine/tools/health': ['engine/raft/quorum.h', 'engine/config', 'engine/client',
+                            'engine/identity/node_mark.h'],
     'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common', 'engine/tools/health'],
     'engine/tools/start': COMMANDS_USE,
     'engine/tools/records': COMMANDS_USE,

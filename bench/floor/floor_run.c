@@ -138,7 +138,7 @@ static const char *examine_server(struct floor_run *floor, struct driver *driver
     }
     struct floor_identity identity = floor->client.answer.identity;
     if (identity.number != number || identity.node_count != servers->node_count ||
-        (identity.durable != 0) != servers->durable || identity.port_kind > NIC_VHOST) {
+        (identity.durable != 0) != servers->durable || identity.port_kind > NIC_VIRTIO) {
         return "was started with another --node, or with other nodes or durability in its file";
     }
     floor->port_names[number] = nic_kind_name((enum nic_kind)identity.port_kind);

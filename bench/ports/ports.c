@@ -95,6 +95,7 @@ bool ports_copies(const struct nic_spec *spec, struct ports_copies *copies)
         *copies = (struct ports_copies){.program = 1, .kernel = 2};
         return true;
     case NIC_MEMIF:
+    case NIC_VIRTIO: /* The switch copies a packet in and out. */
         *copies = (struct ports_copies){.program = 1, .driver = 2};
         return true;
     case NIC_VHOST:

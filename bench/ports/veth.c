@@ -65,13 +65,19 @@ static void write_commands(FILE *ip, uint32_t veth_count, uint32_t mtu)
     }
 }
 
+static bool has_carrier(const char *name)
+{
+    struct interface interface;
+    return interface_read(name, &interface) == 0 && interface_is_running(&interface);
+}
+
 static void await_carriers(uint32_t veth_count)
 {
     uint32_t naps = 0;
     for (uint32_t i = 0; i < veth_count; i++) {
         char name[INTERFACE_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "p%u", i);
-        for (; naps < NAPS_MAX && !interface_is_running(name); naps++) {
+        for (; naps < NAPS_MAX && !has_carrier(name); naps++) {
             clock_sleep_ns(1000000);
         }
     }

@@ -534,7 +534,7 @@ static int prepare_run(struct run *run, const struct nic_spec *spec, struct faul
     } else if (floor_addresses_are_given(&options->floor_servers)) {
         return floor_run_use_servers(&run->floor, &options->floor_servers, options->config_path,
                                      own->leader, fault);
-    } else if (nic_kind_is_link(spec->kind)) {
+    } else if (nic_kind_is_direct(spec->kind)) {
         floor_run_give_up(&run->floor, "a link reaches only the node at its other end");
     } else {
         fork_floor(run);
@@ -625,7 +625,7 @@ static int find_groups(struct groups *groups,
     if (port.spec.kind != NIC_UDP) {
         choose_port(groups, &port);
     }
-    bool forks_first = port.spec.kind != NIC_UDP && !nic_kind_is_link(port.spec.kind) &&
+    bool forks_first = port.spec.kind != NIC_UDP && !nic_kind_is_direct(port.spec.kind) &&
                        !groups->options->no_floor &&
                        !floor_addresses_are_given(&groups->options->floor_servers);
     if ((forks_first ? ask_in_child(groups, path, fault)

@@ -193,6 +193,7 @@ struct thole_settings {
      *     udp                           a kernel socket
      *     memif:PATH, vhost:PATH        shared memory with the process that listens at PATH
      *     af_xdp:IF,address=A.B.C.D     an interface; likewise af_packet:IF
+     *     virtio:PATH,address=A.B.C.D   a vhost-user port of a virtual switch
      *     pci:BDF,address=A.B.C.D       a card
      *
      * All but udp are DPDK ports. They need the library libthole-dpdk, and memory beside

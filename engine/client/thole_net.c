@@ -3,6 +3,7 @@
  * libthole links no DPDK. It loads libthole-dpdk when a client first asks for such a port. A port
  * that cannot be opened is an error, and never replaced by another.
  */
+#define _GNU_SOURCE /* dladdr(), RTLD_DEFAULT */
 #include "engine/client/thole_internal.h"
 
 #include "net/udp/nic_socket.h"
@@ -14,6 +15,16 @@
 
 #define DPDK_LIBRARY "libthole-dpdk.so.0"
 #define DPDK_PACKAGE "libthole-dpdk0"
+
+/* The constructors of a second DPDK would register with the application's, and abort there. A
+ * static DPDK that exports no symbols stays apart. */
+static bool has_static_dpdk(void)
+{
+    Dl_info object;
+    const void *function = dlsym(RTLD_DEFAULT, "rte_eal_tailq_register");
+    return function != NULL && dladdr(function, &object) != 0 &&
+           strstr(object.dli_fname, "librte_eal.so") == NULL;
+}
 
 /* The library beside this one comes first, for a build folder and for a prefix that the dynamic
  * linker does not search. It stays loaded, because DPDK's threads never end. */
@@ -42,6 +53,12 @@ static void *load_library(struct fault *fault)
 static int
 open_with_library(struct nic **nic, const struct client_port_config *config, struct fault *fault)
 {
+    if (has_static_dpdk()) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "this program links DPDK statically, and a client on a DPDK port would load a "
+                  "second DPDK, which aborts. Link DPDK's shared libraries, or use the port `udp`");
+        return -ENOTSUP;
+    }
     void *handle = load_library(fault);
     if (handle == NULL) {
         return -ENOTSUP;

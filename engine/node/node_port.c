@@ -2,6 +2,7 @@
 #define _DEFAULT_SOURCE /* syscall() */
 #include "engine/node/internal.h"
 
+#include "engine/identity/node_mark.h"
 #include "engine/os/host.h"
 #include "engine/wire/layout.h"
 #include "engine/wire/seal_frames.h"
@@ -12,10 +13,13 @@
 #include "net/udp/nic_socket.h"
 
 #include <linux/mempolicy.h>
+#include <signal.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#define PEER_REPORT_NS 2000000000u /* Open vSwitch tries to connect once a second. */
 
 /* The words with which every frame of this cluster begins. */
 static struct nic_accept cluster_accept(const struct config *cluster)
@@ -90,12 +94,54 @@ void node_port_prefer_memory(const struct node *node)
     }
 }
 
+/* The main thread has blocked these signals, and takes them only after the start. */
+static bool is_asked_to_stop(void)
+{
+    sigset_t pending;
+    return sigpending(&pending) == 0 &&
+           (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1);
+}
+
+struct peer_wait {
+    const struct node_config *config;
+    bool is_reported;
+};
+
+static bool waits_for_peer(void *context, uint64_t waited_ns)
+{
+    struct peer_wait *wait = context;
+    const struct nic_spec *spec = wait->config->spec;
+    if (!wait->is_reported && waited_ns >= PEER_REPORT_NS) {
+        wait->is_reported = true;
+        fprintf(stderr, "node %u waits for the switch at the other end of its port `%s:%s`\n",
+                wait->config->self->id, nic_kind_name(spec->kind), spec->device);
+    }
+    return !is_asked_to_stop();
+}
+
+/* A tap is itself a path from the kernel. */
+static void mark_bypass(struct node *node)
+{
+    const struct node_config *config = &node->config;
+    node->bypass_mark = config->spec->kind == NIC_TAP
+                            ? -1
+                            : node_mark_open(NODE_MARK_BYPASS, config->cluster, config->self);
+}
+
+static void unmark_bypass(const struct node *node)
+{
+    if (!is_socket(node) && node->bypass_mark >= 0) {
+        (void)close(node->bypass_mark);
+    }
+}
+
 /* One device, with a queue for each group. */
 static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
 {
     _Static_assert(GROUPS_MAX <= PORT_QUEUES_MAX, "each group has a queue");
     struct nic_queue_config queues[GROUPS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
+        mark_bypass(&nodes[i]);
         queues[i] = (struct nic_queue_config){
             .udp_port = listen_address(&nodes[i]).port,
             .accept = cluster_accept(nodes[i].config.cluster),
@@ -113,13 +159,18 @@ static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
         .capture = first->pcap,
         .eal_argc = first->eal_argc,
         .eal_argv = first->eal_argv,
+        .patience = {waits_for_peer, &(struct peer_wait){first}},
     };
     struct nic *nics[GROUPS_MAX];
     int result = nic_dpdk_port_open(nics, &config, fault);
-    for (uint32_t i = 0; i < count && result == 0; i++) {
-        nodes[i].nic = nics[i];
+    for (uint32_t i = 0; i < count; i++) {
+        if (result == 0) {
+            nodes[i].nic = nics[i];
+        } else {
+            unmark_bypass(&nodes[i]);
+        }
     }
-    return result;
+    return result == -ETIMEDOUT && is_asked_to_stop() ? -ECANCELED : result;
 }
 
 int node_device_open(struct node *nodes, uint32_t count, struct fault *fault)
@@ -142,11 +193,26 @@ int node_port_second_fd(const struct node *node)
     return is_socket(node) ? nic_socket_facts(node->nic).clients_fd : -1;
 }
 
+/* The clients of a direct link come and go. */
+static void report_link(struct node *node)
+{
+    enum nic_kind kind = node->config.spec->kind;
+    bool lacks_link = !nic_kind_is_direct(kind) && !nic_dpdk_port_has_link(node->nic);
+    if (lacks_link && !node->lacks_link) {
+        fprintf(node->out, "port has no link: node %u is cut off until its %s returns\n",
+                node->config.self->id, kind == NIC_VIRTIO ? "switch" : "link");
+    } else if (!lacks_link && node->lacks_link) {
+        fprintf(node->out, "port has its link again\n");
+    }
+    node->lacks_link = lacks_link;
+}
+
 void node_port_watch(struct node *node)
 {
     bool is_stopped = node_state(node) == NODE_STOPPED;
     if (!is_socket(node)) {
         nic_dpdk_port_set_unpolled(node->nic, is_stopped);
+        report_link(node);
     } else if (is_stopped && poll_loop_stage(&node->loop) == POLL_LOOP_ENDED) {
         node_port_close(node); /* Another process can now run the group. */
     }
@@ -177,7 +243,7 @@ void node_port_describe(const struct node *node, struct report *report)
 
 static void print_numa(const struct node *node, int buffers_node, FILE *out)
 {
-    char cpus[HOST_TEXT_BYTES];
+    char cpus[HOST_LIST_BYTES];
     int card_node = card_numa_node("", node->config.spec);
     host_numa_cpus(card_node, cpus);
     fprintf(out, "port has its card on NUMA node %d, and its buffers on %d", card_node,
@@ -237,7 +303,13 @@ void node_port_print(const struct node *node, FILE *out)
         nic_kind_name(node->config.spec->kind), node->config.spec->device, facts.driver,
         facts.mac[0], facts.mac[1], facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5],
         facts.mtu, (unsigned long long)(facts.memory_bytes >> 10),
-        facts.is_zero_copy ? ", zero copy" : "");
+        facts.is_zero_copy     ? ", zero copy"
+        : facts.is_generic_xdp ? ", generic XDP"
+                               : "");
+    if (facts.shares_address) {
+        fprintf(out, "port shares the kernel's address, and takes only UDP port %u\n",
+                node->nic->self.port);
+    }
     if (facts.numa_node != CARD_NO_NODE) {
         print_numa(node, facts.numa_node, out);
     }
@@ -247,7 +319,7 @@ void node_port_print(const struct node *node, FILE *out)
     if (facts.needs_steering) {
         print_steering(node, facts.queue, out);
     }
-    if (node->nic->link_is_down && !nic_kind_is_link(node->config.spec->kind)) {
+    if (node->nic->link_is_down && !nic_kind_is_direct(node->config.spec->kind)) {
         fprintf(out, "port has no link, so it could not check that its address is free\n");
     }
 }
@@ -277,7 +349,9 @@ bool node_port_has_failed(const struct node *node, struct fault *fault)
         [NIC_PORT_MUTE] = "has sent none of its packets for seconds, although its link is up",
         [NIC_PORT_BLOCKED] = "has been within one call to send for seconds",
         [NIC_PORT_RESET] = "has a card that asks for a reset",
-        [NIC_PORT_REMOVED] = "has lost its card",
+        [NIC_PORT_REMOVED] =
+            "has lost its card or interface, or may no longer connect to its switch",
+        [NIC_PORT_READDRESSED] = "has an interface whose addresses have changed",
     };
     enum nic_port_failure failure =
         is_socket(node) ? NIC_PORT_WORKS : nic_dpdk_port_failure(node->nic);
@@ -323,6 +397,7 @@ void node_port_close(struct node *node)
         node->capture = NULL;
         print_capture(node, &report, node->out);
     }
+    unmark_bypass(node);
     key_watch_unwrap(&node->keyed);
     nic_close(node->nic);
     node->nic = NULL;

@@ -4,7 +4,7 @@
 #include "engine/node/internal.h"
 
 #include "engine/base/text/units.h"
-#include "engine/node/overload_mark.h"
+#include "engine/identity/node_mark.h"
 #include "storage/layout/segment.h"
 
 #include <string.h>
@@ -358,7 +358,8 @@ static void report_overload_change(struct node *node)
         return;
     }
     node->is_overloaded = true;
-    node->overload_mark = overload_mark_open(node->config.cluster, node->config.self);
+    node->overload_mark =
+        node_mark_open(NODE_MARK_OVERLOADED, node->config.cluster, node->config.self);
     fprintf(node->out, "node %u is overloaded: it delays, refuses or drops requests of clients\n",
             id);
     if (node->overload_mark < 0) {

@@ -16,7 +16,6 @@
 
 #define SYS_CPU              "/sys/devices/system/cpu"
 #define SYS_CLOCK            "/sys/devices/system/clocksource/clocksource0"
-#define SYS_HUGE             "/sys/kernel/mm/hugepages/hugepages-"
 #define SYS_NODE             "/sys/devices/system/node/node"
 #define CAP_IPC_LOCK         14u         /* linux/capability.h */
 #define FIRST_USER_NAMESPACE 0xeffffffdu /* Its inode number: PROC_USER_INIT_INO in the kernel. */
@@ -51,17 +50,9 @@ uint64_t host_memlock_bytes(void)
     return exempt || !limited ? UINT64_MAX : limit.rlim_cur;
 }
 
-uint64_t host_huge_free(uint32_t page_kib)
-{
-    uint64_t unused = file_read_number(0, SYS_HUGE "%ukB/free_hugepages", page_kib);
-    uint64_t reserved = file_read_number(0, SYS_HUGE "%ukB/resv_hugepages", page_kib);
-    return unused > reserved ? unused - reserved : 0;
-}
-
 static void read_memory(struct host *host)
 {
     host->memlock_bytes = host_memlock_bytes();
-    host->huge_free = host_huge_free(2048);
     /* Only Debian has the second file, and only Ubuntu the third. */
     host->has_user_namespaces =
         file_read_number(0, "/proc/sys/user/max_user_namespaces") > 0 &&
@@ -85,23 +76,17 @@ void host_read(struct host *host)
     file_read_line(host->vendor, HOST_TEXT_BYTES, "/sys/class/dmi/id/sys_vendor");
     file_read_line(host->clock, HOST_TEXT_BYTES, SYS_CLOCK "/current_clocksource");
     file_read_line(host->clocks, HOST_TEXT_BYTES, SYS_CLOCK "/available_clocksource");
-    file_read_line(host->isolated, HOST_TEXT_BYTES, SYS_CPU "/isolated");
-    file_read_line(host->nohz_full, HOST_TEXT_BYTES, SYS_CPU "/nohz_full");
+    file_read_line(host->isolated, HOST_LIST_BYTES, SYS_CPU "/isolated");
+    file_read_line(host->nohz_full, HOST_LIST_BYTES, SYS_CPU "/nohz_full");
     file_read_value("Cpus_allowed_list:", host->allowed, sizeof(host->allowed),
                     "/proc/self/status");
     quota_read(&host->quota, "");
     read_memory(host);
 }
 
-uint64_t host_numa_huge_free(int node, uint32_t page_kib)
+void host_numa_cpus(int node, char cpus[HOST_LIST_BYTES])
 {
-    return file_read_number(0, SYS_NODE "%d/hugepages/hugepages-%ukB/free_hugepages", node,
-                            page_kib);
-}
-
-void host_numa_cpus(int node, char cpus[HOST_TEXT_BYTES])
-{
-    file_read_line(cpus, HOST_TEXT_BYTES, SYS_NODE "%d/cpulist", node);
+    file_read_line(cpus, HOST_LIST_BYTES, SYS_NODE "%d/cpulist", node);
 }
 
 uint32_t host_process_cpus(void)

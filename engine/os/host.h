@@ -15,6 +15,7 @@
 
 #define HOST_TEXT_BYTES     160u
 #define HOST_CPUS_MAX       1024u
+#define HOST_LIST_BYTES     (4u * HOST_CPUS_MAX) /* For a list that names each CPU singly. */
 #define HOST_NUMA_NODES_MAX 64u
 
 struct host {
@@ -27,13 +28,12 @@ struct host {
     bool has_nonstop_tsc;
     char clock[HOST_TEXT_BYTES];    /* The current clocksource. */
     char clocks[HOST_TEXT_BYTES];   /* The available clocksources. */
-    char allowed[HOST_TEXT_BYTES];  /* CPUs that this process may run on, as "0-3,8". */
-    char isolated[HOST_TEXT_BYTES]; /* CPUs to which the scheduler moves no threads. */
-    char nohz_full[HOST_TEXT_BYTES];
+    char allowed[HOST_LIST_BYTES];  /* CPUs that this process may run on, as "0-3,8". */
+    char isolated[HOST_LIST_BYTES]; /* CPUs to which the scheduler moves no threads. */
+    char nohz_full[HOST_LIST_BYTES];
     struct quota quota;       /* Of CPU time. */
     uint64_t memlock_bytes;   /* host_memlock_bytes() */
     bool has_user_namespaces; /* An ordinary user may create one, with its own network. */
-    uint64_t huge_free;       /* host_huge_free(2048) */
 };
 
 struct host_cpu {
@@ -51,12 +51,8 @@ uint64_t host_capabilities(void);
  * if there is no limit, or if this process has CAP_IPC_LOCK in the initial user namespace. */
 uint64_t host_memlock_bytes(void);
 
-/* The number of huge pages of this size that are free and not reserved. */
-uint64_t host_huge_free(uint32_t page_kib);
-
-/* The free huge pages of this size on one NUMA node, and its CPUs as a list; "": it has none. */
-uint64_t host_numa_huge_free(int node, uint32_t page_kib);
-void host_numa_cpus(int node, char cpus[HOST_TEXT_BYTES]);
+/* The CPUs of a NUMA node as a list; "": it has none. */
+void host_numa_cpus(int node, char cpus[HOST_LIST_BYTES]);
 
 /* The number of CPUs on which at least one thread of this process may run. At least 1. */
 uint32_t host_process_cpus(void);

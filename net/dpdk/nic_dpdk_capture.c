@@ -361,7 +361,7 @@ static uint32_t snap_bytes_max(const struct capture_file *file, uint32_t packet_
 }
 
 /* In small pages an object does not cross a page border, and a larger one begins at a border. */
-static uint64_t pool_bytes(uint32_t count, uint32_t room_bytes)
+static uint64_t buffers_bytes(uint32_t count, uint32_t room_bytes)
 {
     uint64_t object = room_bytes + POOL_OBJECT_EXTRA;
     return count * ((object + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES);
@@ -375,8 +375,8 @@ static uint32_t buffer_room_bytes(uint32_t snap_bytes)
 uint64_t nic_dpdk_capture_memory_bytes(const struct capture_file *file, uint32_t packet_max)
 {
     uint32_t snap_bytes = snap_bytes_max(file, packet_max);
-    uint64_t bytes = pool_bytes(CAPTURE_BUFFERS, buffer_room_bytes(snap_bytes)) +
-                     pool_bytes(WRITE_BURST, rte_pcapng_mbuf_size(snap_bytes));
+    uint64_t bytes = buffers_bytes(CAPTURE_BUFFERS, buffer_room_bytes(snap_bytes)) +
+                     buffers_bytes(WRITE_BURST, rte_pcapng_mbuf_size(snap_bytes));
     return file->count > 1 ? file->count * bytes : bytes;
 }
 
@@ -498,7 +498,7 @@ static int capture_start(struct nic_capture *capture, struct nic *nic, struct fa
             "cannot start the capture (%s): it needs space for the file and %llu MiB of DPDK's "
             "memory. See `df .` and `free -m`; `snap=128` needs less. DPDK said: %s",
             strerror(-result),
-            (unsigned long long)(pool_bytes(CAPTURE_BUFFERS, capture->snap_bytes) >> 20) + 1,
+            (unsigned long long)(buffers_bytes(CAPTURE_BUFFERS, capture->snap_bytes) >> 20) + 1,
             eal_last_message());
     }
     return result;

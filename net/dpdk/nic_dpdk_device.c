@@ -5,6 +5,7 @@
 #include "engine/base/clock.h"
 #include "engine/os/host.h"
 #include "net/dpdk/memif/guard.h"
+#include "net/dpdk/nic_dpdk_drivers.h"
 #include "net/dpdk/nic_dpdk_eal.h"
 #include "net/kernel/card.h"
 
@@ -18,9 +19,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define GVE_MTU_MAX      4080u /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
-#define VHOST_RING_SLOTS 1024u /* As memif has by default. */
-#define HANDSHAKE_NAP_NS 1000000u
+#define GVE_MTU_MAX      4080u          /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
+#define VHOST_RING_SLOTS 1024u          /* As memif has by default. */
+#define CLOSE_WAIT_NS    CLOCK_NS_PER_S /* For the other end of a link. */
 #define ARGUMENT_BYTES   256u
 
 /* A device while it starts. */
@@ -31,6 +32,8 @@ struct start {
     uint32_t first;      /* The number of its first queue. */
     uint32_t count;      /* Of its queues. */
     uint32_t pair_count; /* Of the driver's queues that are polled. */
+    struct nic_patience patience;
+    const struct driver_sockets *before; /* While a device with a connection starts. */
     char arguments[ARGUMENT_BYTES];
     struct rte_eth_dev_info info;
 };
@@ -41,7 +44,7 @@ int device_polling_socket(const struct port_plan *plan, uint32_t number)
 {
     int cpu = plan->queues[number].cpu;
     for (uint32_t i = 0; cpu >= 0 && i < rte_socket_count(); i++) {
-        char cpus[HOST_TEXT_BYTES];
+        char cpus[HOST_LIST_BYTES];
         host_numa_cpus(rte_socket_id_by_idx(i), cpus);
         if (host_list_has(cpus, cpu)) {
             return rte_socket_id_by_idx(i);
@@ -69,22 +72,35 @@ static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_
 
 /* ---- The driver ---- */
 
-static void link_describe(struct start *start, uint32_t number)
+/* DPDK finds the driver by the start of the name. The rest differs from an application's names. */
+static void device_name(const struct start *start, const char *driver)
 {
-    const struct port_plan *plan = start->plan;
-    char *name = start->device->name;
-    if (plan->spec->kind == NIC_MEMIF) {
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_memif%u", number);
+    (void)snprintf(start->device->name, RTE_ETH_NAME_MAX_LEN, "%s_thole%u", driver,
+                   start->plan->first_number + start->first);
+}
+
+static void link_describe(struct start *start)
+{
+    const struct link_end *link = &start->plan->link;
+    if (link->kind == NIC_MEMIF) {
+        device_name(start, "net_memif");
         (void)snprintf(start->arguments, ARGUMENT_BYTES, "role=%s,socket-abstract=no,socket=%s",
-                       device_connects(plan) ? "client" : "server", plan->link_path);
-    } else if (device_connects(plan)) {
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_virtio_user%u", number);
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "path=%s,queue_size=%u", plan->link_path,
-                       VHOST_RING_SLOTS);
+                       link->listens ? "server" : "client", link->path);
+    } else if (link->is_virtio) {
+        device_name(start, "net_virtio_user");
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "path=%s,queue_size=%u,server=%d",
+                       link->path, VHOST_RING_SLOTS, link->listens);
     } else {
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_vhost%u", number);
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", plan->link_path);
+        device_name(start, "net_vhost");
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", link->path);
     }
+}
+
+/* A veth has no such mode, and generic XDP must not use it. */
+static bool may_be_zero_copy(const struct nic_port *port)
+{
+    return port->kind == NIC_AF_XDP && !port->xdp.is_generic &&
+           strcmp(port->interface.driver, "veth") != 0;
 }
 
 /* Set the device's name and its arguments. */
@@ -92,28 +108,27 @@ static void device_describe(struct start *start)
 {
     const struct port_plan *plan = start->plan;
     char *name = start->device->name;
-    uint32_t number = plan->first_number + start->first;
     const struct nic_spec *spec = plan->spec;
     uint32_t frame_bytes = pool_packet_frame_bytes(plan->mtu);
     uint32_t page_bytes = (uint32_t)getpagesize(); /* The blocks of a packet socket are pages. */
     switch (spec->kind) {
     case NIC_AF_PACKET:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_packet%u", number);
+        device_name(start, "net_af_packet");
         (void)snprintf(start->arguments, ARGUMENT_BYTES,
                        "iface=%s,blocksz=%u,framesz=%u,framecnt=%u,qpairs=%u", spec->device,
                        frame_bytes < page_bytes ? page_bytes : frame_bytes, frame_bytes,
                        PACKET_RING_BYTES / frame_bytes, start->count);
         return;
     case NIC_AF_XDP:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_xdp%u", number);
+        device_name(start, "net_af_xdp");
         /* Without a budget the driver makes no system call to receive. But it then waits for up to
-         * a second when a zero-copy card lacks buffers. A veth has no such mode. */
+         * a second when a zero-copy card lacks buffers. */
         (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u%s", spec->device,
                        spec->queue + start->first,
-                       strcmp(start->port->interface.driver, "veth") == 0 ? ",busy_budget=0" : "");
+                       may_be_zero_copy(start->port) ? "" : ",busy_budget=0,force_copy=1");
         return;
     case NIC_TAP:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_tap%u", number);
+        device_name(start, "net_tap");
         (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", spec->device);
         return;
     case NIC_VDEV: {
@@ -125,7 +140,8 @@ static void device_describe(struct start *start)
     }
     case NIC_MEMIF:
     case NIC_VHOST:
-        link_describe(start, number);
+    case NIC_VIRTIO:
+        link_describe(start);
         return;
     case NIC_PCI:
         (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%s", spec->device);
@@ -147,8 +163,7 @@ static const char *probe_remedy(enum nic_kind kind, const char *message)
     }
     if (nic_kind_is_link(kind)) {
         return "Both ends must run, with the same kind of port, its driver (librte-meta-net), and "
-               "the right "
-               "to write to the folder of the socket";
+               "the right to write to the folder of the socket";
     }
     if (kind == NIC_PCI) {
         return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
@@ -173,6 +188,25 @@ static int card_port_find(const char *bdf, uint16_t *port_id)
     return -ENODEV;
 }
 
+/* RTE_ETH_FOREACH_DEV() skips a device that has an owner, so an application leaves it alone. */
+static int device_own(uint16_t id)
+{
+    struct rte_eth_dev_owner owner = {.name = "thole"};
+    int result = rte_eth_dev_owner_new(&owner.id);
+    return result == 0 ? rte_eth_dev_owner_set(id, &owner) : result;
+}
+
+/* The virtio driver already talks to the switch when it is probed. A raw device may also have a
+ * wrong argument, which leaves the socket as it was. */
+static bool may_have_lost_switch(const struct link_end *link)
+{
+    struct fault ignored;
+    if (link->kind == NIC_VIRTIO) {
+        return nic_dpdk_driver_check("net_virtio_user", &ignored) == 0;
+    }
+    return link->is_virtio && link_socket_check(link, &ignored) != 0;
+}
+
 static int device_probe(struct start *start, struct fault *fault)
 {
     struct nic_device *device = start->device;
@@ -185,9 +219,15 @@ static int device_probe(struct start *start, struct fault *fault)
     if (result == 0 && !is_card) {
         result = rte_eth_dev_get_port_by_name(device->name, &device->id);
     }
+    if (result == 0 && start->plan->config->is_for_clients) {
+        result = device_own(device->id);
+    }
     if (result != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
-                  nic_kind_name(spec->kind), spec->device, strerror(-result),
+        bool may_pass = may_have_lost_switch(&start->plan->link);
+        fault_set(fault, may_pass ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT,
+                  "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
+                  nic_kind_name(spec->kind), spec->device,
+                  result == -1 ? "no reason given" : strerror(-result),
                   probe_remedy(spec->kind, eal_last_message()), eal_last_message());
     }
     return result;
@@ -298,8 +338,11 @@ static int queue_setup(const struct start *start, uint16_t queue_id)
 {
     struct nic_queue *queue = start->port->queues[start->first + queue_id];
     queue->device_id = start->device->id;
+    queue->watch.device_id = start->device->id;
+    if (queue->is_detached) { /* It has the rest already. */
+        return 0;
+    }
     queue->queue_id = queue_id < start->pair_count ? queue_id : 0;
-    queue->mutex = start->device->mutex;
     (void)snprintf(queue->facts.driver, sizeof(queue->facts.driver), "%.31s",
                    start->info.driver_name);
     queue->pool = queue_pool_open(start->plan, queue->number);
@@ -316,6 +359,11 @@ static int pair_setup(const struct start *start, uint16_t queue_id)
     bool is_spare = queue_id >= start->pair_count;
     uint16_t rx_descriptors = is_spare ? start->info.rx_desc_lim.nb_min : PORT_DESCRIPTORS;
     uint16_t tx_descriptors = is_spare ? start->info.tx_desc_lim.nb_min : PORT_DESCRIPTORS;
+    if (may_be_zero_copy(start->port)) {
+        /* The card receives the kernel's packets into the same PORT_DESCRIPTORS buffers. So the
+         * ring of a stopped process must not hold them all. */
+        rx_descriptors = PORT_DESCRIPTORS / 2;
+    }
     int result = rte_eth_dev_adjust_nb_rx_tx_desc(id, &rx_descriptors, &tx_descriptors);
     if (result == 0) {
         result = rte_eth_rx_queue_setup(id, queue_id, rx_descriptors, socket, NULL, queue->pool);
@@ -334,10 +382,15 @@ static int queues_start(const struct start *start)
     for (uint16_t i = 0; i < pair_count && result == 0; i++) {
         result = pair_setup(start, i);
     }
+    const struct link_end *link = &start->plan->link;
+    if (result == 0 && link->is_virtio &&
+        !link_socket_is_connected(link_socket_find(link, start->before))) {
+        return -ECONNRESET; /* The driver would notice it in the next call. */
+    }
     if (result == 0) {
-        driver_enter(start->device->mutex);
+        driver_enter(start->device->guard);
         result = rte_eth_dev_start(start->device->id);
-        driver_leave(start->device->mutex);
+        driver_leave(start->device->guard);
         start->device->started = result == 0;
     }
     if (result == 0 && start->plan->spec->vlan != 0) {
@@ -352,56 +405,39 @@ static int queues_start(const struct start *start)
 
 static void start_fault(const struct port_plan *plan, int error, struct fault *fault)
 {
-    bool is_xdp = plan->spec->kind == NIC_AF_XDP;
     char queues[sizeof "4294967295 queues"] = "one queue";
     if (plan->queue_count > 1) {
         (void)snprintf(queues, sizeof queues, "%u queues", plan->queue_count);
     }
     fault_set(fault, FAULT_ENVIRONMENT,
               "cannot start the port `%s:%s` (%s): it needs %llu MiB of DPDK's memory, %s each way "
-              "and packets of %u bytes. DPDK said: %s%s%s",
+              "and packets of %u bytes. %sDPDK said: %s",
               nic_kind_name(plan->spec->kind), plan->spec->device, strerror(-error),
               (unsigned long long)(plan->queue_count * pool_bytes(&plan->pool) >> 20) + 1, queues,
-              plan->mtu + ETHERNET_BYTES, eal_last_message(), is_xdp ? "; libxdp: " : "",
-              is_xdp ? xdp_last_warning() : "");
+              plan->mtu + ETHERNET_BYTES,
+              plan->spec->kind == NIC_AF_XDP ? "No other AF_XDP socket may have those queues. "
+                                             : "",
+              eal_last_message());
 }
 
-static void mutex_choose(const struct start *start)
+/* The other end of a link does not know how many queues this one has. So the device has one pair,
+ * at which all queues of the port take turns. */
+static pthread_mutex_t *mutex_choose(const struct start *start, struct nic_queue *queue)
 {
-    struct nic_device *device = start->device;
-    device->is_memif = strncmp(device->name, "net_memif", strlen("net_memif")) == 0;
-    if (device->is_memif) {
-        device->mutex = memif_guard_add(device->id);
-    } else if (start->pair_count < start->count) {
-        device->mutex = &start->port->link_mutex;
+    if (start->device->guard != NULL) {
+        return start->device->guard;
     }
-}
-
-static int handshake_wait(const struct start *start, struct fault *fault)
-{
-    start->port->link_fd = link_socket_find_connection(start->plan->link_path);
-    for (uint64_t waited_ns = 0; waited_ns < PORT_LINK_WAIT_NS; waited_ns += HANDSHAKE_NAP_NS) {
-        struct rte_eth_link link;
-        if (rte_eth_link_get_nowait(start->device->id, &link) == 0 &&
-            link.link_status == RTE_ETH_LINK_UP) {
-            return 0;
-        }
-        clock_sleep_ns(HANDSHAKE_NAP_NS);
+    if (start->pair_count < start->count) {
+        return &start->port->queues[0]->own_mutex;
     }
-    fault_set(fault, FAULT_UNAVAILABLE,
-              "the process that listens at %s does not accept the link. It may be stopped, or "
-              "connected to another process. See the connections with",
-              start->plan->link_path);
-    fault_remedy(fault, "ss -xp src %s", start->plan->link_path);
-    return -ETIMEDOUT;
+    return device_reconnects(start->plan) ? &queue->own_mutex : NULL;
 }
 
 /* Other devices refuse a packet only while they are busy. */
 static int ring_open(const struct start *start, struct nic_queue *queue, struct fault *fault)
 {
     const struct nic_port *port = start->port;
-    if (port->kind != NIC_AF_PACKET || queue->socket_fd < 0 ||
-        strcmp(port->interface.driver, "veth") != 0) {
+    if (port->kind != NIC_AF_PACKET || strcmp(port->interface.driver, "veth") != 0) {
         return 0;
     }
     int result =
@@ -412,19 +448,17 @@ static int ring_open(const struct start *start, struct nic_queue *queue, struct 
     return result;
 }
 
-static int device_start(struct start *start, struct fault *fault)
+static int driver_start(struct start *start, struct fault *fault)
 {
-    struct nic_port *port = start->port;
-    int domain = port->kind == NIC_AF_PACKET ? AF_PACKET : -1; /* -1: no socket has it. */
-    domain = port->kind == NIC_AF_XDP ? AF_XDP : domain;
-    struct interface_sockets sockets;
-    interface_sockets_list(&sockets, domain);
+    struct nic_device *device = start->device;
     int result = device_probe(start, fault);
     if (result != 0) {
         return result;
     }
-    mutex_choose(start);
-    result = rte_eth_dev_info_get(start->device->id, &start->info);
+    if (strncmp(device->name, "net_memif", strlen("net_memif")) == 0) {
+        device->guard = memif_guard_add(device->id);
+    }
+    result = rte_eth_dev_info_get(device->id, &start->info);
     if (result == 0 && (driver_fit(start->plan, &start->info, fault) != 0 ||
                         queue_count_check(start, fault) != 0)) {
         return -ENOTSUP;
@@ -432,69 +466,171 @@ static int device_start(struct start *start, struct fault *fault)
     result = result == 0 ? queues_start(start) : result;
     if (result != 0) {
         start_fault(start->plan, result, fault);
-        return result;
-    }
-    if (port->xdp.fd >= 0) {
-        xdp_record(&port->xdp);
-    }
-    for (uint32_t i = 0; i < start->count; i++) {
-        struct nic_queue *queue = port->queues[start->first + i];
-        queue->socket_fd = interface_sockets_find_new(&sockets, domain);
-        if (queue->socket_fd >= 0) {
-            (void)fcntl(queue->socket_fd, F_SETFD, FD_CLOEXEC);
-        }
-        queue->facts.steering = start->device->steering.results[i];
-        result = ring_open(start, queue, fault);
-        if (result != 0) {
-            return result;
-        }
-    }
-    return device_connects(start->plan) ? handshake_wait(start, fault) : 0;
-}
-
-/* The af_xdp driver of DPDK 22.11 refuses a second queue on a veth, and frees several queues
- * wrongly. So each queue is a device there. */
-int devices_start(struct nic_port *port, struct port_plan *plan, struct fault *fault)
-{
-    port->device_count = port->kind == NIC_AF_XDP ? port->queue_count : 1;
-    int result = 0;
-    for (uint32_t i = 0; i < port->device_count && result == 0; i++) {
-        struct start start = {.port = port,
-                              .plan = plan,
-                              .device = &port->devices[i],
-                              .first = i,
-                              .count = port->queue_count / port->device_count};
-        start.pair_count = nic_kind_is_link(port->kind) ? 1 : start.count;
-        result = device_start(&start, fault);
     }
     return result;
 }
 
+static int start_with_connection(struct start *start, struct fault *fault)
+{
+    struct driver_sockets before;
+    driver_sockets_list(&before, AF_UNIX);
+    struct link_wait wait = {&start->plan->link, &before, &start->port->connection,
+                             start->patience};
+    if (!wait.end->is_virtio) {
+        int result = driver_start(start, fault);
+        return result == 0
+                   ? link_memif_finish(&wait, start->device->id, &start->device->guard, fault)
+                   : result;
+    }
+    int result = link_timer_start(&wait);
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot start a thread of the port: %s",
+                  strerror(-result));
+        return result;
+    }
+    start->before = &before;
+    result = driver_start(start, fault);
+    start->before = NULL;
+    link_timer_stop(&wait);
+    if (!start->device->exists) {
+        link_socket_discard(wait.end, &before); /* The driver of DPDK 22.11 leaves them open. */
+    }
+    return link_virtio_finish(&wait, result, fault);
+}
+
+static int start_with_sockets(struct start *start, struct fault *fault)
+{
+    struct driver_sockets before;
+    driver_sockets_list(&before, start->port->kind == NIC_AF_XDP ? AF_XDP : AF_PACKET);
+    int result = driver_start(start, fault);
+    int fd = -1;
+    for (uint32_t i = 0; i < start->count && result == 0; i++) {
+        struct nic_queue *queue = start->port->queues[start->first + i];
+        fd = driver_sockets_next_new(&before, fd);
+        if (fd < 0) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "cannot find the driver's socket among the first %u descriptors. Open the "
+                      "port earlier",
+                      DRIVER_FDS_MAX);
+            return -EMFILE;
+        }
+        (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+        queue->socket_fd = fd;
+        result = ring_open(start, queue, fault);
+    }
+    return result;
+}
+
+static int device_start(struct start *start, struct fault *fault)
+{
+    int result = link_socket_prepare(&start->plan->link, fault);
+    if (result != 0) {
+        return result;
+    }
+    if (link_has_connection(&start->plan->link)) {
+        return start_with_connection(start, fault);
+    }
+    return device_has_interface(start->port->kind) ? start_with_sockets(start, fault)
+                                                   : driver_start(start, fault);
+}
+
+static struct start start_of(struct nic_port *port, uint32_t number, struct nic_patience patience)
+{
+    uint32_t count = port->queue_count / port->device_count;
+    return (struct start){.port = port,
+                          .plan = &port->plan,
+                          .device = &port->devices[number],
+                          .first = number,
+                          .count = count,
+                          .pair_count = nic_kind_is_link(port->kind) ? 1 : count,
+                          .patience = patience};
+}
+
+/* The af_xdp driver of DPDK 22.11 refuses a second queue on a veth, and frees several queues
+ * wrongly. So each queue is a device there. */
+int devices_start(struct nic_port *port, struct fault *fault)
+{
+    port->device_count = port->kind == NIC_AF_XDP ? port->queue_count : 1;
+    int result = 0;
+    for (uint32_t number = 0; number < port->device_count && result == 0; number++) {
+        struct start start = start_of(port, number, port->config.patience);
+        result = device_start(&start, fault);
+        for (uint32_t i = 0; i < start.count; i++) {
+            struct nic_queue *queue = port->queues[start.first + i];
+            queue->facts.steering = start.device->steering.results[i];
+            queue->mutex = mutex_choose(&start, queue);
+        }
+    }
+    return result;
+}
+
+static void device_close(struct nic_device *device, enum nic_kind kind)
+{
+    driver_enter(device->guard);
+    steering_stop(&device->steering);
+    if (device->started) {
+        (void)rte_eth_dev_stop(device->id);
+    }
+    if (device->exists) {
+        (void)rte_eth_dev_close(device->id);
+    }
+    if (device->exists && kind != NIC_PCI) {
+        (void)rte_vdev_uninit(device->name);
+    }
+    if (device->guard != NULL) {
+        memif_guard_remove(device->id);
+    }
+    driver_leave(device->guard);
+    *device = (struct nic_device){0};
+}
+
+static bool close_may_wait(void *unused, uint64_t waited_ns)
+{
+    (void)unused;
+    return waited_ns < CLOSE_WAIT_NS;
+}
+
 void devices_close(struct nic_port *port)
 {
+    struct link_wait wait = {&port->plan.link, NULL, &port->connection, {close_may_wait}};
+    bool has_timer =
+        wait.end->is_virtio && port->connection.fd >= 0 && link_timer_start(&wait) == 0;
     for (uint32_t i = 0; i < port->queue_count && port->device_count > 0; i++) {
         packet_ring_close(&port->queues[i]->ring);
     }
     for (uint32_t i = 0; i < port->device_count; i++) {
-        const struct nic_device *device = &port->devices[i];
         /* The driver of DPDK 22.11.11 leaks this socket, which would keep its queue busy. */
         int xdp_fd = port->kind == NIC_AF_XDP ? port->queues[i]->socket_fd : -1;
-        uint64_t xdp_inode = interface_socket_inode(xdp_fd);
-        driver_enter(device->mutex);
-        steering_stop(&device->steering);
-        if (device->started) {
-            (void)rte_eth_dev_stop(device->id);
-        }
-        if (device->exists) {
-            (void)rte_eth_dev_close(device->id);
-        }
-        if (device->exists && port->kind != NIC_PCI) {
-            (void)rte_vdev_uninit(device->name);
-        }
-        if (device->is_memif) {
-            memif_guard_remove(device->id);
-        }
-        driver_leave(device->mutex);
-        interface_socket_discard(xdp_fd, xdp_inode);
+        uint64_t xdp_inode = driver_socket_inode(xdp_fd);
+        device_close(&port->devices[i], port->kind);
+        driver_socket_discard(xdp_fd, xdp_inode);
     }
+    if (has_timer) {
+        link_timer_stop(&wait);
+    }
+    link_disconnect(&port->connection);
+}
+
+static void queues_set_detached(const struct nic_port *port, bool is_detached)
+{
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        driver_enter(port->queues[i]->mutex);
+        port->queues[i]->is_detached = is_detached;
+        driver_leave(port->queues[i]->mutex);
+    }
+}
+
+int devices_reconnect(struct nic_port *port, struct nic_patience patience, struct fault *fault)
+{
+    ASSERT(device_reconnects(&port->plan));
+    queues_set_detached(port, true);
+    devices_close(port);
+    struct start start = start_of(port, 0, patience);
+    int result = device_start(&start, fault);
+    if (result == 0) {
+        queues_set_detached(port, false);
+    } else {
+        devices_close(port);
+    }
+    return result;
 }

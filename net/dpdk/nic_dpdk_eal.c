@@ -3,11 +3,14 @@
 #include "net/dpdk/nic_dpdk_eal.h"
 
 #include "engine/os/host.h"
+#include "engine/os/huge_pages.h"
 #include "net/dpdk/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk_drivers.h"
 
 #include <errno.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
+#include <rte_hypervisor.h>
 #include <rte_lcore.h>
 #include <rte_log.h>
 #include <sched.h>
@@ -19,7 +22,7 @@
 #include <unistd.h>
 
 #define ARGUMENTS_MAX        64
-#define CHOSEN_ARGUMENTS_MAX 12
+#define CHOSEN_ARGUMENTS_MAX 13
 #define LINE_BYTES           256u
 #define OUTPUT_BYTES         4096
 #define EAL_OVERHEAD_BYTES   (16u << 20) /* For EAL itself and for a port. */
@@ -64,6 +67,9 @@ static ssize_t log_write(void *cookie, const char *bytes, size_t count)
 
 const char *eal_last_message(void)
 {
+    if (eal.state == EAL_NEVER) {
+        return "see the application's own log of DPDK";
+    }
     return eal.message[0] == '\0' ? "nothing" : eal.message;
 }
 
@@ -145,25 +151,16 @@ static bool sets_pages(const struct eal_arguments *arguments)
 
 /* ---- Huge pages and NUMA ---- */
 
-static bool has_huge_pages(const struct eal_needs *needs)
+int eal_huge_pages_check(const struct eal_needs *needs, struct fault *fault)
 {
-    static const uint32_t pages_kib[] = {2048, 1048576};
-    for (uint32_t i = 0; i < 2; i++) {
-        uint64_t count = host_huge_free(pages_kib[i]);
-        uint64_t near_count =
-            needs->has_numa_node ? host_numa_huge_free(needs->numa_node, pages_kib[i]) : count;
-        count = near_count < count ? near_count : count;
-        if (count * pages_kib[i] >= (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 10) {
-            return true;
-        }
-    }
-    return false;
+    return huge_pages_check(needs->memory_bytes + EAL_OVERHEAD_BYTES,
+                            needs->has_numa_node ? needs->numa_node : -1, fault);
 }
 
 /* The CPU of EAL's only lcore. EAL takes its memory from that CPU's NUMA node. */
 static int cpu_choose(const struct eal_needs *needs, const cpu_set_t *allowed)
 {
-    char near[HOST_TEXT_BYTES] = "";
+    char near[HOST_LIST_BYTES] = "";
     int first = -1;
     if (needs->has_numa_node) {
         host_numa_cpus(needs->numa_node, near);
@@ -177,6 +174,15 @@ static int cpu_choose(const struct eal_needs *needs, const cpu_set_t *allowed)
     return first < 0 ? 0 : first;
 }
 
+/* On Hyper-V this driver adds itself unless an argument names it, and takes over each interface
+ * that has no route. EAL refuses the name of a driver that is not installed. */
+static bool would_start_netvsc(void)
+{
+    struct fault ignored;
+    return rte_hypervisor_get() == RTE_HYPERVISOR_HYPERV &&
+           nic_dpdk_driver_check("net_vdev_netvsc", &ignored) == 0;
+}
+
 /* Choose the arguments that precede the user's. Returns their number; `text` holds the formatted
  * ones. DPDK 25.11 refuses a repeated option, so none is chosen that the user gives. */
 static int arguments_choose(const struct eal_needs *needs,
@@ -187,7 +193,7 @@ static int arguments_choose(const struct eal_needs *needs,
 {
     bool is_card = needs->pci != NULL;
     bool chooses_pages = !sets_pages(arguments);
-    bool is_huge = needs->huge_pages && has_huge_pages(needs);
+    bool is_huge = needs->huge_pages;
     uint64_t bytes = needs->memory_bytes + EAL_OVERHEAD_BYTES;
     (void)snprintf(text[0], LINE_BYTES, "%llu", (unsigned long long)(bytes >> 20) + 1);
     /* With one lcore EAL starts no worker threads. The threads that poll are not EAL's. */
@@ -208,6 +214,7 @@ static int arguments_choose(const struct eal_needs *needs,
         {chooses_pages, is_huge ? "--in-memory" : "--no-huge", NULL, ""},
         {chooses_pages && !is_huge, "--no-shconf", NULL, "--no-shconf"},
         {true, "--lcores", text[1], "-l -c --lcores --coremask"},
+        {would_start_netvsc(), "--vdev=net_vdev_netvsc_off,ignore=1", NULL, ""},
     };
     int count = 0;
     chosen[count++] = program_invocation_short_name; /* EAL passes it to openlog(). */
@@ -306,28 +313,17 @@ static void start_fault(int error, uint64_t mib, const struct eal_arguments *giv
               strerror(error), (unsigned long long)mib, eal_last_message());
 }
 
-static void huge_pages_fault(const struct eal_needs *needs, uint64_t mib, struct fault *fault)
-{
-    char path[LINE_BYTES] = "/proc/sys/vm/nr_hugepages";
-    if (needs->has_numa_node) {
-        (void)snprintf(path, sizeof path,
-                       "/sys/devices/system/node/node%d/hugepages/hugepages-2048kB/nr_hugepages",
-                       needs->numa_node);
-    }
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "a card needs %llu MiB of free huge pages%s, and there are too few. Set some aside "
-              "as root: `echo %llu > %s`",
-              (unsigned long long)mib + 1, needs->has_numa_node ? " on its NUMA node" : "",
-              (unsigned long long)mib / 2 + 8, path);
-}
-
 static int eal_first_start(const struct eal_needs *needs,
                            const struct eal_arguments *arguments,
                            struct fault *fault)
 {
     uint64_t mib = (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 20;
-    if (needs->pci != NULL && !sets_pages(arguments) && !has_huge_pages(needs)) {
-        huge_pages_fault(needs, mib, fault);
+    struct eal_needs granted = *needs;
+    struct fault shortage = {0};
+    granted.huge_pages =
+        needs->huge_pages && !sets_pages(arguments) && eal_huge_pages_check(needs, &shortage) == 0;
+    if (needs->pci != NULL && shortage.code != 0) {
+        *fault = shortage;
         return -ENOMEM;
     }
     if (!arguments_fit(arguments)) {
@@ -347,12 +343,24 @@ static int eal_first_start(const struct eal_needs *needs,
         (void)setvbuf(eal.log, NULL, _IOLBF, BUFSIZ);
         (void)rte_openlog_stream(eal.log); /* Before EAL writes anything. */
     }
-    int result = eal_init_quietly(needs, arguments);
+    int result = eal_init_quietly(&granted, arguments);
     eal.state = result == 0 ? EAL_RUNNING : EAL_FAILED;
     if (result != 0) {
         start_fault(-result, mib, arguments, fault);
     }
     return result;
+}
+
+/* Only the primary process of an application can set up the queues of a device. */
+static int eal_join(struct fault *fault)
+{
+    if (rte_eal_process_type() == RTE_PROC_PRIMARY) {
+        return 0;
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "this is a secondary process of DPDK, which cannot open a port. Open the client in "
+              "the primary process, or on `udp`");
+    return -ENOTSUP;
 }
 
 int eal_start(const struct eal_needs *needs,
@@ -361,7 +369,7 @@ int eal_start(const struct eal_needs *needs,
 {
     switch (eal.state) {
     case EAL_NEVER:
-        return needs->is_guest && rte_lcore_count() > 0 ? 0
+        return needs->is_guest && rte_lcore_count() > 0 ? eal_join(fault)
                                                         : eal_first_start(needs, arguments, fault);
     case EAL_RUNNING:
         return 0;

@@ -22,7 +22,7 @@ struct eal_arguments {
 /* What the first port needs. */
 struct eal_needs {
     uint64_t memory_bytes;
-    /* Use huge pages if enough are free. Otherwise EAL uses small pages. */
+    /* Use huge pages if the process can get enough. Otherwise EAL uses small pages. */
     bool huge_pages;
     const char *pci; /* The card to use, which needs huge pages. NULL: EAL scans no PCI bus. */
     const char *pci_arguments; /* For its driver, each behind a comma. */
@@ -39,6 +39,9 @@ struct eal_needs {
 MUST_USE int eal_start(const struct eal_needs *needs,
                        const struct eal_arguments *arguments,
                        struct fault *fault);
+
+/* Whether EAL could get its memory in huge pages. Returns like huge_pages_check(). */
+MUST_USE int eal_huge_pages_check(const struct eal_needs *needs, struct fault *fault);
 
 /* Let EAL and its memory stay until the process ends, in spite of nic_dpdk_stop(). */
 void eal_keep_running(void);

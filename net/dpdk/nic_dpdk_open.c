@@ -29,13 +29,17 @@
 
 /* ---- Sizes ---- */
 
+static uint32_t frame_bytes_min_of(const struct nic_port_config *config)
+{
+    return config->frame_bytes_min == 0 ? FRAME_BYTES_MIN : config->frame_bytes_min;
+}
+
 /* Choose MTU and sizes. */
 static int plan_fill(struct port_plan *plan, const struct interface *interface, struct fault *fault)
 {
     static uint32_t queue_number; /* One thread at a time opens a port. */
     const struct nic_spec *spec = plan->spec;
-    uint32_t frame_bytes_min =
-        plan->config->frame_bytes_min == 0 ? FRAME_BYTES_MIN : plan->config->frame_bytes_min;
+    uint32_t frame_bytes_min = frame_bytes_min_of(plan->config);
     plan->first_number = queue_number;
     queue_number += plan->queue_count;
     plan->mtu_min = frame_bytes_min + IPV4_UDP_BYTES;
@@ -44,18 +48,6 @@ static int plan_fill(struct port_plan *plan, const struct interface *interface, 
     int result = interface_mtu_check(spec, interface_mtu, frame_bytes_min, &plan->mtu, fault);
     if (result != 0) {
         return result;
-    }
-    if (plan->mtu < plan->mtu_min) {
-        fault_set(fault, FAULT_USAGE, "mtu=%u: a node needs at least %u", plan->mtu, plan->mtu_min);
-        return -EMSGSIZE;
-    }
-    if (plan->mtu > pool_mtu_max(spec)) {
-        fault_set(
-            fault, FAULT_USAGE,
-            "af_xdp carries packets of at most %u bytes (a page less what the kernel and DPDK "
-            "keep), not mtu=%u. Use a smaller one, or af_packet",
-            pool_mtu_max(spec), plan->mtu);
-        return -EMSGSIZE;
     }
     plan->pool = pool_plan(spec->kind, plan->mtu, plan->config->buffers);
     return 0;
@@ -104,6 +96,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         queue->socket_fd = -1;
         queue->event_fd = -1;
         queue->epoll_fd = -1;
+        (void)pthread_mutex_init(&queue->own_mutex, NULL);
         port->udp_ports[number] = queue->nic.self.port;
         port->queues[port->queue_count++] = queue;
     }
@@ -125,8 +118,7 @@ packets_filter(const struct nic_port *port, const struct port_plan *plan, struct
     }
     int result = 0;
     for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
-        int fd = port->queues[i]->socket_fd;
-        result = fd >= 0 ? filter_attach(fd, &filter) : 0;
+        result = filter_attach(port->queues[i]->socket_fd, &filter);
     }
     if (result == -ENOMEM) {
         fault_set(fault, FAULT_ENVIRONMENT,
@@ -144,13 +136,16 @@ packets_filter(const struct nic_port *port, const struct port_plan *plan, struct
 }
 
 /* Choose the port's MAC address. The kernel's end of a tap interface has the address of the DPDK
- * port and would drop frames from it as its own, so the port needs another one there. */
+ * port and would drop frames from it as its own, so the port needs another one there. The vhost
+ * driver has the same address in every process, and virtio_user a new one at each start. */
 static struct mac mac_choose(const struct nic_queue *queue)
 {
     struct rte_ether_addr address;
     struct mac mac = {{0}};
-    bool is_tap = strcmp(queue->facts.driver, "net_tap") == 0;
-    if (!is_tap && rte_eth_macaddr_get(queue->device_id, &address) == 0) {
+    bool needs_own = strcmp(queue->facts.driver, "net_tap") == 0 ||
+                     strcmp(queue->facts.driver, "net_vhost") == 0 ||
+                     nic_kind_is_link(queue->port->kind);
+    if (!needs_own && rte_eth_macaddr_get(queue->device_id, &address) == 0) {
         memcpy(mac.bytes, address.addr_bytes, MAC_BYTES);
     }
     return mac_is_unicast(&mac) ? mac : mac_from_ipv4(queue->nic.self.ipv4);
@@ -174,7 +169,9 @@ static void queue_describe(struct nic_queue *queue, const struct port_plan *plan
     facts->memory_bytes = pool_bytes(&plan->pool) + inbox_bytes(plan);
     facts->numa_node = plan->numa_node != CARD_NO_NODE ? numa_node_of(queue->pool) : CARD_NO_NODE;
     facts->queue = plan->spec->queue + queue->number;
-    facts->is_zero_copy = is_xdp && interface_socket_is_zero_copy(queue->socket_fd);
+    facts->is_zero_copy = is_xdp && driver_socket_is_zero_copy(queue->socket_fd);
+    facts->is_generic_xdp = queue->port->xdp.is_generic;
+    facts->shares_address = plan->shares_address;
     facts->needs_steering = is_xdp && queue->port->interface.rx_queues > plan->queue_count;
 }
 
@@ -230,13 +227,16 @@ static int threads_start(struct nic_port *port, const struct port_plan *plan, st
     struct watch_target target = {
         .kind = port->kind,
         .driver = port->queues[0]->facts.driver,
-        .interface = port->interface.name,
-        .connects = device_connects(plan),
+        .interface = device_has_interface(port->kind) ? &port->interface : NULL,
+        .ipv4 = plan->config->self.ipv4,
+        .shares_address = plan->shares_address,
+        .connection_fd = link_has_connection(&plan->link) ? &port->connection.fd : NULL,
+        .reconnect = device_reconnects(plan) ? devices_reconnect : NULL,
+        .port = port,
         .queue_count = port->queue_count,
     };
     for (uint32_t i = 0; i < port->queue_count; i++) {
         struct nic_queue *queue = port->queues[i];
-        queue->watch.device_id = queue->device_id;
         queue->watch.queue_id = queue->queue_id;
         queue->watch.socket_fd = queue->socket_fd;
         target.queues[i] = &queue->watch;
@@ -273,6 +273,9 @@ static int address_claim(const struct nic_port *port, struct fault *fault)
 {
     struct nic_queue *first = port->queues[0];
     link_wait(port);
+    if (port->plan.shares_address) { /* The kernel has claimed it. */
+        return 0;
+    }
     for (uint32_t i = 0; i < PORT_PROBES; i++) {
         nic_queue_send_arp(first, 0, first->nic.self.ipv4);
         segment_listen(port, PORT_PROBE_NS);
@@ -314,15 +317,17 @@ void nic_port_free(struct nic_port *port)
 {
     hand_over_stop(port);
     port_watch_stop(&port->watch);
+    xdp_mute();
     devices_close(port);
+    xdp_unmute();
+    xdp_detach(&port->xdp);
     for (uint32_t i = 0; i < port->queue_count; i++) {
+        shared_address_close(&port->queues[i]->shared_address);
         hand_over_close(port->queues[i]);
         rte_mempool_free(port->queues[i]->pool);
         rte_free(port->queues[i]->inbox);
         rte_free(port->queues[i]);
     }
-    xdp_release(&port->xdp);
-    link_socket_disconnect(port->link_fd);
     if (port->link_lock_fd >= 0) {
         link_socket_release(port->link_lock_fd);
     }
@@ -350,15 +355,19 @@ static int requirements_check(const struct nic_port_config *config,
         .self = config->self,
         .queue_count = plan->queue_count,
         .pinned_bytes = plan->queue_count * nic_dpdk_port_pinned_bytes(spec->kind),
+        .frame_bytes_min = frame_bytes_min_of(config),
+        .is_for_clients = config->is_for_clients,
     };
     int result = 0;
-    if (device_has_interface(spec->kind)) {
-        result = interface_check(&needs, interface, fault);
-    } else if (nic_kind_is_link(spec->kind) && config->link_path != NULL) {
-        (void)snprintf(plan->link_path, sizeof plan->link_path, "%s", config->link_path);
-    } else if (nic_kind_is_link(spec->kind)) { /* The kernel sees no packet of a link. */
-        result = link_socket_path(spec, plan->link_path, fault);
+    if (config->link != NULL) {
+        plan->link = *config->link;
     } else {
+        result = link_socket_describe(spec, config->connects, &plan->link, fault);
+    }
+    if (result == 0 && device_has_interface(spec->kind)) {
+        result = interface_check(&needs, interface, fault);
+        plan->shares_address = interface_shares_address(&needs);
+    } else if (result == 0) {
         result = interface_address_check(spec, config->self.ipv4, fault);
     }
     if (result == 0 && spec->kind == NIC_TAP) {
@@ -370,17 +379,16 @@ static int requirements_check(const struct nic_port_config *config,
     return result == 0 ? plan_fill(plan, interface, fault) : result;
 }
 
-static int eal_start_for(const struct port_plan *plan, struct fault *fault)
+static struct eal_needs eal_needs_of(const struct port_plan *plan)
 {
     const struct nic_port_config *config = plan->config;
-    struct eal_arguments arguments = {.count = config->eal_argc, .values = config->eal_argv};
     uint64_t port_count = config->port_count == 0 ? 1 : config->port_count;
     uint64_t queue_bytes = pool_bytes(&plan->pool) + inbox_bytes(plan) + POOL_OVERHEAD;
     struct eal_needs needs = {
         .memory_bytes = port_count * plan->queue_count * queue_bytes,
         /* vhost shares at most eight files of memory, and each huge page is one. */
-        .huge_pages =
-            config->spec->kind == NIC_PCI || !(config->is_for_clients || device_connects(plan)),
+        .huge_pages = config->spec->kind == NIC_PCI ||
+                      !(config->is_for_clients || link_has_connection(&plan->link)),
         .is_guest = config->is_for_clients && config->eal_argc == 0,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
         .pci_arguments = config->spec->arguments,
@@ -391,22 +399,53 @@ static int eal_start_for(const struct port_plan *plan, struct fault *fault)
         needs.memory_bytes +=
             nic_dpdk_capture_memory_bytes(config->capture, plan->mtu + ETHERNET_BYTES);
     }
-    return eal_start(&needs, &arguments, fault);
+    return needs;
 }
 
-static int port_start(struct nic_port *port, struct port_plan *plan, struct fault *fault)
+int nic_dpdk_port_huge_pages_check(const struct nic_spec *spec,
+                                   uint32_t queue_count,
+                                   struct fault *fault)
 {
-    int result = queues_create(port, plan, fault);
-    if (result == 0 && port->kind == NIC_AF_XDP) {
-        result = xdp_claim(&port->xdp, &port->interface, fault);
+    const struct port_plan plan = {
+        .config = &(struct nic_port_config){.spec = spec},
+        .queue_count = queue_count,
+        .pool = pool_plan(spec->kind, spec->mtu != 0 ? spec->mtu : PORT_MTU_DEFAULT, 0),
+        .numa_node = card_numa_node("", spec),
+    };
+    const struct eal_needs needs = eal_needs_of(&plan);
+    return eal_huge_pages_check(&needs, fault);
+}
+
+static int xdp_start(struct nic_port *port, struct fault *fault)
+{
+    const struct xdp_match match = {
+        .ipv4 = port->config.self.ipv4,
+        .vlan = (uint16_t)port->spec.vlan,
+        .udp_ports = port->udp_ports,
+        .udp_port_count = port->plan.shares_address ? port->queue_count : 0,
+    };
+    int result = 0;
+    for (uint32_t i = 0; i < match.udp_port_count && result == 0; i++) {
+        struct nic_queue *queue = port->queues[i];
+        result = shared_address_open(&queue->shared_address, queue->nic.self, port->interface.index,
+                                     fault);
     }
-    if (result == 0 && nic_kind_is_link(port->kind)) {
-        result = device_connects(plan)
-                     ? link_socket_claim(plan->link_path, port->kind, &port->link_lock_fd, fault)
-                     : link_socket_vacate(plan->link_path, fault);
+    xdp_mute();
+    result = result == 0 ? xdp_attach(&port->xdp, &port->interface, &match, fault) : result;
+    result = result == 0 ? devices_start(port, fault) : result;
+    xdp_unmute();
+    return result;
+}
+
+static int port_start(struct nic_port *port, struct fault *fault)
+{
+    const struct port_plan *plan = &port->plan;
+    int result = queues_create(port, plan, fault);
+    if (result == 0 && nic_kind_is_link(port->kind) && !plan->link.listens) {
+        result = link_socket_claim(&plan->link, &port->link_lock_fd, fault);
     }
     if (result == 0) {
-        result = devices_start(port, plan, fault);
+        result = port->kind == NIC_AF_XDP ? xdp_start(port, fault) : devices_start(port, fault);
     }
     if (result == 0) {
         result = packets_filter(port, plan, fault);
@@ -435,7 +474,9 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
     struct interface interface = {0};
     int result = requirements_check(config, &plan, &interface, fault);
     if (result == 0) {
-        result = eal_start_for(&plan, fault);
+        const struct eal_needs needs = eal_needs_of(&plan);
+        result =
+            eal_start(&needs, &(struct eal_arguments){config->eal_argc, config->eal_argv}, fault);
     }
     if (result != 0) {
         return result;
@@ -446,11 +487,15 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
     }
     port->kind = config->spec->kind;
     port->interface = interface;
-    port->xdp.fd = -1;
-    port->link_fd = -1;
+    port->xdp = (struct xdp_link){.fd = -1, .is_generic = config->spec->generic};
+    port->connection = (struct link_connection){-1, -1};
     port->link_lock_fd = -1;
-    (void)pthread_mutex_init(&port->link_mutex, NULL);
-    result = port_start(port, &plan, fault);
+    port->spec = *config->spec;
+    port->config = *config;
+    port->plan = plan;
+    port->plan.spec = &port->spec;
+    port->plan.config = &port->config;
+    result = port_start(port, fault);
     if (result != 0) {
         nic_port_free(port);
         return result;

@@ -27,15 +27,7 @@
 #define XDP_ROOM                                                                                   \
     (XDP_OBJECT_BYTES - (uint32_t)sizeof(struct rte_mbuf) -                                        \
      (uint32_t)RTE_ALIGN_CEIL(sizeof(struct rte_mempool_objhdr), RTE_MEMPOOL_ALIGN))
-#define XDP_PACKET_MAX 3456u /* What is left with cache lines of 128 bytes. */
-#define XDP_HEADROOM   256u  /* The kernel reserves it before each packet. */
-
-uint32_t pool_mtu_max(const struct nic_spec *spec)
-{
-    ASSERT(RTE_PKTMBUF_HEADROOM + XDP_HEADROOM + XDP_PACKET_MAX <= XDP_ROOM);
-    uint32_t header_bytes = ETHERNET_BYTES + (spec->vlan != 0 ? VLAN_TAG_BYTES : 0);
-    return spec->kind == NIC_AF_XDP ? XDP_PACKET_MAX - header_bytes : PORT_MTU_MAX;
-}
+#define XDP_HEADROOM 256u /* The kernel reserves it before each packet. */
 
 uint32_t pool_packet_frame_bytes(uint32_t mtu)
 {
@@ -54,6 +46,7 @@ struct pool_plan pool_plan(enum nic_kind kind, uint32_t mtu, uint32_t count)
         plan.count = PACKET_BUFFERS;
         plan.data_room = RTE_PKTMBUF_HEADROOM + pool_packet_frame_bytes(mtu);
     } else if (kind == NIC_AF_XDP) {
+        ASSERT(RTE_PKTMBUF_HEADROOM + XDP_HEADROOM + PORT_XDP_PACKET_MAX <= XDP_ROOM);
         plan.count = PORT_XDP_BUFFERS;
         plan.data_room = XDP_ROOM;
     } else if (nic_kind_is_link(kind)) {

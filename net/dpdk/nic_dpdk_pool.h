@@ -14,9 +14,6 @@ struct pool_plan {
     uint32_t data_room; /* Of each buffer, with the headroom. */
 };
 
-/* The largest MTU that the buffers of such a port allow. */
-uint32_t pool_mtu_max(const struct nic_spec *spec);
-
 /* The frame size of a packet socket. It is a power of two, so that frames fill the socket's
  * blocks. */
 uint32_t pool_packet_frame_bytes(uint32_t mtu);

@@ -11,8 +11,7 @@
 #include <errno.h>
 #include <time.h>
 
-#define NS_A_SECOND  1000000000ull
-#define VLAN_ID_MASK 0xfffu /* The other bits of a tag are its priority. */
+#define NS_A_SECOND 1000000000ull
 
 static struct nic_queue *to_queue(struct nic *nic)
 {
@@ -29,12 +28,21 @@ uint64_t nic_port_coarse_now_ns(void)
 
 /* ---- The link ---- */
 
+static void arp_copies_read(struct nic_queue *queue)
+{
+    queue->awaits_arp = false;
+    if (queue->shared_address.is_open) {
+        shared_address_learn(&queue->shared_address, &queue->endpoint, queue->now_ns);
+    }
+}
+
 /* Read what the watch has found. A link that comes back may be on another segment, so announce the
  * address there. */
 static void findings_read(struct nic_queue *queue)
 {
     queue->check_count = atomic_load(&queue->watch.check_count);
     queue->nic.counters.rx_no_buffer = atomic_load(&queue->watch.rx_no_buffer);
+    arp_copies_read(queue);
     bool is_down = !atomic_load(&queue->watch.is_link_up);
     if (UNLIKELY(is_down != queue->nic.link_is_down)) {
         queue->nic.link_is_down = is_down;
@@ -87,7 +95,10 @@ static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers,
     queue_watch_count(&queue->watch.offered, count);
     atomic_store_explicit(&queue->watch.is_sending, true, memory_order_relaxed);
     driver_enter(queue->mutex);
-    uint32_t sent = rte_eth_tx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)count);
+    uint32_t sent =
+        UNLIKELY(queue->is_detached)
+            ? 0
+            : rte_eth_tx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)count);
     vectors_clean();
     if (queue->ring.map != NULL && UNLIKELY(errno == ENOBUFS)) { /* The driver hides this error. */
         queue->nic.counters.tx_dropped += packet_ring_flush(&queue->ring);
@@ -333,11 +344,15 @@ static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_se
     ASSERT(payload_bytes <= queue->nic.frame_bytes_max);
     struct headers_end to = {.address = send->to};
     uint32_t wanted_ipv4 = 0;
+    if (UNLIKELY(queue->awaits_arp)) {
+        arp_copies_read(queue);
+    }
     bool known = endpoint_route(&queue->endpoint, send->to, queue->now_ns, &to.mac, &wanted_ipv4);
     if (UNLIKELY(wanted_ipv4 != 0)) {
         nic_queue_send_arp(queue, queue->nic.self.ipv4, wanted_ipv4);
     }
     if (UNLIKELY(!known)) {
+        queue->awaits_arp = true;
         return NULL;
     }
     return copy_build(queue, send, &to);
@@ -425,4 +440,10 @@ enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic)
 {
     ASSERT(nic->ops == &nic_port_ops);
     return atomic_load(&((const struct nic_queue *)(const void *)nic)->port->watch.failure);
+}
+
+bool nic_dpdk_port_has_link(const struct nic *nic)
+{
+    ASSERT(nic->ops == &nic_port_ops);
+    return atomic_load(&((const struct nic_queue *)(const void *)nic)->watch.is_link_up);
 }

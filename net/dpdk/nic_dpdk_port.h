@@ -3,8 +3,8 @@
  *
  * The port has one or more queues. Each is a `struct nic` with a UDP port, a receive queue and a
  * transmit queue of its own. It needs no offload, and copies each frame into a buffer of its own.
- * The port itself replies to ARP and ping for the node's address (net/ethernet/endpoint.h), so the
- * kernel must not have that address.
+ * The port itself replies to ARP and ping for the node's address (net/ethernet/endpoint.h), unless
+ * it shares that address with the kernel (net/kernel/shared_address.h).
  *
  * This header needs none of DPDK's. All ports of a process share one EAL; see nic_dpdk.h.
  */
@@ -26,6 +26,16 @@ struct nic_queue_config {
     int cpu; /* That will poll it; -1: unknown. */
 };
 
+/* Decides whether an open goes on waiting for the process at the other end of a link. It is asked
+ * every PORT_CHECK_NS or more often, on any thread. Without a function the limit is
+ * PORT_LINK_WAIT_NS. */
+struct nic_patience {
+    bool (*lasts)(void *context, uint64_t waited_ns);
+    void *context;
+};
+
+struct link_end;
+
 struct nic_port_config {
     const struct nic_spec *spec; /* Any kind except NIC_RING and NIC_UDP. */
     struct nic_address self;
@@ -42,9 +52,10 @@ struct nic_port_config {
     char *const *eal_argv;
     const struct nic_address *peers; /* The open requests their MAC addresses. */
     uint32_t peer_count;
-    bool connects;         /* A link: the other end listens. */
-    const char *link_path; /* Of its socket, from link_socket_path(). NULL: that of the spec. */
-    bool is_for_clients;   /* It has the ephemeral UDP ports, and may run in any application. */
+    bool connects;               /* memif and vhost: the other end listens. */
+    const struct link_end *link; /* From link_socket_describe(). NULL: the open calls that. */
+    struct nic_patience patience;
+    bool is_for_clients; /* It has the ephemeral UDP ports, and may run in any application. */
 };
 
 /* What the driver has accepted, to bring the packets of a UDP port to its queue. */
@@ -59,17 +70,21 @@ struct nic_port_facts {
     int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the card has none. */
     uint32_t queue;        /* Its number in the device or the interface. */
     bool is_zero_copy;     /* AF_XDP: the card reads and writes the buffers itself. */
-    bool needs_steering;   /* The interface has other queues than the port's. */
+    bool is_generic_xdp;
+    bool shares_address; /* With the kernel. */
+    bool needs_steering; /* The interface has other queues than the port's. */
     enum nic_steering steering;
 };
 
 /* Why a port works only when it is opened again. */
 enum nic_port_failure {
     NIC_PORT_WORKS,
-    NIC_PORT_MUTE,    /* See tx_progress.h. */
-    NIC_PORT_BLOCKED, /* The same, and the driver does not return, so nothing can be closed. */
-    NIC_PORT_RESET,   /* The card has asked for a reset. */
-    NIC_PORT_REMOVED, /* The card is gone, or the end of a link to which the port connected. */
+    NIC_PORT_MUTE,        /* See tx_progress.h. */
+    NIC_PORT_BLOCKED,     /* The same, and the driver does not return, so nothing can be closed. */
+    NIC_PORT_RESET,       /* The card has asked for a reset. */
+    NIC_PORT_REMOVED,     /* The card or interface is gone, or the other end of a client's link. */
+    NIC_PORT_READDRESSED, /* The interface has another MAC address, or has got or lost the port's
+                             IPv4 address. */
 };
 
 /* Open the port, check with ARP probes that no other host has the address, and announce it. This
@@ -85,6 +100,12 @@ nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, stru
  * against RLIMIT_MEMLOCK. */
 uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind);
 
+/* Whether a port with so many queues would get huge pages. Returns 0, or -ENOMEM with `fault` set.
+ */
+MUST_USE int nic_dpdk_port_huge_pages_check(const struct nic_spec *spec,
+                                            uint32_t queue_count,
+                                            struct fault *fault);
+
 /* The properties of a port that nic_dpdk_port_open() opened. */
 struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic);
 
@@ -97,7 +118,8 @@ void nic_dpdk_port_set_source(struct nic *nic, uint16_t udp_port);
  * without its long pauses, which would delay the packets of other queues. From any thread. */
 void nic_dpdk_port_set_unpolled(struct nic *nic, bool is_unpolled);
 
-/* Any thread may ask this. The queues of a port fail together. */
+/* Any thread may ask these. The queues of a port fail together. */
 enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic);
+bool nic_dpdk_port_has_link(const struct nic *nic);
 
 #endif

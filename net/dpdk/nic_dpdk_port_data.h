@@ -5,17 +5,35 @@
 
 #include "engine/base/vectors.h"
 #include "net/dpdk/inbox.h"
+#include "net/dpdk/nic_dpdk_link.h"
+#include "net/dpdk/nic_dpdk_pool.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/dpdk/nic_dpdk_steering.h"
 #include "net/dpdk/nic_dpdk_watch.h"
 #include "net/ethernet/endpoint.h"
 #include "net/kernel/interface.h"
 #include "net/kernel/packet_ring.h"
+#include "net/kernel/shared_address.h"
 #include "net/kernel/xdp.h"
 
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 #include <rte_mempool.h>
+
+/* What the open has decided. */
+struct port_plan {
+    const struct nic_port_config *config;
+    const struct nic_spec *spec;
+    const struct nic_queue_config *queues;
+    uint32_t queue_count;
+    uint32_t mtu;
+    uint32_t mtu_min;      /* That the frames need. */
+    struct pool_plan pool; /* Of each queue. */
+    int numa_node;         /* Of the card, or CARD_NO_NODE. */
+    uint32_t first_number; /* Counts the queues of this process, for unique names. */
+    struct link_end link;
+    bool shares_address; /* With the kernel. */
+};
 
 /* A receive queue and a transmit queue, with all that their thread needs. */
 struct nic_queue {
@@ -33,7 +51,11 @@ struct nic_queue {
     bool has_address;     /* No other host has claimed it. */
     bool open;
     bool is_for_clients;
-    pthread_mutex_t *mutex;  /* That of its device. */
+    bool awaits_arp;        /* The latest frame had an unknown neighbour. */
+    bool is_detached;       /* Its device is being replaced. `mutex` protects this. */
+    pthread_mutex_t *mutex; /* To hold during a burst. NULL: there is no need. */
+    pthread_mutex_t own_mutex;
+    struct shared_address shared_address;
     int socket_fd;           /* Of the driver; -1: none. */
     struct packet_ring ring; /* Open for af_packet on a veth. */
     struct queue_watch watch;
@@ -54,9 +76,8 @@ struct nic_device {
     uint16_t id;
     bool exists;
     bool started;
-    bool is_memif;
     struct steering steering;
-    pthread_mutex_t *mutex; /* To hold during a call of the driver. NULL: there is no need. */
+    pthread_mutex_t *guard; /* Of memif_guard_add(). NULL: the device has none. */
 };
 
 /* What the queues share. If the open fails, only a part of it is set. */
@@ -70,12 +91,13 @@ struct nic_port {
     uint32_t device_count;
     struct nic_device devices[PORT_QUEUES_MAX];
     struct interface interface; /* Before the open. An empty name: there is none. */
-    struct xdp_claim xdp;
-    int link_fd;      /* Of link_socket_find_connection(). */
+    struct xdp_link xdp;
+    struct link_connection connection;
     int link_lock_fd; /* Of link_socket_claim(); -1: none. */
-    /* The other end of a link does not know how many queues this one has. So the device has one
-     * pair, which all queues of the port use. */
-    pthread_mutex_t link_mutex;
+    /* For devices_reconnect(). The plan points to the other two, whose own pointers are stale. */
+    struct port_plan plan;
+    struct nic_port_config config;
+    struct nic_spec spec;
     struct port_watch watch;
     pthread_t stand_in;
     _Atomic bool has_stand_in; /* Clearing it ends that thread. */
@@ -103,7 +125,9 @@ driver_rx_burst(const struct nic_queue *queue, struct rte_mbuf **buffers, uint32
 {
     driver_enter(queue->mutex);
     uint32_t count =
-        rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)buffers_max);
+        UNLIKELY(queue->is_detached)
+            ? 0
+            : rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)buffers_max);
     vectors_clean();
     driver_leave(queue->mutex);
     return count;

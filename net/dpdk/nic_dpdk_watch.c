@@ -2,7 +2,8 @@
 #define _GNU_SOURCE /* DPDK's headers need it; sem_clockwait() */
 #include "net/dpdk/nic_dpdk_watch.h"
 
-#include "net/kernel/interface.h"
+#include "engine/base/clock.h"
+#include "net/kernel/link_socket.h"
 
 #include <errno.h>
 #include <rte_ethdev.h>
@@ -13,8 +14,8 @@
 #include <string.h>
 #include <time.h>
 
-#define NS_A_SECOND    1000000000L
-#define DEFAULT_TIMERS 0u /* The list to which rte_timer_reset() adds. */
+#define ADDRESS_CHECKS 10u /* Only one of so many checks reads the kernel's addresses. */
+#define DEFAULT_TIMERS 0u  /* The list to which rte_timer_reset() adds. */
 
 /* After each of these the port works only when it is opened again. */
 static const enum rte_eth_event_type fatal_events[] = {
@@ -39,14 +40,48 @@ static bool is_ena(const struct watch_target *target)
     return strcmp(target->driver, "net_ena") == 0;
 }
 
+/* The first cause counts. */
+static void fail(struct port_watch *watch, enum nic_port_failure failure)
+{
+    enum nic_port_failure none = NIC_PORT_WORKS;
+    (void)atomic_compare_exchange_strong(&watch->failure, &none, failure);
+}
+
+/* If the kernel got the address only now, the XDP program would take its packets. If it has lost a
+ * shared address, ARP for that would get no reply. */
+static bool is_readdressed(const struct watch_target *target, const struct interface *now)
+{
+    char holder[INTERFACE_NAME_BYTES];
+    char text[INTERFACE_ADDRESS_BYTES];
+    if (target->kind != NIC_AF_XDP ||
+        atomic_load(&target->queues[0]->check_count) % ADDRESS_CHECKS != 0) {
+        return !mac_equal(&now->mac, &target->interface->mac);
+    }
+    int found = interface_kernel_address(target->ipv4, NULL, holder, text);
+    return found >= 0 && (found > 0) != target->shares_address;
+}
+
+/* Returns whether the interface has a link. */
+static bool interface_watch(struct port_watch *watch)
+{
+    struct interface now = *watch->target.interface;
+    int result = interface_refresh(&now);
+    if (result == -ENODEV) {
+        fail(watch, NIC_PORT_REMOVED);
+    } else if (result == 0 && is_readdressed(&watch->target, &now)) {
+        fail(watch, NIC_PORT_READDRESSED);
+    }
+    return result == 0 && interface_is_running(&now);
+}
+
 /* ena knows its link only from interrupts, which the port does not request. */
 static bool link_is_up(const struct watch_target *target)
 {
     if (is_ena(target)) {
         return true;
     }
-    if (target->interface[0] != '\0') {
-        return interface_is_running(target->interface);
+    if (target->connection_fd != NULL) {
+        return link_socket_is_connected(*target->connection_fd);
     }
     struct rte_eth_link link;
     return rte_eth_link_get_nowait(target->queues[0]->device_id, &link) == 0 &&
@@ -84,13 +119,6 @@ static bool has_errors(const struct queue_watch *queue)
     return total != 0;
 }
 
-/* The first cause counts. */
-static void fail(struct port_watch *watch, enum nic_port_failure failure)
-{
-    enum nic_port_failure none = NIC_PORT_WORKS;
-    (void)atomic_compare_exchange_strong(&watch->failure, &none, failure);
-}
-
 /* What a check has read of a device. */
 struct device_sample {
     bool is_link_up;
@@ -107,12 +135,13 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
         .is_link_up = device->is_link_up,
     };
     bool is_link = nic_kind_is_link(watch->target.kind);
-    if (queue->socket_fd >= 0) {
-        interface_socket_clear_error(queue->socket_fd);
+    bool has_device = watch->target.connection_fd == NULL || device->is_link_up;
+    if (queue->socket_fd >= 0 && driver_socket_is_unbound(queue->socket_fd)) {
+        fail(watch, NIC_PORT_REMOVED);
     }
     if (watch->target.kind == NIC_AF_PACKET && queue->socket_fd >= 0) {
-        atomic_fetch_add(&queue->rx_no_buffer, interface_packets_dropped(queue->socket_fd));
-    } else if (is_link ? queue == watch->target.queues[0] : queue->queue_id == 0) {
+        atomic_fetch_add(&queue->rx_no_buffer, driver_socket_drops(queue->socket_fd));
+    } else if (has_device && (is_link ? queue == watch->target.queues[0] : queue->queue_id == 0)) {
         device->has_stats = rte_eth_stats_get(queue->device_id, &device->stats) == 0;
         if (device->has_stats) {
             atomic_store(&queue->rx_no_buffer, device->stats.imissed + device->stats.rx_nombuf);
@@ -136,8 +165,11 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
 
 static void check(struct port_watch *watch)
 {
-    struct device_sample device = {.is_link_up = link_is_up(&watch->target)};
-    if (watch->target.connects && !device.is_link_up) {
+    const struct watch_target *target = &watch->target;
+    struct device_sample device = {
+        .is_link_up = target->interface != NULL ? interface_watch(watch) : link_is_up(target),
+    };
+    if (target->connection_fd != NULL && target->reconnect == NULL && !device.is_link_up) {
         fail(watch, NIC_PORT_REMOVED);
     }
     for (uint32_t i = 0; i < watch->target.queue_count; i++) {
@@ -150,16 +182,25 @@ static void timer_run(struct rte_timer *timer)
     timer->f(timer, timer->arg);
 }
 
-/* Returns false if the thread must end. */
-static bool wait_for_check(struct port_watch *watch)
+static bool goes_on(void *context, uint64_t waited_ns)
 {
-    struct timespec until;
-    int result = clock_gettime(CLOCK_MONOTONIC, &until);
-    ASSERT(result == 0);
-    until.tv_nsec += PORT_CHECK_NS;
-    until.tv_sec += until.tv_nsec / NS_A_SECOND;
-    until.tv_nsec %= NS_A_SECOND;
-    return sem_clockwait(&watch->stop, CLOCK_MONOTONIC, &until) != 0;
+    struct port_watch *watch = context;
+    (void)waited_ns;
+    return !port_thread_is_posted(&watch->stop);
+}
+
+/* The port waits for an absent peer without a limit. After other failures a new start names the
+ * cause, such as a socket that this user may no longer use. */
+static void reconnect(struct port_watch *watch)
+{
+    struct fault fault = {0};
+    int result =
+        watch->target.reconnect(watch->target.port, (struct nic_patience){goes_on, watch}, &fault);
+    watch->refusal_count =
+        result != 0 && fault.code != FAULT_UNAVAILABLE ? watch->refusal_count + 1 : 0;
+    if (watch->refusal_count >= PORT_MUTE_CHECKS) {
+        fail(watch, NIC_PORT_REMOVED);
+    }
 }
 
 /* The watchdog of ena is a timer of DPDK, which only a registered thread can run. After its first
@@ -170,7 +211,10 @@ static void *watch_run(void *context)
     bool runs_timers = watch->target.kind == NIC_PCI && watch->timer_lcore != LCORE_ID_ANY &&
                        rte_thread_register() == 0;
     unsigned lists[] = {watch->timer_lcore, rte_lcore_id()};
-    while (wait_for_check(watch)) {
+    while (!port_thread_wait(&watch->stop, PORT_CHECK_NS)) {
+        if (watch->target.reconnect != NULL && !atomic_load(&watch->target.queues[0]->is_link_up)) {
+            reconnect(watch);
+        }
         if (runs_timers) {
             /* It fails if no driver uses timers. */
             (void)rte_timer_alt_manage(DEFAULT_TIMERS, lists, 2, timer_run);
@@ -189,9 +233,15 @@ static uint16_t events_device(const struct port_watch *watch)
     return watch->target.queues[0]->device_id;
 }
 
+/* A device that may be replaced gets no callbacks. */
+static bool has_events(const struct port_watch *watch)
+{
+    return watch->target.reconnect == NULL;
+}
+
 static void events_unregister(struct port_watch *watch)
 {
-    for (uint32_t i = 0; i < FATAL_EVENTS; i++) {
+    for (uint32_t i = 0; i < FATAL_EVENTS && has_events(watch); i++) {
         while (rte_eth_dev_callback_unregister(events_device(watch), fatal_events[i], on_event,
                                                watch) == -EAGAIN) {
             (void)sched_yield(); /* The callback is running. */
@@ -210,6 +260,24 @@ int port_thread_start(pthread_t *thread, void *(*run)(void *), void *context)
     return result;
 }
 
+bool port_thread_wait(sem_t *semaphore, uint64_t timeout_ns)
+{
+    uint64_t end_ns = clock_now_ns() + timeout_ns;
+    struct timespec end = {(time_t)(end_ns / CLOCK_NS_PER_S), (long)(end_ns % CLOCK_NS_PER_S)};
+    while (sem_clockwait(semaphore, CLOCK_MONOTONIC, &end) != 0) {
+        if (errno != EINTR) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool port_thread_is_posted(sem_t *semaphore)
+{
+    int count = 0;
+    return sem_getvalue(semaphore, &count) == 0 && count > 0;
+}
+
 int port_watch_start(struct port_watch *watch, const struct watch_target *target)
 {
     watch->target = *target;
@@ -219,7 +287,7 @@ int port_watch_start(struct port_watch *watch, const struct watch_target *target
     }
     int result = sem_init(&watch->stop, 0, 0);
     ASSERT(result == 0);
-    for (uint32_t i = 0; i < FATAL_EVENTS && result == 0; i++) {
+    for (uint32_t i = 0; i < FATAL_EVENTS && has_events(watch) && result == 0; i++) {
         result =
             rte_eth_dev_callback_register(events_device(watch), fatal_events[i], on_event, watch);
     }

@@ -9,6 +9,7 @@
 
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/dpdk/tx_progress.h"
+#include "net/kernel/interface.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -39,12 +40,19 @@ struct queue_watch {
     uint64_t error_ids[QUEUE_ERRORS_MAX]; /* Among the device's extended statistics. */
 };
 
+struct nic_port;
+
 /* What the thread watches. The pointers are borrowed. */
 struct watch_target {
     enum nic_kind kind;
     const char *driver;
-    const char *interface; /* "": the kernel has none for the port. */
-    bool connects;         /* To the other end of a link. The drivers do that only once. */
+    const struct interface *interface; /* As the open found it. NULL: the kernel has none. */
+    uint32_t ipv4;
+    bool shares_address;
+    const int *connection_fd; /* Of a link: see nic_dpdk_link.h. NULL: the driver knows its link. */
+    /* The thread calls this while the connection is lost. NULL: the port fails instead. */
+    int (*reconnect)(struct nic_port *port, struct nic_patience patience, struct fault *fault);
+    struct nic_port *port;
     uint32_t queue_count;
     struct queue_watch *queues[PORT_QUEUES_MAX]; /* Those of one device are adjacent. */
 };
@@ -53,6 +61,8 @@ struct port_watch {
     _Atomic enum nic_port_failure failure; /* A driver's thread may write it, too. */
     struct watch_target target;
     unsigned timer_lcore; /* Where the driver has armed its timers. */
+    uint32_t
+        refusal_count; /* Reconnections in a row that have failed although the peer was there. */
     sem_t stop;
     pthread_t thread;
     bool is_running;
@@ -68,6 +78,12 @@ void port_watch_stop(struct port_watch *watch);
 /* Start a thread of a port. It gets no signals: those of the process are for its main thread.
  * Returns 0 or -errno. */
 MUST_USE int port_thread_start(pthread_t *thread, void *(*run)(void *), void *context);
+
+/* Wait for a semaphore. Returns false if the time has passed. */
+bool port_thread_wait(sem_t *semaphore, uint64_t timeout_ns);
+
+/* Whether a semaphore is posted. It stays so. */
+bool port_thread_is_posted(sem_t *semaphore);
 
 /* For the poll loop, which is the only writer. */
 static inline void queue_watch_count(_Atomic uint64_t *counter, uint32_t packets)

@@ -4,17 +4,15 @@
 #include "net/bytes.h"
 
 /* Offsets within the packet. */
-#define OFFSET_HARDWARE    14u
-#define OFFSET_PROTOCOL    16u
-#define OFFSET_LENGTHS     18u
-#define OFFSET_OPERATION   20u
-#define OFFSET_SENDER_MAC  22u
-#define OFFSET_SENDER_IPV4 28u
-#define OFFSET_TARGET_MAC  32u
-#define OFFSET_TARGET_IPV4 38u
-#define ARP_END            42u
-#define HARDWARE_ETHERNET  1u
-#define LENGTHS            0x0604u /* Bytes of a MAC address, bytes of an IPv4 address. */
+#define OFFSET_HARDWARE   14u
+#define OFFSET_PROTOCOL   16u
+#define OFFSET_LENGTHS    18u
+#define OFFSET_OPERATION  20u
+#define OFFSET_SENDER_MAC 22u
+#define OFFSET_TARGET_MAC 32u
+#define ARP_END           42u
+#define HARDWARE_ETHERNET 1u
+#define LENGTHS           0x0604u /* Bytes of a MAC address, bytes of an IPv4 address. */
 
 _Static_assert(ARP_END <= ETHERNET_PACKET_MIN, "the shortest packet can hold it");
 
@@ -39,8 +37,8 @@ bool arp_read(const uint8_t *packet, uint32_t packet_bytes, struct arp_packet *f
     *found = (struct arp_packet){
         .is_request = operation == ARP_REQUEST,
         .sender_mac = sender,
-        .sender_ipv4 = bytes_load32(packet + OFFSET_SENDER_IPV4),
-        .target_ipv4 = bytes_load32(packet + OFFSET_TARGET_IPV4),
+        .sender_ipv4 = bytes_load32(packet + OFFSET_ARP_SENDER_IPV4),
+        .target_ipv4 = bytes_load32(packet + OFFSET_ARP_TARGET_IPV4),
     };
     return true;
 }
@@ -60,7 +58,7 @@ static void arp_build(uint8_t *out,
     bytes_store16(out + OFFSET_LENGTHS, LENGTHS);
     bytes_store16(out + OFFSET_OPERATION, operation);
     memcpy(out + OFFSET_SENDER_MAC, sender_mac->bytes, MAC_BYTES);
-    bytes_store32(out + OFFSET_SENDER_IPV4, sender_ipv4);
+    bytes_store32(out + OFFSET_ARP_SENDER_IPV4, sender_ipv4);
 }
 
 void arp_build_request(uint8_t *out,
@@ -71,7 +69,7 @@ void arp_build_request(uint8_t *out,
     ASSERT(mac_is_unicast(sender_mac));
     ASSERT(target_ipv4 != 0);
     arp_build(out, ARP_REQUEST, &mac_broadcast, sender_mac, sender_ipv4);
-    bytes_store32(out + OFFSET_TARGET_IPV4, target_ipv4);
+    bytes_store32(out + OFFSET_ARP_TARGET_IPV4, target_ipv4);
 }
 
 void arp_build_reply(uint8_t *out,
@@ -83,5 +81,5 @@ void arp_build_reply(uint8_t *out,
     ASSERT(request->target_ipv4 == self_ipv4);
     arp_build(out, ARP_REPLY, &request->sender_mac, self_mac, self_ipv4);
     memcpy(out + OFFSET_TARGET_MAC, request->sender_mac.bytes, MAC_BYTES);
-    bytes_store32(out + OFFSET_TARGET_IPV4, request->sender_ipv4);
+    bytes_store32(out + OFFSET_ARP_TARGET_IPV4, request->sender_ipv4);
 }

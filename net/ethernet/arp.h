@@ -10,6 +10,9 @@
 #define ARP_REQUEST 1u
 #define ARP_REPLY   2u
 
+#define OFFSET_ARP_SENDER_IPV4 28u
+#define OFFSET_ARP_TARGET_IPV4 38u
+
 struct arp_packet {
     bool is_request;
     struct mac sender_mac;

@@ -38,6 +38,8 @@
 
 #define ETHERTYPE_IPV4       0x0800u
 #define ETHERTYPE_ARP        0x0806u
+#define ETHERTYPE_VLAN       0x8100u
+#define VLAN_ID_MASK         0xfffu  /* The other bits of a tag are its priority. */
 #define IPV4_VERSION_AND_IHL 0x45u   /* Version 4, and a header of five words: no options. */
 #define IPV4_FRAGMENT_MASK   0x3fffu /* The more-fragments flag and the fragment offset. */
 #define IPV4_FLAG_DF         0x4000u

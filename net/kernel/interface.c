@@ -8,20 +8,13 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <linux/ethtool.h>
-#include <linux/if_packet.h>
-#include <linux/if_xdp.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
-
-/* ---- State ---- */
 
 int interface_ioctl(const char *name, unsigned long request, struct ifreq *entry)
 {
@@ -41,10 +34,25 @@ bool interface_ethtool(const char *name, void *command)
     return interface_ioctl(name, SIOCETHTOOL, &entry) == 0;
 }
 
+bool interface_is_stacked(const struct interface *interface)
+{
+    static const char *const kinds[] = {"bond", "team", "bridge", "vlan", "macvlan", "ipvlan"};
+    for (uint32_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (strcmp(interface->link.kind, kinds[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* /sys may belong to another network namespace, so the interface there must have the same index. */
 static void queues_count(struct interface *interface)
 {
-    if (file_read_number(0, "/sys/class/net/%s/ifindex", interface->name) == interface->index) {
+    if (interface_is_stacked(interface)) { /* It uses all queues that it can have. */
+        interface->rx_queues = interface->link.rx_queues;
+        interface->tx_queues = interface->link.tx_queues;
+    } else if (file_read_number(0, "/sys/class/net/%s/ifindex", interface->name) ==
+               interface->index) {
         interface->rx_queues = folder_count("rx-", "/sys/class/net/%s/queues", interface->name);
         interface->tx_queues = folder_count("tx-", "/sys/class/net/%s/queues", interface->name);
     }
@@ -57,8 +65,14 @@ static void driver_read(struct interface *interface)
         (void)snprintf(interface->driver, sizeof(interface->driver), "%.31s", driver.driver);
         (void)snprintf(interface->bus, sizeof(interface->bus), "%.31s", driver.bus_info);
     }
+    struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
+    /* A veth has that flag, but only its other end can remove a tag. */
+    interface->strips_tags = interface_ethtool(interface->name, &flags) &&
+                             (flags.data & ETH_FLAG_RXVLAN) != 0 &&
+                             strcmp(interface->driver, "veth") != 0;
     struct ethtool_channels channels = {.cmd = ETHTOOL_GCHANNELS};
-    if (interface_ethtool(interface->name, &channels)) {
+    interface->has_channels = interface_ethtool(interface->name, &channels);
+    if (interface->has_channels) {
         interface->rx_queues = channels.rx_count + channels.combined_count;
         interface->tx_queues = channels.tx_count + channels.combined_count;
         interface->has_combined_queues = channels.combined_count > 0;
@@ -69,11 +83,10 @@ static void driver_read(struct interface *interface)
     interface->tx_queues += interface->tx_queues == 0;
 }
 
-int interface_read(const char *name, struct interface *interface)
+static int state_read(struct interface *interface)
 {
+    const char *name = interface->name;
     struct ifreq entry = {0};
-    *interface = (struct interface){0};
-    (void)snprintf(interface->name, sizeof(interface->name), "%.15s", name);
     int result = interface_ioctl(name, SIOCGIFFLAGS, &entry);
     if (result != 0) {
         return result;
@@ -89,19 +102,38 @@ int interface_read(const char *name, struct interface *interface)
         return result;
     }
     memcpy(interface->mac.bytes, entry.ifr_hwaddr.sa_data, MAC_BYTES);
+    return entry.ifr_hwaddr.sa_family == ARPHRD_ETHER ? 0 : -ENOTSUP;
+}
+
+int interface_read(const char *name, struct interface *interface)
+{
+    *interface = (struct interface){0};
+    (void)snprintf(interface->name, sizeof(interface->name), "%.15s", name);
+    int result = state_read(interface);
+    if (result != 0 && result != -ENOTSUP) {
+        return result;
+    }
     interface->index = if_nametoindex(name);
     if (interface->index == 0) {
         return -ENODEV;
     }
+    netlink_link_read(interface->index, &interface->link);
     driver_read(interface);
-    return entry.ifr_hwaddr.sa_family == ARPHRD_ETHER ? 0 : -ENOTSUP;
+    return result;
 }
 
-bool interface_is_running(const char *name)
+int interface_refresh(struct interface *interface)
 {
-    struct ifreq entry = {0};
-    int wanted = IFF_UP | IFF_RUNNING;
-    return interface_ioctl(name, SIOCGIFFLAGS, &entry) == 0 && (entry.ifr_flags & wanted) == wanted;
+    if (if_indextoname(interface->index, interface->name) == NULL) {
+        return errno == ENXIO ? -ENODEV : -errno;
+    }
+    return state_read(interface);
+}
+
+bool interface_is_running(const struct interface *interface)
+{
+    uint32_t wanted = IFF_UP | IFF_RUNNING;
+    return (interface->flags & wanted) == wanted;
 }
 
 void interface_restore(const struct interface *before)
@@ -115,10 +147,6 @@ void interface_restore(const struct interface *before)
     if (((now.flags ^ before->flags) & ours) != 0) {
         entry.ifr_flags = (short)((now.flags & ~ours) | (before->flags & ours));
         (void)interface_ioctl(before->name, SIOCSIFFLAGS, &entry);
-    }
-    if (now.mtu != before->mtu) {
-        entry.ifr_mtu = (int)before->mtu;
-        (void)interface_ioctl(before->name, SIOCSIFMTU, &entry);
     }
 }
 
@@ -171,91 +199,15 @@ int interface_kernel_address(uint32_t ipv4,
             continue;
         }
         memcpy(&address, entry->ifa_addr, sizeof(address));
+        /* An address may have a label, such as eth0:1. */
+        (void)snprintf(holder, INTERFACE_NAME_BYTES, "%.*s", (int)strcspn(entry->ifa_name, ":"),
+                       entry->ifa_name);
         found = (ipv4 == 0 || ntohl(address.sin_addr.s_addr) == ipv4) &&
-                (name == NULL || strcmp(name, entry->ifa_name) == 0);
+                (name == NULL || strcmp(name, holder) == 0);
         if (found) {
-            (void)snprintf(holder, INTERFACE_NAME_BYTES, "%.15s", entry->ifa_name);
             (void)inet_ntop(AF_INET, &address.sin_addr, text, INTERFACE_ADDRESS_BYTES);
         }
     }
     freeifaddrs(list);
     return found ? 1 : 0;
-}
-
-/* ---- Sockets of drivers ---- */
-
-static bool is_socket_in(int fd, int domain)
-{
-    int found = 0;
-    socklen_t bytes = sizeof(found);
-    return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &found, &bytes) == 0 && found == domain;
-}
-
-void interface_sockets_list(struct interface_sockets *sockets, int domain)
-{
-    memset(sockets, 0, sizeof(*sockets));
-    for (uint32_t fd = 0; fd < INTERFACE_FDS_MAX; fd++) {
-        if (is_socket_in((int)fd, domain)) {
-            sockets->bits[fd / 64] |= 1ull << fd % 64;
-        }
-    }
-}
-
-int interface_sockets_find_new(struct interface_sockets *known, int domain)
-{
-    for (uint32_t fd = 0; fd < INTERFACE_FDS_MAX; fd++) {
-        if ((known->bits[fd / 64] >> fd % 64 & 1u) == 0 && is_socket_in((int)fd, domain)) {
-            known->bits[fd / 64] |= 1ull << fd % 64;
-            return (int)fd;
-        }
-    }
-    return -1;
-}
-
-uint64_t interface_socket_inode(int fd)
-{
-    struct stat status;
-    return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
-}
-
-void interface_socket_discard(int fd, uint64_t inode)
-{
-    if (inode == 0 || interface_socket_inode(fd) != inode) {
-        return;
-    }
-    char name[INTERFACE_TEXT_BYTES];
-    (void)snprintf(name, sizeof name, " socket:[%llu]", (unsigned long long)inode);
-    struct file_lines lines;
-    file_lines_open(&lines, "/proc/self/maps");
-    while (file_lines_next(&lines)) {
-        if (strstr(lines.line, name) != NULL) { /* The line begins with BEGIN-END. */
-            char *dash = NULL;
-            uintptr_t begin = strtoull(lines.line, &dash, 16);
-            (void)munmap((void *)begin, strtoull(dash + 1, NULL, 16) - begin);
-        }
-    }
-    file_lines_close(&lines);
-    (void)close(fd);
-}
-
-uint32_t interface_packets_dropped(int fd)
-{
-    struct tpacket_stats stats = {0};
-    socklen_t bytes = sizeof(stats);
-    return getsockopt(fd, SOL_PACKET, PACKET_STATISTICS, &stats, &bytes) == 0 ? stats.tp_drops : 0;
-}
-
-bool interface_socket_is_zero_copy(int fd)
-{
-    struct xdp_options options = {0};
-    socklen_t bytes = sizeof(options);
-    return getsockopt(fd, SOL_XDP, XDP_OPTIONS, &options, &bytes) == 0 &&
-           (options.flags & XDP_OPTIONS_ZEROCOPY) != 0;
-}
-
-void interface_socket_clear_error(int fd)
-{
-    int error = 0;
-    socklen_t bytes = sizeof(error);
-    (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &bytes);
 }

@@ -8,9 +8,9 @@
 
 #include "engine/base/fault.h"
 #include "net/ethernet/headers.h"
+#include "net/kernel/netlink.h"
 #include "net/spec.h"
 
-#define INTERFACE_FDS_MAX       1024u
 #define INTERFACE_ADDRESS_BYTES 16u
 #define INTERFACE_TEXT_BYTES    32u
 
@@ -27,11 +27,17 @@ struct interface {
     uint32_t rx_queues;                /* In use. */
     uint32_t tx_queues;
     bool has_combined_queues; /* ethtool counts pairs of queues. */
+    bool has_channels;        /* ethtool can show and change its queues. */
+    bool strips_tags;         /* The card removes VLAN tags before XDP sees them. */
+    struct netlink_link link;
 };
 
 /* Read the state of an interface. Returns 0, -ENOTSUP if it is not an Ethernet interface, or
  * another -errno. */
 MUST_USE int interface_read(const char *name, struct interface *interface);
+
+/* Whether the interface gets its packets from other interfaces, as a bridge or a VLAN does. */
+bool interface_is_stacked(const struct interface *interface);
 
 /* Call ioctl() for an interface. Returns 0 or -errno. */
 int interface_ioctl(const char *name, unsigned long request, struct ifreq *entry);
@@ -58,18 +64,25 @@ struct interface_needs {
     struct nic_address self;     /* The node's address. 0: unknown, and not checked. */
     uint32_t queue_count;        /* Of the port; at least 1. */
     uint64_t pinned_bytes;       /* Memory that the driver locks. */
+    uint32_t frame_bytes_min;
+    bool is_for_clients; /* It needs all ephemeral UDP ports of its address. */
 };
+
+/* Whether the kernel has the port's address on this interface, and the two can share it. */
+bool interface_shares_address(const struct interface_needs *needs);
 
 /* The requirements, in the order in which a start checks them. */
 enum interface_requirement {
     INTERFACE_STATE,   /* The interface exists, is an Ethernet interface, and is up. */
+    INTERFACE_KIND,    /* An interface of its kind delivers packets to such a port. */
     INTERFACE_RIGHTS,  /* This process has the capabilities for such a port. */
-    INTERFACE_USE,     /* The machine does not use it itself, or `force` is set. */
-    INTERFACE_ADDRESS, /* No interface of the kernel has the node's address. */
+    INTERFACE_USE,     /* The port does not disturb the machine's own use, or `force` is set. */
+    INTERFACE_ADDRESS, /* The kernel lacks the node's address, or can share it. */
     INTERFACE_PINNED,  /* This process may lock the driver's memory; raises its soft limit. */
     INTERFACE_QUEUES,  /* All packets arrive on the port's queues, or the spec names them. */
+    INTERFACE_MTU,     /* See interface_mtu_check(). */
 };
-#define INTERFACE_REQUIREMENTS (INTERFACE_QUEUES + 1u)
+#define INTERFACE_REQUIREMENTS (INTERFACE_MTU + 1u)
 
 /* Check one requirement. Returns 0, or -errno with the reason and a remedy in `fault`. */
 MUST_USE int interface_check_requirement(enum interface_requirement requirement,
@@ -83,8 +96,8 @@ MUST_USE int interface_check(const struct interface_needs *needs,
                              struct fault *fault);
 
 /* Choose the MTU of a port: the one in the spec, or PORT_MTU_DEFAULT but at most the interface's.
- * Returns 0, or -EMSGSIZE with `fault` set if the interface's MTU is below the one in the spec, or
- * too small for frames of `frame_bytes_min`. */
+ * Returns 0, or -EMSGSIZE with `fault` set if the interface or the port cannot carry the one in the
+ * spec, or frames of `frame_bytes_min`. */
 MUST_USE int interface_mtu_check(const struct nic_spec *spec,
                                  uint32_t interface_mtu,
                                  uint32_t frame_bytes_min,
@@ -101,39 +114,14 @@ interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct fault
  * capability. */
 MUST_USE int interface_tap_check(const struct nic_spec *spec, struct fault *fault);
 
-/* Whether the interface is up and has a carrier. */
-bool interface_is_running(const char *name);
+/* Whether the interface was up and had a carrier when it was read. */
+bool interface_is_running(const struct interface *interface);
 
-/* Restore the flags and the MTU of `before`, which a driver may have changed. */
+/* Read name, flags, MTU and MAC address again, by the index. Returns 0, -ENODEV if the interface
+ * is gone, or another -errno. */
+MUST_USE int interface_refresh(struct interface *interface);
+
+/* Restore the flags of `before`, which a driver may have changed. */
 void interface_restore(const struct interface *before);
-
-/* The descriptors of this process that are sockets of a domain (AF_PACKET, AF_XDP). A driver does
- * not tell which socket it uses, but it is the one that exists after the driver's start and not
- * before. */
-struct interface_sockets {
-    uint64_t bits[INTERFACE_FDS_MAX / 64];
-};
-
-void interface_sockets_list(struct interface_sockets *sockets, int domain);
-
-/* The lowest descriptor of such a socket that is not in `known`, or -1. It is then added to
- * `known`, so that repeated calls find a driver's sockets in the order of their creation. */
-int interface_sockets_find_new(struct interface_sockets *known, int domain);
-
-/* The inode of a socket, which identifies it even if its descriptor is used again. 0: none. */
-uint64_t interface_socket_inode(int fd);
-
-/* If `fd` still is that socket, unmap its rings and close it. */
-void interface_socket_discard(int fd, uint64_t inode);
-
-/* Packets that a packet socket dropped since the previous call because its buffer was full. */
-uint32_t interface_packets_dropped(int fd);
-
-/* Whether the card of an AF_XDP socket uses its buffers directly. */
-bool interface_socket_is_zero_copy(int fd);
-
-/* Clear the pending error of a packet socket, for example after its link went down. Until then
- * poll() reports the socket as readable. */
-void interface_socket_clear_error(int fd);
 
 #endif

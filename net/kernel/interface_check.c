@@ -4,6 +4,8 @@
 #include "net/kernel/interface.h"
 
 #include "engine/os/host.h"
+#include "net/kernel/shared_address.h"
+#include "net/kernel/xdp.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -11,6 +13,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #define LIST_INTERFACES "thole net ls"
 #define BPF_BIT         39u /* CAP_BPF, which Linux has since 5.8. */
@@ -28,6 +32,27 @@ static int addresses_fault(int error, struct fault *fault)
         "A sandbox may forbid it: a service needs AF_NETLINK in RestrictAddressFamilies=",
         strerror(-error));
     return error;
+}
+
+/* Capabilities are not enough in a sandbox, and for BPF not in a user namespace. */
+static int kernel_check(const struct nic_spec *spec, struct fault *fault)
+{
+    bool is_xdp = spec->kind == NIC_AF_XDP;
+    int fd = socket(is_xdp ? AF_XDP : AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+    int result = fd < 0 ? -errno : close(fd);
+    if (result == 0 && is_xdp) {
+        result = xdp_try_load();
+    }
+    if (result != 0) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot open %s on %s: the kernel refuses %s (%s). It may lack that feature, or a "
+            "user namespace, container or service may forbid it. See the other ports with",
+            nic_kind_name(spec->kind), spec->device, fd < 0 ? "its socket" : "an XDP program",
+            strerror(-result));
+        fault_remedy(fault, LIST_INTERFACES);
+    }
+    return result;
 }
 
 static int rights_check(const struct nic_spec *spec, struct fault *fault)
@@ -59,7 +84,7 @@ static int rights_check(const struct nic_spec *spec, struct fault *fault)
             return -EPERM;
         }
     }
-    return 0;
+    return kernel_check(spec, fault);
 }
 
 /* AF_XDP pins its buffers, which count against RLIMIT_MEMLOCK unless the process has
@@ -88,7 +113,8 @@ static int pinned_check(const struct nic_spec *spec, uint64_t pinned_bytes, stru
 static int gateway_check(const struct nic_spec *spec, uint32_t ipv4, struct fault *fault)
 {
     uint32_t gateway = spec->gateway_ipv4;
-    if (((gateway ^ ipv4) & nic_spec_mask(spec)) == 0 && gateway != ipv4) {
+    bool is_near = spec->prefix_bits == 32 || ((gateway ^ ipv4) & nic_spec_mask(spec)) == 0;
+    if (is_near && gateway != ipv4) {
         return 0;
     }
     fault_set(fault, FAULT_USAGE,
@@ -101,7 +127,7 @@ static int gateway_check(const struct nic_spec *spec, uint32_t ipv4, struct faul
 int interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct fault *fault)
 {
     int result = gateway_check(spec, ipv4, fault);
-    if (result != 0) {
+    if (result != 0 || nic_kind_is_link(spec->kind)) { /* The kernel need not be on a link. */
         return result;
     }
     char interface[INTERFACE_NAME_BYTES];
@@ -110,50 +136,121 @@ int interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct f
     if (found <= 0) {
         return found == 0 ? 0 : addresses_fault(found, fault);
     }
+    if (interface_has_default_route(interface)) { /* Without it the machine would be cut off. */
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is this machine's own address on %s, and the kernel would reply in this "
+                  "port's place. Choose a free address, or use `udp`. A node can also share it:",
+                  text, interface);
+        fault_remedy(fault, "thole start --node N --net af_xdp:%s", interface);
+        return -EADDRINUSE;
+    }
     fault_set(
         fault, FAULT_ENVIRONMENT,
-        "the kernel itself has the address %s, on %s, and would reply in the node's place. Give "
-        "the node another address, use `--net udp`, or remove the address (add its prefix "
-        "length) with",
+        "the kernel itself has the address %s, on %s, and would reply in this port's place. Only a "
+        "node on af_xdp can share the address of its own interface. Choose another address, use "
+        "`udp`, or remove the address (add its prefix length) with",
         text, interface);
     fault_remedy(fault, "ip address del %s dev %s", text, interface);
     return -EADDRINUSE;
 }
 
-/* Refuse an interface with the default route and, for AF_XDP, one with an address of the kernel. */
-static int use_check(const struct nic_spec *spec, struct fault *fault)
+bool interface_shares_address(const struct interface_needs *needs)
 {
-    char interface[INTERFACE_NAME_BYTES];
+    const struct nic_spec *spec = needs->spec;
+    char holder[INTERFACE_NAME_BYTES];
     char text[INTERFACE_ADDRESS_BYTES];
+    return spec->kind == NIC_AF_XDP && spec->vlan == 0 && !needs->is_for_clients &&
+           interface_kernel_address(needs->self.ipv4, spec->device, holder, text) > 0;
+}
+
+static int address_check(const struct interface_needs *needs,
+                         const struct interface *interface,
+                         struct fault *fault)
+{
+    if (!interface_shares_address(needs)) {
+        return interface_address_check(needs->spec, needs->self.ipv4, fault);
+    }
+    struct shared_address trial = {0};
+    int result = shared_address_open(&trial, needs->self, interface->index, fault);
+    shared_address_close(&trial);
+    return result == 0 ? gateway_check(needs->spec, needs->self.ipv4, fault) : result;
+}
+
+static bool is_bond(const char *kind)
+{
+    return strcmp(kind, "bond") == 0 || strcmp(kind, "team") == 0;
+}
+
+static void advise_af_packet(const char *name, struct fault *fault)
+{
+    fault_remedy(fault, "thole start --node N --net af_packet:%s%s", name,
+                 interface_has_default_route(name) ? ",force" : "");
+}
+
+static int kind_check(const struct interface_needs *needs,
+                      const struct interface *interface,
+                      struct fault *fault)
+{
+    const struct nic_spec *spec = needs->spec;
+    const char *name = spec->device;
+    bool is_xdp = spec->kind == NIC_AF_XDP;
+    if (is_xdp && is_bond(interface->link.kind)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is a %s, and AF_XDP gets no packets from the queues of its members. Put a "
+                  "macvlan above it, or use af_packet, which also follows a failover:",
+                  name, interface->link.kind);
+        advise_af_packet(name, fault);
+    } else if (strcmp(interface->link.kind, "ipvlan") == 0 && !interface_shares_address(needs)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is an ipvlan, which gets only packets for the kernel's addresses. Use `udp`, "
+                  "or the interface below it. List the interfaces with",
+                  name);
+        fault_remedy(fault, LIST_INTERFACES);
+    } else if (is_xdp && spec->vlan != 0 && interface_is_stacked(interface)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is a %s, on which XDP sees no VLAN tags. Leave `vlan=` out, and use an "
+                  "interface of that VLAN. Create one with",
+                  name, interface->link.kind);
+        fault_remedy(fault, "ip link add vlan%u link %s up type vlan id %u", spec->vlan, name,
+                     spec->vlan);
+    } else if (is_xdp && spec->vlan != 0 && interface->strips_tags && !spec->force) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the card of %s removes VLAN tags before XDP sees them. Add `,force` if its "
+                  "driver keeps them for XDP, or turn that off with",
+                  name);
+        fault_remedy(fault, "ethtool -K %s rxvlan off", name);
+    } else {
+        return 0;
+    }
+    return -ENOTSUP;
+}
+
+/* A bond's members have its MAC address. A port on an idle member would draw the machine's packets
+ * there, where the bond drops them. The virtual function below a cloud's card is such a member. */
+static int
+use_check(const struct nic_spec *spec, const struct interface *interface, struct fault *fault)
+{
+    const struct netlink_link *link = &interface->link;
+    char master[IF_NAMESIZE];
     if (spec->force) {
         return 0;
     }
-    if (interface_has_default_route(spec->device)) {
+    if ((is_bond(link->master_kind) || link->master_kind[0] == '\0') &&
+        if_indextoname(link->master_index, master) != NULL) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "%s carries this machine's default route, and a node on it may disconnect the "
-                  "machine. Use `%s:%s,force` if that is fine, or choose another interface:",
-                  spec->device, nic_kind_name(spec->kind), spec->device);
-        fault_remedy(fault, LIST_INTERFACES);
+                  "%s is a member of %s. A port on it misses the packets of the other members, and "
+                  "may disconnect the machine. Add `,force` if that is fine, or use %s itself:",
+                  spec->device, master, master);
+        advise_af_packet(master, fault);
         return -EBUSY;
     }
-    int found = 0;
-    if (spec->kind == NIC_AF_XDP) {
-        found = interface_kernel_address(0, spec->device, interface, text);
-    }
-    if (found < 0) {
-        return addresses_fault(found, fault);
-    }
-    if (found == 0 && spec->kind == NIC_AF_XDP && interface_has_ipv6(spec->device)) {
-        found = snprintf(text, sizeof text, "of IPv6");
-    }
-    if (found > 0) {
-        fault_set(
-            fault, FAULT_ENVIRONMENT,
-            "the kernel itself uses %s (with the address %s), and AF_XDP would receive all of "
-            "its packets. Choose another interface, af_packet, or `af_xdp:%s,force`, or "
-            "remove the address with",
-            spec->device, text, spec->device);
-        fault_remedy(fault, "ip address flush dev %s", spec->device);
+    if (spec->kind == NIC_AF_PACKET && interface_has_default_route(spec->device)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s carries this machine's default route, and with af_packet the kernel also "
+                  "gets the node's packets, and may forward them. Use `af_packet:%s,force` if that "
+                  "is fine, or choose af_xdp or another interface:",
+                  spec->device, spec->device);
+        fault_remedy(fault, LIST_INTERFACES);
         return -EBUSY;
     }
     return 0;
@@ -223,7 +320,7 @@ static int queues_check(const struct interface_needs *needs,
     const struct nic_spec *spec = needs->spec;
     uint32_t count = interface->rx_queues;
     uint32_t wanted = spec->queue + needs->queue_count;
-    if (spec->kind != NIC_AF_XDP) {
+    if (spec->kind != NIC_AF_XDP || is_bond(interface->link.kind)) {
         return 0;
     }
     if (needs->queue_count > PORT_XDP_QUEUES_MAX) {
@@ -235,6 +332,17 @@ static int queues_check(const struct interface_needs *needs,
     }
     if (wanted == count || (wanted < count && spec->has_queue)) {
         return 0;
+    }
+    if (!interface->has_channels) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s has too %s queues: it has %u, af_xdp needs %u, and its driver cannot change "
+                  "that. Use af_packet, or a macvlan with so many queues. Create one with",
+                  spec->device, count < wanted ? "few" : "many", count, wanted);
+        fault_remedy(
+            fault,
+            "ip link add thole0 link %s numrxqueues %u numtxqueues %u up type macvlan mode bridge",
+            spec->device, wanted, wanted);
+        return -EINVAL;
     }
     queues_fault(needs, count, fault);
     if (interface->has_combined_queues) {
@@ -255,16 +363,21 @@ int interface_check_requirement(enum interface_requirement requirement,
     switch (requirement) {
     case INTERFACE_STATE:
         return state_check(spec, interface, fault);
+    case INTERFACE_KIND:
+        return kind_check(needs, interface, fault);
     case INTERFACE_RIGHTS:
         return rights_check(spec, fault);
     case INTERFACE_USE:
-        return use_check(spec, fault);
+        return use_check(spec, interface, fault);
     case INTERFACE_ADDRESS:
-        return needs->self.ipv4 == 0 ? 0 : interface_address_check(spec, needs->self.ipv4, fault);
+        return needs->self.ipv4 == 0 ? 0 : address_check(needs, interface, fault);
     case INTERFACE_PINNED:
         return pinned_check(spec, needs->pinned_bytes, fault);
     case INTERFACE_QUEUES:
         return queues_check(needs, interface, fault);
+    case INTERFACE_MTU:
+        return interface_mtu_check(spec, interface->mtu, needs->frame_bytes_min, &(uint32_t){0},
+                                   fault);
     }
     ASSERT(requirement < INTERFACE_REQUIREMENTS);
     return -EINVAL;
@@ -283,6 +396,26 @@ int interface_check(const struct interface_needs *needs,
     return result;
 }
 
+static int
+port_mtu_check(const struct nic_spec *spec, uint32_t mtu, uint32_t least, struct fault *fault)
+{
+    uint32_t xdp_max =
+        PORT_XDP_PACKET_MAX - ETHERNET_BYTES - (spec->vlan != 0 ? VLAN_TAG_BYTES : 0);
+    if (mtu < least) {
+        fault_set(fault, FAULT_USAGE, "mtu=%u: a node needs at least %u", mtu, least);
+        return -EMSGSIZE;
+    }
+    if (spec->kind == NIC_AF_XDP && mtu > xdp_max) {
+        fault_set(
+            fault, FAULT_USAGE,
+            "af_xdp carries packets of at most %u bytes (a page less what the kernel and DPDK "
+            "keep), not mtu=%u. Use a smaller one, or af_packet",
+            xdp_max, mtu);
+        return -EMSGSIZE;
+    }
+    return 0;
+}
+
 int interface_mtu_check(const struct nic_spec *spec,
                         uint32_t interface_mtu,
                         uint32_t frame_bytes_min,
@@ -292,7 +425,7 @@ int interface_mtu_check(const struct nic_spec *spec,
     uint32_t least = frame_bytes_min + IPV4_BYTES + UDP_BYTES;
     *mtu = spec->mtu == 0 ? PORT_MTU_DEFAULT : spec->mtu;
     if (*mtu <= interface_mtu) {
-        return 0;
+        return port_mtu_check(spec, *mtu, least, fault);
     }
     if (spec->mtu != 0 || interface_mtu < least) {
         fault_set(fault, FAULT_ENVIRONMENT,

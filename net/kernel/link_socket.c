@@ -1,13 +1,15 @@
 /* link_socket.c: see link_socket.h. */
-#define _DEFAULT_SOURCE /* flock(), realpath() */
+#define _GNU_SOURCE /* flock(), realpath(), POLLRDHUP */
 #include "net/kernel/link_socket.h"
-
-#include "net/kernel/interface.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
+#include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -16,18 +18,28 @@
 
 #define LOCK_SUFFIX ".lock"
 
-int link_socket_path(const struct nic_spec *spec, char path[LINK_PATH_BYTES], struct fault *fault)
+/* ---- The path ---- */
+
+static const char *last_name(const char *path)
 {
-    const char *slash = strrchr(spec->device, '/');
-    const char *name = slash == NULL ? spec->device : slash + 1;
+    const char *slash = strrchr(path, '/');
+    return slash == NULL ? path : slash + 1;
+}
+
+static int
+path_resolve(const struct nic_spec *spec, char path[LINK_PATH_BYTES], struct fault *fault)
+{
+    const char *name = last_name(spec->device);
     char given[NIC_DEVICE_BYTES + 1];
     char folder[PATH_MAX];
     (void)snprintf(given, sizeof given, "%.*s.", (int)(name - spec->device), spec->device);
     if (realpath(given, folder) == NULL) {
         int error = errno;
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot use the folder of the socket %s: %s. Create it, or correct the path",
-                  spec->device, strerror(error));
+        bool may_appear = spec->kind == NIC_VIRTIO && error == ENOENT;
+        fault_set(fault, may_appear ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT,
+                  "cannot use the folder of the socket %s: %s. Create it, or correct the path%s",
+                  spec->device, strerror(error),
+                  may_appear ? ". A switch may create it when it starts" : "");
         return -error;
     }
     if ((size_t)snprintf(path, LINK_PATH_BYTES, "%s/%s", folder, name) >= LINK_PATH_BYTES ||
@@ -40,6 +52,43 @@ int link_socket_path(const struct nic_spec *spec, char path[LINK_PATH_BYTES], st
     }
     return 0;
 }
+
+/* The path of that driver may also be a device of the kernel, such as /dev/vhost-net. */
+static void vdev_describe(const char *device, struct link_end *end)
+{
+    const char *path = strstr(device, ",path=");
+    const char *driver =
+        device + (strncmp(device, "net_", strlen("net_")) == 0 ? strlen("net_") : 0);
+    if (path == NULL || strncmp(driver, "virtio_user", strlen("virtio_user")) != 0) {
+        return;
+    }
+    path += strlen(",path=");
+    struct stat status;
+    (void)snprintf(end->path, sizeof end->path, "%.*s", (int)strcspn(path, ","), path);
+    end->is_virtio = stat(end->path, &status) != 0 || !S_ISCHR(status.st_mode);
+    end->listens = strstr(device, ",server=1") != NULL;
+    if (!end->is_virtio) {
+        end->path[0] = '\0';
+    }
+}
+
+int link_socket_describe(const struct nic_spec *spec,
+                         bool is_client,
+                         struct link_end *end,
+                         struct fault *fault)
+{
+    *end = (struct link_end){
+        .kind = spec->kind,
+        .listens = nic_kind_is_direct(spec->kind) ? !is_client : spec->server,
+        .is_virtio = spec->kind == NIC_VIRTIO || (spec->kind == NIC_VHOST && is_client),
+    };
+    if (spec->kind == NIC_VDEV) {
+        vdev_describe(spec->device, end);
+    }
+    return nic_kind_is_link(spec->kind) ? path_resolve(spec, end->path, fault) : 0;
+}
+
+/* ---- Before the driver starts ---- */
 
 /* Returns 0 or the errno of a connection with this type of socket. EPROTOTYPE: a socket of another
  * type is bound to the path, and has not noticed the attempt. */
@@ -74,8 +123,33 @@ static int lock_file_open(const char *path, struct fault *fault)
     return fd;
 }
 
-int link_socket_vacate(const char *path, struct fault *fault)
+static int occupied_fault(const struct link_end *end, struct fault *fault)
 {
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "the socket %s belongs to another process or user. %sChoose another path, or find "
+              "the process with",
+              end->path,
+              end->kind == NIC_MEMIF
+                  ? ""
+                  : "A switch that listens there needs `virtio:PATH` without `,server`. ");
+    fault_remedy(fault, "ss -xlp src %s", end->path);
+    return -EADDRINUSE;
+}
+
+static int vacancy_check(const struct link_end *end, struct fault *fault)
+{
+    const char *path = end->path;
+    char copy[LINK_PATH_BYTES];
+    const char *folder = dirname(memcpy(copy, path, sizeof copy));
+    if (faccessat(AT_FDCWD, folder, W_OK | X_OK, AT_EACCESS) != 0) {
+        int error = errno;
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot create the socket %s: %s. Choose a folder to which this process may "
+                  "write, or see the rights with",
+                  path, strerror(error));
+        fault_remedy(fault, "ls -ld %s", folder);
+        return -error;
+    }
     struct stat status;
     if (lstat(path, &status) != 0) {
         return 0;
@@ -85,15 +159,7 @@ int link_socket_vacate(const char *path, struct fault *fault)
                   path);
         return -EEXIST;
     }
-    if (connection_error(path, SOCK_DGRAM) != ECONNREFUSED || unlink(path) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "the socket %s belongs to another process or user. Choose another path, or find "
-                  "the process with",
-                  path);
-        fault_remedy(fault, "ss -xlp src %s", path);
-        return -EADDRINUSE;
-    }
-    return 0;
+    return connection_error(path, SOCK_DGRAM) == ECONNREFUSED ? 0 : occupied_fault(end, fault);
 }
 
 /* memif listens with SOCK_SEQPACKET and vhost with SOCK_STREAM. The check never connects to the
@@ -104,7 +170,16 @@ static int listener_check(const char *path, enum nic_kind kind, struct fault *fa
     if (error == EPROTOTYPE) {
         return 0;
     }
-    if (error == ENOENT || error == ECONNREFUSED) {
+    bool is_absent = error == ENOENT || error == ECONNREFUSED;
+    if (is_absent && !nic_kind_is_direct(kind)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no switch listens at %s. Start it, or add `,server%s` if its port has the type "
+                  "dpdkvhostuserclient. See its ports with",
+                  path, kind == NIC_VDEV ? "=1" : "");
+        fault_remedy(fault, "ovs-vsctl show");
+        return -ECONNREFUSED;
+    }
+    if (is_absent) {
         fault_set(fault, FAULT_UNAVAILABLE, "no node listens at %s. Start one with", path);
         fault_remedy(fault, "thole start --node N --net %s:%s", nic_kind_name(kind), path);
         return -ECONNREFUSED;
@@ -121,31 +196,39 @@ static int listener_check(const char *path, enum nic_kind kind, struct fault *fa
     return -error;
 }
 
-int link_socket_claim(const char *path, enum nic_kind kind, int *lock_fd, struct fault *fault)
+int link_socket_check(const struct link_end *end, struct fault *fault)
 {
-    if (access(path, W_OK) != 0) { /* A mistyped path gets no lock file. */
-        int result = listener_check(path, kind, fault);
-        if (result != 0) {
-            return result;
-        }
+    if (end->path[0] == '\0') {
+        return 0;
     }
-    int fd = lock_file_open(path, fault);
+    return end->listens ? vacancy_check(end, fault) : listener_check(end->path, end->kind, fault);
+}
+
+int link_socket_prepare(const struct link_end *end, struct fault *fault)
+{
+    int result = link_socket_check(end, fault);
+    if (result == 0 && end->listens && unlink(end->path) != 0 && errno != ENOENT) {
+        return occupied_fault(end, fault);
+    }
+    return result;
+}
+
+int link_socket_claim(const struct link_end *end, int *lock_fd, struct fault *fault)
+{
+    /* A mistyped path gets no lock file. */
+    int result = access(end->path, W_OK) != 0 ? link_socket_check(end, fault) : 0;
+    int fd = result == 0 ? lock_file_open(end->path, fault) : result;
     if (fd < 0) {
         return fd;
     }
-    int result = -EBUSY;
-    if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
-        result = listener_check(path, kind, fault);
-    } else {
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "another process is connected to %s, and a link has only two ends. Wait until it "
                   "has ended, or find it with",
-                  path);
-        fault_remedy(fault, "fuser -v %s" LOCK_SUFFIX, path);
-    }
-    if (result != 0) {
-        link_socket_release(fd);
-        return result;
+                  end->path);
+        fault_remedy(fault, "fuser -v %s" LOCK_SUFFIX, end->path);
+        (void)close(fd);
+        return -EBUSY;
     }
     *lock_fd = fd;
     return 0;
@@ -157,24 +240,70 @@ void link_socket_release(int lock_fd)
     (void)close(lock_fd);
 }
 
-int link_socket_find_connection(const char *path)
+/* ---- The driver's connection ---- */
+
+enum likeness { OTHER_SOCKET, UNKNOWN_SOCKET, SAME_SOCKET };
+
+/* A connection shows the path as its listener gave it, which may be relative or of another mount.
+ */
+static enum likeness likeness_of(const struct link_end *end, int fd)
 {
-    for (int fd = 0; fd < (int)INTERFACE_FDS_MAX; fd++) {
-        struct sockaddr_un peer = {0};
-        socklen_t bytes = sizeof peer;
-        if (getpeername(fd, (struct sockaddr *)&peer, &bytes) == 0 && peer.sun_family == AF_UNIX &&
-            strncmp(peer.sun_path, path, sizeof peer.sun_path) == 0) {
-            (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-            return fcntl(fd, F_DUPFD_CLOEXEC, 0);
-        }
+    struct sockaddr_un address = {0};
+    socklen_t bytes = sizeof address - 1;
+    const char *path = address.sun_path;
+    if (end->listens) {
+        (void)getsockname(fd, (struct sockaddr *)&address, &bytes);
+        return strcmp(path, end->path) == 0 ? SAME_SOCKET : OTHER_SOCKET;
     }
-    return -1;
+    if (getpeername(fd, (struct sockaddr *)&address, &bytes) != 0 || path[0] == '\0') {
+        return OTHER_SOCKET;
+    }
+    struct stat shown;
+    struct stat own;
+    if (path[0] == '/' && stat(path, &shown) == 0) {
+        bool is_same =
+            stat(end->path, &own) == 0 && own.st_dev == shown.st_dev && own.st_ino == shown.st_ino;
+        return is_same ? SAME_SOCKET : OTHER_SOCKET;
+    }
+    return strcmp(last_name(path), last_name(end->path)) == 0 ? SAME_SOCKET : UNKNOWN_SOCKET;
 }
 
-void link_socket_disconnect(int fd)
+static bool has_peer(int fd)
 {
-    if (fd >= 0) {
-        (void)shutdown(fd, SHUT_RDWR);
-        (void)close(fd);
+    struct sockaddr_un peer;
+    socklen_t bytes = sizeof peer;
+    return getpeername(fd, (struct sockaddr *)&peer, &bytes) == 0;
+}
+
+/* A listener or an unknown socket counts only if there is no other candidate. */
+int link_socket_find(const struct link_end *end, const struct driver_sockets *before)
+{
+    int candidate_fd = -1;
+    uint32_t candidate_count = 0;
+    for (int fd = -1; (fd = driver_sockets_next_new(before, fd)) >= 0;) {
+        enum likeness likeness = likeness_of(end, fd);
+        if (likeness == SAME_SOCKET && has_peer(fd)) {
+            return fd;
+        }
+        if (likeness != OTHER_SOCKET) {
+            candidate_fd = fd;
+            candidate_count++;
+        }
     }
+    return candidate_count == 1 ? candidate_fd : -1;
+}
+
+void link_socket_discard(const struct link_end *end, const struct driver_sockets *before)
+{
+    for (int fd = -1; (fd = driver_sockets_next_new(before, fd)) >= 0;) {
+        if (likeness_of(end, fd) == SAME_SOCKET) {
+            (void)close(fd);
+        }
+    }
+}
+
+bool link_socket_is_connected(int fd)
+{
+    struct pollfd closed = {fd, POLLRDHUP};
+    return has_peer(fd) && poll(&closed, 1, 0) != 1;
 }

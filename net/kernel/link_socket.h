@@ -1,35 +1,49 @@
-/* link_socket.h: the Unix socket through which the two ends of a memif or vhost link find each
- * other. DPDK's drivers create and connect it. This module prepares its path for them.
+/* link_socket.h: the Unix socket through which the two ends of a memif or vhost-user link find each
+ * other. DPDK's drivers create and connect it. This module prepares its path, and finds their
+ * connection. Functions with a `fault` return 0, or -errno with it set.
  */
 #ifndef NET_KERNEL_LINK_SOCKET_H
 #define NET_KERNEL_LINK_SOCKET_H
 
 #include "engine/base/fault.h"
+#include "net/kernel/driver_socket.h"
 #include "net/spec.h"
 
 #define LINK_PATH_BYTES 108u /* As sun_path in struct sockaddr_un. */
 
-/* The absolute path of the spec's socket, without symbolic links to its folder. This and the next
- * two functions return 0, or -errno with `fault` set. */
-MUST_USE int
-link_socket_path(const struct nic_spec *spec, char path[LINK_PATH_BYTES], struct fault *fault);
+struct link_end {
+    char path[LINK_PATH_BYTES]; /* "": the port has no such socket. */
+    enum nic_kind kind;
+    bool listens;
+    bool is_virtio; /* Its driver is virtio_user, also if a `vdev:` names that. */
+};
 
-/* For the end that listens: remove the socket that a killed process has left. Refuses a socket that
- * is in use, and any other file. */
-MUST_USE int link_socket_vacate(const char *path, struct fault *fault);
+/* Describe the end that a spec gives to a node or a client. Except with `vdev:` the path becomes
+ * absolute, without symbolic links to its folder. */
+MUST_USE int link_socket_describe(const struct nic_spec *spec,
+                                  bool is_client,
+                                  struct link_end *end,
+                                  struct fault *fault);
 
-/* For the end that connects: check that a process listens, and lock the file PATH.lock. The vhost
- * driver would accept a second connection, and take the link from the first. */
-MUST_USE int
-link_socket_claim(const char *path, enum nic_kind kind, int *lock_fd, struct fault *fault);
+/* Check that the end could listen, or that a process listens for it. This changes nothing. */
+MUST_USE int link_socket_check(const struct link_end *end, struct fault *fault);
+
+/* The same check. An end that listens then removes the socket that a killed process has left. */
+MUST_USE int link_socket_prepare(const struct link_end *end, struct fault *fault);
+
+/* For an end that connects: lock the file PATH.lock. The vhost driver would accept a second
+ * connection, and take the link from the first. */
+MUST_USE int link_socket_claim(const struct link_end *end, int *lock_fd, struct fault *fault);
 void link_socket_release(int lock_fd);
 
-/* A copy of the descriptor with which a driver has connected to `path`, or -1. Both get FD_CLOEXEC,
- * which the memif driver does not set. */
-int link_socket_find_connection(const char *path);
+/* The descriptor of the connection that a driver has made since `before` was listed, or else of the
+ * socket at which it listens, or -1. */
+int link_socket_find(const struct link_end *end, const struct driver_sockets *before);
 
-/* End that connection, also for children of fork() and for a driver that waits for a reply, and
- * close the copy. -1 is ignored. */
-void link_socket_disconnect(int fd);
+/* Close the sockets of this end that a failed driver has opened since `before` was listed. */
+void link_socket_discard(const struct link_end *end, const struct driver_sockets *before);
+
+/* Whether `fd` is a connection that neither end has closed. It may be -1. */
+bool link_socket_is_connected(int fd);
 
 #endif

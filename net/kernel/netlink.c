@@ -8,6 +8,7 @@
 #include <linux/rtnetlink.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #define REQUEST_BYTES   256u /* More than the longest request here. */
 #define REPLY_BYTES     32768u
@@ -19,7 +20,7 @@
 #define NETDEV_ATTR_INTERFACE    1u
 #define NETDEV_ATTR_XDP_FEATURES 3u
 
-_Static_assert(sizeof(struct survey_statistics) == offsetof(struct rtnl_link_stats64, multicast),
+_Static_assert(sizeof(struct netlink_statistics) == offsetof(struct rtnl_link_stats64, multicast),
                "the kernel's statistics begin with these members, in this order");
 
 /* Send a request to the kernel and pass its reply to `parse`, unless it is an error. The kernel has
@@ -63,6 +64,14 @@ static bool value_copy(const struct nlattr *attribute, void *value, uint32_t byt
 
 /* ---- The link ---- */
 
+static void kind_copy(const struct nlattr *attribute, char kind[NETLINK_KIND_BYTES])
+{
+    if (attribute != NULL) {
+        (void)snprintf(kind, NETLINK_KIND_BYTES, "%.*s", (int)mnl_attr_get_payload_len(attribute),
+                       mnl_attr_get_str(attribute));
+    }
+}
+
 static const char *xdp_mode_name(uint8_t attached)
 {
     switch (attached) {
@@ -81,7 +90,7 @@ static const char *xdp_mode_name(uint8_t attached)
 
 int netlink_link_parse(const struct nlmsghdr *reply, void *context)
 {
-    struct survey_interface *found = context;
+    struct netlink_link *found = context;
     const struct nlattr *link[ATTRIBUTE_TYPES] = {0};
     const struct nlattr *info[ATTRIBUTE_TYPES] = {0};
     const struct nlattr *xdp[ATTRIBUTE_TYPES] = {0};
@@ -95,24 +104,22 @@ int netlink_link_parse(const struct nlmsghdr *reply, void *context)
     (void)value_copy(link[IFLA_NUM_RX_QUEUES], &found->rx_queues, sizeof(found->rx_queues));
     (void)value_copy(link[IFLA_NUM_TX_QUEUES], &found->tx_queues, sizeof(found->tx_queues));
     (void)value_copy(link[IFLA_STATS64], &found->statistics, sizeof(found->statistics));
-    if (info[IFLA_INFO_KIND] != NULL) {
-        (void)snprintf(found->kind, sizeof(found->kind), "%.*s",
-                       (int)mnl_attr_get_payload_len(info[IFLA_INFO_KIND]),
-                       mnl_attr_get_str(info[IFLA_INFO_KIND]));
-    }
+    (void)value_copy(link[IFLA_MASTER], &found->master_index, sizeof(found->master_index));
+    kind_copy(info[IFLA_INFO_KIND], found->kind);
+    kind_copy(info[IFLA_INFO_SLAVE_KIND], found->master_kind);
     uint8_t attached = XDP_ATTACHED_NONE;
     (void)value_copy(xdp[IFLA_XDP_ATTACHED], &attached, sizeof(attached));
     found->xdp_mode = xdp_mode_name(attached);
     return MNL_CB_OK;
 }
 
-void netlink_link_read(struct survey_interface *found)
+void netlink_link_read(uint32_t index, struct netlink_link *found)
 {
     _Alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
     struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
     request->nlmsg_type = RTM_GETLINK;
     struct ifinfomsg *link = mnl_nlmsg_put_extra_header(request, sizeof(*link));
-    link->ifi_index = (int)found->interface.index;
+    link->ifi_index = (int)index;
     kernel_request(NETLINK_ROUTE, request, netlink_link_parse, found);
 }
 
@@ -136,18 +143,24 @@ static int family_parse(const struct nlmsghdr *reply, void *family)
     return MNL_CB_OK;
 }
 
+struct features {
+    bool are_known;
+    uint64_t bits;
+};
+
 static int features_parse(const struct nlmsghdr *reply, void *context)
 {
-    struct survey_interface *found = context;
+    struct features *found = context;
     const struct nlattr *attributes[ATTRIBUTE_TYPES] = {0};
     (void)mnl_attr_parse(reply, sizeof(struct genlmsghdr), attribute_enter, attributes);
-    found->xdp_features_known = value_copy(attributes[NETDEV_ATTR_XDP_FEATURES],
-                                           &found->xdp_features, sizeof(found->xdp_features));
+    found->are_known =
+        value_copy(attributes[NETDEV_ATTR_XDP_FEATURES], &found->bits, sizeof(found->bits));
     return MNL_CB_OK;
 }
 
-void netlink_xdp_features_read(struct survey_interface *found)
+bool netlink_xdp_features_read(uint32_t index, uint64_t *features)
 {
+    struct features found = {0};
     _Alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
     uint16_t family = 0; /* The kernel numbers the families as it registers them. */
     struct nlmsghdr *request = generic_begin(buffer, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
@@ -155,7 +168,9 @@ void netlink_xdp_features_read(struct survey_interface *found)
     kernel_request(NETLINK_GENERIC, request, family_parse, &family);
     if (family != 0) {
         request = generic_begin(buffer, family, NETDEV_COMMAND_GET);
-        mnl_attr_put_u32(request, NETDEV_ATTR_INTERFACE, found->interface.index);
-        kernel_request(NETLINK_GENERIC, request, features_parse, found);
+        mnl_attr_put_u32(request, NETDEV_ATTR_INTERFACE, index);
+        kernel_request(NETLINK_GENERIC, request, features_parse, &found);
     }
+    *features = found.bits;
+    return found.are_known;
 }

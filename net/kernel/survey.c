@@ -113,11 +113,11 @@ int survey_interface(const char *name, struct survey_interface *found)
     }
     found->is_ethernet = result == 0;
     found->is_up = (found->interface.flags & IFF_UP) != 0;
-    found->is_running = interface_is_running(name);
+    found->is_running = interface_is_running(&found->interface);
     found->has_default_route = interface_has_default_route(name);
     offloads_read(found);
-    netlink_link_read(found);
-    netlink_xdp_features_read(found);
+    found->xdp_features_known =
+        netlink_xdp_features_read(found->interface.index, &found->xdp_features);
     addresses_read(found);
     xdp_read(&found->xdp, found->interface.index);
     return 0;
@@ -137,19 +137,13 @@ uint32_t survey_names(char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES])
     return count;
 }
 
-void survey_port(const struct nic_spec *spec,
-                 struct nic_address self,
-                 uint32_t queue_count,
+void survey_port(struct interface_needs needs,
                  const struct survey_interface *found,
                  struct survey_port *port)
 {
+    const struct nic_spec *spec = needs.spec;
     struct interface interface;
-    struct interface_needs needs = {
-        .spec = spec,
-        .self = self,
-        .queue_count = queue_count,
-        .pinned_bytes = queue_count * nic_dpdk_port_pinned_bytes(spec->kind),
-    };
+    needs.pinned_bytes = needs.queue_count * nic_dpdk_port_pinned_bytes(spec->kind);
     *port = (struct survey_port){0};
     for (uint32_t requirement = 0; requirement < INTERFACE_REQUIREMENTS; requirement++) {
         int result = interface_check_requirement((enum interface_requirement)requirement, &needs,

@@ -13,7 +13,6 @@
 #define SURVEY_INTERFACES_MAX 256u
 #define SURVEY_ADDRESSES_MAX  16u
 #define SURVEY_ADDRESS_BYTES  52u /* For an IPv6 address and its prefix length. */
-#define SURVEY_NAME_BYTES     32u
 
 /* xdp_check() is one requirement more than those of net/kernel/interface.h. */
 #define SURVEY_XDP          INTERFACE_REQUIREMENTS
@@ -30,30 +29,18 @@ struct survey_offload {
 };
 #define SURVEY_OFFLOADS 6u
 
-struct survey_statistics {
-    uint64_t rx_packets, tx_packets;
-    uint64_t rx_bytes, tx_bytes;
-    uint64_t rx_errors, tx_errors;
-    uint64_t rx_dropped, tx_dropped;
-};
-
 struct survey_interface {
     struct interface interface; /* Its name, and what interface_read() sets. */
     bool is_ethernet;
     bool is_up;
     bool is_running; /* It is up and has a carrier. */
     bool has_default_route;
-    char kind[SURVEY_NAME_BYTES]; /* "veth", "bridge", ...; empty for a hardware device. */
-    uint32_t rx_queues;           /* That the interface can have; 0: unknown. */
-    uint32_t tx_queues;
     uint32_t address_count;
     char addresses[SURVEY_ADDRESSES_MAX][SURVEY_ADDRESS_BYTES]; /* "10.0.0.1/24" */
     struct xdp_state xdp;
-    const char *xdp_mode;    /* "native", "generic", "offloaded", "several"; NULL: unknown. */
     bool xdp_features_known; /* Kernels before 6.3 do not report them. */
     uint64_t xdp_features;
     struct survey_offload offloads[SURVEY_OFFLOADS];
-    struct survey_statistics statistics;
 };
 
 /* Whether an interface can carry a port. */
@@ -69,11 +56,9 @@ MUST_USE int survey_interface(const char *name, struct survey_interface *found);
 /* Read the names of all interfaces, in the order of their indexes. Returns their number. */
 uint32_t survey_names(char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES]);
 
-/* Check a port with this spec, af_packet or af_xdp, and so many queues, as a start would. `found`
- * describes the spec's device; it is NULL if that does not exist. */
-void survey_port(const struct nic_spec *spec,
-                 struct nic_address self,
-                 uint32_t queue_count,
+/* Check a port of af_packet or af_xdp, as a start would. `found` describes the spec's device; it is
+ * NULL if that does not exist. This function sets `pinned_bytes` itself. */
+void survey_port(struct interface_needs needs,
                  const struct survey_interface *found,
                  struct survey_port *port);
 

@@ -8,321 +8,212 @@
 #include <bpf/libbpf.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdarg.h>
-#include <stdio.h>
+#include <linux/if_link.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 #include <xdp/libxdp.h>
 
-#define CLAIMS_FOLDER "/run"
-#define CLAIMS_PREFIX "thole-xdp-"
-#define TEXT_BYTES    64u
-#define PATH_BYTES    sizeof(((struct xdp_claim *)0)->path)
-#define WARNING_BYTES 160u
+#define TEXT_BYTES 80u
 
-#define LOCK_TRIES   10u
-#define LOCK_WAIT_NS 10000000
+/* ---- The libraries' messages ---- */
 
-/* The latest warning of either library, which would print it otherwise. Only the thread that starts
- * a port writes here. */
-static char last_warning[WARNING_BYTES];
+static libbpf_print_fn_t libbpf_printer;
+static libxdp_print_fn_t libxdp_printer;
 
-__attribute__((format(printf, 2, 0))) static void
-warning_keep(bool is_warning, const char *format, va_list arguments)
+void xdp_mute(void)
 {
-    if (is_warning) {
-        (void)vsnprintf(last_warning, sizeof(last_warning), format, arguments);
-        last_warning[strcspn(last_warning, "\n")] = '\0';
+    libbpf_printer = libbpf_set_print(NULL);
+    libxdp_printer = libxdp_set_print(NULL);
+}
+
+void xdp_unmute(void)
+{
+    (void)libbpf_set_print(libbpf_printer);
+    (void)libxdp_set_print(libxdp_printer);
+}
+
+/* ---- Whose program is attached ---- */
+
+static bool holds_program(long process, uint32_t id)
+{
+    struct folder descriptors;
+    bool holds = false;
+    folder_open(&descriptors, "/proc/%ld/fd", process);
+    while (!holds && folder_next(&descriptors)) {
+        char text[TEXT_BYTES];
+        holds = file_read_link(text, sizeof text, "/proc/%ld/fd/%s", process, descriptors.name) &&
+                strcmp(text, "anon_inode:bpf_link") == 0 &&
+                file_read_value("prog_id:", text, sizeof text, "/proc/%ld/fdinfo/%s", process,
+                                descriptors.name) &&
+                strtoul(text, NULL, 10) == id;
     }
+    folder_close(&descriptors);
+    return holds;
 }
 
-__attribute__((format(printf, 2, 0))) static int
-libbpf_print(enum libbpf_print_level level, const char *format, va_list arguments)
+/* That may be a child of fork(), whose parent has opened the port and has ended. */
+static long holder_find(uint32_t id)
 {
-    warning_keep(level == LIBBPF_WARN, format, arguments);
-    return 0;
-}
-
-__attribute__((format(printf, 2, 0))) static int
-libxdp_print(enum libxdp_print_level level, const char *format, va_list arguments)
-{
-    warning_keep(level == LIBXDP_WARN, format, arguments);
-    return 0;
-}
-
-const char *xdp_last_warning(void)
-{
-    return last_warning;
-}
-
-static uint32_t attached_program(uint32_t index)
-{
-    uint32_t id = 0;
-    return bpf_xdp_query_id((int)index, 0, &id) == 0 ? id : 0;
-}
-
-static void program_name(uint32_t id, char name[XDP_NAME_BYTES])
-{
-    struct bpf_prog_info info = {0};
-    uint32_t bytes = sizeof(info);
-    int fd = bpf_prog_get_fd_by_id(id);
-    bool known = fd >= 0 && bpf_obj_get_info_by_fd(fd, &info, &bytes) == 0;
-    (void)snprintf(name, XDP_NAME_BYTES, "%.15s", known ? info.name : "?");
-    if (fd >= 0) {
-        (void)close(fd);
+    struct folder processes;
+    long holder = 0;
+    folder_open(&processes, "/proc");
+    while (holder == 0 && folder_next(&processes)) {
+        long process = strtol(processes.name, NULL, 10);
+        holder = process > 0 && holds_program(process, id) ? process : 0;
     }
+    folder_close(&processes);
+    return holder;
 }
 
-/* Read the program id and the process id in a claim file. */
-static uint32_t claim_file_read(int fd, long *process)
-{
-    char text[TEXT_BYTES] = "";
-    char *rest = text;
-    ssize_t bytes = pread(fd, text, sizeof(text) - 1, 0);
-    text[bytes < 0 ? 0 : bytes] = 0;
-    unsigned long id = strtoul(text, &rest, 10);
-    *process = strtol(rest, NULL, 10);
-    return (uint32_t)id;
-}
-
-static bool program_exists(uint32_t id)
-{
-    int fd = id == 0 ? -1 : bpf_prog_get_fd_by_id(id);
-    bool exists = fd >= 0 || (id != 0 && errno != ENOENT);
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return exists;
-}
-
-/* Whether `path` still names the open file `fd`. */
-static bool names_file(int fd, const char *path)
-{
-    struct stat open_file;
-    struct stat named_file;
-    return fstat(fd, &open_file) == 0 && stat(path, &named_file) == 0 &&
-           open_file.st_ino == named_file.st_ino && open_file.st_dev == named_file.st_dev;
-}
-
-/* Remove a claim file if no process has locked it and its program no longer exists. Returns whether
- * it is gone. */
-static bool stale_remove(const char *path)
-{
-    long process;
-    int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0) {
-        return errno == ENOENT;
-    }
-    bool stale = flock(fd, LOCK_EX | LOCK_NB) == 0 && names_file(fd, path) &&
-                 !program_exists(claim_file_read(fd, &process));
-    stale = stale && unlink(path) == 0;
-    (void)close(fd);
-    return stale;
-}
-
-static bool is_of_namespaces(const char *name, const uint64_t *namespaces, uint32_t namespace_count)
-{
-    uint64_t namespace = strtoull(name + strlen(CLAIMS_PREFIX), NULL, 10);
-    for (uint32_t i = 0; i < namespace_count; i++) {
-        if (namespaces[i] == namespace) {
-            return true;
-        }
-    }
-    return false;
-}
-
-uint32_t xdp_sweep(const uint64_t *namespaces, uint32_t namespace_count)
-{
-    uint32_t left = 0;
-    struct folder claims;
-    folder_open(&claims, CLAIMS_FOLDER);
-    while (folder_next(&claims)) {
-        char path[sizeof(CLAIMS_FOLDER) + NAME_MAX + 1];
-        (void)snprintf(path, sizeof(path), CLAIMS_FOLDER "/%s", claims.name);
-        bool is_claim = strncmp(claims.name, CLAIMS_PREFIX, strlen(CLAIMS_PREFIX)) == 0;
-        if (is_claim && !stale_remove(path)) {
-            left += is_of_namespaces(claims.name, namespaces, namespace_count);
-        }
-    }
-    folder_close(&claims);
-    return left;
-}
-
-/* The file name has the network namespace, because each one numbers its interfaces on its own. */
-static void claim_path(char path[PATH_BYTES], uint32_t index)
+static const char *record_path(uint32_t index, char path[TEXT_BYTES])
 {
     struct stat namespace = {0};
     (void)stat("/proc/self/ns/net", &namespace);
-    (void)snprintf(path, PATH_BYTES, CLAIMS_FOLDER "/" CLAIMS_PREFIX "%lu-%u",
-                   (unsigned long)namespace.st_ino, index);
+    (void)snprintf(path, TEXT_BYTES, "/run/thole-xdp-%lu-%u", (unsigned long)namespace.st_ino,
+                   index);
+    return path;
 }
 
-static void foreign_fault(const char *interface, const char *name, uint32_t id, struct fault *fault)
+/* The record of an earlier version has the ids of program and process, which locks it. */
+static void record_read(struct xdp_state *state, uint32_t index)
 {
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "%s has an XDP program of another owner (`%s`, id %u). `bpftool net` shows it. If no "
-              "process needs it, detach it with",
-              interface, name, id);
-    fault_remedy(fault, "ip link set dev %s xdp off", interface);
-}
-
-static void busy_fault(const char *interface, long process, struct fault *fault)
-{
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "process %ld uses AF_XDP on %s, which only one process can. Choose another "
-              "interface, or stop that process with",
-              process, interface);
-    fault_remedy(fault, "kill %ld", process);
-}
-
-/* Open and lock the claim file. Returns 0, -EBUSY if another process holds the lock, or the -errno
- * of open(). Another start may hold the lock for a moment, or remove the file, while it looks for
- * stale files: hence the retries. */
-static int claim_lock(struct xdp_claim *claim)
-{
-    claim_path(claim->path, claim->index);
-    for (uint32_t try = 0; try < LOCK_TRIES; try++) {
-        if (try > 0) {
-            struct timespec pause = {.tv_nsec = LOCK_WAIT_NS};
-            (void)nanosleep(&pause, NULL);
-            (void)close(claim->fd);
-        }
-        claim->fd = open(claim->path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-        if (claim->fd < 0) {
-            return -errno;
-        }
-        if (flock(claim->fd, LOCK_EX | LOCK_NB) == 0 && names_file(claim->fd, claim->path)) {
-            return 0;
-        }
-    }
-    return -EBUSY;
-}
-
-static int
-stale_detach(struct xdp_claim *claim, const struct interface *interface, struct fault *fault)
-{
-    long process;
-    uint32_t id = attached_program(interface->index);
-    if (id == 0) {
-        return 0;
-    }
-    if (id == claim_file_read(claim->fd, &process)) {
-        int result = bpf_xdp_detach((int)interface->index, 0, NULL);
-        if (result == 0) {
-            return 0;
-        }
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot detach the XDP program that an earlier run left on %s: %s. Try",
-                  interface->name, strerror(-result));
-        fault_remedy(fault, "ip link set dev %s xdp off", interface->name);
-        return result;
-    }
-    char name[XDP_NAME_BYTES];
-    program_name(id, name);
-    foreign_fault(interface->name, name, id, fault);
-    return -EBUSY;
-}
-
-/* Read the claim file of the interface, if there is one. */
-static void claim_read(struct xdp_state *state, uint32_t index)
-{
-    char path[PATH_BYTES];
-    claim_path(path, index);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    char path[TEXT_BYTES];
+    char text[TEXT_BYTES] = "";
+    char *rest = text;
+    int fd = open(record_path(index, path), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0) {
-        state->unknown = errno != ENOENT;
         return;
     }
-    long process = 0;
-    state->ours = state->id != 0 && claim_file_read(fd, &process) == state->id;
-    if (flock(fd, LOCK_SH | LOCK_NB) != 0) {
-        (void)claim_file_read(fd, &process);
-        state->process = process;
+    if (read(fd, text, sizeof text - 1) > 0 && strtoul(text, &rest, 10) == state->id) {
+        state->ours = true;
+        state->is_abandoned = flock(fd, LOCK_SH | LOCK_NB) == 0;
+        state->process = state->is_abandoned ? 0 : strtol(rest, NULL, 10);
     }
     (void)close(fd);
 }
 
 void xdp_read(struct xdp_state *state, uint32_t index)
 {
-    *state = (struct xdp_state){.id = attached_program(index)};
-    if (state->id != 0) {
-        program_name(state->id, state->name);
+    *state = (struct xdp_state){0};
+    (void)bpf_xdp_query_id((int)index, XDP_FLAGS_SKB_MODE, &state->id);
+    state->is_generic = state->id != 0;
+    if (!state->is_generic) {
+        (void)bpf_xdp_query_id((int)index, 0, &state->id);
     }
-    claim_read(state, index);
+    if (state->id == 0) {
+        return;
+    }
+    struct bpf_prog_info info = {0};
+    uint32_t bytes = sizeof(info);
+    int fd = bpf_prog_get_fd_by_id(state->id);
+    state->unknown = fd < 0 || bpf_obj_get_info_by_fd(fd, &info, &bytes) != 0;
+    (void)snprintf(state->name, XDP_NAME_BYTES, "%.15s", state->unknown ? "?" : info.name);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    state->ours = xdp_program_has_types(info.btf_id);
+    if (state->ours) {
+        state->process = holder_find(state->id);
+    } else {
+        record_read(state, index);
+    }
 }
 
 int xdp_check(const struct xdp_state *state, const char *interface, struct fault *fault)
 {
+    if (state->id == 0 || state->is_abandoned || state->unknown) {
+        return 0;
+    }
     if (state->process != 0) {
-        busy_fault(interface, state->process, fault);
-        return -EBUSY;
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "process %ld uses AF_XDP on %s, or has inherited it through fork(), and only one "
+                  "process can. Choose another interface, or stop that process with",
+                  state->process, interface);
+        fault_remedy(fault, "kill %ld", state->process);
+    } else if (state->ours) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "a process of another user or container uses AF_XDP on %s, which only one process "
+            "can. Choose another interface, or find that process as root with",
+            interface);
+        fault_remedy(fault, "bpftool prog show id %u", state->id);
+    } else {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s has an XDP program of another owner (`%s`, id %u). `bpftool net` shows it. "
+                  "Use af_packet, or if no process needs that program, detach it with",
+                  interface, state->name, state->id);
+        fault_remedy(fault, "ip link set dev %s xdp%s off", interface,
+                     state->is_generic ? "generic" : "");
     }
-    if (state->id != 0 && !state->ours && !state->unknown) {
-        foreign_fault(interface, state->name, state->id, fault);
-        return -EBUSY;
-    }
-    return 0;
+    return -EBUSY;
 }
 
-int xdp_claim(struct xdp_claim *claim, const struct interface *interface, struct fault *fault)
+/* ---- Attaching ---- */
+
+int xdp_try_load(void)
 {
-    (void)libbpf_set_print(libbpf_print);
-    (void)libxdp_set_print(libxdp_print);
-    claim->index = interface->index;
-    (void)xdp_sweep(NULL, 0);
-    int result = claim_lock(claim);
-    if (claim->fd < 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot write %s: %s. af_xdp records there which program it attaches to %s, so "
-                  "that a later start can detach it. Run it as root, or use af_packet",
-                  claim->path, strerror(-result), interface->name);
+    int fd = xdp_program_load(&(struct xdp_match){0}, 1);
+    return fd < 0 ? fd : close(fd);
+}
+
+static int link_create(int program_fd, uint32_t index, uint32_t mode)
+{
+    struct bpf_link_create_opts options;
+    memset(&options, 0, sizeof options); /* libbpf checks the padding, too. */
+    options.sz = sizeof options;
+    options.flags = mode;
+    return bpf_link_create(program_fd, (int)index, BPF_XDP, &options);
+}
+
+/* A driver may also refuse native mode because of its MTU, its offloads or its queues. */
+static int link_open(struct xdp_link *link, int program_fd, uint32_t index)
+{
+    int fd = link->is_generic ? -ENOTSUP : link_create(program_fd, index, XDP_FLAGS_DRV_MODE);
+    link->is_generic = fd < 0;
+    if (link->is_generic) {
+        fd = link_create(program_fd, index, XDP_FLAGS_SKB_MODE);
+    }
+    link->fd = fd < 0 ? -1 : fd;
+    return fd < 0 ? fd : 0;
+}
+
+int xdp_attach(struct xdp_link *link,
+               const struct interface *interface,
+               const struct xdp_match *match,
+               struct fault *fault)
+{
+    struct xdp_state state;
+    char path[TEXT_BYTES];
+    xdp_read(&state, interface->index);
+    int result = xdp_check(&state, interface->name, fault);
+    if (result != 0) {
         return result;
     }
-    if (result != 0) {
-        long process;
-        (void)claim_file_read(claim->fd, &process);
-        busy_fault(interface->name, process, fault);
-    } else {
-        result = stale_detach(claim, interface, fault);
-        if (result == -EBUSY) {
-            (void)unlink(claim->path); /* The program that it names is no longer attached. */
-        }
+    if (state.is_abandoned && bpf_xdp_detach((int)interface->index, 0, NULL) == 0) {
+        (void)unlink(record_path(interface->index, path));
+    }
+    int program_fd = xdp_program_load(match, interface->rx_queues);
+    result = program_fd < 0 ? program_fd : link_open(link, program_fd, interface->index);
+    if (program_fd >= 0) {
+        (void)close(program_fd);
     }
     if (result != 0) {
-        (void)close(claim->fd);
-        claim->fd = -1;
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot attach an XDP program to %s: %s. That needs Linux 5.9, and no program on "
+                  "an interface above it. Use af_packet, or see the programs with",
+                  interface->name, strerror(-result));
+        fault_remedy(fault, "thole net ls");
     }
     return result;
 }
 
-void xdp_record(struct xdp_claim *claim)
+void xdp_detach(struct xdp_link *link)
 {
-    char text[TEXT_BYTES];
-    int bytes =
-        snprintf(text, sizeof(text), "%u %ld\n", attached_program(claim->index), (long)getpid());
-    ASSERT(claim->fd >= 0);
-    if (ftruncate(claim->fd, 0) == 0) {
-        ssize_t written = pwrite(claim->fd, text, (size_t)bytes, 0);
-        /* If /run is full, a later start reports the program and how to detach it. */
-        (void)written;
+    if (link->fd >= 0) {
+        (void)bpf_link_detach(link->fd); /* A child of fork() may have the descriptor, too. */
+        (void)close(link->fd);
+        link->fd = -1;
     }
-}
-
-void xdp_release(struct xdp_claim *claim)
-{
-    if (claim->fd < 0) {
-        return;
-    }
-    long process;
-    uint32_t id = claim_file_read(claim->fd, &process);
-    if (id != 0 && attached_program(claim->index) == id) {
-        (void)bpf_xdp_detach((int)claim->index, 0, NULL);
-    }
-    (void)unlink(claim->path);
-    (void)close(claim->fd);
-    claim->fd = -1;
 }

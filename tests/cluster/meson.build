@@ -24,7 +24,10 @@ foreach folder, names : {
     'addresses', 'change_refusals', 'changes', 'hosts', 'identity', 'joining', 'level', 'machine_died', 'members',
     'strays',
   ],
-  'net': ['dead_machines', 'ethernet', 'frame_sizes', 'nat', 'network', 'ports', 'routes', 'storm', 'tunnels', 'wire'],
+  'net': [
+    'dead_machines', 'ethernet', 'frame_sizes', 'nat', 'network', 'one_card', 'ports', 'routes', 'storm', 'switch',
+    'tunnels', 'wire',
+  ],
   'node': ['group_disks', 'container', 'messages', 'node_groups', 'processes', 'spread', 'start'],
   'python': ['cancel', 'interrupts', 'outcomes', 'pip', 'python', 'python_speed'],
   'replication': ['behind', 'catch_up', 'faults', 'history', 'leader', 'minority', 'partitions'],
@@ -103,6 +106,8 @@ python_tests += {
   'cluster_dead_machines': {
     'file': cluster_files['dead_machines'], 'depends': [usual_send_buffer], 'suite': ['network'],
   },
+  'cluster_one_card': {'file': cluster_files['one_card'], 'suite': ['network']},
+  'cluster_switch': {'file': cluster_files['switch'], 'depends': [libthole, libthole_dpdk], 'suite': ['network']},
 }
 
 # Variants repeat the cases that their arguments change. `restarts` and `random_faults` mix most faults of

@@ -44,6 +44,18 @@ foreach name, parts : device_tests
   )
 endforeach
 
+# These need root. Each replaces one function of a library.
+foreach name, wrapped : {'nic_hosts': 'rte_hypervisor_get', 'xdp_program': 'bpf_prog_load'}
+  test(
+    name,
+    executable(
+      'test_' + name, 'test_' + name + '.c', include_directories: root, dependencies: [net, cmocka],
+      override_options: gnu11 + unoptimized, link_args: '-Wl,--wrap=' + wrapped,
+    ),
+    suite: ['network'],
+  )
+endforeach
+
 # One program for every driver: the ports stand on a segment of its own.
 nic_port = executable(
   'test_nic_port',

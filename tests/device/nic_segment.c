@@ -259,8 +259,9 @@ void segment_case_foreign_packets_are_counted_and_do_no_harm(void **state)
     }
     rig_poll(&cases, 20);
     assert_int_equal(cases.nics[0]->counters.rx_frames, frames);
-    assert_in_range(rejected_sum(&cases.nics[0]->counters) - rejected, FOREIGN_COUNT / 2,
-                    FOREIGN_COUNT);
+    /* The XDP program leaves the random half to the kernel, and those with a damaged address. */
+    assert_in_range(rejected_sum(&cases.nics[0]->counters) - rejected,
+                    FOREIGN_COUNT / (rig_is_xdp() ? 4 : 2), FOREIGN_COUNT / (rig_is_xdp() ? 2 : 1));
     nic_case_mixed_burst_reaches_each_destination(&cases);
     (void)close(fd);
     rig_close(&cases);
@@ -331,13 +332,16 @@ void segment_case_interface_in_use_is_refused_with_a_remedy(void **state)
     expect_refusal(0, &rig_plain, "ip link set dev p0 up");
     assert_true(segment_ip("link set p0 up"));
     assert_true(segment_ip("route add default dev p0"));
-    expect_refusal(0, &rig_plain, ",force");
-    struct nic *nic = rig_port_open(0, ",force", &rig_plain);
-    nic_close(nic);
+    if (!rig_is_xdp()) {
+        expect_refusal(0, &rig_plain, ",force");
+    }
+    nic_close(rig_port_open(0, rig_is_xdp() ? "" : ",force", &rig_plain));
     assert_true(segment_ip("route del default dev p0"));
     if (rig_is_xdp()) {
         assert_true(segment_ip("address add 10.9.1.1/24 dev p0"));
-        expect_refusal(0, &rig_plain, "ip address flush dev p0");
+        const struct nic_port_config client = {.self = {0x0a090101, RIG_PORT},
+                                               .is_for_clients = true};
+        expect_refusal(0, &client, "ip address del 10.9.1.1 dev p0");
         assert_true(segment_ip("address flush dev p0"));
     }
 }

@@ -262,11 +262,8 @@ static void each_driver_gets_the_rule_for_a_vlan_that_it_accepts(void **state)
 static enum nic_port_failure ena_failure_after(const char *counter)
 {
     struct queue_watch queue = {.queue_id = ENA_QUEUES - 1, .socket_fd = -1};
-    const struct watch_target target = {.kind = NIC_PCI,
-                                        .driver = ena.driver,
-                                        .interface = "",
-                                        .queue_count = 1,
-                                        .queues = {&queue}};
+    const struct watch_target target = {
+        .kind = NIC_PCI, .driver = ena.driver, .queue_count = 1, .queues = {&queue}};
     struct port_watch watch = {.failure = NIC_PORT_WORKS};
     card.raised_counter = counter;
     assert_int_equal(port_watch_start(&watch, &target), 0);

@@ -2,6 +2,7 @@
 #include "engine/client/protocol/unavailable.h"
 
 #include "engine/base/text/units.h"
+#include "engine/identity/node_mark.h"
 #include "engine/raft/quorum.h"
 
 #include <stdio.h>
@@ -118,6 +119,21 @@ static uint8_t find_refuser(const struct unavailable *unavailable)
     return node != 0 && set_has(unavailable->lacking_key, node) ? node : 0;
 }
 
+/* The node that must answer, if it is silent and bypasses this machine's kernel; else 0. */
+static uint8_t find_bypasser(const struct config *config, const struct unavailable *unavailable)
+{
+    if (unavailable->bypassing == 0) {
+        return 0;
+    }
+    uint8_t node = unavailable->node != 0 ? unavailable->node : find_named_leader(unavailable->log);
+    raft_set silent = unavailable->bypassing & ~log_identity_answering(unavailable->log) &
+                      ~unavailable->lacking_key;
+    if (node == 0 && set_count(silent) == config->node_count) {
+        node = config->nodes[0].id;
+    }
+    return node != 0 && set_has(silent, node) ? node : 0;
+}
+
 static void explain_silence(const struct unavailable *unavailable,
                             const char *addresses,
                             const char *file,
@@ -163,6 +179,10 @@ void unavailable_explain(const struct config *config,
                   "unknown key: node %u%s does not know the key of this client. Add its line to "
                   "the key file of every node",
                   find_refuser(unavailable), unavailable->node != 0 ? "" : ", which leads,");
+    } else if (find_bypasser(config, unavailable) != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u does not answer this client: it " NODE_MARK_BYPASS_TEXT,
+                  find_bypasser(config, unavailable));
     } else if (unavailable->is_outsider) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "

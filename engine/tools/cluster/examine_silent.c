@@ -2,7 +2,7 @@
 #define _GNU_SOURCE /* SOCK_CLOEXEC */
 #include "engine/tools/cluster/examine.h"
 
-#include "engine/node/overload_mark.h"
+#include "engine/identity/node_mark.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command_net.h"
 
@@ -88,8 +88,12 @@ bool examine_marks(struct cluster_view *view)
 {
     for (uint32_t i = 0; i < view->config.node_count; i++) {
         struct node_answer *answer = &view->answers[i];
-        answer->has_overload_mark = (!answer->reachable || answer->lacks_facts) &&
-                                    overload_mark_exists(&view->config, &view->config.nodes[i]);
+        answer->has_overload_mark =
+            (!answer->reachable || answer->lacks_facts) &&
+            node_mark_exists(NODE_MARK_OVERLOADED, &view->config, &view->config.nodes[i]);
+        answer->has_bypass_mark =
+            !answer->reachable &&
+            node_mark_exists(NODE_MARK_BYPASS, &view->config, &view->config.nodes[i]);
     }
     return true;
 }

@@ -5,6 +5,7 @@
 #include "engine/tools/common/json_output.h"
 
 #include "engine/base/assert.h"
+#include "engine/node/node.h"
 #include "net/kernel/survey.h"
 
 #include <inttypes.h>
@@ -37,7 +38,9 @@ static int survey_entry(const char *name, struct net_entry *entry)
     for (uint32_t i = 0; i < PORT_KINDS && result == 0; i++) {
         entry->specs[i] = (struct nic_spec){.kind = port_kinds[i]};
         (void)snprintf(entry->specs[i].device, INTERFACE_NAME_BYTES, "%.15s", name);
-        survey_port(&entry->specs[i], (struct nic_address){0}, 1, &entry->found, &entry->ports[i]);
+        const struct interface_needs needs = {
+            .spec = &entry->specs[i], .queue_count = 1, .frame_bytes_min = node_frame_bytes_min()};
+        survey_port(needs, &entry->found, &entry->ports[i]);
     }
     return result;
 }
@@ -60,8 +63,8 @@ static const char *state_text(const struct survey_interface *found)
 /* The kind of a virtual interface, or the driver of a device. */
 static const char *kind_text(const struct survey_interface *found)
 {
-    if (found->kind[0] != '\0') {
-        return found->kind;
+    if (found->interface.link.kind[0] != '\0') {
+        return found->interface.link.kind;
     }
     return found->interface.driver[0] != '\0' ? found->interface.driver : "-";
 }
@@ -79,7 +82,7 @@ static const char *program_text(const struct xdp_state *xdp)
 
 static const char *needs_text(const struct nic_spec *spec)
 {
-    return spec->kind == NIC_AF_XDP ? "root; it receives everything that arrives on its queue"
+    return spec->kind == NIC_AF_XDP ? "root; the kernel keeps the packets that are not for the node"
                                     : "root, or CAP_NET_RAW and CAP_NET_ADMIN, or a user namespace";
 }
 
@@ -88,11 +91,13 @@ static const char *usable_text(const struct survey_port *port)
 {
     static const char *const whys[SURVEY_REQUIREMENTS] = {
         [INTERFACE_STATE] = "no: down or no Ethernet",
+        [INTERFACE_KIND] = "no: kind",
         [INTERFACE_RIGHTS] = "no: rights",
         [INTERFACE_USE] = "no: in use",
         [INTERFACE_ADDRESS] = "no: address",
         [INTERFACE_PINNED] = "no: memory lock",
         [INTERFACE_QUEUES] = "no: queues",
+        [INTERFACE_MTU] = "no: MTU",
         [SURVEY_XDP] = "no: XDP program",
     };
     for (uint32_t i = 0; i < SURVEY_REQUIREMENTS; i++) {
@@ -131,7 +136,7 @@ static json_t *port_json(const struct nic_spec *spec, const struct survey_port *
     });
 }
 
-static json_t *statistics_json(const struct survey_statistics *counted)
+static json_t *statistics_json(const struct netlink_statistics *counted)
 {
     return output_object((struct output_member[]){
         {"rx_packets", output_number(counted->rx_packets)},
@@ -153,7 +158,7 @@ static json_t *xdp_json(const struct survey_interface *found)
         {"program", json_string(program_text(xdp))},
         {"id", output_number_if(xdp->id != 0, xdp->id)},
         {"name", text_or_null(xdp->name)},
-        {"mode", text_or_null(found->xdp_mode)},
+        {"mode", text_or_null(found->interface.link.xdp_mode)},
         {"driver", json_string(survey_xdp_support(found))},
         {"process", xdp->process == 0 ? json_null() : json_integer(xdp->process)},
         {0},
@@ -180,7 +185,7 @@ static json_t *entry_json(const struct net_entry *entry)
     return output_object((struct output_member[]){
         {"name", json_string(found->interface.name)},
         {"index", json_integer(found->interface.index)},
-        {"kind", text_or_null(found->kind)},
+        {"kind", text_or_null(found->interface.link.kind)},
         {"driver", text_or_null(found->interface.driver)},
         {"bus", text_or_null(found->interface.bus)},
         {"state", json_string(state_text(found))},
@@ -188,12 +193,12 @@ static json_t *entry_json(const struct net_entry *entry)
         {"mac", json_string(mac_text(&found->interface.mac, mac))},
         {"mtu", output_number(found->interface.mtu)},
         {"addresses", addresses},
-        {"rx_queues", output_number(found->rx_queues)},
-        {"tx_queues", output_number(found->tx_queues)},
+        {"rx_queues", output_number(found->interface.link.rx_queues)},
+        {"tx_queues", output_number(found->interface.link.tx_queues)},
         {"default_route", json_boolean(found->has_default_route)},
         {"xdp", xdp_json(found)},
         {"offloads", offloads},
-        {"statistics", statistics_json(&found->statistics)},
+        {"statistics", statistics_json(&found->interface.link.statistics)},
         {"ports", ports},
         {0},
     });
@@ -211,7 +216,8 @@ static void ls_print(const struct net_entry *entry)
     const struct survey_interface *found = &entry->found;
     char mac[MAC_TEXT_BYTES];
     char queues[MAC_TEXT_BYTES];
-    (void)snprintf(queues, sizeof(queues), "%u/%u", found->rx_queues, found->tx_queues);
+    (void)snprintf(queues, sizeof(queues), "%u/%u", found->interface.link.rx_queues,
+                   found->interface.link.tx_queues);
     printf("%-15s  %-10.10s  %-10s  %-17s  %5u  %-7s  %-7s  %-7s  %-23s  %-23s ",
            found->interface.name, kind_text(found), state_text(found),
            mac_text(&found->interface.mac, mac), found->interface.mtu, queues,
@@ -292,11 +298,12 @@ static void show_xdp(const struct survey_interface *found)
         printf("none");
     } else {
         printf("%s, number %u (`%s`), %s", program_text(xdp), xdp->id, xdp->name,
-               found->xdp_mode == NULL ? "mode unknown" : found->xdp_mode);
+               found->interface.link.xdp_mode == NULL ? "mode unknown"
+                                                      : found->interface.link.xdp_mode);
     }
     if (xdp->process != 0) {
         printf("; process %ld uses it with AF_XDP", xdp->process);
-    } else if (xdp->ours) {
+    } else if (xdp->is_abandoned) {
         printf("; left by a process that has ended: the next start replaces it");
     }
     printf("\n");
@@ -305,7 +312,7 @@ static void show_xdp(const struct survey_interface *found)
 static void show_print(const struct net_entry *entry)
 {
     const struct survey_interface *found = &entry->found;
-    const struct survey_statistics *counted = &found->statistics;
+    const struct netlink_statistics *counted = &found->interface.link.statistics;
     char mac[MAC_TEXT_BYTES];
     printf("%s: %s, %s, MAC %s, MTU %u%s%s\n", found->interface.name, kind_text(found),
            state_text(found), mac_text(&found->interface.mac, mac), found->interface.mtu,
@@ -319,8 +326,9 @@ static void show_print(const struct net_entry *entry)
         printf(" %s", found->addresses[i]);
     }
     printf("%s\n", found->address_count == 0 ? " none" : "");
-    printf("queues    %u to receive, %u to send; in use: %u and %u\n", found->rx_queues,
-           found->tx_queues, found->interface.rx_queues, found->interface.tx_queues);
+    printf("queues    %u to receive, %u to send; in use: %u and %u\n",
+           found->interface.link.rx_queues, found->interface.link.tx_queues,
+           found->interface.rx_queues, found->interface.tx_queues);
     show_xdp(found);
     printf("offloads ");
     for (uint32_t i = 0; i < SURVEY_OFFLOADS; i++) {

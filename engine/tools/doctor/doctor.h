@@ -103,11 +103,13 @@ struct doctor_facts {
     bool has_interface; /* The interface of the port spec exists: */
     struct survey_interface interface;
     struct survey_port port;
-    struct fault mtu;
+    struct fault huge_pages;    /* Why a DPDK port would get none. */
     uint64_t port_locked_bytes; /* Memory that the port locks in addition. */
     struct fault socket;        /* For udp: why the address cannot be bound, ... */
     uint32_t rx_buffer_bytes;   /* ... and the buffers that the kernel allows; 0: unknown. */
     uint32_t tx_buffer_bytes;
+    bool has_link_socket; /* Then `socket` says why a start would refuse that. */
+    bool is_socket_taken;
     struct fault device;  /* For tap, pci and vdev. */
     struct fault address; /* Likewise: the kernel uses the node's address itself. */
 

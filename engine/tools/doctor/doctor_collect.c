@@ -10,6 +10,7 @@
 #include "net/dpdk/nic_dpdk_drivers.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/kernel/card.h"
+#include "net/kernel/link_socket.h"
 #include "net/udp/nic_socket.h"
 #include "storage/disks/disk_uring.h"
 #include "storage/layout/segment.h"
@@ -58,21 +59,34 @@ static void collect_interface(struct doctor_facts *facts)
 {
     const struct nic_spec *spec = &facts->plan.spec;
     facts->has_interface = survey_interface(spec->device, &facts->interface) == 0;
-    survey_port(spec, facts->plan.self, facts->plan.group_count,
-                facts->has_interface ? &facts->interface : NULL, &facts->port);
-    if (facts->has_interface) {
-        uint32_t mtu;
-        int result = interface_mtu_check(spec, facts->interface.interface.mtu,
-                                         facts->plan.frame_bytes_min, &mtu, &facts->mtu);
-        ASSERT(result == 0 || facts->mtu.code != 0);
-    }
+    const struct interface_needs needs = {
+        .spec = spec,
+        .self = facts->plan.self,
+        .queue_count = facts->plan.group_count,
+        .frame_bytes_min = facts->plan.frame_bytes_min,
+    };
+    survey_port(needs, facts->has_interface ? &facts->interface : NULL, &facts->port);
+}
+
+static int collect_driver(struct doctor_facts *facts, const char *device)
+{
+    struct link_end end;
+    int result = link_socket_describe(&facts->plan.spec, false, &end, &facts->socket);
+    facts->has_link_socket = result != 0 || end.path[0] != '\0';
+    result = result == 0 ? link_socket_check(&end, &facts->socket) : result;
+    facts->is_socket_taken = result == -EADDRINUSE;
+    return nic_dpdk_driver_check(device, &facts->device);
 }
 
 static void collect_net(struct doctor_facts *facts)
 {
     const struct nic_spec *spec = &facts->plan.spec;
     facts->port_locked_bytes = facts->plan.group_count * nic_dpdk_port_pinned_bytes(spec->kind);
-    int result = 0;
+    int result =
+        spec->kind == NIC_UDP
+            ? 0
+            : nic_dpdk_port_huge_pages_check(spec, facts->plan.group_count, &facts->huge_pages);
+    ASSERT(result == 0 || facts->huge_pages.code != 0);
     switch (spec->kind) {
     case NIC_RING:
         return;
@@ -90,16 +104,20 @@ static void collect_net(struct doctor_facts *facts)
         result = card_check("", spec, &facts->device);
         break;
     case NIC_MEMIF:
+        result = collect_driver(facts, "net_memif");
+        break;
     case NIC_VHOST:
-        result = nic_dpdk_driver_check(spec->kind == NIC_MEMIF ? "net_memif" : "net_vhost",
-                                       &facts->device);
+        result = collect_driver(facts, "net_vhost");
+        break;
+    case NIC_VIRTIO:
+        result = collect_driver(facts, "net_virtio_user");
         break;
     case NIC_VDEV:
-        result = nic_dpdk_driver_check(spec->device, &facts->device);
+        result = collect_driver(facts, spec->device);
         break;
     }
     ASSERT(result == 0 || facts->device.code != 0);
-    if (facts->plan.self.ipv4 != 0 && !nic_kind_is_link(spec->kind)) {
+    if (facts->plan.self.ipv4 != 0) {
         result = interface_address_check(&facts->plan.spec, facts->plan.self.ipv4, &facts->address);
         ASSERT(result == 0 || facts->address.code != 0);
     }

@@ -292,14 +292,14 @@ static void judge_memory(const struct doctor_facts *facts, struct doctor_rows *r
             doctor_remedy(row, "sudo prlimit --pid $$ --memlock=%" PRIu64, needed_bytes);
         }
     }
-    bool needed = plan->spec.kind == NIC_PCI;
-    bool missing = needed && host->huge_free == 0;
-    struct doctor_row *row =
-        doctor_add(rows, "huge pages", missing ? DOCTOR_ERROR : DOCTOR_OK,
-                   needed ? "64 free pages of 2 MiB, for pci" : "none; DPDK ports use free ones",
-                   "%" PRIu64 " free pages of 2 MiB", host->huge_free);
-    if (missing) {
-        doctor_remedy(row, "sudo sysctl vm.nr_hugepages=128");
+    if (plan->spec.kind == NIC_PCI) {
+        doctor_add_fault(rows, "huge pages", "enough for the card's buffers", &facts->huge_pages,
+                         "available");
+    } else if (plan->spec.kind == NIC_UDP) {
+        doctor_add(rows, "huge pages", DOCTOR_OK, "none", "not needed");
+    } else {
+        doctor_add(rows, "huge pages", DOCTOR_OK, "none; some DPDK ports use available ones", "%s",
+                   facts->huge_pages.code == 0 ? "available" : "too few for this process");
     }
 }
 

@@ -103,7 +103,8 @@ static void judge_link(const struct doctor_facts *facts, struct doctor_rows *row
     }
     char mtu[DOCTOR_TEXT_BYTES];
     (void)snprintf(mtu, sizeof(mtu), "%u", found->interface.mtu);
-    doctor_add_fault(rows, "MTU", "what the spec and the node's frames need", &facts->mtu, mtu);
+    doctor_add_fault(rows, "MTU", "what the spec and the node's frames need",
+                     &facts->port.faults[INTERFACE_MTU], mtu);
 }
 
 static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows)
@@ -148,16 +149,20 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
         const char *name;
         const char *required;
         const char *current;
-    } requirements[INTERFACE_REQUIREMENTS] = {
+    } requirements[INTERFACE_MTU] = {
         [INTERFACE_STATE] = {"interface", "an Ethernet interface that is up", "up"},
+        [INTERFACE_KIND] = {"kind of interface", "one that delivers packets to the port",
+                            "as required"},
         [INTERFACE_RIGHTS] = {"capabilities", "those that the port's driver needs", "present"},
-        [INTERFACE_USE] = {"interface in use", "not used by this machine itself",
-                           "unused, or `force` is given"},
-        [INTERFACE_ADDRESS] = {"node's address", "not used by the kernel", "not used"},
+        [INTERFACE_USE] = {"interface in use", "no use that the port would disturb",
+                           "none, or `force` is given"},
+        [INTERFACE_ADDRESS] = {"node's address", "not the kernel's, except on af_xdp's interface",
+                               "as required"},
         [INTERFACE_PINNED] = {"memory of the port", "can be locked", "it can, or need not be"},
         [INTERFACE_QUEUES] = {"queues", "for af_xdp one, or `q=` in the spec", "as required"},
     };
-    uint32_t count = facts->port.exists ? INTERFACE_REQUIREMENTS : INTERFACE_STATE + 1u;
+    _Static_assert(INTERFACE_MTU + 1 == INTERFACE_REQUIREMENTS, "judge_link() adds the last row");
+    uint32_t count = facts->port.exists ? INTERFACE_MTU : INTERFACE_STATE + 1u;
     for (uint32_t i = 0; i < count; i++) {
         if (i == INTERFACE_ADDRESS &&
             lacks_address(facts, requirements[i].name, requirements[i].required, rows)) {
@@ -192,6 +197,20 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
     }
 }
 
+static void judge_driver(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    doctor_add_fault(rows, "driver of the port", "one of DPDK's", &facts->device, "found");
+    if (!facts->has_link_socket) {
+        return;
+    }
+    struct doctor_row *row =
+        doctor_add_fault(rows, "socket of the link", "a free path, or a switch that listens",
+                         &facts->socket, "as required");
+    if (facts->is_socket_taken && facts->disk.log_locked) {
+        row->severity = DOCTOR_NOTE; /* Most likely the node itself listens there. */
+    }
+}
+
 void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct nic_spec *spec = &facts->plan.spec;
@@ -214,23 +233,26 @@ void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows
         return;
     case NIC_MEMIF:
     case NIC_VHOST:
-        doctor_add_fault(rows, "driver of the port", "one of DPDK's", &facts->device, "found");
+        judge_driver(facts, rows);
         return;
     case NIC_TAP:
     case NIC_PCI:
+    case NIC_VIRTIO:
     case NIC_VDEV:
         break;
     }
-    ASSERT(spec->kind == NIC_TAP || spec->kind == NIC_PCI || spec->kind == NIC_VDEV);
-    if (spec->kind != NIC_VDEV) {
+    if (spec->kind == NIC_TAP || spec->kind == NIC_PCI) {
         doctor_add_fault(rows, "device of the port",
                          spec->kind == NIC_TAP ? "a new name, and CAP_NET_ADMIN"
                                                : "a card bound to a driver for user space",
                          &facts->device, spec->device);
     } else {
-        doctor_add_fault(rows, "driver of the port", "one of DPDK's", &facts->device, "found");
+        judge_driver(facts, rows);
     }
-    if (!lacks_address(facts, "node's address", "not used by the kernel", rows)) {
+    if (spec->kind == NIC_VIRTIO) {
+        doctor_add_fault(rows, "node's address", "free on the switch", &facts->address,
+                         "only a start can check that");
+    } else if (!lacks_address(facts, "node's address", "not used by the kernel", rows)) {
         doctor_add_fault(rows, "node's address", "not used by the kernel", &facts->address,
                          "not used");
     }

@@ -83,6 +83,7 @@ struct node_answer {
     bool was_asked_with_key; /* A node without keys does not answer then. */
     bool refuses_key;
     bool has_overload_mark; /* Only examined if replies are missing. */
+    bool has_bypass_mark;
     long pid;       /* The process on this machine that has the node's log open; 0: none found. */
     bool stopped;   /* That process is stopped by a signal. */
     uint64_t age_s; /* Seconds since that process started. */

@@ -6,12 +6,18 @@
 #include "engine/tools/health/health_rules.h"
 
 #include "engine/client/protocol/unavailable.h"
+#include "engine/identity/node_mark.h"
 
 #include <stdio.h>
 
 static bool may_listen(const struct node_answer *answer)
 {
     return answer->probe == ANSWER_PROBE_NO_REPLY;
+}
+
+static bool bypasses_kernel(const struct node_answer *answer)
+{
+    return answer->has_bypass_mark;
 }
 
 void health_note_silent(struct health *health, const struct health_nodes *nodes, uint32_t slot)
@@ -40,6 +46,9 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
                    "node %u does not answer: its process %ld is stopped; resume it with `kill "
                    "-CONT %ld`",
                    id, answer->pid, answer->pid);
+    } else if (answer->has_bypass_mark) {
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer here: it " NODE_MARK_BYPASS_TEXT, id);
     } else if (answer->pid != 0) {
         char young[80] = "";
         if (answer->age_s <= HEALTH_START_S) {
@@ -71,7 +80,8 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
 void health_note_all_silent(struct health *health, const struct health_nodes *nodes)
 {
     char addresses[UNAVAILABLE_ADDRESSES_BYTES];
-    bool runs = (nodes->with_process | nodes->overloaded) != 0;
+    bool runs = (nodes->with_process | nodes->overloaded |
+                 answers_select(nodes->config, nodes->answers, bypasses_kernel)) != 0;
     bool may_run = answers_select(nodes->config, nodes->answers, may_listen) != 0;
     unavailable_addresses(nodes->config, 0, addresses);
     if (!runs) {

@@ -1,12 +1,10 @@
 /* end.c: ends a lab, or removes what a crashed one has left. */
 #define _GNU_SOURCE
 
-#include "engine/base/clock.h"
 #include "engine/config/group.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/lab/lab.h"
 #include "engine/tools/lab/nodes.h"
-#include "net/kernel/xdp.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,9 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STOP_MS       10000
-#define SWEEPS_MAX    250u /* 5 s in all: the kernel removes a namespace in the background. */
-#define SWEEP_WAIT_NS 20000000
+#define STOP_MS 10000
 
 static void stop_nodes(const struct lab *lab)
 {
@@ -27,15 +23,6 @@ static void stop_nodes(const struct lab *lab)
     }
     for (uint32_t i = 0; i < lab->node_count; i++) {
         (void)process_wait_end(lab->nodes[i], STOP_MS);
-    }
-}
-
-/* Delete the notes that XDP ports have left about interfaces of these namespaces. A note that stays
- * belongs to a new namespace with the same inode. */
-static void sweep_notes(const uint64_t *inodes, uint32_t count)
-{
-    for (uint32_t i = 0; i < SWEEPS_MAX && xdp_sweep(inodes, count) > 0; i++) {
-        clock_sleep_ns(SWEEP_WAIT_NS);
     }
 }
 
@@ -78,9 +65,6 @@ void lab_end(struct lab *lab)
         stop_nodes(lab);
         kill_processes(lab, inodes, count);
         keeper_end(lab);
-    }
-    if (lab->spec[0] != '\0') {
-        sweep_notes(inodes, count);
     }
     char path[PATH_MAX];
     for (uint32_t i = 1; i <= lab->node_count; i++) {

@@ -83,8 +83,7 @@ static const struct option_row start_options[] = {
      .required = true},
     {"net", "SPEC",
      "Network port instead of the configuration's `spec`: udp, af_packet:IF, af_xdp:IF, tap:NAME, "
-     "memif:PATH, vhost:PATH, "
-     "pci:BDF or vdev:RAW",
+     "virtio:PATH, memif:PATH, vhost:PATH, pci:BDF or vdev:RAW",
      OPTION_TEXT(struct start, net)},
     {"idle", "MODE",
      "What the poll loop does without work: auto, spin, yield, block or sleep (auto)",

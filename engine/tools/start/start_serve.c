@@ -89,6 +89,10 @@ static int open_groups(struct node_groups *groups,
     if (result != 0) {
         discard_captures(configs, count);
     }
+    if (result == -ECANCELED) {
+        fprintf(stderr, "node %u was stopped while it waited for its switch\n", configs->self->id);
+        *fault = (struct fault){0};
+    }
     adjust_code(result, fault);
     return result;
 }

@@ -2,7 +2,7 @@
  *
  * Mutexes are taken in this order: that of the table, that of the devices, that of a queue.
  */
-#define _GNU_SOURCE /* sem_clockwait(), pthread_setname_np() */
+#define _GNU_SOURCE /* pthread_setname_np() */
 #include "net/dpdk/client/shared_port.h"
 
 #include "engine/base/clock.h"
@@ -18,17 +18,17 @@
 #define PORTS_MAX 4u       /* Open at the same time. EAL reserves addresses for all at its start. */
 #define POLL_NS   1000000u /* Between the thread's polls of a device without a descriptor. */
 
-#define CLOSE_WAIT_NS CLOCK_NS_PER_S
-#define XDP_RETRIES   20u
+#define TURN_NS     1500000000u /* Open vSwitch tries to connect once a second. */
+#define XDP_RETRIES 20u
 
 struct shared_port {
     struct client_port_config config;
-    char link_path[LINK_PATH_BYTES]; /* The application may change its working directory. */
-    uint32_t number;                 /* In the table. */
+    struct link_end link; /* The application may change its working directory. */
+    uint32_t number;      /* In the table. */
     uint32_t channel_count;
     uint32_t mtu;
     pthread_t thread;
-    sem_t done; /* With the first open, and later with the close. */
+    sem_t done; /* With the first open. */
     sem_t stop;
     int result; /* Of the first open, like `fault`. */
     struct fault fault;
@@ -39,20 +39,8 @@ struct shared_port {
 static pthread_mutex_t table_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct shared_port *table[PORTS_MAX];
 static pthread_mutex_t devices_mutex = PTHREAD_MUTEX_INITIALIZER; /* To open or close one. */
-static _Atomic pid_t owner; /* The process that has used the table; 0: none. */
-
-/* Returns false if the time has passed. */
-static bool wait_for(sem_t *semaphore, uint64_t timeout_ns)
-{
-    uint64_t end_ns = clock_now_ns() + timeout_ns;
-    struct timespec end = {(time_t)(end_ns / CLOCK_NS_PER_S), (long)(end_ns % CLOCK_NS_PER_S)};
-    while (sem_clockwait(semaphore, CLOCK_MONOTONIC, &end) != 0) {
-        if (errno != EINTR) {
-            return false;
-        }
-    }
-    return true;
-}
+static _Atomic uint32_t devices_waiting; /* Threads that want that mutex. */
+static _Atomic pid_t owner;              /* The process that has used the table; 0: none. */
 
 /* ---- The port's thread ---- */
 
@@ -60,6 +48,23 @@ static bool wait_for(sem_t *semaphore, uint64_t timeout_ns)
 static bool is_card(const struct shared_port *port)
 {
     return port->config.spec.kind == NIC_PCI;
+}
+
+static void devices_lock(void)
+{
+    devices_waiting++;
+    (void)pthread_mutex_lock(&devices_mutex);
+    devices_waiting--;
+}
+
+/* A later open keeps its place at a stopped peer, unless it holds up another port. */
+static bool is_patient(void *context, uint64_t waited_ns)
+{
+    struct shared_port *port = context;
+    if (port->mtu == 0) { /* The first open. */
+        return waited_ns < PORT_LINK_WAIT_NS;
+    }
+    return (waited_ns < TURN_NS || devices_waiting == 0) && !port_thread_is_posted(&port->stop);
 }
 
 static int device_open(struct shared_port *port, struct fault *fault)
@@ -82,12 +87,12 @@ static int device_open(struct shared_port *port, struct fault *fault)
         .eal_argv = client->eal_argv,
         .peers = client->peers,
         .peer_count = client->peer_count,
-        .connects = true,
-        .link_path = port->link_path,
+        .link = &port->link,
+        .patience = {is_patient, port},
         .is_for_clients = true,
     };
     struct nic *nics[PORT_QUEUES_MAX];
-    (void)pthread_mutex_lock(&devices_mutex);
+    devices_lock();
     int result = nic_dpdk_port_open(nics, &config, fault);
     (void)pthread_mutex_unlock(&devices_mutex);
     for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
@@ -112,7 +117,7 @@ static int first_open(struct shared_port *port)
 
 static void device_close(struct shared_port *port)
 {
-    (void)pthread_mutex_lock(&devices_mutex);
+    devices_lock();
     for (uint32_t i = 0; i < port->queue_count; i++) {
         nic_close(shared_queue_detach(&port->queues[i]));
     }
@@ -125,9 +130,9 @@ static bool wait_for_turn(struct shared_port *port)
 {
     const struct nic *device = port->queues[0].device;
     if (device == NULL) {
-        return !wait_for(&port->stop, PORT_CHECK_NS);
+        return !port_thread_wait(&port->stop, PORT_CHECK_NS);
     }
-    return !wait_for(&port->stop, nic_wait_fd(device) < 0 ? POLL_NS : PORT_ABSENT_NS);
+    return !port_thread_wait(&port->stop, nic_wait_fd(device) < 0 ? POLL_NS : PORT_ABSENT_NS);
 }
 
 static void take_turn(struct shared_port *port)
@@ -164,26 +169,14 @@ static void *port_run(void *context)
     if (port->queues[0].device != NULL) {
         device_close(port);
     }
-    (void)sem_post(&port->done);
     return NULL;
 }
 
 /* ---- The table of ports ---- */
 
-/* The driver at this end of vhost waits without a limit for a process that is stopped. */
-static void wait_for_thread(struct shared_port *port, uint64_t patience_ns)
-{
-    while (!wait_for(&port->done, patience_ns)) {
-        if (port->config.spec.kind == NIC_VHOST) {
-            link_socket_disconnect(link_socket_find_connection(port->link_path));
-        }
-    }
-}
-
 static void port_free(struct shared_port *port)
 {
     (void)sem_post(&port->stop);
-    wait_for_thread(port, CLOSE_WAIT_NS);
     int result = pthread_join(port->thread, NULL);
     ASSERT(result == 0);
     table[port->number] = NULL;
@@ -192,7 +185,7 @@ static void port_free(struct shared_port *port)
 
 static int port_create(uint32_t number,
                        const struct client_port_config *config,
-                       const char link_path[LINK_PATH_BYTES],
+                       const struct link_end *link,
                        struct fault *fault)
 {
     uint32_t count = config->queue_count == 0 ? 1 : config->queue_count;
@@ -202,7 +195,7 @@ static int port_create(uint32_t number,
         return -ENOMEM;
     }
     *port = (struct shared_port){.config = *config, .number = number, .queue_count = count};
-    memcpy(port->link_path, link_path, LINK_PATH_BYTES);
+    port->link = *link;
     for (uint32_t i = 0; i < count; i++) {
         shared_queue_init(&port->queues[i], config, i);
     }
@@ -215,7 +208,9 @@ static int port_create(uint32_t number,
         free(port);
         return result;
     }
-    wait_for_thread(port, PORT_LINK_WAIT_NS);
+    while (sem_wait(&port->done) != 0) {
+        ASSERT(errno == EINTR);
+    }
     table[number] = port;
     result = port->result;
     if (result != 0) {
@@ -228,7 +223,7 @@ static int port_create(uint32_t number,
 static bool
 has_device(const struct shared_port *port, const struct nic_spec *spec, const char *path)
 {
-    return nic_kind_is_link(spec->kind) ? strcmp(port->link_path, path) == 0
+    return nic_kind_is_link(spec->kind) ? strcmp(port->link.path, path) == 0
                                         : strcmp(port->config.spec.device, spec->device) == 0;
 }
 
@@ -238,15 +233,16 @@ static bool has_options(const struct shared_port *port, const struct client_port
     const struct nic_spec *b = &config->spec;
     return port->config.ipv4 == config->ipv4 && a->kind == b->kind && a->queue == b->queue &&
            a->mtu == b->mtu && a->vlan == b->vlan && a->gateway_ipv4 == b->gateway_ipv4 &&
-           a->prefix_bits == b->prefix_bits && strcmp(a->arguments, b->arguments) == 0;
+           a->prefix_bits == b->prefix_bits && a->generic == b->generic && a->server == b->server &&
+           strcmp(a->arguments, b->arguments) == 0;
 }
 
 /* Find the port in the table, or add it. Returns its number, or -errno with `fault` set. */
 static int port_find(const struct client_port_config *config, struct fault *fault)
 {
     const struct nic_spec *spec = &config->spec;
-    char path[LINK_PATH_BYTES] = "";
-    int result = nic_kind_is_link(spec->kind) ? link_socket_path(spec, path, fault) : 0;
+    struct link_end link;
+    int result = link_socket_describe(spec, true, &link, fault);
     if (result != 0) {
         return result;
     }
@@ -254,9 +250,10 @@ static int port_find(const struct client_port_config *config, struct fault *faul
     for (uint32_t number = 0; number < PORTS_MAX; number++) {
         if (table[number] == NULL) {
             unused = number;
-        } else if (has_device(table[number], spec, path) && has_options(table[number], config)) {
+        } else if (has_device(table[number], spec, link.path) &&
+                   has_options(table[number], config)) {
             return (int)number;
-        } else if (has_device(table[number], spec, path)) {
+        } else if (has_device(table[number], spec, link.path)) {
             fault_set(fault, FAULT_USAGE,
                       "this process has opened %s as another kind of port, or with another address "
                       "or other options. Its clients share the port: give all the same",
@@ -270,7 +267,7 @@ static int port_find(const struct client_port_config *config, struct fault *faul
                   PORTS_MAX);
         return -EMFILE;
     }
-    result = port_create(unused, config, path, fault);
+    result = port_create(unused, config, &link, fault);
     return result != 0 ? result : (int)unused;
 }
 

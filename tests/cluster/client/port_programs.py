@@ -34,8 +34,9 @@ def error_of(call):
 
 
 def descriptor_count():
-    """Without those of an XDP program and its map, which DPDK and libxdp never close."""
-    return sum("bpf" not in os.path.realpath(fd) for fd in pathlib.Path("/proc/self/fd").iterdir())
+    """Without that of an XDP program, which libxdp 1.3 never closes."""
+    return sum("bpf-prog" not in os.path.realpath(fd)
+               for fd in pathlib.Path("/proc/self/fd").iterdir())
 
 
 def features():
@@ -132,12 +133,28 @@ def undisturbed():
 
 
 def own_eal():
-    words = b"app --no-huge --no-pci --no-shconf --no-telemetry -m 64 --lcores 0@%d"
-    words = (words % min(os.sched_getaffinity(0))).split()
-    eal = ctypes.CDLL("librte_eal.so", ctypes.RTLD_GLOBAL)
-    assert eal.rte_eal_init(len(words), (ctypes.c_char_p * (len(words) + 1))(*words)) >= 0
-    with client() as log:
-        assert log.append(b"beside the application's own DPDK") == 0
+    """The application has a device with a usual name, alarms, and thousands of descriptors."""
+    words = b"app --no-huge --no-pci --no-shconf --no-telemetry -m 64 --lcores 0@%d --vdev %s"
+    device = b"net_memif0,id=9,socket=%d" % os.getpid()
+    words = (words % (min(os.sched_getaffinity(0)), device)).split()
+    dpdk = ctypes.CDLL("librte_ethdev.so", ctypes.RTLD_GLOBAL)
+    assert dpdk.rte_eal_init(len(words), (ctypes.c_char_p * (len(words) + 1))(*words)) >= 0
+    for _ in range(3000):  # EAL has raised the limit.
+        os.dup(0)
+    entered, released = threading.Semaphore(0), threading.Semaphore(0)
+
+    @ctypes.CFUNCTYPE(None, ctypes.c_void_p)
+    def alarm(_):
+        entered.release()
+        released.acquire()
+
+    for offset in range(2):
+        with client() as log:
+            assert dpdk.rte_eth_dev_count_avail() & 0xffff == 1
+            assert dpdk.rte_eal_alarm_set(ctypes.c_uint64(1), alarm, None) == 0
+            entered.acquire()
+            assert log.append(b"while the application has the interrupt thread") == offset
+            released.release()
 
 
 def lines():

@@ -67,6 +67,13 @@ class Settings(Case):
                             LD_LIBRARY_PATH="")
         self.assert_exit(done, 1, f"Errno {errno.ENOTSUP}", "apt install libthole-dpdk0")
 
+    @harness.part("network")
+    def test_a_program_that_exports_a_dpdk_of_its_own_is_refused(self):
+        subprocess.run(["cc", "-shared", "-xc", "-", "-o", self.path("own.so")], check=True,
+                       input=b"int rte_eal_tailq_register(void) { return -1; }")
+        done = self.program(self.cluster(1), "lines", "memif:link", LD_PRELOAD=self.path("own.so"))
+        self.assert_exit(done, 1, f"Errno {errno.ENOTSUP}", "statically")
+
 
 @harness.part("network")
 class Memif(Case):
@@ -99,6 +106,11 @@ class Memif(Case):
 
     def test_an_application_may_start_dpdk_itself(self):
         self.assert_exit(self.program(self.linked(), "own_eal", self.net), 0)
+
+    def test_a_client_connects_through_another_name_of_the_socket(self):
+        made = self.linked()
+        os.symlink("link", self.socket + "2")
+        self.assert_exit(self.command(made, self.net + "2", "append", input="served\n"), 0)
 
     def test_either_end_outlives_the_other(self):
         made = self.linked()
@@ -241,6 +253,11 @@ class AfPacket(Case):
         self.assertEqual((copy.returncode, len(found)), (0, len(content)))
         self.assertTrue(found == content)
         made.wait_other_leader(leader.number)
+
+    def test_an_application_may_start_dpdk_itself(self):
+        made = self.on_segment("udp")
+        made.place = self.app
+        self.assert_exit(self.program(made, "own_eal", self.net), 0)
 
     def test_the_benchmark_needs_no_address_of_the_kernel(self):
         made = self.on_segment(self.KIND)

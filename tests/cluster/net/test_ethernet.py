@@ -1,5 +1,6 @@
 """Nodes on Ethernet ports of their own: `thole start --net af_packet:IF` and its like, in
 namespaces on a bridge, with clients that are plain kernel sockets."""
+import fcntl
 import json
 import os
 import re
@@ -269,16 +270,15 @@ class Change(EthernetCase):
 
 @harness.part("network")
 class Manners(EthernetCase):
-    def test_what_a_killed_node_left_is_replaced_and_what_is_anothers_is_not(self):
+    def test_a_killed_node_leaves_no_program_and_anothers_is_not_replaced(self):
         made = self.rigged(["n1", "home"])
         before = self.link("n1")
         made[1].start("--net", "af_xdp:eth0")
-        first = re.search(r"prog/xdp id (\d+)", self.link("n1")).group(1)
+        self.assertIn("prog/xdp", self.link("n1"))
         self.start_refused_meanwhile(made)
         made[1].kill()
-        self.assertIn(f"prog/xdp id {first} ", self.link("n1"))
+        self.assertEqual(self.link("n1"), before)
         made[1].start("--net", "af_xdp:eth0")
-        self.assertNotIn(f"prog/xdp id {first} ", self.link("n1"))
         made.wait_healthy()
         self.assertEqual(made[1].stop(), 0)
         self.assertEqual(self.link("n1"), before)
@@ -289,6 +289,16 @@ class Manners(EthernetCase):
         anothers = self.link("n1")
         self.start_refused(made, "af_xdp:eth0", "ip link set dev eth0 xdp off", "xsk_def_prog")
         self.assertEqual(self.link("n1"), anothers)
+        # A version before 0.5.0 has attached the same program, and recorded it so.
+        namespace = os.stat(self.net.namespaces["n1"]).st_ino
+        record = f"/run/thole-xdp-{namespace}-{anothers.split(':')[0]}"
+        with open(record, "w", encoding="ascii") as file:
+            print(re.search(r"prog/xdp id (\d+)", anothers)[1], 4321, file=file, flush=True)
+            fcntl.flock(file, fcntl.LOCK_EX)
+            self.start_refused(made, "af_xdp:eth0", "kill 4321")
+        made[1].start("--net", "af_xdp:eth0")
+        made.wait_healthy()
+        self.assertFalse(os.path.exists(record))
 
     def start_refused_meanwhile(self, made):
         """A second process on the same interface; another node, so that no lock is in its way."""
@@ -307,11 +317,10 @@ class Manners(EthernetCase):
         before = self.link("n1")
         address = made[1].address.split(":")[0]
         self.start_refused(made, "af_packet:eth0", f"ip address del {address}")
-        self.start_refused(made, "af_xdp:eth0", "ip address flush dev eth0")
+        self.start_refused(made, "af_xdp:eth0,vlan=7", f"ip address del {address}")
         self.ip("n1", "address", "flush", "dev", "eth0")
         self.ip("n1", "route", "add", "default", "dev", "eth0")
-        for kind in ["af_packet", "af_xdp"]:
-            self.start_refused(made, f"{kind}:eth0", "default route", f"{kind}:eth0,force")
+        self.start_refused(made, "af_packet:eth0", "default route", "af_packet:eth0,force")
         self.ip("n1", "link", "set", "eth0", "down")
         self.start_refused(made, "af_packet:eth0", "ip link set dev eth0 up")
         self.ip("n1", "link", "set", "eth0", "up")
@@ -345,7 +354,7 @@ class Manners(EthernetCase):
         made = self.rigged(["n1", "home"], kernel=["n1"], durability="memory")
         os.chmod(made.folder, 0o755)
         self.told(made, "af_packet:eth0", "node's address", knows_address=False)
-        self.told(made, "af_xdp:eth0", "interface in use")
+        self.assertEqual(self.errors(made, "af_xdp:eth0"), {})
         self.ip("n1", "address", "flush", "dev", "eth0")
         for spec in ["af_packet:eth0", "af_xdp:eth0"]:
             self.assertEqual(self.errors(made, spec), {})
@@ -357,8 +366,13 @@ class Manners(EthernetCase):
         self.told(made, "vdev:net_nothing0", "driver of the port", knows_address=False)
         self.told(made, "af_packet:nowhere", "interface", knows_address=False)
         self.ip("n1", "route", "add", "default", "dev", "eth0")
-        for spec in ["af_packet:eth0", "af_xdp:eth0"]:
-            self.told(made, spec, "interface in use")
+        self.told(made, "af_packet:eth0", "interface in use")
+        self.ip("n1", "link", "add", "above", "link", "eth0", "up", "type", "macvlan")
+        self.told(made, "af_xdp:above,vlan=7", "kind of interface", knows_address=False)
+        self.told(made, "af_xdp:above,q=1", "queues", knows_address=False)
+        self.told(made, "af_xdp:eth0", "capabilities", prefix=["unshare", "-Ur"])
+        self.ip("n1", "link", "set", "eth0", "mtu", "600")
+        self.told(made, "af_xdp:eth0", "MTU")
         self.ip("n1", "link", "set", "eth0", "down")
         self.told(made, "af_packet:eth0", "interface")
 
@@ -369,11 +383,11 @@ class Manners(EthernetCase):
         self.assertEqual(port["against"][0]["mend"], f"kill {made[1].process.pid}")
         self.assertEqual(self.shown(made)["xdp"]["process"], made[1].process.pid)
         self.assertEqual(self.shown(made)["xdp"]["program"], "ours")
+        self.assertEqual(self.shown(made, prefix=NOBODY)["xdp"]["program"], "unknown")
         made[1].kill()
-        self.assertEqual(self.shown(made)["xdp"]["program"], "ours")
+        self.assertEqual(self.shown(made)["xdp"]["program"], "none")
         self.assertIsNone(self.shown(made)["xdp"]["process"])
         self.assertEqual(self.errors(made, "af_xdp:eth0"), {})
-        self.assertEqual(self.shown(made, prefix=NOBODY)["xdp"]["program"], "unknown")
         made[1].start("--net", "af_xdp:eth0")
         self.assertEqual(made[1].stop(), 0)
         done = self.net["n1"].run("ip", "link", "set", "dev", "eth0", "xdp", "obj",
@@ -427,15 +441,21 @@ class Manners(EthernetCase):
         self.start_refused(made, "tap:thole0", "CAP_NET_ADMIN", prefix=NOBODY)
 
     def test_two_rights_are_enough_for_af_packet(self):
+        self.serve_with("af_packet:eth0", "+net_raw,+net_admin")
+
+    def test_the_rights_of_the_service_are_enough_for_af_xdp(self):
+        # The last one stands for LimitMEMLOCK=.
+        self.serve_with("af_xdp:eth0", "+net_raw,+net_admin,+bpf,+sys_admin,+ipc_lock")
+
+    def serve_with(self, spec, rights):
         made = self.rigged(["n1", "home"], durability="memory")
         os.chmod(made.folder, 0o755)
-        rights = "+net_raw,+net_admin"
         place = made[1].place
         made[1].place = harness.Place(
             [*place.prefix, "setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups",
              "--inh-caps", f"-all,{rights}", "--ambient-caps", f"-all,{rights}",
              "--bounding-set", f"-all,{rights}", "--"])
-        made[1].start("--net", "af_packet:eth0")
+        made[1].start("--net", spec)
         made.wait_healthy()
         self.append(made, LINES)
         self.assertEqual(made[1].stop(), 0)

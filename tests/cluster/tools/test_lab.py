@@ -1,7 +1,6 @@
 """Labs: clusters on this machine by one command, over every port that it knows, as root and as an
 ordinary user; what is broken in them on request; and that nothing of one is left, however it
 ends."""
-import glob
 import json
 import os
 import re
@@ -98,18 +97,14 @@ class LabCase(Case):
         return {host["inode"] for host in [*state["hosts"], state["switch"]]}
 
     def traces(self):
-        """What of this lab is outside its folder: its keeper, processes and notes."""
+        """What of this lab is outside its folder: its keeper and its processes."""
         inodes = self.namespaces()
-        notes = {(path, os.stat(path).st_mtime_ns) for path in glob.glob("/run/thole-xdp-*")
-                 if int(re.search(r"xdp-(\d+)-", path).group(1)) in inodes}
-        return self.state()["keeper"]["pid"], inodes, network.processes_in(inodes), notes
+        return self.state()["keeper"]["pid"], inodes, network.processes_in(inodes)
 
     def assert_nothing_left(self, traces):
-        keeper, inodes, processes, notes = traces
+        keeper, inodes, processes = traces
         self.assertFalse(os.path.exists(f"/proc/{keeper}/ns/net"))
         self.assertFalse(processes & network.processes_in(inodes))
-        for path, made_ns in notes:
-            self.assertFalse(os.path.exists(path) and os.stat(path).st_mtime_ns == made_ns, path)
 
     def down(self):
         """Take it down; nothing but the nodes' files is left, and then not even those."""

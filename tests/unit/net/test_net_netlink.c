@@ -34,9 +34,9 @@ static void reply_build(struct reply *reply)
     mnl_attr_put_u32(reply->message, IFLA_NUM_TX_QUEUES, TX_QUEUES);
 }
 
-static struct survey_interface reply_parse(const struct reply *reply)
+static struct netlink_link reply_parse(const struct reply *reply)
 {
-    struct survey_interface found = {0};
+    struct netlink_link found = {0};
     assert_int_equal(netlink_link_parse(reply->message, &found), MNL_CB_OK);
     return found;
 }
@@ -47,7 +47,7 @@ static void parser_reads_flat_and_nested_attributes(void **state)
     struct reply reply;
     reply_build(&reply);
     assert_int_equal(reply.info->nla_type, IFLA_LINKINFO | NLA_F_NESTED);
-    struct survey_interface found = reply_parse(&reply);
+    struct netlink_link found = reply_parse(&reply);
     assert_int_equal(found.rx_queues, RX_QUEUES);
     assert_int_equal(found.tx_queues, TX_QUEUES);
     assert_string_equal(found.kind, "veth");
@@ -62,7 +62,7 @@ static void parser_ends_at_an_attribute_of_impossible_length(void **state)
         struct reply reply;
         reply_build(&reply);
         reply.info->nla_len = lengths[i];
-        struct survey_interface found = reply_parse(&reply);
+        struct netlink_link found = reply_parse(&reply);
         assert_int_equal(found.rx_queues, RX_QUEUES);
         assert_string_equal(found.kind, "");
         assert_int_equal(found.tx_queues, 0);
@@ -75,7 +75,7 @@ static void nested_attribute_cannot_pass_the_end_of_its_parent(void **state)
     struct reply reply;
     reply_build(&reply);
     reply.kind->nla_len = (uint16_t)(mnl_attr_get_payload_len(reply.info) + 1);
-    struct survey_interface found = reply_parse(&reply);
+    struct netlink_link found = reply_parse(&reply);
     assert_string_equal(found.kind, "");
     assert_int_equal(found.tx_queues, TX_QUEUES);
 }
@@ -87,7 +87,7 @@ static void parser_ignores_a_payload_shorter_than_its_type(void **state)
     reply_build(&reply);
     reply.rx_queues
         ->nla_len--; /* The next attribute begins at the same offset, because of the padding. */
-    struct survey_interface found = reply_parse(&reply);
+    struct netlink_link found = reply_parse(&reply);
     assert_int_equal(found.rx_queues, 0);
     assert_int_equal(found.tx_queues, TX_QUEUES);
 }

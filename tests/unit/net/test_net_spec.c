@@ -26,6 +26,9 @@ static void valid_spec_is_parsed(void **state)
         {"pci:0000:03:00.0,mtu=576", {NIC_PCI, "0000:03:00.0", 0, 576, false}},
         {"pci:0000:03:00.0,arg=a=1,force,arg=b",
          {NIC_PCI, "0000:03:00.0", .force = true, .arguments = ",a=1,b"}},
+        {"af_xdp:e,generic,gateway=10.0.0.1/32",
+         {NIC_AF_XDP, "e", .generic = true, .gateway_ipv4 = 0x0a000001, .prefix_bits = 32}},
+        {"virtio:/run/v,server,vlan=7", {NIC_VIRTIO, "/run/v", .server = true, .vlan = 7}},
         {"vdev:net_null0", {NIC_VDEV, "net_null0", 0, 0, false}},
         {"vdev:net_virtio_user0,path=/tmp/v,mtu=9000",
          {NIC_VDEV, "net_virtio_user0,path=/tmp/v,mtu=9000", 0, 0, false}},
@@ -40,6 +43,8 @@ static void valid_spec_is_parsed(void **state)
         assert_string_equal(spec.arguments, cases[i].spec.arguments);
         assert_int_equal(spec.mtu, cases[i].spec.mtu);
         assert_int_equal(spec.force, cases[i].spec.force);
+        assert_int_equal(spec.generic, cases[i].spec.generic);
+        assert_int_equal(spec.server, cases[i].spec.server);
         assert_int_equal(spec.vlan, cases[i].spec.vlan);
         assert_int_equal(spec.gateway_ipv4, cases[i].spec.gateway_ipv4);
         assert_int_equal(spec.prefix_bits, cases[i].spec.prefix_bits);
@@ -72,6 +77,8 @@ static void invalid_spec_is_rejected(void **state)
         "af_packet:eth0,force,force",
         "af_packet:eth0,q=1",
         "af_packet:eth0,forced",
+        "af_packet:eth0,generic",
+        "vhost:v,server",
         "af_xdp:eth0,q=",
         "af_xdp:eth0,q=-1",
         "af_xdp:eth0,q=64",
@@ -90,7 +97,7 @@ static void invalid_spec_is_rejected(void **state)
         "pci:0000:03:00.0,gateway=",
         "pci:0000:03:00.0,gateway=10.0.0.1",
         "pci:0000:03:00.0,gateway=10.0.0.1/0",
-        "pci:0000:03:00.0,gateway=10.0.0.1/32",
+        "pci:0000:03:00.0,gateway=10.0.0.1/33",
         "pci:0000:03:00.0,gateway=10.0.0/24",
         "pci:0000:03:00.0,gateway=10.0.0.256/24",
         "pci:0000:03:00.0,gateway=10.0.0.1.1/24",

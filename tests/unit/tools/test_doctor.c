@@ -111,11 +111,11 @@ static void refuse(struct fault *fault, const char *remedy)
 static void sound_machine_has_only_rows_that_are_ok(void **state)
 {
     (void)state;
-    static const char *const specs[] = {"udp",    "af_packet:eth1",   "af_xdp:eth1",
-                                        "tap:t0", "pci:0000:03:00.0", "vdev:net_tap0"};
+    static const char *const specs[] = {"udp",     "af_packet:eth1",   "af_xdp:eth1",
+                                        "tap:t0",  "pci:0000:03:00.0", "vdev:net_tap0",
+                                        "virtio:v"};
     for (uint32_t i = 0; i < sizeof(specs) / sizeof(specs[0]); i++) {
         sound();
-        facts.host.huge_free = 64;
         assert_true(nic_spec_parse(specs[i], &facts.plan.spec));
         doctor_judge(&facts, &rows);
         assert_int_equal(rows.counts[DOCTOR_OK], rows.count);
@@ -295,10 +295,11 @@ static void memory_and_kernel_are_judged(void **state)
     expect("memory lock", DOCTOR_NOTE, "sudo prlimit --pid $$ --memlock=25165824");
     facts.host.memlock_bytes = 24 << 20;
     expect("memory lock", DOCTOR_OK, "");
-    expect("huge pages", DOCTOR_OK, "");
     facts.plan.spec.kind = NIC_PCI;
-    expect("huge pages", DOCTOR_ERROR, "sudo sysctl vm.nr_hugepages=128");
-    facts.host.huge_free = 1;
+    expect("huge pages", DOCTOR_OK, "");
+    refuse(&facts.huge_pages, "reserve some");
+    expect("huge pages", DOCTOR_ERROR, "reserve some");
+    facts.plan.spec.kind = NIC_TAP;
     expect("huge pages", DOCTOR_OK, "");
     facts.uring_modern = false;
     expect("kernel", DOCTOR_NOTE, "");
@@ -521,6 +522,8 @@ static void refusals_of_a_start_are_errors_with_their_remedy(void **state)
         [INTERFACE_ADDRESS] = "node's address",
         [INTERFACE_PINNED] = "memory of the port",
         [INTERFACE_QUEUES] = "queues",
+        [INTERFACE_KIND] = "kind of interface",
+        [INTERFACE_MTU] = "MTU",
         [SURVEY_XDP] = "XDP program",
     };
     for (uint32_t i = 0; i < SURVEY_REQUIREMENTS; i++) {
@@ -549,7 +552,7 @@ static void interface_is_judged(void **state)
     (void)state;
     sound();
     assert_true(nic_spec_parse("af_xdp:eth1,q=2", &facts.plan.spec));
-    refuse(&facts.mtu, "ip link set dev eth1 mtu 9000");
+    refuse(&facts.port.faults[INTERFACE_MTU], "ip link set dev eth1 mtu 9000");
     expect("MTU", DOCTOR_ERROR, "ip link set dev eth1 mtu 9000");
     facts.interface.is_running = false;
     expect("carrier", DOCTOR_WARNING, "ip -details link show dev eth1");

@@ -1,0 +1,53 @@
+/* node_mark.c: see node_mark.h. */
+#define _GNU_SOURCE /* SOCK_CLOEXEC */
+#include "engine/identity/node_mark.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Returns a socket that has the mark's name, or else is connected to it; or -errno. */
+static int open_socket(enum node_mark mark,
+                       const struct config *group,
+                       const struct config_node *node,
+                       bool binds)
+{
+    static const char *const names[] = {
+        [NODE_MARK_OVERLOADED] = "overloaded", [NODE_MARK_BYPASS] = "bypass"};
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    int text_bytes =
+        snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "thole-%s-%016" PRIx64 "-%u-%u",
+                 names[mark], group->cluster, node->id, node->address.port);
+    socklen_t bytes = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)text_bytes);
+    const struct sockaddr *address = (const struct sockaddr *)&name;
+    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return -errno;
+    }
+    if ((binds ? bind(fd, address, bytes) : connect(fd, address, bytes)) != 0) {
+        int error = errno;
+        (void)close(fd);
+        return -error;
+    }
+    return fd;
+}
+
+int node_mark_open(enum node_mark mark, const struct config *group, const struct config_node *node)
+{
+    return open_socket(mark, group, node, true);
+}
+
+bool node_mark_exists(enum node_mark mark,
+                      const struct config *group,
+                      const struct config_node *node)
+{
+    int fd = open_socket(mark, group, node, false);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return fd >= 0;
+}

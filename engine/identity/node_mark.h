@@ -1,0 +1,29 @@
+/* node_mark.h: shows the clients on a node's machine why that node may not answer them.
+ *
+ * A mark is the abstract name of a Unix socket. It needs no file and no right, is visible in the
+ * node's network namespace, and ends with its process.
+ */
+#ifndef ENGINE_IDENTITY_NODE_MARK_H
+#define ENGINE_IDENTITY_NODE_MARK_H
+
+#include "engine/config/config.h"
+
+enum node_mark {
+    NODE_MARK_OVERLOADED, /* Its port may lose all their requests. */
+    NODE_MARK_BYPASS,     /* It has a DPDK port, to which the kernel may have no path. */
+};
+
+/* Explains the silence of such a node. Its subject precedes it. */
+#define NODE_MARK_BYPASS_TEXT                                                                      \
+    "runs on this machine with a DPDK port, to which the kernel may have no path. Ask from "       \
+    "another machine, and read the node's messages. Local programs need a second card, two "       \
+    "macvlans, an address on the virtual switch, or THOLE_NET for memif and vhost"
+
+/* Returns a descriptor, whose close removes the mark, or -errno. */
+int node_mark_open(enum node_mark mark, const struct config *group, const struct config_node *node);
+
+bool node_mark_exists(enum node_mark mark,
+                      const struct config *group,
+                      const struct config_node *node);
+
+#endif

@@ -1,0 +1,79 @@
+/* shared_address.c: see shared_address.h. */
+#define _GNU_SOURCE /* SOCK_CLOEXEC */
+#include "net/kernel/shared_address.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <linux/if_packet.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define COPIES_MAX 256u /* About as many as the socket's buffer holds. */
+
+/* Returns a descriptor or -errno. */
+static int bound_socket(int type, const struct sockaddr *address, socklen_t bytes)
+{
+    int fd = socket(address->sa_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int result = fd >= 0 && bind(fd, address, bytes) == 0 ? fd : -errno;
+    if (result < 0 && fd >= 0) {
+        (void)close(fd);
+    }
+    return result;
+}
+
+int shared_address_open(struct shared_address *shared,
+                        struct nic_address self,
+                        uint32_t interface_index,
+                        struct fault *fault)
+{
+    const struct sockaddr_in udp = {AF_INET, htons(self.port), {htonl(self.ipv4)}};
+    const struct sockaddr_ll arp = {AF_PACKET, htons(ETHERTYPE_ARP), (int)interface_index};
+    char address[NIC_ADDRESS_BYTES];
+    shared->udp_fd = bound_socket(SOCK_DGRAM, (const struct sockaddr *)&udp, sizeof udp);
+    if (shared->udp_fd < 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot reserve %s, whose address the node shares with the kernel: %s. See who "
+                  "has that port with",
+                  nic_address_text(self, address), strerror(-shared->udp_fd));
+        fault_remedy(fault, "ss -ulpn sport = :%u", self.port);
+        return shared->udp_fd;
+    }
+    shared->arp_fd = bound_socket(SOCK_RAW, (const struct sockaddr *)&arp, sizeof arp);
+    if (shared->arp_fd < 0) {
+        (void)close(shared->udp_fd);
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot open the packet socket with which the node shares the kernel's address: "
+                  "%s. A service needs AF_PACKET in RestrictAddressFamilies=",
+                  strerror(-shared->arp_fd));
+        return shared->arp_fd;
+    }
+    shared->is_open = true;
+    return 0;
+}
+
+void shared_address_close(struct shared_address *shared)
+{
+    if (shared->is_open) {
+        (void)close(shared->arp_fd);
+        (void)close(shared->udp_fd);
+        shared->is_open = false;
+    }
+}
+
+void shared_address_learn(const struct shared_address *shared,
+                          struct endpoint *endpoint,
+                          uint64_t now_ns)
+{
+    endpoint->only_learns = true;
+    for (uint32_t i = 0; i < COPIES_MAX; i++) {
+        uint8_t packet[ETHERNET_PACKET_MIN];
+        struct headers_found found;
+        ssize_t received = recv(shared->arp_fd, packet, sizeof packet, 0);
+        if (received < 0) {
+            break;
+        }
+        uint32_t bytes = (uint32_t)received;
+        (void)endpoint_receive(endpoint, packet, &bytes, now_ns, &found);
+    }
+    endpoint->only_learns = false;
+}

@@ -1,0 +1,154 @@
+/* test_xdp_program.c: which packets the XDP program of a port takes. The kernel runs it on prepared
+ * packets. Its map has no socket, so the test replaces its default for that case with XDP_DROP. */
+#include "net/ethernet/arp.h"
+#include "net/kernel/xdp_program.h"
+#include "tests/support/cmocka.h"
+
+#include <bpf/bpf.h>
+#include <errno.h>
+#include <unistd.h>
+
+#define OWN      0xc0a80001u /* As an immediate it is negative in one byte order, ... */
+#define OTHER    0x0a0000c8u /* ... and this one in the other. */
+#define CODE_MAX 128u
+#define SKIPPED  77
+
+typedef int loader(enum bpf_prog_type type,
+                   const char *name,
+                   const char *license,
+                   const struct bpf_insn *code,
+                   size_t count,
+                   const void *options);
+loader real_load __asm__("__real_bpf_prog_load");
+loader changed_load __asm__("__wrap_bpf_prog_load");
+
+int changed_load(enum bpf_prog_type type,
+                 const char *name,
+                 const char *license,
+                 const struct bpf_insn *code,
+                 size_t count,
+                 const void *options)
+{
+    struct bpf_insn changed[CODE_MAX];
+    ASSERT(count <= CODE_MAX);
+    memcpy(changed, code, count * sizeof *code);
+    for (size_t i = 1; i < count; i++) {
+        if (code[i].code == (BPF_JMP | BPF_CALL)) {
+            ASSERT(code[i - 1].imm == XDP_PASS);
+            changed[i - 1].imm = XDP_DROP;
+        }
+    }
+    return real_load(type, name, license, changed, count, options);
+}
+
+struct packet {
+    uint8_t bytes[ETHERNET_PACKET_MIN + VLAN_TAG_BYTES];
+    uint32_t count;
+};
+
+static bool takes(struct xdp_match match, struct packet packet)
+{
+    static struct bpf_test_run_opts run = {.sz = sizeof run};
+    static struct packet input;
+    int fd = xdp_program_load(&match, 1);
+    assert_true(fd >= 0);
+    input = packet;
+    run.data_size_out = 0;
+    run.data_in = input.bytes;
+    run.data_size_in = input.count;
+    assert_int_equal(bpf_prog_test_run_opts(fd, &run), 0);
+    (void)close(fd);
+    assert_true(run.retval == XDP_DROP || run.retval == XDP_PASS);
+    return run.retval == XDP_DROP;
+}
+
+static struct packet datagram(uint32_t ipv4, uint16_t port)
+{
+    struct packet packet = {.count = HEADERS_BYTES + 1};
+    const struct headers_end from = {mac_from_ipv4(1), {1, 1}};
+    headers_build(packet.bytes, &from, &(struct headers_end){from.mac, {ipv4, port}}, 1);
+    return packet;
+}
+
+static struct packet arp(uint32_t sender, uint32_t target)
+{
+    struct packet packet = {.count = HEADERS_BYTES}; /* Virtual cards add no padding. */
+    const struct mac mac = mac_from_ipv4(1);
+    arp_build_request(packet.bytes, &mac, sender, target);
+    return packet;
+}
+
+static struct packet with_byte(struct packet packet, uint32_t offset, uint8_t value)
+{
+    packet.bytes[offset] = value;
+    return packet;
+}
+
+static struct packet tagged(struct packet packet, uint8_t vlan)
+{
+    uint8_t *tag = packet.bytes + OFFSET_ETHERTYPE;
+    memmove(tag + VLAN_TAG_BYTES, tag, packet.count - OFFSET_ETHERTYPE);
+    memcpy(tag, (uint8_t[]){0x81, 0x00, 0xe0, vlan}, VLAN_TAG_BYTES); /* With a priority. */
+    packet.count += VLAN_TAG_BYTES;
+    return packet;
+}
+
+static void own_address_gets_its_ipv4_and_arp(void **state)
+{
+    (void)state;
+    const struct xdp_match match = {OWN};
+    assert_true(takes(match, datagram(OWN, 40000)));
+    assert_true(takes((struct xdp_match){OTHER}, datagram(OTHER, 1)));
+    assert_true(takes(match, with_byte(datagram(OWN, 1), OFFSET_IPV4_PROTOCOL, PROTOCOL_ICMP)));
+    assert_true(takes(match, arp(OTHER, OWN)));
+    assert_true(takes(match, arp(OWN, OTHER)));
+    assert_false(takes(match, datagram(OWN, 68))); /* DHCP */
+    assert_false(takes(match, arp(1, OTHER)));
+    assert_false(takes(match, datagram(OTHER, 1)));
+    assert_false(takes(match, with_byte(datagram(OWN, 1), OFFSET_ETHERTYPE, 0x86)));
+    assert_false(takes(match, tagged(datagram(OWN, 1), 7)));
+}
+
+static void vlan_gets_only_packets_with_its_tag(void **state)
+{
+    (void)state;
+    const struct xdp_match match = {OWN, .vlan = 7};
+    assert_true(takes(match, tagged(datagram(OWN, 1), 7)));
+    assert_true(takes(match, tagged(arp(OTHER, OWN), 7)));
+    assert_false(takes(match, tagged(datagram(OWN, 1), 8)));
+    assert_false(takes(match, tagged(datagram(OTHER, 1), 7)));
+    assert_false(takes(match, datagram(OWN, 1)));
+}
+
+static void shared_address_gets_only_whole_datagrams_to_its_ports(void **state)
+{
+    (void)state;
+    uint16_t ports[PORT_XDP_QUEUES_MAX];
+    for (uint32_t i = 0; i < PORT_XDP_QUEUES_MAX; i++) {
+        ports[i] = (uint16_t)(7001 + 100 * i);
+    }
+    const struct xdp_match match = {OWN, .udp_ports = ports, .udp_port_count = PORT_XDP_QUEUES_MAX};
+    const struct packet wanted = datagram(OWN, 7001);
+    assert_true(takes(match, wanted));
+    assert_true(takes(match, datagram(OWN, ports[PORT_XDP_QUEUES_MAX - 1])));
+    assert_false(takes(match, datagram(OWN, 7002)));
+    assert_false(takes(match, datagram(OTHER, 7001)));
+    assert_false(takes(match, arp(OTHER, OWN)));
+    assert_false(takes(match, with_byte(wanted, OFFSET_IPV4_PROTOCOL, 6)));
+    assert_false(takes(match, with_byte(wanted, OFFSET_IPV4_FLAGS + 1, 1)));
+    assert_false(takes(match, with_byte(wanted, OFFSET_IPV4, 0x46)));
+}
+
+int main(void)
+{
+    if (xdp_program_load(&(struct xdp_match){OWN}, 1) == -EPERM) {
+        (void)fputs("skipped: loading an XDP program needs root\n", stderr);
+        return SKIPPED;
+    }
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(own_address_gets_its_ipv4_and_arp),
+        cmocka_unit_test(vlan_gets_only_packets_with_its_tag),
+        cmocka_unit_test(shared_address_gets_only_whole_datagrams_to_its_ports),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

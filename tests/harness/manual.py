@@ -1,0 +1,12 @@
+"""The recipes of the manual, for tests that run them word for word."""
+import re
+import textwrap
+from pathlib import Path
+
+import harness
+
+
+def recipes(page):
+    """The indented blocks of a page in docs/."""
+    text = Path(harness.REPOSITORY, "docs", page).read_text("utf-8")
+    return [textwrap.dedent(block) for block in re.findall(r"(?m)^\n((?:    .*\n)+)", text)]
