@@ -5,8 +5,8 @@
 #include "engine/base/clock.h"
 #include "engine/os/host.h"
 #include "net/dpdk/memif/guard.h"
-#include "net/dpdk/nic_dpdk_drivers.h"
 #include "net/dpdk/nic_dpdk_eal.h"
+#include "net/dpdk/nic_dpdk_probe.h"
 #include "net/kernel/card.h"
 
 #include <errno.h>
@@ -19,10 +19,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define GVE_MTU_MAX      4080u          /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
-#define VHOST_RING_SLOTS 1024u          /* As memif has by default. */
-#define CLOSE_WAIT_NS    CLOCK_NS_PER_S /* For the other end of a link. */
-#define ARGUMENT_BYTES   256u
+#define GVE_MTU_MAX   4080u          /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
+#define CLOSE_WAIT_NS CLOCK_NS_PER_S /* For the other end of a link. */
 
 /* A device while it starts. */
 struct start {
@@ -34,7 +32,6 @@ struct start {
     uint32_t pair_count; /* Of the driver's queues that are polled. */
     struct nic_patience patience;
     const struct driver_sockets *before; /* While a device with a connection starts. */
-    char arguments[ARGUMENT_BYTES];
     struct rte_eth_dev_info info;
 };
 
@@ -71,167 +68,6 @@ static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_
 }
 
 /* ---- The driver ---- */
-
-/* DPDK finds the driver by the start of the name. The rest differs from an application's names. */
-static void device_name(const struct start *start, const char *driver)
-{
-    (void)snprintf(start->device->name, RTE_ETH_NAME_MAX_LEN, "%s_thole%u", driver,
-                   start->plan->first_number + start->first);
-}
-
-static void link_describe(struct start *start)
-{
-    const struct link_end *link = &start->plan->link;
-    if (link->kind == NIC_MEMIF) {
-        device_name(start, "net_memif");
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "role=%s,socket-abstract=no,socket=%s",
-                       link->listens ? "server" : "client", link->path);
-    } else if (link->is_virtio) {
-        device_name(start, "net_virtio_user");
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "path=%s,queue_size=%u,server=%d",
-                       link->path, VHOST_RING_SLOTS, link->listens);
-    } else {
-        device_name(start, "net_vhost");
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", link->path);
-    }
-}
-
-/* A veth has no such mode, and generic XDP must not use it. */
-static bool may_be_zero_copy(const struct nic_port *port)
-{
-    return port->kind == NIC_AF_XDP && !port->xdp.is_generic &&
-           strcmp(port->interface.driver, "veth") != 0;
-}
-
-/* Set the device's name and its arguments. */
-static void device_describe(struct start *start)
-{
-    const struct port_plan *plan = start->plan;
-    char *name = start->device->name;
-    const struct nic_spec *spec = plan->spec;
-    uint32_t frame_bytes = pool_packet_frame_bytes(plan->mtu);
-    uint32_t page_bytes = (uint32_t)getpagesize(); /* The blocks of a packet socket are pages. */
-    switch (spec->kind) {
-    case NIC_AF_PACKET:
-        device_name(start, "net_af_packet");
-        (void)snprintf(start->arguments, ARGUMENT_BYTES,
-                       "iface=%s,blocksz=%u,framesz=%u,framecnt=%u,qpairs=%u", spec->device,
-                       frame_bytes < page_bytes ? page_bytes : frame_bytes, frame_bytes,
-                       PACKET_RING_BYTES / frame_bytes, start->count);
-        return;
-    case NIC_AF_XDP:
-        device_name(start, "net_af_xdp");
-        /* Without a budget the driver makes no system call to receive. But it then waits for up to
-         * a second when a zero-copy card lacks buffers. */
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u%s", spec->device,
-                       spec->queue + start->first,
-                       may_be_zero_copy(start->port) ? "" : ",busy_budget=0,force_copy=1");
-        return;
-    case NIC_TAP:
-        device_name(start, "net_tap");
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", spec->device);
-        return;
-    case NIC_VDEV: {
-        size_t bytes = strcspn(spec->device, ",");
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%.*s", (int)bytes, spec->device);
-        (void)snprintf(start->arguments, ARGUMENT_BYTES, "%s",
-                       spec->device[bytes] == ',' ? spec->device + bytes + 1 : "");
-        return;
-    }
-    case NIC_MEMIF:
-    case NIC_VHOST:
-    case NIC_VIRTIO:
-        link_describe(start);
-        return;
-    case NIC_PCI:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%s", spec->device);
-        return;
-    case NIC_RING:
-    case NIC_UDP:
-        break;
-    }
-    ASSERT(spec->kind == NIC_PCI);
-}
-
-/* What helps if a driver rejects its device, according to its message. */
-static const char *probe_remedy(enum nic_kind kind, const char *message)
-{
-    if (strstr(message, "PACKET_FANOUT") != NULL) {
-        return "DPDK numbers its packet sockets by the ids of the process and the interface, and "
-               "another process in this network namespace has the same number. Start again to "
-               "get another one";
-    }
-    if (nic_kind_is_link(kind)) {
-        return "Both ends must run, with the same kind of port, its driver (librte-meta-net), and "
-               "the right to write to the folder of the socket";
-    }
-    if (kind == NIC_PCI) {
-        return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
-               "--log-level=debug` shows more";
-    }
-    return kind == NIC_AF_XDP ? "The driver of the interface may lack AF_XDP, or its queue is in "
-                                "use: try af_packet"
-                              : "See the interface with `ip -d link`";
-}
-
-/* Drivers name the ports of a card in their own ways. Of several ports the first is used. */
-static int card_port_find(const char *bdf, uint16_t *port_id)
-{
-    for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
-        struct rte_eth_dev_info info;
-        if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_info_get(id, &info) == 0 &&
-            strcmp(rte_dev_name(info.device), bdf) == 0) {
-            *port_id = id;
-            return 0;
-        }
-    }
-    return -ENODEV;
-}
-
-/* RTE_ETH_FOREACH_DEV() skips a device that has an owner, so an application leaves it alone. */
-static int device_own(uint16_t id)
-{
-    struct rte_eth_dev_owner owner = {.name = "thole"};
-    int result = rte_eth_dev_owner_new(&owner.id);
-    return result == 0 ? rte_eth_dev_owner_set(id, &owner) : result;
-}
-
-/* The virtio driver already talks to the switch when it is probed. A raw device may also have a
- * wrong argument, which leaves the socket as it was. */
-static bool may_have_lost_switch(const struct link_end *link)
-{
-    struct fault ignored;
-    if (link->kind == NIC_VIRTIO) {
-        return nic_dpdk_driver_check("net_virtio_user", &ignored) == 0;
-    }
-    return link->is_virtio && link_socket_check(link, &ignored) != 0;
-}
-
-static int device_probe(struct start *start, struct fault *fault)
-{
-    struct nic_device *device = start->device;
-    const struct nic_spec *spec = start->plan->spec;
-    device_describe(start);
-    bool is_card = spec->kind == NIC_PCI;
-    int result = is_card ? card_port_find(device->name, &device->id)
-                         : rte_vdev_init(device->name, start->arguments);
-    device->exists = result == 0;
-    if (result == 0 && !is_card) {
-        result = rte_eth_dev_get_port_by_name(device->name, &device->id);
-    }
-    if (result == 0 && start->plan->config->is_for_clients) {
-        result = device_own(device->id);
-    }
-    if (result != 0) {
-        bool may_pass = may_have_lost_switch(&start->plan->link);
-        fault_set(fault, may_pass ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT,
-                  "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
-                  nic_kind_name(spec->kind), spec->device,
-                  result == -1 ? "no reason given" : strerror(-result),
-                  probe_remedy(spec->kind, eal_last_message()), eal_last_message());
-    }
-    return result;
-}
 
 /* Whether the driver shares the card with an interface of the kernel, whose MTU it would change. */
 static bool is_shared(const struct port_plan *plan, const struct rte_eth_dev_info *info)
@@ -359,7 +195,7 @@ static int pair_setup(const struct start *start, uint16_t queue_id)
     bool is_spare = queue_id >= start->pair_count;
     uint16_t rx_descriptors = is_spare ? start->info.rx_desc_lim.nb_min : PORT_DESCRIPTORS;
     uint16_t tx_descriptors = is_spare ? start->info.tx_desc_lim.nb_min : PORT_DESCRIPTORS;
-    if (may_be_zero_copy(start->port)) {
+    if (device_may_be_zero_copy(start->port)) {
         /* The card receives the kernel's packets into the same PORT_DESCRIPTORS buffers. So the
          * ring of a stopped process must not hold them all. */
         rx_descriptors = PORT_DESCRIPTORS / 2;
@@ -451,7 +287,7 @@ static int ring_open(const struct start *start, struct nic_queue *queue, struct 
 static int driver_start(struct start *start, struct fault *fault)
 {
     struct nic_device *device = start->device;
-    int result = device_probe(start, fault);
+    int result = device_probe(start->port, start->first, fault);
     if (result != 0) {
         return result;
     }

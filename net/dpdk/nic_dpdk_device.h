@@ -1,5 +1,5 @@
-/* nic_dpdk_device.h: creates, configures and closes the devices of an Ethernet port. All that
- * differs between drivers at the start is here. Only nic_dpdk_open.c uses it.
+/* nic_dpdk_device.h: configures, starts and closes the devices of an Ethernet port, and handles
+ * what differs between their drivers. Only nic_dpdk_open.c uses it.
  */
 #ifndef NET_DPDK_NIC_DPDK_DEVICE_H
 #define NET_DPDK_NIC_DPDK_DEVICE_H

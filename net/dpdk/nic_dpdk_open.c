@@ -96,6 +96,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         queue->socket_fd = -1;
         queue->event_fd = -1;
         queue->epoll_fd = -1;
+        queue->shared_card = (struct shared_card){-1, -1};
         (void)pthread_mutex_init(&queue->own_mutex, NULL);
         port->udp_ports[number] = queue->nic.self.port;
         port->queues[port->queue_count++] = queue;
@@ -322,7 +323,7 @@ void nic_port_free(struct nic_port *port)
     xdp_unmute();
     xdp_detach(&port->xdp);
     for (uint32_t i = 0; i < port->queue_count; i++) {
-        shared_address_close(&port->queues[i]->shared_address);
+        shared_card_close(&port->queues[i]->shared_card);
         hand_over_close(port->queues[i]);
         rte_mempool_free(port->queues[i]->pool);
         rte_free(port->queues[i]->inbox);
@@ -425,10 +426,11 @@ static int xdp_start(struct nic_port *port, struct fault *fault)
         .udp_port_count = port->plan.shares_address ? port->queue_count : 0,
     };
     int result = 0;
-    for (uint32_t i = 0; i < match.udp_port_count && result == 0; i++) {
+    for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
         struct nic_queue *queue = port->queues[i];
-        result = shared_address_open(&queue->shared_address, queue->nic.self, port->interface.index,
-                                     fault);
+        result = shared_card_open(&queue->shared_card,
+                                  port->plan.shares_address ? &queue->nic.self : NULL,
+                                  port->interface.index, fault);
     }
     xdp_mute();
     result = result == 0 ? xdp_attach(&port->xdp, &port->interface, &match, fault) : result;

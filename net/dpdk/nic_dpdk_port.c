@@ -31,8 +31,8 @@ uint64_t nic_port_coarse_now_ns(void)
 static void arp_copies_read(struct nic_queue *queue)
 {
     queue->awaits_arp = false;
-    if (queue->shared_address.is_open) {
-        shared_address_learn(&queue->shared_address, &queue->endpoint, queue->now_ns);
+    if (queue->shared_card.arp_fd >= 0) {
+        shared_card_learn(&queue->shared_card, &queue->endpoint, queue->now_ns);
     }
 }
 
@@ -352,7 +352,7 @@ static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_se
         nic_queue_send_arp(queue, queue->nic.self.ipv4, wanted_ipv4);
     }
     if (UNLIKELY(!known)) {
-        queue->awaits_arp = true;
+        queue->awaits_arp = queue->facts.shares_address;
         return NULL;
     }
     return copy_build(queue, send, &to);

@@ -13,7 +13,7 @@
 #include "net/ethernet/endpoint.h"
 #include "net/kernel/interface.h"
 #include "net/kernel/packet_ring.h"
-#include "net/kernel/shared_address.h"
+#include "net/kernel/shared_card.h"
 #include "net/kernel/xdp.h"
 
 #include <rte_ethdev.h>
@@ -51,11 +51,11 @@ struct nic_queue {
     bool has_address;     /* No other host has claimed it. */
     bool open;
     bool is_for_clients;
-    bool awaits_arp;        /* The latest frame had an unknown neighbour. */
+    bool awaits_arp;        /* The kernel will get the reply that a frame needs. */
     bool is_detached;       /* Its device is being replaced. `mutex` protects this. */
     pthread_mutex_t *mutex; /* To hold during a burst. NULL: there is no need. */
     pthread_mutex_t own_mutex;
-    struct shared_address shared_address;
+    struct shared_card shared_card;
     int socket_fd;           /* Of the driver; -1: none. */
     struct packet_ring ring; /* Open for af_packet on a veth. */
     struct queue_watch watch;

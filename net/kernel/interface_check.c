@@ -4,7 +4,7 @@
 #include "net/kernel/interface.h"
 
 #include "engine/os/host.h"
-#include "net/kernel/shared_address.h"
+#include "net/kernel/shared_card.h"
 #include "net/kernel/xdp.h"
 
 #include <errno.h>
@@ -170,9 +170,9 @@ static int address_check(const struct interface_needs *needs,
     if (!interface_shares_address(needs)) {
         return interface_address_check(needs->spec, needs->self.ipv4, fault);
     }
-    struct shared_address trial = {0};
-    int result = shared_address_open(&trial, needs->self, interface->index, fault);
-    shared_address_close(&trial);
+    struct shared_card trial;
+    int result = shared_card_open(&trial, &needs->self, interface->index, fault);
+    shared_card_close(&trial);
     return result == 0 ? gateway_check(needs->spec, needs->self.ipv4, fault) : result;
 }
 

@@ -204,9 +204,19 @@ int link_socket_check(const struct link_end *end, struct fault *fault)
     return end->listens ? vacancy_check(end, fault) : listener_check(end->path, end->kind, fault);
 }
 
+static bool is_dead_socket(const char *path)
+{
+    struct stat status;
+    return lstat(path, &status) == 0 && S_ISSOCK(status.st_mode) &&
+           connection_error(path, SOCK_DGRAM) == ECONNREFUSED;
+}
+
 int link_socket_prepare(const struct link_end *end, struct fault *fault)
 {
     int result = link_socket_check(end, fault);
+    if (result == -ECONNREFUSED && !nic_kind_is_direct(end->kind) && is_dead_socket(end->path)) {
+        (void)unlink(end->path); /* Open vSwitch cannot listen where its killed process did. */
+    }
     if (result == 0 && end->listens && unlink(end->path) != 0 && errno != ENOENT) {
         return occupied_fault(end, fault);
     }

@@ -28,7 +28,8 @@ MUST_USE int link_socket_describe(const struct nic_spec *spec,
 /* Check that the end could listen, or that a process listens for it. This changes nothing. */
 MUST_USE int link_socket_check(const struct link_end *end, struct fault *fault);
 
-/* The same check. An end that listens then removes the socket that a killed process has left. */
+/* The same check. It also removes the socket that this end or a switch has left when it was killed.
+ */
 MUST_USE int link_socket_prepare(const struct link_end *end, struct fault *fault);
 
 /* For an end that connects: lock the file PATH.lock. The vhost driver would accept a second

@@ -73,6 +73,10 @@ void segment_case_peer_with_a_new_mac_is_found(void **state)
     struct nic_port_config config = {.self = rig_address(1)};
     cases.nics[1] = rig_port_open(SEGMENT_SPARE, "", &config); /* It announces its address. */
     rig_poll(&cases, 5);
+    /* af_xdp reads the kernel's copy of the announcement after its next check. */
+    for (uint32_t i = 0; i < RIG_POLL_TRIES && cases.nics[0]->counters.neighbours_moved == 0; i++) {
+        rig_poll(&cases, 1);
+    }
     assert_int_equal(cases.nics[0]->counters.neighbours_moved, moved + 1);
     uint64_t unresolved = cases.nics[0]->counters.tx_unresolved;
     nic_case_connect(&cases);
@@ -259,9 +263,9 @@ void segment_case_foreign_packets_are_counted_and_do_no_harm(void **state)
     }
     rig_poll(&cases, 20);
     assert_int_equal(cases.nics[0]->counters.rx_frames, frames);
-    /* The XDP program leaves the random half to the kernel, and those with a damaged address. */
+    /* The XDP program leaves the random half to the kernel, but takes most ARP requests. */
     assert_in_range(rejected_sum(&cases.nics[0]->counters) - rejected,
-                    FOREIGN_COUNT / (rig_is_xdp() ? 4 : 2), FOREIGN_COUNT / (rig_is_xdp() ? 2 : 1));
+                    FOREIGN_COUNT / (rig_is_xdp() ? 8 : 2), FOREIGN_COUNT / (rig_is_xdp() ? 2 : 1));
     nic_case_mixed_burst_reaches_each_destination(&cases);
     (void)close(fd);
     rig_close(&cases);

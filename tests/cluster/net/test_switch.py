@@ -102,6 +102,7 @@ class SwitchListens(SwitchCase):
                 switch.send_signal(end)
             made.wait(lambda: made[1].said().count("cut off") == offset + 1, "it reports the loss")
             made[3].kill()
+            self.start_without_switch(made, made[3])
         self.assertEqual([made[1].stop(), made[2].stop()], [0, 0])
         self.assert_exit(self.finished(writer), 0)
 
@@ -117,34 +118,36 @@ class SwitchListens(SwitchCase):
     def test_a_node_starts_and_stops_while_the_switch_is_absent_or_hangs(self):
         made = self.plugged(1)
         node = made[1]
-        self.start_without_switch(made)
+        self.start_without_switch(made, node)
         with self.forwarding(made) as switch:
             node.start()
             switch.send_signal(signal.SIGSTOP)
             self.assertEqual(node.stop(), 0)
-            self.start_waiting(made)
+            self.start_waiting(made, node)
             self.assertEqual(node.stop(), 0)
-            self.start_waiting(made)
+            self.start_waiting(made, node)
             switch.send_signal(signal.SIGCONT)
             made.wait_healthy()
 
-    def start_waiting(self, made):
-        made[1].start(waits=False)
-        made.wait(lambda: "waits for the switch" in made[1].said(), "the node says that it waits")
-        self.assertNotIn("serving", made[1].said())
+    def start_waiting(self, made, node):
+        node.start(waits=False)
+        made.wait(lambda: "waits for the switch" in node.said(), "the node says that it waits")
+        self.assertNotIn("serving", node.said())
 
-    def start_without_switch(self, made):
-        words = ["-c", made.path, "--node", "1", "--net", self.spec("n1")]
+    def start_without_switch(self, made, node):
+        words = ["-c", made.path, "--node", str(node.number), *node.flags]
         self.assert_exit(thole("start", *words, place=made.place), 4, ",server")
         self.assertIn("ovs-vsctl show", thole("doctor", *words, place=made.place).stdout)
+        made.wait(lambda: not any(path.is_socket() for path in self.sockets.glob("[nc]*")),
+                  "no socket of the switch is left")
 
 
 class NodeListens(SwitchListens):
     TYPE, OPTION = "dpdkvhostuserclient", ",server"
 
-    def start_without_switch(self, made):
-        self.start_waiting(made)
-        made[1].kill()
+    def start_without_switch(self, made, node):
+        self.start_waiting(made, node)
+        node.kill()
 
     def test_a_node_outlives_a_switch_that_ends_during_the_handshake(self):
         made = self.plugged(1)

@@ -1,6 +1,6 @@
-/* shared_address.c: see shared_address.h. */
+/* shared_card.c: see shared_card.h. */
 #define _GNU_SOURCE /* SOCK_CLOEXEC */
-#include "net/kernel/shared_address.h"
+#include "net/kernel/shared_card.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,48 +21,54 @@ static int bound_socket(int type, const struct sockaddr *address, socklen_t byte
     return result;
 }
 
-int shared_address_open(struct shared_address *shared,
-                        struct nic_address self,
-                        uint32_t interface_index,
-                        struct fault *fault)
+static int
+udp_port_reserve(struct shared_card *shared, struct nic_address self, struct fault *fault)
 {
     const struct sockaddr_in udp = {AF_INET, htons(self.port), {htonl(self.ipv4)}};
-    const struct sockaddr_ll arp = {AF_PACKET, htons(ETHERTYPE_ARP), (int)interface_index};
-    char address[NIC_ADDRESS_BYTES];
-    shared->udp_fd = bound_socket(SOCK_DGRAM, (const struct sockaddr *)&udp, sizeof udp);
-    if (shared->udp_fd < 0) {
+    char text[NIC_ADDRESS_BYTES];
+    int fd = bound_socket(SOCK_DGRAM, (const struct sockaddr *)&udp, sizeof udp);
+    if (fd < 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot reserve %s, whose address the node shares with the kernel: %s. See who "
                   "has that port with",
-                  nic_address_text(self, address), strerror(-shared->udp_fd));
+                  nic_address_text(self, text), strerror(-fd));
         fault_remedy(fault, "ss -ulpn sport = :%u", self.port);
-        return shared->udp_fd;
+        return fd;
     }
-    shared->arp_fd = bound_socket(SOCK_RAW, (const struct sockaddr *)&arp, sizeof arp);
-    if (shared->arp_fd < 0) {
-        (void)close(shared->udp_fd);
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot open the packet socket with which the node shares the kernel's address: "
-                  "%s. A service needs AF_PACKET in RestrictAddressFamilies=",
-                  strerror(-shared->arp_fd));
-        return shared->arp_fd;
-    }
-    shared->is_open = true;
+    shared->udp_fd = fd;
     return 0;
 }
 
-void shared_address_close(struct shared_address *shared)
+int shared_card_open(struct shared_card *shared,
+                     const struct nic_address *address,
+                     uint32_t interface_index,
+                     struct fault *fault)
 {
-    if (shared->is_open) {
-        (void)close(shared->arp_fd);
-        (void)close(shared->udp_fd);
-        shared->is_open = false;
+    const struct sockaddr_ll arp = {AF_PACKET, htons(ETHERTYPE_ARP), (int)interface_index};
+    int fd = bound_socket(SOCK_RAW, (const struct sockaddr *)&arp, sizeof arp);
+    *shared = (struct shared_card){.udp_fd = -1, .arp_fd = fd < 0 ? -1 : fd};
+    if (fd < 0 && (address != NULL || fd != -EAFNOSUPPORT)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot open the packet socket with which af_xdp reads the kernel's ARP packets: "
+                  "%s. A service needs AF_PACKET in RestrictAddressFamilies=",
+                  strerror(-fd));
+        return fd;
     }
+    return address != NULL ? udp_port_reserve(shared, *address, fault) : 0;
 }
 
-void shared_address_learn(const struct shared_address *shared,
-                          struct endpoint *endpoint,
-                          uint64_t now_ns)
+void shared_card_close(struct shared_card *shared)
+{
+    if (shared->arp_fd >= 0) {
+        (void)close(shared->arp_fd);
+    }
+    if (shared->udp_fd >= 0) {
+        (void)close(shared->udp_fd);
+    }
+    *shared = (struct shared_card){-1, -1};
+}
+
+void shared_card_learn(const struct shared_card *shared, struct endpoint *endpoint, uint64_t now_ns)
 {
     endpoint->only_learns = true;
     for (uint32_t i = 0; i < COPIES_MAX; i++) {

@@ -1,0 +1,34 @@
+/* shared_card.h: the kernel's sockets for a queue of af_xdp, which shares its card with the kernel.
+ *
+ * An XDP program gives each packet to only one side. The queue reads copies of the kernel's ARP
+ * packets, because those announce the new MAC addresses of neighbours. If it also shares the IPv4
+ * address, it gets no others. It then reserves its UDP port, because its program would take the
+ * datagrams of any socket that got that port.
+ */
+#ifndef NET_KERNEL_SHARED_CARD_H
+#define NET_KERNEL_SHARED_CARD_H
+
+#include "engine/base/fault.h"
+#include "net/ethernet/endpoint.h"
+
+/* -1 stands for no descriptor. */
+struct shared_card {
+    int udp_fd;
+    int arp_fd;
+};
+
+/* `address` is the shared one, or NULL. Without one, a sandbox may forbid the copies, as the
+ * service of earlier versions does. Returns 0, or -errno with `fault` set. Close it in either case.
+ */
+MUST_USE int shared_card_open(struct shared_card *shared,
+                              const struct nic_address *address,
+                              uint32_t interface_index,
+                              struct fault *fault);
+void shared_card_close(struct shared_card *shared);
+
+/* Let the endpoint learn from the ARP packets since the last call. It does not block. */
+void shared_card_learn(const struct shared_card *shared,
+                       struct endpoint *endpoint,
+                       uint64_t now_ns);
+
+#endif
