@@ -44,6 +44,8 @@ class Guest:
         arguments = []
         devices = {"node": self.machine.card_device(),
                    "kernel": "virtio-net-pci,bus=pcie.0,addr=03.0"}
+        if self.machine.has_one_card:
+            del devices["kernel"]
         for card, (tap, device) in enumerate(devices.items()):
             mac = f"52:54:00:77:0{card}:{self.number:02x}"  # `init` names the interfaces by it.
             queues = f",queues={self.machine.tap_queues if tap == 'node' else 1}"

@@ -64,13 +64,21 @@ class GuestCluster:
             guest.write("/etc/cluster.ini", self.text(lambda name: self.machine.log_device))
             for command in self.machine.disk_commands() + self.machine.card_commands():
                 guest.run(command)
-            guest.run(f"ip address add 10.77.0.{100 + guest.number}/24 dev kernel")
-            guest.run(f"ip link set kernel mtu {min(self.machine.mtu, 1500)} up")
+            self.prepare_kernel(guest)
+
+    def prepare_kernel(self, guest):
+        guest.run(f"ip address add 10.77.0.{100 + guest.number}/24 dev kernel")
+        guest.run(f"ip link set kernel mtu {min(self.machine.mtu, 1500)} up")
+
+    def check_kernels(self):
+        """Lines about what the guests' kernels do beside their nodes."""
+        return []
 
     def start_nodes(self, guests):
         """Start the nodes of these guests, and those on hosts that do not run yet."""
         # A loop that polls without a pause would take a CPU from the other guests.
-        idle = "auto" if os.cpu_count() > len(self.names) else "sleep"
+        pause = "block" if self.machine.net.startswith("af_") else "sleep"
+        idle = "auto" if os.cpu_count() > len(self.names) else pause
         for guest in guests:
             guest.run(f"(thole start --node {guest.number} --idle {idle} --net {self.machine.spec}"
                       f"; echo {ENDED} $?) >/tmp/node.txt 2>&1 &")

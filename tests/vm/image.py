@@ -21,10 +21,11 @@ DRIVERS = pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk")
 # Ports of thole, the buses that find their devices, and the pool of their buffers.
 DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "net_virtio", "net_e1000", "net_vmxnet3",
                 "net_af_xdp", "net_af_packet"]
-XDP_PROGRAMS = pathlib.Path("/usr/lib/x86_64-linux-gnu/bpf")
+LIBSODIUM = "/usr/lib/x86_64-linux-gnu/libsodium.so.23"  # A node with keys loads it.
 # A kernel may have some of them built in, or lack those of cards.
 MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic", "vfio_pci",
-           "vfio_iommu_type1", "nvme", "ext4", "e1000e", "igb", "vmxnet3"]
+           "vfio_iommu_type1", "nvme", "ext4", "e1000e", "igb", "vmxnet3", "bonding", "macvlan",
+           "8021q", "veth"]
 IMAGES_KEPT = 2
 
 
@@ -83,7 +84,7 @@ def fill(root, kernel_root, thole):
     shutil.copy(HERE / "init", root / "init")
     (root / "init").chmod(0o755)
     drivers = [path for name in DRIVER_NAMES for path in DRIVERS.glob(f"pmds-*/librte_{name}.so*")]
-    for path in [*drivers, *XDP_PROGRAMS.glob("*.o"), *needed_libraries([*programs, *drivers])]:
+    for path in [*drivers, LIBSODIUM, *needed_libraries([*programs, *drivers])]:
         copy_file(path, root)
     copy_modules(kernel_root, root)
 

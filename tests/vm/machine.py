@@ -34,6 +34,7 @@ class Machine:
     has_numa: bool
     groups: int  # Each has a queue pair of the card, and a disk.
     has_rss: bool
+    has_one_card: bool  # Node and kernel share it.
 
     @property
     def card_address(self):

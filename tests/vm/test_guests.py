@@ -65,9 +65,13 @@ class Guests(unittest.TestCase):
             self.assertLess(handed_over, 0.9 * frames)
 
     def test_af_xdp(self):
-        said = self.run_guests("--net", "af_xdp", "--no-measure")
+        said = self.run_guests("--one-card")
         self.assertRegex(said, ALL_READ)
         self.assertEqual(said.count("driver net_af_xdp"), 3)
+        self.assertEqual(said.count("keeps its TCP connection"), 6)
+        self.assertIn("vm3: port shares the kernel's address", said)
+        self.assertRegex(said, r"\nmember .* no: in use +no: in use ")
+        self.assertRegex(said, r"\nbond0 .* no: kind ")
 
     def test_a_guest_and_two_processes(self):
         said = self.run_card("net_virtio", "--net", "vfio")

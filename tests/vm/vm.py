@@ -27,6 +27,7 @@ import image
 import load
 import machine
 from guest_cluster import GuestCluster
+from one_card import OneCardCluster
 
 REPOSITORY = pathlib.Path(harness.REPOSITORY)
 EMULATED = "tcg,thread=multi"
@@ -96,7 +97,7 @@ def run(cluster, options):
 
     def cut_power():
         say(load.check_rings(cluster, leader))
-        for line in load.show_queues(cluster, leader):
+        for line in [*load.show_queues(cluster, leader), *cluster.check_kernels()]:
             say(line)
         for guest in victims:
             kept, lost = guest.cut_power()
@@ -110,6 +111,8 @@ def run(cluster, options):
     lost = sum(load.count_lost(cluster, group, records)
                for group, records in enumerate(acknowledged))
     say(f"{count - lost} of them read back from every node after the restart")
+    for line in cluster.check_kernels():
+        say(line)
     say(f"in {time.monotonic() - begun:.0f} s")
     return 0 if all(acknowledged) and lost == 0 else 1
 
@@ -175,6 +178,8 @@ def parse():
                         choices=range(1, machine.GROUPS_MAX + 1),
                         help="Raft groups, each with a queue pair and a disk of its own (1)")
     parser.add_argument("--rss", action="store_true", help="a virtio card that offers RSS")
+    parser.add_argument("--one-card", action="store_true",
+                        help="nodes with keys on af_xdp share the only card with their kernels")
     parser.add_argument("--numa", action="store_true",
                         help="guests with two NUMA nodes, and the card on the second")
     parser.add_argument("--no-measure", action="store_true", help="leave the measurements out")
@@ -189,6 +194,8 @@ def parse():
     parser.add_argument("--thole", type=pathlib.Path, default=REPOSITORY / "build/thole",
                         help="the program (build/thole, which run.sh builds)")
     options = parser.parse_args()
+    if options.one_card:
+        options.net, options.no_measure = "af_xdp", True
     if options.guests < 1 or options.hosts < 0 or options.guests + options.hosts > 7:
         parser.error("1 to 7 nodes, and at least one guest")
     if not options.thole.is_file():
@@ -202,7 +209,7 @@ def parse():
     if options.rss and options.card != "virtio":
         parser.error("--rss needs the card virtio")
     options.machine = machine.Machine(options.card, options.net, options.disk, options.mtu,
-                                      options.numa, options.groups, options.rss)
+                                      options.numa, options.groups, options.rss, options.one_card)
     return options
 
 
@@ -219,7 +226,8 @@ def main():
         made = image.make(thole, options.machine.kernel(), folder)
         options.accel = {"tcg": EMULATED, "kvm": "kvm", None: None}[options.accel] or \
             choose_accel(made)
-        cluster = GuestCluster(thole, folder, made, options)
+        kind = OneCardCluster if options.one_card else GuestCluster
+        cluster = kind(thole, folder, made, options)
         if options.up:
             return up(cluster)
         return stop_card(cluster) if options.stop_card else run(cluster, options)
