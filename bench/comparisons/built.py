@@ -1,9 +1,9 @@
 """The files of a build that the comparisons use, by their names for ninja."""
 import os
 
-LOAD, RELAY, FLOOR_PROBE, COMMIT_COST = (
+LOAD, RELAY, FLOOR_PROBE, COMMIT_COST, XDP_SOCKETS = (
     os.path.join("bench", "speed", name)
-    for name in ("library-load", "tun-relay", "floor-probe", "commit-cost"))
+    for name in ("library-load", "tun-relay", "floor-probe", "commit-cost", "xdp-sockets"))
 LIBRARY = os.path.join("engine", "client", "libthole.so.0")  # ninja builds it with LOAD.
 DPDK_LIBRARY = os.path.join("engine", "client", "libthole-dpdk.so.0")
 SIMULATOR = os.path.join("tests", "sim")

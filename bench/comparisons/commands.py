@@ -16,18 +16,24 @@ def result_of(command: str, *words: object) -> Any:
 
 
 def measure_bypass(setup: Setup) -> Table:
-    names = setup.permitted(["udp-waiting", "udp-polling", "af_xdp", "vhost", "memif"])
-    table = Table(["row", "a commit, p50", "ratio to `udp-polling`", "records of 1 KiB"])
-    for row in result_of("bypass", *names, "--build", setup.build, "--seconds", 0.1, "--rounds",
-                         setup.rounds(15))["rows"]:
+    table = Table(["row", "a commit, p50", "ratio to `udp`", "records of 1 KiB",
+                   "`af_xdp`, divided by it"])
+    result = result_of("bypass", "--build", setup.build, "--seconds", 0.1, "--rounds",
+                       setup.rounds(15))
+    for row in result["rows"] + result["floor_rows"] + result["cluster_rows"]:
+        name, found = row["name"], row["figures"]
         if row["failure"]:
-            setup.failures.append(f"{row['name']}: {row['failure']}")
-            continue
-        found = row["figures"]
-        table.add(f"`{row['name']}`", Figure([ns / 1e3 for ns in found["commit_p50_ns"]], "us"),
-                  Figure(found.get("commit_p50_ratio", []),
-                         goal=Goal(high=0.5) if row["name"] == "memif" else None),
-                  Figure([per_s * 1024 / 1e6 for per_s in found["large_per_s"]], "MB/s"))
+            setup.failures.append(f"{name}: {row['failure']}")
+        elif row["left_out"]:
+            setup.left_out.append(f"{name}: {row['left_out']}")
+        else:
+            p50_us = [ns / 1e3 for ns in found.get("commit_p50_ns", [])]
+            goal = Goal(high=0.5) if name == "memif" else None
+            table.add(f"`{name}`", Figure(p50_us, "us") if p50_us else "",
+                      Figure(found.get("commit_p50_ratio", []), goal=goal) if p50_us else "",
+                      Figure([per_s * 1024 / 1e6 for per_s in found["large_per_s"]], "MB/s"),
+                      Figure(found["xdp_ratio"], goal=Goal(low=0.7))
+                      if "xdp_ratio" in found else "")
     return table
 
 

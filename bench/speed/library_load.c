@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,7 +32,7 @@ static const char usage[] =
     "usage: library-load CLUSTER.INI MILLISECONDS write WRITERS BYTES RECORDS\n"
     "       library-load CLUSTER.INI MILLISECONDS read LAST RECORDS\n"
     "       library-load CLUSTER.INI MILLISECONDS tail READERS RATE\n"
-    "       library-load CLUSTER.INI MILLISECONDS wait|poll PID [BYTES OUTSTANDING]...\n";
+    "       library-load CLUSTER.INI MILLISECONDS wait|poll|yield PIDS [BYTES OUTSTANDING]...\n";
 
 struct member {
     struct thole *client;
@@ -44,7 +43,6 @@ struct member {
 static struct member members[CLIENTS_MAX];
 static struct pollfd sockets[CLIENTS_MAX];
 static uint32_t member_count;
-static volatile sig_atomic_t is_interrupted;
 static uint8_t payload[THOLE_RECORD_BYTES_MAX];
 
 static void close_members(void)
@@ -235,21 +233,18 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
 
 /* A poller that never yields can keep the kernel from completing a write for milliseconds. */
 #define POLLS_PER_YIELD 64u
+#define PIDS_MAX        8u
 
 struct closed_loop {
     struct member *writer;
-    int timeout_ms;       /* Of thole_poll(). */
-    clockid_t node_clock; /* The CPU time of the node's process. */
+    int timeout_ms;                  /* Of thole_poll(). */
+    bool shares_cpu;                 /* It yields after each poll without an outcome. */
+    clockid_t node_clocks[PIDS_MAX]; /* The CPU time of the nodes' processes, and of a switch. */
+    uint32_t node_count;
     size_t bytes;
     uint64_t outstanding;
     struct histogram latency; /* Only with one outstanding record. */
 };
-
-static void interrupt(int number)
-{
-    (void)number;
-    is_interrupted = 1;
-}
 
 static uint64_t cpu_time_ns(clockid_t clock)
 {
@@ -260,19 +255,23 @@ static uint64_t cpu_time_ns(clockid_t clock)
     return (uint64_t)time.tv_sec * CLOCK_NS_PER_S + (uint64_t)time.tv_nsec;
 }
 
+static uint64_t nodes_cpu_time_ns(const struct closed_loop *loop)
+{
+    uint64_t sum_ns = 0;
+    for (uint32_t i = 0; i < loop->node_count; i++) {
+        sum_ns += cpu_time_ns(loop->node_clocks[i]);
+    }
+    return sum_ns;
+}
+
 static void wait_for_commit(const struct closed_loop *loop)
 {
     uint64_t before = loop->writer->records;
     for (uint64_t polls = 1; loop->writer->records == before; polls++) {
-        if (polls % POLLS_PER_YIELD == 0) {
+        if (loop->shares_cpu ? polls > 1 : polls % POLLS_PER_YIELD == 0) {
             (void)sched_yield();
         }
-        int result = thole_poll(loop->writer->client, loop->timeout_ms);
-        if (is_interrupted) {
-            close_members(); /* That detaches the program of AF_XDP. */
-            fail("interrupted");
-        }
-        check(loop->writer, result);
+        check(loop->writer, thole_poll(loop->writer->client, loop->timeout_ms));
     }
 }
 
@@ -299,12 +298,12 @@ static void measure_closed_loop(struct closed_loop *loop, uint64_t length_ns)
 {
     (void)keep_outstanding(loop, length_ns / WARM_UP_SHARE);
     uint64_t client_ns = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID);
-    uint64_t node_ns = cpu_time_ns(loop->node_clock);
+    uint64_t node_ns = nodes_cpu_time_ns(loop);
     uint64_t elapsed_ns = keep_outstanding(loop, length_ns);
     printf("{\"records\": %" PRIu64 ", \"ns\": %" PRIu64 ", \"client_cpu_ns\": %" PRIu64
            ", \"node_cpu_ns\": %" PRIu64,
            loop->writer->records, elapsed_ns, cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - client_ns,
-           cpu_time_ns(loop->node_clock) - node_ns);
+           nodes_cpu_time_ns(loop) - node_ns);
     if (loop->outstanding == 1) {
         printf(", \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64,
                histogram_percentile(&loop->latency, 50), histogram_percentile(&loop->latency, 99));
@@ -312,15 +311,19 @@ static void measure_closed_loop(struct closed_loop *loop, uint64_t length_ns)
     puts("}");
 }
 
-/* `words` are those of the command line from `wait` or `poll` on. */
+/* `words` are those of the command line from `wait`, `poll` or `yield` on. */
 static void run_closed_loops(const char *path, uint64_t length_ns, char **words)
 {
     static struct closed_loop loop; /* Large. */
     loop.timeout_ms = strcmp(words[0], "wait") == 0 ? WAIT_MS : 0;
-    if (clock_getcpuclockid((pid_t)strtol(words[1], NULL, 10), &loop.node_clock) != 0) {
-        fail("PID must be that of the node");
+    loop.shares_cpu = strcmp(words[0], "yield") == 0;
+    for (char *pid = strtok(words[1], ","); pid != NULL; pid = strtok(NULL, ",")) {
+        if (loop.node_count == PIDS_MAX ||
+            clock_getcpuclockid((pid_t)strtol(pid, NULL, 10),
+                                &loop.node_clocks[loop.node_count++]) != 0) {
+            fail("PIDS must be those of the nodes, with commas between them");
+        }
     }
-    (void)signal(SIGTERM, interrupt);
     loop.writer = add_member(path);
     for (char **load = words + 2; *load != NULL; load += 2) {
         loop.bytes = strtoull(load[0], NULL, 10);
@@ -347,7 +350,8 @@ int main(int argc, char **argv)
     } else if (argc == 6 && strcmp(argv[3], "tail") == 0) {
         run_tails(argv[1], length_ns, numbers[4], numbers[5]);
     } else if (argc >= 7 && argc % 2 == 1 &&
-               (strcmp(argv[3], "wait") == 0 || strcmp(argv[3], "poll") == 0)) {
+               (strcmp(argv[3], "wait") == 0 || strcmp(argv[3], "poll") == 0 ||
+                strcmp(argv[3], "yield") == 0)) {
         run_closed_loops(argv[1], length_ns, argv + 3);
     } else {
         fputs(usage, stderr);

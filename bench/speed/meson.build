@@ -8,6 +8,10 @@ speed_programs = [
     'tun-relay', 'tun_relay.c', include_directories: root, dependencies: base,
     build_by_default: get_option('tests'),
   ),
+  executable(
+    'xdp-sockets', 'xdp_sockets.c', include_directories: root, dependencies: net, override_options: gnu11,
+    build_by_default: get_option('tests'),
+  ),
 ]
 
 floor_probe = executable(

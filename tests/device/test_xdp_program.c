@@ -22,6 +22,7 @@ typedef int loader(enum bpf_prog_type type,
 loader real_load __asm__("__real_bpf_prog_load");
 loader changed_load __asm__("__wrap_bpf_prog_load");
 
+/* NOLINTNEXTLINE(readability-function-size): these are the parameters of libbpf. */
 int changed_load(enum bpf_prog_type type,
                  const char *name,
                  const char *license,

@@ -20,17 +20,36 @@ class Bypass(harness.Case):
     def rows_of(self, done, code=0):
         self.assert_exit(done, code)
         self.assertEqual(os.listdir(self.folder), [])
-        return {row["name"]: row for row in self.object_of(done)["rows"]}
+        found = self.object_of(done)
+        return {row["name"]: row
+                for row in found["rows"] + found["floor_rows"] + found["cluster_rows"]}
 
     def test_every_row_has_latency_rate_and_cpu_time(self):
         network.need()
-        rows = self.rows_of(self.finished(self.start(*SHORT, "--json", "--durability", "dsync")))
-        self.assertEqual(list(rows), ["udp-waiting", "udp-polling", "af_xdp", "vhost", "memif"])
-        for row in rows.values():
+        self.measure("udp-waiting", "udp-polling", "vhost", "memif")
+
+    def test_af_xdp_is_compared_with_split_runs_and_bare_sockets(self):
+        network.need()
+        rows = self.measure("udp-1500", "af_xdp", "xdp-sockets")
+        rates = {name: row["figures"]["large_per_s"][0] for name, row in rows.items()}
+        for name in "udp-1500", "xdp-sockets":
+            self.assertEqual(rows[name]["figures"]["xdp_ratio"], [rates["af_xdp"] / rates[name]])
+
+    def test_three_nodes_replicate_over_each_port(self):
+        network.need()
+        for name in "3-udp-1500", "3-af_xdp-durable", "3-virtio":
+            self.assertEqual(self.measure(name)[name]["nodes"], 3)
+
+    def measure(self, *names):
+        rows = self.rows_of(self.finished(
+            self.start(*names, *SHORT, "--json", "--durability", "dsync")))
+        self.assertEqual(tuple(rows), names)
+        for row in filter(lambda row: row["nodes"] > 0, rows.values()):
             for key in "commit_p50_ns", "large_per_s", "small_node_cpu_ns", "small_client_cpu_ns":
                 self.assertGreater(row["figures"][key][0], 0)
+        return rows
 
-    def test_an_ordinary_user_gets_all_rows_but_that_for_root(self):
+    def test_an_ordinary_user_gets_all_rows_but_those_for_root(self):
         done = harness.HERE.run(*harness.PLAIN_USER, "/usr/bin/python3", SCRIPT, *SHORT, "--build",
                                 harness.BUILD, "--dir", "/tmp", capture_output=True, text=True)
         if "can't open file" in done.stderr:

@@ -1,0 +1,170 @@
+"""The rows of bench/bypass, and one measurement of each. The working directory is temporary."""
+import argparse
+import contextlib
+import dataclasses
+import json
+import pathlib
+import time
+from collections.abc import Iterator
+
+from . import network
+from .built import LOAD, XDP_SOCKETS
+from .processes import PATIENCE_S, Failed, call, call_json, running
+from .switch import Switch
+
+LOOPBACK = "127.0.0.1"
+CLIENT = f"address={network.SEGMENT}.9"
+ENDS = ["n1", "n2", "n3", "program"]  # The ports of the bridge, and of the switch.
+LOADS = {"commit": (256, 1), "small": (64, 8192), "large": (1024, 1024)}  # Bytes, and outstanding.
+
+
+@dataclasses.dataclass
+class Row:
+    name: str
+    node_net: str  # {} stands for the node's number.
+    client_net: str
+    polls: bool = False  # The program never waits in the library.
+    needs_root: bool = False
+    nodes: int = 1  # 0: bare sockets.
+    durability: str = ""  # "": that of the command line.
+    splits_runs: bool = False  # The kernel carries each frame as a packet of its own.
+    baseline: str = "udp-polling"  # For the ratio of p50.
+    is_goal_of: str = ""  # The row on AF_XDP whose rate is compared with this one.
+    left_out: str | None = None
+    failure: str | None = None
+    figures: dict[str, list[float]] = dataclasses.field(default_factory=dict)
+
+    @property
+    def has_switch(self) -> bool:
+        return self.node_net.startswith("virtio")
+
+
+def cluster_rows(durability: str, suffix: str) -> list[Row]:
+    rows = [Row("udp", "udp", "udp"),
+            Row("udp-1500", "udp", "udp", needs_root=True, splits_runs=True,
+                is_goal_of=f"3-af_xdp{suffix}"),
+            Row("af_xdp", "af_xdp:n{}", f"af_xdp:program,{CLIENT}", needs_root=True),
+            Row("virtio", "virtio:n{}", f"virtio:program,{CLIENT}", needs_root=True)]
+    return [dataclasses.replace(row, name=f"3-{row.name}{suffix}", polls=True, nodes=3,
+                                durability=durability, baseline=f"3-udp{suffix}") for row in rows]
+
+
+ROWS = [
+    Row("udp-waiting", "udp", "udp"),
+    Row("udp-polling", "udp", "udp", polls=True),
+    Row("udp-1500", "udp", "udp", polls=True, needs_root=True, splits_runs=True,
+        is_goal_of="af_xdp"),
+    Row("af_xdp", "af_xdp:node", f"af_xdp:client,{CLIENT}", polls=True, needs_root=True),
+    Row("vhost", "vhost:link", "vhost:link"),
+    Row("memif", "memif:link", "memif:link"),
+    Row("xdp-sockets", "", "", polls=True, needs_root=True, nodes=0, baseline="",
+        is_goal_of="af_xdp"),
+    *cluster_rows("memory", ""),
+    *cluster_rows("dsync", "-durable"),
+]
+
+
+def make_links() -> None:
+    for one, other in ("node", "client"), ("sender", "receiver"):
+        call("ip", "-batch", "-", stdin=f"link add {one} type veth peer name {other}\n"
+             f"link set {one} up\nlink set {other} up\n")
+    network.make_segment(ENDS)
+
+
+def cpus_of(row: Row, options: argparse.Namespace) -> list[int]:
+    """Those of the nodes and, last, of the program. A switch never yields, so it has the last
+    allowed CPU for itself."""
+    if row.nodes < 3:
+        return list(options.cpus)
+    free = (options.allowed[:-1] if row.has_switch else []) or options.allowed
+    return [free[number % len(free)] for number in range(row.nodes + 1)]
+
+
+@contextlib.contextmanager
+def path_of(row: Row, options: argparse.Namespace) -> Iterator[list[int]]:
+    """Prepare what lies between the ports. Yields the ids of its processes."""
+    if row.has_switch:
+        switch = Switch(pathlib.Path.cwd())
+        with switch.database():
+            switch.configure(dict.fromkeys(ENDS, "dpdkvhostuser"), options.allowed[-1])
+            with switch.forwarding() as process:
+                yield [process.pid]
+    elif row.splits_runs:
+        call("ip", "link", "set", "lo", "gso_max_segs", 1)
+        try:
+            yield []
+        finally:
+            call("ip", "link", "set", "lo", "gso_max_segs", 65535)
+    else:
+        yield []
+
+
+def write_config(row: Row, port: int, durability: str) -> None:
+    subnet = "127.0.0" if row.node_net == "udp" else network.SEGMENT
+    nodes = "".join(f"[node {number}]\naddress = {subnet}.{number}:{port}\ndata = logs/n{number}\n"
+                    for number in range(1, row.nodes + 1))
+    pathlib.Path("cluster.ini").write_text(
+        f"[cluster]\nid = 1\n{nodes}[storage]\ndurability = {durability}\nsize = 128MiB\n"
+        "segment = 4MiB\nretention = 32MiB\n[raft]\nscrub = 0\n", encoding="ascii")
+
+
+@contextlib.contextmanager
+def node_of(thole: pathlib.Path, number: int, *flags: object) -> Iterator[int]:
+    """Run a node, and yield its process id once it serves."""
+    said = pathlib.Path(f"node{number}.err")
+    with said.open("wb") as errors, running(thole, "start", "-c", "cluster.ini", "--node", number,
+                                            *flags, stderr=errors) as node:
+        end = time.monotonic() + PATIENCE_S
+        while b"serving node" not in said.read_bytes():
+            if node.poll() is not None or time.monotonic() > end:
+                raise Failed(f"the node does not start: {said.read_text('utf-8').strip()}")
+            time.sleep(0.01)
+        yield node.pid
+    if node.returncode != 0:
+        raise Failed(f"the node has ended with {node.returncode}: {said.read_text('utf-8')}")
+
+
+def run_loads(row: Row, options: argparse.Namespace) -> str:
+    thole, durability = options.build / "thole", row.durability or options.durability
+    cpus, numbers = cpus_of(row, options), range(1, row.nodes + 1)
+    is_crowded = len(set(cpus)) < len(cpus)
+    # A node that never yields can keep the kernel from completing its writes.
+    idle = "yield" if durability == "dsync" or is_crowded else "spin"
+    write_config(row, options.port, durability)
+    for number in numbers if durability == "dsync" else []:
+        call(thole, "format", "-c", "cluster.ini", "--node", number, "--force")
+    with path_of(row, options) as pids, contextlib.ExitStack() as nodes:
+        for number, cpu in zip(numbers, cpus):
+            pids.append(nodes.enter_context(node_of(
+                thole, number, "--net", row.node_net.format(number), "--cpu", cpu, "--idle", idle)))
+        client = ["env", f"THOLE_NET={row.client_net}"]
+        if row.nodes > 1:  # The leader then has the same CPU in every round.
+            call(*client, thole, "leader", "transfer", 1, "-c", "cluster.ini")
+        output = call(*client, "taskset", "-c", cpus[-1], options.build / LOAD, "cluster.ini",
+                      int(options.seconds * 1000),
+                      "wait" if not row.polls else "yield" if is_crowded else "poll",
+                      ",".join(map(str, pids)), *(size for load in LOADS.values() for size in load))
+    return output
+
+
+def measure_sockets(options: argparse.Namespace) -> dict[str, float]:
+    program = options.build / XDP_SOCKETS
+    with running("taskset", "-c", options.cpus[1], program, "sender"):
+        found = call_json("taskset", "-c", options.cpus[0], program, "receiver",
+                          int(options.seconds * 1000))
+    return {"large_per_s": found["bytes"] / LOADS["large"][0] * 1e9 / found["ns"]}
+
+
+def measure(row: Row, options: argparse.Namespace) -> dict[str, float]:
+    if row.nodes == 0:
+        return measure_sockets(options)
+    figures = {}
+    for name, line in zip(LOADS, run_loads(row, options).splitlines(), strict=True):
+        found = json.loads(line)
+        found["cpu_ns"] = found["client_cpu_ns"] + found["node_cpu_ns"]
+        figures[f"{name}_per_s"] = found["records"] * 1e9 / found["ns"]
+        for key in "cpu_ns", "client_cpu_ns", "node_cpu_ns":
+            figures[f"{name}_{key}"] = found[key] / found["records"]
+        for key in found.keys() & {"p50_ns", "p99_ns"}:
+            figures[f"{name}_{key}"] = found[key]
+    return figures
