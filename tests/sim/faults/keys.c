@@ -18,7 +18,7 @@
 
 #define STRAY_HOST   SIM_ENDPOINTS_MAX
 #define HOSTS_MAX    (SIM_ENDPOINTS_MAX + 1u)
-#define DIGESTS_MAX  (1u << 21) /* Of one seed. */
+#define DIGESTS_MAX  (1u << 23) /* Of one seed. */
 #define RECORDED_MAX 64u
 #define WORKER_NS    200000u
 #define ROTATION_PPM 300u /* Of the frames that a node sends: it changes to the other node key. */
