@@ -152,6 +152,21 @@ static bool is_learner(const struct node_answer *answer)
     return answer->member == ANSWER_LEARNER;
 }
 
+static bool lags(const struct node_answer *answer)
+{
+    return answer->tests.lags;
+}
+
+/* Without a retention the others may have outgrown the smallest log while its node was away. */
+static bool only_smallest_lags(const struct sim *sim, const struct cluster_view *view)
+{
+    const struct node_answer *leader =
+        answers_find(&view->config, view->answers, view->health.leader);
+    return sim->swarm.retention_bytes == 0 && leader != NULL && leader->status.full &&
+           leader->status.smallest != 0 &&
+           view_select(view, lags) == set_of(leader->status.smallest);
+}
+
 const char *examination_find_error(const struct sim *sim, const struct cluster_view *view)
 {
     const struct raft_configuration *members = &sim->members.applied.core;
@@ -162,7 +177,9 @@ const char *examination_find_error(const struct sim *sim, const struct cluster_v
         return "it finds other members";
     }
     for (uint32_t i = 0; i < health->note_count; i++) {
-        if (!has_cause(sim, &faults, health->notes[i].finding)) {
+        enum finding finding = health->notes[i].finding;
+        if (!has_cause(sim, &faults, finding) &&
+            !(finding == FINDING_follower_lags && only_smallest_lags(sim, view))) {
             return health->notes[i].text;
         }
     }
