@@ -145,8 +145,11 @@ void writer_handle_timeout(struct writer *writer, uint64_t sent_ns)
     }
     writer->counters.silences++;
     writer->redirects = 0;
-    if (++writer->timeouts < WRITER_TIMEOUTS_MAX &&
-        client_leader(writer->client) != writer->silent_leader) {
+    /* A lock or a reader of this client may have returned to the silent leader, which then has not
+     * got the request again. */
+    bool is_silent_again = client_leader(writer->client) == writer->silent_leader &&
+                           writer->repeated_to == writer->silent_leader;
+    if (++writer->timeouts < WRITER_TIMEOUTS_MAX && !is_silent_again) {
         return;
     }
     writer->timeouts = 0;

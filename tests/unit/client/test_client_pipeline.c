@@ -150,6 +150,30 @@ static void writer_behind_a_long_queue_does_not_send_its_window_again(void **sta
     client_world_close(c);
 }
 
+/* A lock shares the client, and finds the leader again before each timeout of the writer. */
+static void writer_returns_to_a_silent_leader_that_another_request_has_found(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 1, 64);
+    struct client *client = c->clients[0].client;
+    uint8_t leader = client_leader(client);
+    c->frames_per_step = 0;
+    client_world_offer(c, 2, 64);
+    while (client_leader(client) == leader) {
+        run(c, 1);
+    }
+    c->clients[0].out.head = c->clients[0].out.tail; /* All frames so far are lost. */
+    c->frames_per_step = RX_BURST_MAX;
+    while (writer_pending(c->clients[0].writer) > 0) {
+        assert_true(sum_of(c).silences < 5 * WRITER_TIMEOUTS_MAX);
+        client_set_leader(client, leader);
+        run(c, 1);
+    }
+    assert_log_has(c, 2);
+    client_world_close(c);
+}
+
 static void leader_trims_in_time_while_it_holds_requests(void **state)
 {
     (void)state;
@@ -325,6 +349,7 @@ int main(void)
         cmocka_unit_test(leader_holds_requests_while_the_gate_is_closed),
         cmocka_unit_test(writers_beyond_the_leaders_places_are_told_busy_and_finish),
         cmocka_unit_test(writer_behind_a_long_queue_does_not_send_its_window_again),
+        cmocka_unit_test(writer_returns_to_a_silent_leader_that_another_request_has_found),
         cmocka_unit_test(leader_trims_in_time_while_it_holds_requests),
         cmocka_unit_test(window_halves_only_if_a_probe_times_out_too),
         cmocka_unit_test(admission_number_of_a_new_leader_costs_no_pause_and_no_window),
