@@ -19,7 +19,7 @@ def measure_bypass(setup: Setup) -> Table:
     table = Table(["row", "a commit, p50", "ratio to `udp`", "records of 1 KiB",
                    "`af_xdp`, divided by it"])
     result = result_of("bypass", "--build", setup.build, "--seconds", 0.1, "--rounds",
-                       setup.rounds(15))
+                       setup.rounds(7))
     for row in result["rows"] + result["floor_rows"] + result["cluster_rows"]:
         name, found = row["name"], row["figures"]
         if row["failure"]:
