@@ -16,8 +16,8 @@ SERVER = Server("ovs-vswitchd-dpdk",
                 "lib/openvswitch-switch-dpdk")
 # Without huge pages. With less memory the switch leaves ports out, and reports it only in its log.
 SETTINGS = ["other_config:dpdk-init=true", "other_config:per-port-memory=true",
-            "other_config:pmd-maxsleep=500", "other_config:dpdk-extra=--no-pci --legacy-mem "
-            "--no-huge --no-shconf --no-telemetry -m 1024"]
+            "other_config:dpdk-extra=--no-pci --legacy-mem --no-huge --no-shconf --no-telemetry "
+            "-m 1024"]
 
 
 def prepare() -> pathlib.Path:
@@ -51,9 +51,11 @@ class Switch:
             self.control("--no-wait", "init")
             yield
 
-    def configure(self, ports: dict[str, str], cpu: int) -> None:
-        """Describe the bridge br0. `ports` has the type for the name of each socket."""
+    def configure(self, ports: dict[str, str], cpu: int, sleep_us: int = 0) -> None:
+        """Describe the bridge br0. `ports` has the type for the name of each socket. Under a
+        light load the switch sleeps up to `sleep_us` between its polls."""
         words = ["set", "Open_vSwitch", ".", *SETTINGS, f"other_config:pmd-cpu-mask={1 << cpu:x}",
+                 f"other_config:pmd-maxsleep={sleep_us}",
                  *"-- add-br br0 -- set Bridge br0 datapath_type=netdev".split()]
         for name, kind in ports.items():
             words += ["--", "add-port", "br0", name, "--", "set", "Interface", name, f"type={kind}",

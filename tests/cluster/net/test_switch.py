@@ -75,7 +75,7 @@ class SwitchListens(SwitchCase):
         for node in made.nodes:
             node.flags = ["--idle", "sleep", "--net", self.spec(f"n{node.number}")]
         names = ["client", *(f"n{node.number}" for node in made.nodes)]
-        self.switch.configure(dict.fromkeys(names, self.TYPE), max(os.sched_getaffinity(0)))
+        self.switch.configure(dict.fromkeys(names, self.TYPE), max(os.sched_getaffinity(0)), 500)
         return made
 
     @contextlib.contextmanager
