@@ -57,6 +57,9 @@ static bool is_readdressed(const struct watch_target *target, const struct inter
         atomic_load(&target->queues[0]->check_count) % ADDRESS_CHECKS != 0) {
         return !mac_equal(&now->mac, &target->interface->mac);
     }
+    if (interface_is_local_address(target->ipv4) == target->shares_address) {
+        return false; /* The list of addresses takes memory, so it only confirms a change. */
+    }
     int found = interface_kernel_address(target->ipv4, NULL, holder, text);
     return found >= 0 && (found > 0) != target->shares_address;
 }

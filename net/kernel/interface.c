@@ -183,6 +183,19 @@ bool interface_has_ipv6(const char *name)
     return found;
 }
 
+/* This option looks for the address's interface. bind() would depend on ip_nonlocal_bind. */
+bool interface_is_local_address(uint32_t ipv4)
+{
+    const struct in_addr address = {htonl(ipv4)};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    bool is_local = setsockopt(fd, IPPROTO_IP, IP_MULTICAST_IF, &address, sizeof address) == 0;
+    (void)close(fd);
+    return is_local;
+}
+
 int interface_kernel_address(uint32_t ipv4,
                              const char *name,
                              char holder[INTERFACE_NAME_BYTES],
