@@ -41,7 +41,7 @@ packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
     tshark xfsprogs zsh
-    cmake git patchelf python3-gevent python3-mesonpy python3-venv
+    cmake git patchelf python3-gevent python3-mesonpy python3-venv python3-wheel
 )
 packages_part_peers=(
     chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"

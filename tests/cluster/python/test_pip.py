@@ -41,7 +41,11 @@ class Pip(Light):
         self.assertEqual(self.call(python, "-c", PROGRAM, made.path), "0\n")
         self.call(python, "-m", "pip", "wheel", *OFFLINE, "git+file://" + source)
         shutil.rmtree(source)
-        wheel, = glob.glob(self.path("thole-*linux*.whl"))
+        wheel, = glob.glob(self.path("thole-*-py3-none-linux*.whl"))
+        for version in "3.10", "3.14":
+            self.call(python, "-m", "pip", "download", *OFFLINE, "--no-deps", "--dest", version,
+                      "--python-version", version, wheel)
+        self.call(python, "-m", "wheel", "unpack", wheel)  # It verifies the checksums.
         self.call(python, "-m", "pip", "install", *OFFLINE, "--force-reinstall", wheel)
         self.assertEqual(self.call(python, "-c", PROGRAM, made.path), "1\n")
 
