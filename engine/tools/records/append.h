@@ -8,8 +8,9 @@
 #include "engine/tools/records/json_batch.h"
 #include "engine/tools/records/lines.h"
 
-#define APPEND_LINES_MAX  8192u  /* Without a printed outcome. */
-#define APPEND_TEXT_BYTES 65536u /* Of offsets, for one write to stdout. */
+#define APPEND_LINES_MAX    8192u                     /* Without a printed outcome. */
+#define APPEND_TEXT_BYTES   65536u                    /* Of offsets, for one write to stdout. */
+#define APPEND_RECENT_LINES (2ull * APPEND_LINES_MAX) /* A message names no older line. */
 
 struct append {
     struct thole_settings settings;
@@ -26,6 +27,8 @@ struct append {
     const char
         *wrong; /* With from_json: what is wrong with line `decoded`, which ends the input. */
     uint64_t decoded;
+    uint64_t blank_count; /* Of those lines. The counts below leave them out. */
+    uint64_t blanks_before[APPEND_RECENT_LINES];    /* A ring, by such a count. */
     struct client_record records[APPEND_LINES_MAX]; /* The lines that were read last. */
     uint32_t record_count;
     uint32_t record_next; /* The first of them that the library has not accepted. */
@@ -51,6 +54,9 @@ int append_search(struct append *append, struct fault *fault);
 
 /* Write the offsets to stdout. The caller checks ferror(). */
 void append_flush(struct append *append);
+
+/* The line of the input that has the record with this number, both from 1. */
+uint64_t append_line_of(const struct append *append, uint64_t number);
 
 /* Set the fault for append->failure, or else for a line that is too long or wrong. It says which
  * lines are in the log, and how to continue. */

@@ -15,31 +15,39 @@ static const char *session_name(const struct append *append)
     return append->settings.session == NULL ? "without a name" : append->settings.session;
 }
 
+uint64_t append_line_of(const struct append *append, uint64_t number)
+{
+    bool is_decoded = number <= append->decoded - append->blank_count;
+    return number +
+           (is_decoded ? append->blanks_before[number % APPEND_RECENT_LINES] : append->blank_count);
+}
+
 /* Write which lines are in the log, which may be, and which are not, without a full stop. */
 static const char *append_where(const struct append *append, char *text)
 {
-    uint64_t line = append->acked + 1;
+    uint64_t line = append_line_of(append, append->acked + 1);
+    uint64_t last = append_line_of(append, append->acked);
     const char *log =
         writer_log_changed(thole_writer(append->client)) ? " in the old log" : " in the log";
     char before[64] = "";
     if (append->acked == 1) {
-        (void)snprintf(before, sizeof before, "line 1 is%s, ", log);
+        (void)snprintf(before, sizeof before, "line %" PRIu64 " is%s, ", last, log);
     } else if (append->acked > 1) {
-        (void)snprintf(before, sizeof before, "lines 1 to %" PRIu64 " are%s, ", append->acked, log);
+        (void)snprintf(before, sizeof before, "lines 1 to %" PRIu64 " are%s, ", last, log);
     }
     log = append->acked == 0 ? log : "";
-    if (append->last_unknown < line) {
+    if (append->last_unknown <= append->acked) {
         (void)snprintf(text, APPEND_WHERE_BYTES, "%sline %" PRIu64 " and those after it are not%s",
                        before, line, log);
     } else if (append->atomic) {
         (void)snprintf(text, APPEND_WHERE_BYTES, "%sall lines may be%s, or none", before, log);
-    } else if (append->last_unknown == line) {
+    } else if (append->last_unknown == append->acked + 1) {
         (void)snprintf(text, APPEND_WHERE_BYTES,
                        "%sline %" PRIu64 " may be%s, those after it are not", before, line, log);
     } else {
         (void)snprintf(text, APPEND_WHERE_BYTES,
                        "%slines %" PRIu64 " to %" PRIu64 " may be%s, those after them are not",
-                       before, line, append->last_unknown, log);
+                       before, line, append_line_of(append, append->last_unknown), log);
     }
     return text;
 }
@@ -67,7 +75,7 @@ static const char *append_advice(const struct append *append, char *text)
 static void condition_fault(const struct append *append, const char *where, struct fault *fault)
 {
     const struct thole_completion *outcome = &append->failure;
-    uint64_t line = append->acked + 1;
+    uint64_t line = append_line_of(append, append->acked + 1);
     if (append->expects) {
         fault_set(fault, FAULT_FAILED,
                   "line %" PRIu64 " was refused: it expected offset %" PRIu64
@@ -131,6 +139,8 @@ static void timeout_fault(const struct append *append, const char *where, struct
     char waited[UNITS_TEXT_BYTES];
     char advice[APPEND_ADVICE_BYTES];
     if (append->last_unknown > append->acked) {
+        (void)thole_refusal(append->client); /* One fault has no room for cause and advice. */
+        fprintf(stderr, "thole: %s\n", thole_error_text(append->client));
         units_format_duration(append->settings.timeout_ns, waited);
         fault_set(fault, FAULT_UNAVAILABLE, "not answered within %s: %s. %s", waited, where,
                   append_advice(append, advice));
@@ -146,7 +156,8 @@ static void full_fault(const struct append *append, const char *where, struct fa
     fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE,
               "line %" PRIu64 " was %s: the log of a voter is full; %s. " FULL_LOG_ADVICE
               " or with `retention` in [storage]%s",
-              append->acked + 1, is_refused ? "refused" : "not acknowledged", where,
+              append_line_of(append, append->acked + 1),
+              is_refused ? "refused" : "not acknowledged", where,
               has_age ? ". Or wait until records reach `retention_age`" : "");
 }
 
@@ -163,7 +174,7 @@ static void gap_fault(const struct append *append, const char *where, struct fau
               "--atomic was refused: session %s has used the numbers of lines up to %" PRIu64
               ", but not those of the others. No line is appended. Repeat the lines in their "
               "earlier batches, or append new ones with --first %" PRIu64,
-              session_name(append), next - append->first, next);
+              session_name(append), append_line_of(append, next - append->first), next);
 }
 
 void append_fault(const struct append *append, struct fault *fault)
@@ -172,7 +183,7 @@ void append_fault(const struct append *append, struct fault *fault)
     char advice[APPEND_ADVICE_BYTES];
     const struct thole_completion *outcome = &append->failure;
     const char *session = session_name(append);
-    uint64_t line = append->acked + 1;
+    uint64_t line = append_line_of(append, append->acked + 1);
     append_where(append, where);
     append_advice(append, advice);
     switch (outcome->reason) {

@@ -148,7 +148,7 @@ int append_search(struct append *append, struct fault *fault)
     if (!append->needs_search) {
         return 0;
     }
-    uint64_t line = append->settled + 1;
+    uint64_t line = append_line_of(append, append->settled + 1);
     if (result != 0) {
         const struct fault *why = thole_fault(append->client);
         return fault_set(fault, why->code,
@@ -164,5 +164,5 @@ int append_search(struct append *append, struct fault *fault)
         "line %" PRIu64 " cannot be appended: its number %" PRIu64
         " was used before, and that record was trimmed or refused by --expect. Continue "
         "with a later --first; the numbers of lines up to %" PRIu64 " are used",
-        line, append->first + line - 1, append->settled);
+        line, append->first + append->settled, line - 1);
 }

@@ -9,6 +9,7 @@
 
 #include "engine/base/clock.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -40,7 +41,7 @@ static const struct option_row append_options[] = {
      "31 bytes more for each line",
      OPTION_SWITCH(struct append, atomic)},
     {"from-json", NULL,
-     "Each line is an object of `thole read --json`: append its data, and keep its batch",
+     "Each line is blank, or an object of `thole read --json`: append its data, and keep its batch",
      OPTION_SWITCH(struct append, from_json)},
     {"timeout", "DURATION", "Give up when a line is not acknowledged within this time (30s)",
      OPTION_DURATION(struct append, settings.timeout_ns, 1, UINT64_MAX)},
@@ -68,6 +69,28 @@ static bool input_is_over(const struct append *append)
     return append->lines.ended || append->lines.too_long || append->wrong != NULL;
 }
 
+/* Each of several files that were joined may begin with one. */
+static struct client_record without_byte_order_mark(struct client_record line)
+{
+    uint32_t bytes = line.bytes >= 3 && memcmp(line.payload, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    return (struct client_record){line.payload + bytes, line.bytes - bytes};
+}
+
+static bool is_blank(struct client_record line)
+{
+    uint32_t at = 0;
+    while (at < line.bytes && isspace(line.payload[at])) {
+        at++;
+    }
+    return at == line.bytes;
+}
+
+static void count_record(struct append *append)
+{
+    uint64_t number = ++append->decoded - append->blank_count;
+    append->blanks_before[number % APPEND_RECENT_LINES] = append->blank_count;
+}
+
 /* Decode the lines that were read, until a batch is complete. Returns its number of records, or 0.
  */
 static uint32_t decode_batch(struct append *append)
@@ -76,13 +99,19 @@ static uint32_t decode_batch(struct append *append)
     struct client_record line;
     bool is_complete = false;
     while (!is_complete && append->wrong == NULL && lines_next(&append->lines, &line, 1) == 1) {
-        append->decoded++;
+        line = without_byte_order_mark(line);
+        if (is_blank(line)) {
+            append->decoded++;
+            append->blank_count++;
+            continue;
+        }
+        count_record(append);
         append->wrong = json_batch_add(batch, line);
         batch->continues |= append->atomic;
         is_complete = !batch->continues;
     }
     if (append->wrong == NULL && append->lines.too_long) {
-        append->decoded++;
+        count_record(append);
         append->wrong = "is too long for a record";
     } else if (append->wrong == NULL && append->lines.ended && batch->continues) {
         append->wrong = append->atomic ? NULL : "ends the input within a batch";
@@ -108,7 +137,7 @@ static int refill(struct append *append, struct fault *fault)
         int result = lines_read(&append->lines);
         if (result != 0) {
             fault_set(fault, FAULT_ENVIRONMENT, "cannot read line %" PRIu64 " from stdin: %s",
-                      append->accepted + 1, strerror(-result));
+                      append_line_of(append, append->accepted + 1), strerror(-result));
             break;
         }
     }
@@ -235,7 +264,7 @@ static int append_run(void *arguments)
         fault_set(&fault, FAULT_ENVIRONMENT,
                   "cannot write to stdout: the offsets of lines up to %" PRIu64
                   " are lost, but these lines are in the log; later ones may be",
-                  append->acked);
+                  append_line_of(append, append->acked));
     } else if (fault.code == 0 &&
                (append->failed || append->lines.too_long || append->wrong != NULL)) {
         append_fault(append, &fault);
