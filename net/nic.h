@@ -90,6 +90,7 @@ struct nic {
      * waiting for it. Only a full burst leaves it set. */
     bool has_more_frames;
     bool was_drained;        /* The last system call left no frame. Only sockets set it. */
+    bool was_cut_short;      /* The last burst may have left frames, even if it returned none. */
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     bool shares_device;      /* It is one of several queues of a port. */
     struct capture *capture; /* NULL: no capture. */

@@ -17,6 +17,7 @@ TITLES = {
     "loss_beside_a_dead_node": "0.1 % loss, one record at a time, with a dead follower",
     "one_reader_replays": "one reader of old records, at 10 Gbit/s",
     "three_readers_replay": "three readers of old records, at 10 Gbit/s",
+    "reader_leaves_slow_sources": "a reader of old records, and two nodes send at 10 Mbit/s",
     "many_readers_follow": "100 readers follow 5,000 records a second",
     "writer_was_idle": "a writer was idle for 110 ms",
     "batches_stream": "16 writers stream batches to disks that take 10 ms",

@@ -125,6 +125,7 @@ static void poll_members(void)
     for (uint32_t i = 0; i < member_count; i++) {
         if (sockets[i].revents != 0 || thole_timeout_ms(members[i].client) == 0) {
             check(&members[i], thole_poll(members[i].client, 0));
+            sockets[i].revents |= POLLIN; /* This poll may have outcomes too. */
         }
     }
 }

@@ -414,6 +414,7 @@
  * any timeout. The number of frames only keeps a flood from blocking the poll. */
 #define CLIENT_BACKLOG_NS     1000000u
 #define CLIENT_BACKLOG_FRAMES 16384u
+#define CLIENT_EMPTY_BURSTS   16u /* Of such a poll, in which the port has refused all frames. */
 
 /* A client repeats a request after CLIENT_RETRY_FIRST_NS. When it has measured a round trip, it
  * derives the time from that (engine/base/time/round_trip.h). */
@@ -445,6 +446,16 @@
 #define SOURCE_SILENCE_NS  20000000u
 #define SOURCE_STALL_NS    300000000u
 #define SOURCE_AVOID_NS    2000000000u
+
+/* Such a reader measures its rate (engine/client/reader/read_rates.h) over SOURCE_MEASURE_NS and
+ * SOURCE_MEASURE_POLLS. If the rest would take SOURCE_LONG_SECONDS, it tries other nodes, and
+ * leaves one that is SOURCE_SLOW_FACTOR times slower than another. It forgets all rates after
+ * SOURCE_MEASUREMENTS_MAX. */
+#define SOURCE_MEASURE_NS       100000000u
+#define SOURCE_MEASURE_POLLS    8u
+#define SOURCE_LONG_SECONDS     1u
+#define SOURCE_SLOW_FACTOR      4u
+#define SOURCE_MEASUREMENTS_MAX 300u
 
 /* How a client chooses a log (engine/identity/log_identity.h). */
 #define IDENTITY_PATIENCE_NS 1000000000u /* For nodes that do not answer. */

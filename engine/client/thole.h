@@ -24,12 +24,12 @@
  * slow name server can delay them beyond their limit. thole_poll(client, 0) never blocks, so
  * thole_reopen() looks up no names in a callback.
  *
- * Only one thread at a time may use a client. The library starts no threads, does not change how
- * signals are handled, has no state besides its clients, and allocates all memory when a client
- * opens or gets a key, except that of further readers and of thole_request_begin(). Only a DPDK
- * port has threads, and state that its clients share. A call that polls before it sleeps blocks
- * signals between its system calls, so that a signal still ends the wait. It restores the mask of
- * its thread before any callback, and when it returns.
+ * Only one thread at a time may use a client, but any thread may call thole_wake(). The library
+ * starts no threads, does not change how signals are handled, has no state besides its clients, and
+ * allocates all memory when a client opens or gets a key, except that of further readers and of
+ * thole_request_begin(). Only a DPDK port has threads, and state that its clients share. A call
+ * that polls before it sleeps blocks signals between its system calls, so that a signal still ends
+ * the wait. It restores the mask of its thread before any callback, and when it returns.
  *
  * A child of fork() that uses its parent's client gets a socket and a session of its own, and no
  * lock. A named session gets a new epoch, which fences the parent. Call thole_flush() before
@@ -119,7 +119,7 @@ enum thole_reason {
     THOLE_UNSUPPORTED,
 
     /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second, or if
-     * settings.group_count is wrong. After that poll thole_error_text() names the cause. */
+     * settings.group_count is wrong. */
     THOLE_DENIED,
 };
 
@@ -174,7 +174,8 @@ struct thole_settings {
     uint32_t group;
 
     /* Called by thole_poll() for each outcome. NULL: thole_next() returns them. The callback may
-     * append, but must neither wait nor close the client. */
+     * append, but must neither wait nor close the client. It must return: after it has thrown an
+     * exception or called longjmp(), the client is unusable and thole_close() aborts. */
     thole_on_completion on_completion;
     void *context;
 
@@ -272,17 +273,37 @@ int thole_append_batch(struct thole *client,
                        uint64_t offset,
                        uint64_t tag);
 
-/* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (-1: without
- * limit) for an event: an outcome, a record, the end of a read or request, or a lock that is
- * acquired or lost.
+/* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (any negative
+ * one: without limit) for an event: an outcome, a record, the end of a read or request, or a lock
+ * that is acquired or lost.
  *
  * Returns the number of events that callbacks got or that thole_next() can return; 0 if the time
  * has passed, or if there is no append without an outcome, no reader or request that waits, and no
- * lock; -EINTR if a signal ended the wait.
+ * lock; -EINTR if a signal or thole_wake() ended the wait.
  */
 int thole_poll(struct thole *client, int timeout_ms);
 
-/* Get up to `count` outcomes, oldest first. Returns how many. */
+/* Like thole_poll(), but it also waits while the client has nothing to do.
+ *
+ * Threads share a client in this way. One owns it, and repeats three steps: append the records of a
+ * queue, call thole_serve(client, -1), and hand out the outcomes. The others add to that queue, and
+ * call thole_wake(). threads.cpp is an example. */
+int thole_serve(struct thole *client, int timeout_ms);
+
+/* End the current or the next wait of any call with -EINTR. The owner then sees what this thread
+ * has written before. Several wakes may count as one. A call that has a result, or the timeout 0,
+ * leaves the wake pending. A wake does not make thole_fd() readable, nor end a lookup of host
+ * names.
+ *
+ * Any thread or signal handler may call it, but every call must have returned before thole_close().
+ * It keeps errno, and makes a system call only while the owner sleeps.
+ *
+ * From the first wake or thole_serve() on, the client keeps a second descriptor. Until then, and
+ * while the process has none left, a wake can take 2 ms. */
+void thole_wake(struct thole *client);
+
+/* Get up to `count` outcomes, oldest first. Returns how many. If some are failures,
+ * thole_error_text() then names the cause of the last one. It does so in a callback too. */
 uint32_t thole_next(struct thole *client, struct thole_completion *completions, uint32_t count);
 
 /* Wait until every append has an outcome. Returns 0 or -EINTR. */
@@ -296,7 +317,8 @@ int thole_withdraw(struct thole *client, uint32_t count);
 uint32_t thole_unsent(const struct thole *client);
 
 /* For an event loop. Call thole_poll(client, 0) when the descriptor is readable, when
- * thole_timeout_ms() has passed (-1: never), and after appends.
+ * thole_timeout_ms() has passed (-1: never), and after appends. The loop may be edge-triggered: the
+ * timeout is 0 while frames may remain, so get it anew before each sleep.
  *
  * That holds on every port. A card, memif and vhost raise no interrupt, so there the descriptor
  * signals a frame up to 2 ms late. While a reply is due, thole_timeout_ms() therefore returns 0 for
@@ -637,8 +659,13 @@ void thole_request_close(struct thole_request *request);
 
 /* ---- Texts ---- */
 
-/* Explains the last call that failed; "" if none has. */
+/* Explains the last call or append that failed; "" if none has. */
 const char *thole_error_text(const struct thole *client);
+
+/* For a program whose own limit has ended a wait for outcomes after `waited_ns`: why the nodes have
+ * not answered. The result is the new thole_error_text(). */
+const char *thole_explain_wait(struct thole *client, uint64_t waited_ns);
+
 const char *thole_version(void);
 const char *thole_outcome_name(enum thole_outcome outcome);
 const char *thole_reason_name(enum thole_reason reason);

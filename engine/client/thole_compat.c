@@ -216,7 +216,7 @@ int thole_read_period(struct thole *client,
                       const struct thole_period *period)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_read()");
+        return thole_fail_in_callback(client, "call thole_read()");
     }
     int result = thole_read_period_begin(client, read, period);
     if (result == 0) {
@@ -329,7 +329,7 @@ static int fetch_into(struct thole *client,
                       int timeout_ms)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_fetch()");
+        return thole_fail_in_callback(client, "call thole_fetch()");
     }
     if (cursor->records == NULL || cursor->records_max == 0 || cursor->data == NULL ||
         cursor->data_bytes < THOLE_RECORD_BYTES_MAX) {

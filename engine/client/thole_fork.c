@@ -40,6 +40,7 @@ void thole_leave_parent(struct thole *client)
         return;
     }
     mark_process(client);
+    wakeup_close(&client->wakeup); /* Or the child would read the wakes of its parent. */
     prng_init(&client->prng, thole_random_seed());
     /* On one socket each process would take replies of the other. */
     bool shares_socket =

@@ -64,7 +64,7 @@ int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
 int thole_set_key(struct thole *client, const char *key)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_set_key()");
+        return thole_fail_in_callback(client, "call thole_set_key()");
     }
     if (key == NULL) {
         return thole_fail(client, -EINVAL, "`key` is NULL");

@@ -93,7 +93,7 @@ static int begin(struct thole *client, const char *name, uint64_t lease_ns)
     }
     if (client->has_session_name) {
         return thole_fail(client, -EINVAL,
-                          "a lock has its own session: open the client without options.session");
+                          "a lock has its own session: open the client without settings.session");
     }
     if (lock_is_active(lock)) {
         bool continues = lock->state != LOCK_RELEASING && strcmp(name, name_of(lock)) == 0 &&
@@ -129,7 +129,7 @@ int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int ti
 {
     const struct lock *lock = &client->lock;
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_lock()");
+        return thole_fail_in_callback(client, "call thole_lock()");
     }
     int result = begin(client, name, lease_ns);
     if (result == 0) {
@@ -158,7 +158,7 @@ int thole_lock_left_ms(struct thole *client)
 int thole_unlock(struct thole *client)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_unlock()");
+        return thole_fail_in_callback(client, "call thole_unlock()");
     }
     int result = thole_flush(client);
     if (result == 0) {

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -71,7 +72,7 @@ static int add_node(struct config *config, const char *text, struct fault *fault
     }
     if (config->node_count == NODES_MAX || id == 0 || id > NODE_ID_MAX) {
         fault_set(fault, FAULT_USAGE,
-                  "options.addresses: `%s`: at most %u nodes, with numbers from 1 to %u", text,
+                  "settings.addresses: `%s`: at most %u nodes, with numbers from 1 to %u", text,
                   NODES_MAX, NODE_ID_MAX);
         return -EINVAL;
     }
@@ -83,7 +84,7 @@ static int add_node(struct config *config, const char *text, struct fault *fault
          !config_host_parse(plain, node->host, &node->port))) {
         fault_set(
             fault, FAULT_USAGE,
-            "options.addresses: `%s` is not IPV4:PORT, NODE=IPV4:PORT or the same with a host "
+            "settings.addresses: `%s` is not IPV4:PORT, NODE=IPV4:PORT or the same with a host "
             "name, e.g. 127.0.0.1:7001,db2.example:7001",
             text);
         return -EINVAL;
@@ -92,7 +93,7 @@ static int add_node(struct config *config, const char *text, struct fault *fault
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (config->nodes[i].id == id ||
             (is_found && nic_address_equal(config->nodes[i].address, node->address))) {
-            fault_set(fault, FAULT_USAGE, "options.addresses: `%s`: this node was named before",
+            fault_set(fault, FAULT_USAGE, "settings.addresses: `%s`: this node was named before",
                       text);
             return -EINVAL;
         }
@@ -118,7 +119,7 @@ static int parse_addresses(struct config *config, const char *list, struct fault
             return 0;
         }
     }
-    fault_set(fault, FAULT_USAGE, "options.addresses: no host name of `%.300s` can be resolved",
+    fault_set(fault, FAULT_USAGE, "settings.addresses: no host name of `%.300s` can be resolved",
               list);
     return -EINVAL;
 }
@@ -128,7 +129,7 @@ find_cluster(struct config *config, const struct thole_settings *settings, struc
 {
     if ((settings->config_path != NULL) == (settings->addresses != NULL)) {
         return refuse(fault, -EINVAL,
-                      "no cluster is given: set either options.config_path or options.addresses");
+                      "no cluster is given: set either settings.config_path or settings.addresses");
     }
     if (settings->config_path != NULL) {
         const struct host_search search = {config_host_resolve, config_hosts_in_turn};
@@ -136,7 +137,7 @@ find_cluster(struct config *config, const struct thole_settings *settings, struc
     }
     if (settings->cluster == 0) {
         return refuse(fault, -EINVAL,
-                      "options.cluster is 0: with options.addresses, set it to the `id` in "
+                      "settings.cluster is 0: with settings.addresses, set it to the `id` in "
                       "[cluster] of the nodes' configuration");
     }
     config->cluster = settings->cluster;
@@ -201,10 +202,10 @@ static int check_bounds(const struct thole_settings *settings, struct fault *fau
     if (settings->session != NULL &&
         (settings->session[0] == '\0' || strlen(settings->session) > THOLE_SESSION_NAME_MAX)) {
         return refuse(fault, -EINVAL,
-                      "options.session: a name has 1 to 40 bytes; without a name it is NULL");
+                      "settings.session: a name has 1 to 40 bytes; without a name it is NULL");
     }
     if (settings->records_max > WRITER_RECORDS_MAX) {
-        fault_set(fault, FAULT_USAGE, "options.records_max is %u, but at most %u are possible",
+        fault_set(fault, FAULT_USAGE, "settings.records_max is %u, but at most %u are possible",
                   settings->records_max, WRITER_RECORDS_MAX);
         return -EINVAL;
     }
@@ -236,7 +237,7 @@ static int plan_fit(struct plan *plan, uint64_t memory_bytes, struct fault *faul
     uint64_t least = plan_bytes(plan) - (plan->setup->only_asks ? 0 : sizeof(struct record_queue));
     if (memory_bytes < least) {
         fault_set(fault, FAULT_USAGE,
-                  "options.memory_bytes: %llu are too few for options.records_max = %u: give at "
+                  "settings.memory_bytes: %llu are too few for settings.records_max = %u: give at "
                   "least %llu, or fewer records",
                   (unsigned long long)memory_bytes, plan->writer.records_max,
                   (unsigned long long)least);
@@ -407,7 +408,11 @@ uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_co
 void thole_close(struct thole *client)
 {
     if (client != NULL) {
-        ASSERT(!client->in_callback);
+        if (client->in_callback) { /* The caller of the callback may still use the client. */
+            (void)thole_fail_in_callback(client, "call thole_close()");
+            (void)fprintf(stderr, "thole: %s\n", client->fault.text);
+            abort();
+        }
         if (thole_is_inherited(client)) {
             lock_abandon(&client->lock);
         } else {
@@ -417,6 +422,7 @@ void thole_close(struct thole *client)
             thole_request_close(client->requests);
         }
         thole_readers_fini(client);
+        wakeup_close(&client->wakeup);
         if (client->owns_nic) {
             nic_close(client->nic);
         }

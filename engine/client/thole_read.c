@@ -247,6 +247,12 @@ static void end_range(struct thole_reader *reader)
     }
 }
 
+/* A node answers WIRE_BUSY while it stops. So only replies that have gone on explain a timeout. */
+static bool is_recent(const struct fetch *fetch, uint64_t mark)
+{
+    return fetch->limit.waited_ns - mark <= fetch->limit.limit_ns / 2;
+}
+
 static void time_out(struct thole_reader *reader)
 {
     struct thole *client = reader->client;
@@ -256,10 +262,11 @@ static void time_out(struct thole_reader *reader)
         .node = fetch_reads_leader(fetch) ? 0 : fetch->config.node,
         .unknown_leader = fetch->unknown_leader,
         .any_reply = fetch->any_reply,
-        .busy_node = fetch->busy_node,
+        .busy_node = is_recent(fetch, fetch->busy_mark) ? fetch->busy_node : 0,
         .busy_offset = fetch->offset,
     };
     if (unavailable.node != 0) {
+        unavailable.any_reply &= is_recent(fetch, fetch->reply_mark);
         unavailable.address = client_address(client->core, unavailable.node);
         unavailable.is_outsider = !client_is_member(client->core, unavailable.node);
     }

@@ -104,7 +104,7 @@ copy_range(struct thole *client, const struct thole_range *given, struct thole_r
     if (range->node > NODE_ID_MAX ||
         (range->node != 0 && !client_has_node(client->core, (uint8_t)range->node))) {
         return thole_fail(client, -EINVAL, "there is no node %u in %.200s", range->node,
-                          client->path[0] == '\0' ? "options.addresses" : client->path);
+                          client->path[0] == '\0' ? "settings.addresses" : client->path);
     }
     return 0;
 }

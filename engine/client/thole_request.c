@@ -219,7 +219,7 @@ void thole_request_close(struct thole_request *request)
 int thole_ask(struct thole *client, const struct thole_query *query, struct thole_answer *answer)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not wait for a request");
+        return thole_fail_in_callback(client, "wait for a request");
     }
     struct thole_request request = {0};
     int result = begin(client, query, &request);

@@ -42,13 +42,21 @@ enum thole_reason thole_stop_reason(const struct thole *client)
 /* Explain why the writer got no answer in this time. */
 static void fail_writer_unavailable(struct thole *client, uint64_t waited_ns)
 {
+    bool may_be_slow =
+        waited_ns < IDENTITY_PATIENCE_NS && log_identity_answering(client_log(client->core)) != 0;
     struct unavailable unavailable = {
         .waited_ns = waited_ns,
         .unknown_leader = writer_unknown_leader(client->writer),
-        .any_reply = writer_got_reply(client->writer),
+        .any_reply = writer_got_reply(client->writer) || may_be_slow,
         .is_open_busy = writer_open_is_busy(client->writer),
     };
     thole_fail_unavailable(client, &unavailable);
+}
+
+const char *thole_explain_wait(struct thole *client, uint64_t waited_ns)
+{
+    fail_writer_unavailable(client, waited_ns);
+    return client->fault.text;
 }
 
 int thole_fail_stopped(struct thole *client)
@@ -169,7 +177,7 @@ static int result_of_open(struct thole *client, uint64_t waited_ns)
 int thole_connect(struct thole *client, int timeout_ms)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_connect()");
+        return thole_fail_in_callback(client, "call thole_connect()");
     }
     int result = begin_open(client);
     if (result != 0) {

@@ -1,4 +1,4 @@
-/* thole_wait.c: the public library waits for frames and timers.
+/* thole_wait.c: the public library waits for frames, timers and wakes.
  *
  * Every function of thole.h that waits does so in thole_run(). Must not know what a step does.
  */
@@ -23,8 +23,9 @@
 
 /* What ends one wait. */
 struct wait {
-    struct pollfd wanted[1 + THOLE_WAIT_OTHERS_MAX];
-    uint32_t count;
+    struct pollfd wanted[2 + THOLE_WAIT_OTHERS_MAX];
+    uint32_t count; /* Without the eventfd, which only a sleep needs. */
+    struct wakeup *wakeup;
     uint64_t until_ns;       /* UINT64_MAX: no time does. */
     const sigset_t *blocked; /* The signals that do not; NULL: those that the thread blocks. */
 };
@@ -46,8 +47,24 @@ static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
     uint64_t left_ns = wait->until_ns > now_ns ? wait->until_ns - now_ns : 0;
     struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
                             .tv_nsec = (long)(left_ns % NS_PER_S)};
-    return ppoll(wait->wanted, wait->count, wait->until_ns == UINT64_MAX ? NULL : &left,
-                 wait->blocked);
+    const struct timespec *timeout = wait->until_ns == UINT64_MAX ? NULL : &left;
+    if (!wait->wakeup->is_open) {
+        return ppoll(wait->wanted, wait->count, timeout, wait->blocked);
+    }
+    struct pollfd *event = &wait->wanted[wait->count];
+    *event = (struct pollfd){.fd = wait->wakeup->fd, .events = POLLIN};
+    int ready = wakeup_begin_sleep(wait->wakeup)
+                    ? ppoll(wait->wanted, wait->count + 1, timeout, wait->blocked)
+                    : 1;
+    wakeup_end_sleep(wait->wakeup, event->revents != 0);
+    return ready;
+}
+
+static int poll_once(struct wait *wait)
+{
+    return wakeup_is_pending(wait->wakeup)
+               ? 1
+               : ppoll(wait->wanted, wait->count, &(struct timespec){0}, wait->blocked);
 }
 
 /* Poll until `end_ns`, unless a yield shows that another thread needs this CPU. The request is on
@@ -62,7 +79,7 @@ static int poll_until_ready(struct wait *wait, uint64_t end_ns, enum busy_poll_r
     }
     int ready = 0;
     while (ready == 0 && clock_now_ns() < end_ns) {
-        ready = ppoll(wait->wanted, wait->count, &(struct timespec){0}, wait->blocked);
+        ready = poll_once(wait);
     }
     *result = ready > 0 ? BUSY_POLL_HIT : BUSY_POLL_MISS;
     return ready;
@@ -103,11 +120,12 @@ static int wait_for_reply(struct busy_poll *busy, struct wait *wait, uint64_t no
     return ready;
 }
 
-/* Poll the port for one turn, but not beyond `end_ns`. Returns whether it has a frame. */
-static bool poll_device(struct nic *nic, uint64_t now_ns, uint64_t end_ns)
+/* Poll the port for one turn, but not beyond `end_ns`. Returns whether a frame or a wake has come.
+ */
+static bool poll_device(struct thole *client, uint64_t now_ns, uint64_t end_ns)
 {
     end_ns = now_ns + DEVICE_TURN_NS < end_ns ? now_ns + DEVICE_TURN_NS : end_ns;
-    while (!nic_has_frame(nic)) {
+    while (!nic_has_frame(client->nic) && !wakeup_is_pending(&client->wakeup)) {
         if (clock_now_ns() >= end_ns) {
             return false;
         }
@@ -121,7 +139,7 @@ static int wait_for_device(struct thole *client, struct wait *wait, uint64_t now
 {
     uint64_t end_ns = client->worked_ns + DEVICE_POLL_NS;
     end_ns = wait->until_ns < end_ns ? wait->until_ns : end_ns;
-    if (poll_device(client->nic, now_ns, end_ns)) {
+    if (poll_device(client, now_ns, end_ns)) {
         return 1;
     }
     sigset_t before;
@@ -130,8 +148,8 @@ static int wait_for_device(struct thole *client, struct wait *wait, uint64_t now
     int ready = 0;
     while (ready == 0 && (now_ns = clock_now_ns()) < end_ns) {
         (void)sched_yield();
-        ready = ppoll(wait->wanted, wait->count, &(struct timespec){0}, wait->blocked);
-        ready = ready != 0 ? ready : poll_device(client->nic, now_ns, end_ns);
+        ready = poll_once(wait);
+        ready = ready != 0 ? ready : poll_device(client, now_ns, end_ns);
     }
     if (ready == 0) {
         ready = sleep_until_ready(wait, now_ns);
@@ -154,6 +172,7 @@ int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count
     uint64_t now_ns = clock_now_ns();
     struct wait wait = {.wanted = {{.fd = nic_wait_fd(client->nic), .events = POLLIN}},
                         .count = 1 + count,
+                        .wakeup = &client->wakeup,
                         .until_ns = due_ns < until_ns ? due_ns : until_ns};
     if (wait.wanted[0].fd < 0 || wait.until_ns <= now_ns) {
         return 0;
@@ -167,12 +186,26 @@ int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count
     return ready < 0 ? thole_fail(client, -EINTR, "a signal ended the wait") : 0;
 }
 
-int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
+void thole_wake(struct thole *client)
 {
-    ASSERT(!client->in_callback);
+    wakeup_post(&client->wakeup);
+}
+
+/* When a sleep must end so that no wake is late. From `late_ns` on, the call needs an eventfd. */
+static uint64_t prepare_wakeup(struct wakeup *wakeup, uint64_t late_ns, uint64_t now_ns)
+{
+    if (!wakeup->is_open && (wakeup->stays_open || now_ns >= late_ns)) {
+        wakeup_open(wakeup);
+    }
+    return wakeup->is_open ? UINT64_MAX : now_ns + WAKEUP_LATE_NS;
+}
+
+static int step_until(struct thole *client, thole_finished finished, int timeout_ms)
+{
     uint64_t events_before = client->event_count;
     uint64_t now_ns = clock_now_ns();
     uint64_t end_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * THOLE_NS_PER_MS;
+    uint64_t late_ns = now_ns + WAKEUP_LATE_NS;
     for (;;) {
         uint32_t work = thole_step(client, now_ns);
         if (finished(client, events_before)) {
@@ -181,11 +214,28 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
         if (now_ns >= end_ns) {
             return -ETIMEDOUT;
         }
-        if (work == 0 && !thole_look_up_hosts(client) && thole_wait(client, NULL, 0, end_ns) != 0) {
-            return -EINTR;
+        if (UNLIKELY(wakeup_consume(&client->wakeup))) {
+            return thole_fail_plain(client, -EINTR, "thole_wake() ended the wait");
+        }
+        if (work == 0 && !thole_look_up_hosts(client)) {
+            uint64_t until_ns = prepare_wakeup(&client->wakeup, late_ns, now_ns);
+            if (thole_wait(client, NULL, 0, until_ns < end_ns ? until_ns : end_ns) != 0) {
+                (void)wakeup_consume(&client->wakeup); /* The signal's handler may have woken. */
+                return -EINTR;
+            }
         }
         now_ns = clock_now_ns();
     }
+}
+
+int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
+{
+    ASSERT(!client->in_callback);
+    int result = step_until(client, finished, timeout_ms);
+    if (UNLIKELY(client->wakeup.is_open) && !client->wakeup.stays_open) {
+        wakeup_close(&client->wakeup);
+    }
+    return result;
 }
 
 int thole_run_waiting(struct thole *client, thole_finished finished, int timeout_ms)
@@ -210,7 +260,7 @@ int thole_run_for(struct thole *client,
                   int timeout_ms)
 {
     if (client->in_callback && timeout_ms != THOLE_NO_POLL) {
-        return thole_fail(client, -EBUSY, "a callback must not wait for a reader or a request");
+        return thole_fail_in_callback(client, "wait for a reader or a request");
     }
     const void *outer = client->awaited;
     client->awaited = awaited;
@@ -218,7 +268,12 @@ int thole_run_for(struct thole *client,
                  : timeout_ms == THOLE_NO_POLL         ? -ETIMEDOUT
                                                        : thole_run(client, finished, timeout_ms);
     client->awaited = outer;
-    return result == -ETIMEDOUT ? -EINPROGRESS : result;
+    if (result != -ETIMEDOUT) {
+        return result;
+    }
+    return awaited == client->compat.reader /* Its result does not reach the program. */
+               ? -EINPROGRESS
+               : thole_fail_plain(client, -EINPROGRESS, "there is no result yet: call it again");
 }
 
 static bool ask_finished(const struct thole *client, uint64_t events_before)
@@ -235,25 +290,30 @@ int thole_await(struct thole *client, struct ask *ask)
     return result;
 }
 
+static bool has_events(const struct thole *client, uint64_t events_before)
+{
+    return client->event_count > events_before || client->done_head < client->done_tail;
+}
+
 static bool poll_finished(const struct thole *client, uint64_t events_before)
 {
     bool idle = writer_pending(client->writer) == 0 && !thole_readers_wait(client, true) &&
                 client->compat.on_record == NULL && !thole_requests_wait(client) &&
                 !lock_is_active(&client->lock);
-    return client->event_count > events_before || client->done_head < client->done_tail || idle;
+    return has_events(client, events_before) || idle;
 }
 
-int thole_poll(struct thole *client, int timeout_ms)
+static int poll_until(struct thole *client, thole_finished finished, int timeout_ms)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_poll()");
+        return thole_fail_in_callback(client, "call thole_poll() or thole_serve()");
     }
     uint64_t events_before = client->event_count;
     int result = 0;
     if (timeout_ms == 0) {
         (void)thole_step(client, clock_now_ns());
     } else {
-        result = thole_run(client, poll_finished, timeout_ms);
+        result = thole_run(client, finished, timeout_ms);
     }
     uint64_t events = client->event_count - events_before;
     uint64_t waiting = client->done_tail - client->done_head;
@@ -262,6 +322,17 @@ int thole_poll(struct thole *client, int timeout_ms)
     }
     uint64_t sum = events > waiting ? events : waiting;
     return sum > INT_MAX ? INT_MAX : (int)sum;
+}
+
+int thole_poll(struct thole *client, int timeout_ms)
+{
+    return poll_until(client, poll_finished, timeout_ms);
+}
+
+int thole_serve(struct thole *client, int timeout_ms)
+{
+    client->wakeup.stays_open = true;
+    return poll_until(client, has_events, timeout_ms);
 }
 
 static bool flush_finished(const struct thole *client, uint64_t events_before)
@@ -273,7 +344,7 @@ static bool flush_finished(const struct thole *client, uint64_t events_before)
 int thole_flush(struct thole *client)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_flush()");
+        return thole_fail_in_callback(client, "call thole_flush()");
     }
     return thole_run(client, flush_finished, -1);
 }
@@ -291,7 +362,7 @@ static uint64_t loop_due_ns(const struct thole *client, bool is_reply_due, uint6
 {
     bool polls = is_reply_due && nic_signals_late(client->nic) &&
                  now_ns < client->worked_ns + DEVICE_POLL_NS;
-    return polls ? 0 : thole_deadline_ns(client);
+    return polls || client_may_have_frames(client->core) ? 0 : thole_deadline_ns(client);
 }
 
 static bool is_waiting(const struct thole *client)

@@ -152,8 +152,10 @@ receive_burst(struct seal *seal, struct nic_frame *frames, uint32_t count, uint3
     struct nic_frame received[RX_BURST_MAX];
     uint32_t received_count = nic_rx_burst(seal->nic.inner, received, frames_max - count);
     if (received_count == 0) {
+        seal->nic.was_cut_short = seal->nic.inner->was_cut_short;
         return count;
     }
+    seal->nic.was_cut_short = !seal->nic.inner->was_drained; /* All may be refused. */
     seal_begin_burst(seal);
     for (uint32_t i = 0; i < received_count; i++) {
         uint8_t *out = seal->rx_buffers + (size_t)count * FRAME_BYTES_MAX;

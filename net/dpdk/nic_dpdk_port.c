@@ -216,6 +216,7 @@ driver_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frame
             count += packets_process(queue, buffers, own_count, frames + count);
         }
     }
+    queue->nic.was_cut_short = received == wanted;
     return count;
 }
 

@@ -196,6 +196,7 @@ uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t
             nic_socket_rx_fill(udp, udp->fd, wanted);
         }
         nic->was_drained = rx->filled_count < wanted;
+        nic->was_cut_short = !nic->was_drained;
         rx->next_slot = 0;
     }
     uint32_t count = 0;

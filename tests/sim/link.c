@@ -156,10 +156,13 @@ static uint32_t tx_burst_timed(struct nic *nic, const struct nic_send *sends, ui
     struct sim *sim = port->sim;
     const struct sim_hardware *hardware = &sim->swarm.hardware;
     uint64_t ready_ns = sim->now_ns + hardware->iteration_ns;
+    bool is_slow = port->endpoint < SIM_NODES_MAX &&
+                   set_has(hardware->slow_links, (uint8_t)(port->endpoint + 1));
+    uint64_t bits_per_s = hardware->link_bits_per_s / (is_slow ? 1000 : 1);
     for (uint32_t i = 0; i < count; i++) {
         uint64_t bytes = sends[i].head_bytes + sends[i].body_bytes + PACKET_OVERHEAD_BYTES;
         port->link_free_ns = (port->link_free_ns > ready_ns ? port->link_free_ns : ready_ns) +
-                             bytes * 8 * CLOCK_NS_PER_S / hardware->link_bits_per_s;
+                             bytes * 8 * CLOCK_NS_PER_S / bits_per_s;
         uint32_t to = sends[i].to.ipv4 - ADDRESS_BASE;
         bool is_lost = sends[i].to.port == 0 || sim_happens(&sim->random_net, sim->swarm.loss_ppm);
         SIM_TRACE(sim, "%u -> %u: kind %u, %lu bytes%s", port->endpoint + 1, to + 1,

@@ -17,6 +17,7 @@ struct sim_quota {
 /* The speeds of the machines in latency/. */
 struct sim_hardware {
     uint64_t link_bits_per_s;  /* Of each sender, which has one queue. */
+    raft_set slow_links;       /* The nodes with these ids send a thousand times slower. */
     uint64_t disk_bytes_per_s; /* Of each disk, which has one queue. */
     uint64_t zone_ns;          /* The wire between two nodes takes so much longer. */
     uint64_t read_ns;

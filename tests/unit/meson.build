@@ -29,6 +29,8 @@ client_watched = declare_dependency(
 )
 # A test that says what the library's clock shows.
 library_clock_known = declare_dependency(link_with: thole_objects, link_args: '-Wl,--wrap=clock_gettime')
+# A test that counts the system calls of wakes.
+wakes_watched = declare_dependency(link_with: thole_objects, link_args: '-Wl,--wrap=eventfd,--wrap=eventfd_write')
 crowd = declare_dependency(sources: files('replica/crowd.c'))
 # A test that counts the bytes that a checkpoint saves and checksums.
 checkpoint_watched = declare_dependency(link_args: ['-Wl,--wrap=wal_checkpoint_put,--wrap=crc32c_any'])
@@ -75,6 +77,7 @@ unit_tests = {
     'client_versions': [engine],
     'client_wait': [engine, client_watched],
     'client_wait_limit': [engine],
+    'client_wake': [engine, threads, wakes_watched],
     'client_window': [engine],
     'client_writer': [engine],
     'client_writer_session': [engine],
@@ -224,7 +227,7 @@ unit_tests = {
 }
 
 # These also run under ThreadSanitizer.
-unit_with_threads = ['base_ring', 'host_watch', 'messages', 'poll_loop']
+unit_with_threads = ['base_ring', 'client_wake', 'host_watch', 'messages', 'poll_loop']
 
 foreach folder, programs : unit_tests
   foreach name, needs : programs

@@ -122,6 +122,11 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
 /* Receive replies, and end a read whose timeout has passed. Returns the amount of work. */
 uint32_t client_poll(struct client *client, uint64_t now_ns);
 
+/* Whether the last poll may have left frames in the port. An edge-triggered loop gets no further
+ * event for those. A caller that leaves out a poll says so with client_skip_poll(). */
+bool client_may_have_frames(const struct client *client);
+void client_skip_poll(struct client *client);
+
 /* Request committed records. A later client_poll() calls `read->done`, which may read again.
  * Returns false if another read of the lane has no result yet.
  *

@@ -97,6 +97,7 @@ struct client {
     uint32_t leader_slot; /* The presumed leader's slot in config.nodes. */
     bool checks_groups;   /* Each new process of a node sets `is_held`. */
     bool is_held;
+    bool may_have_frames;
     uint64_t covered_ns;     /* See client_defers(). UINT64_MAX: it defers nothing. */
     uint64_t emptied_ns;     /* When the port was last found empty. */
     const struct pace *pace; /* NULL: it has no writer. */

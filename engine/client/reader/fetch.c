@@ -283,6 +283,7 @@ void fetch_report_end(const struct fetch *fetch, struct fault *fault)
 static bool is_usable(struct fetch *fetch, const struct client_read_result *result)
 {
     fetch->any_reply = true;
+    fetch->reply_mark = fetch->limit.waited_ns;
     uint8_t leader = result->reply.leader;
     fetch->unknown_leader = client_has_node(fetch->client, leader) ? 0 : leader;
     enum wire_status status = (enum wire_status)result->reply.status;
@@ -290,6 +291,7 @@ static bool is_usable(struct fetch *fetch, const struct client_read_result *resu
     /* A leader without a quorum answers a request for its proof with WIRE_BUSY too. */
     if (status == WIRE_BUSY && !is_wrong_node && !requires_proof(fetch)) {
         fetch->busy_node = result->node;
+        fetch->busy_mark = fetch->limit.waited_ns;
     }
     if (is_wrong_node || (status != WIRE_OK && status != WIRE_TRIMMED)) {
         retry_later(fetch);
@@ -305,7 +307,8 @@ static bool follow_view(struct fetch *fetch, const struct client_read_result *re
         retry_later(fetch);
         return false;
     }
-    if (!fetch->view.known || fetch->config.follows) {
+    bool has_all = result->reply.committed_offset <= fetch->offset;
+    if (!fetch->view.known || (fetch->config.follows && has_all)) {
         note_progress(fetch);
     }
     set_view(fetch, result);
@@ -437,12 +440,19 @@ static bool can_deliver(const struct fetch *fetch)
            !read_point_is_before(point_of(fetch), read_buffer_at(buffer, 0)->begin);
 }
 
-static bool chooses_follower(struct fetch *fetch)
+/* The committed records of the range that are not delivered; 0 while the log is not known. */
+static uint64_t count_missing(const struct fetch *fetch)
 {
     uint64_t end = fetch->view.committed_offset;
+    end = fetch->source.node != 0 && fetch->stream.log_end > end ? fetch->stream.log_end : end;
     end = end < fetch->range_end ? end : fetch->range_end;
-    return fetch->log != 0 && end > fetch->offset &&
-           read_source_choose(&fetch->source, fetch->client, end - fetch->offset, fetch->now_ns);
+    return fetch->log != 0 && end > fetch->offset ? end - fetch->offset : 0;
+}
+
+static bool chooses_follower(struct fetch *fetch)
+{
+    uint64_t count = count_missing(fetch);
+    return count > 0 && read_source_choose(&fetch->source, fetch->client, count, fetch->now_ns);
 }
 
 /* Whether to close the stream, because another node is to send the next records. */
@@ -452,7 +462,15 @@ static bool changes_source(struct fetch *fetch)
     if (fetch->config.node != 0 || can_deliver(fetch)) {
         return false;
     }
+    if (!fetch->stream_has_failed &&
+        read_source_compare(source, &fetch->stream, count_missing(fetch))) {
+        return true;
+    }
     if (source->node == 0) {
+        if (fetch->stream_has_failed && !fetch->has_new_proof) {
+            read_source_end_sample(source, fetch->client);
+            return source->node != 0;
+        }
         return !fetch->stream_has_failed && chooses_follower(fetch);
     }
     bool has_failed = fetch->stream_has_failed && !fetch->has_new_proof;
@@ -477,6 +495,9 @@ static uint32_t poll_stream(struct fetch *fetch)
         if (!fetch_is_done(fetch)) { /* Otherwise the caller may continue within this frame. */
             read_buffer_pop(&stream->buffer);
         }
+    }
+    if (work > 0) {
+        read_rates_note_poll(&fetch->source.rates, fetch->now_ns);
     }
     if (fetch_is_done(fetch)) {
         /* A caller that pauses after each poll must not leave the node without credit. */
@@ -542,11 +563,13 @@ uint32_t fetch_step(struct fetch *fetch, uint64_t now_ns)
         fetch->offset < CLIENT_OFFSET_MAX) {
         fetch->stream_has_failed = false;
         fetch->has_new_proof = false;
+        fetch->source.rates.current = (struct read_measurement){0};
         read_stream_open(&fetch->stream, node, point_of(fetch), fetch->range_end, now_ns);
     } else if (fetch->source.node != 0) {
         read_source_leave(&fetch->source, fetch->client, false, now_ns);
     } else {
         send_read(fetch, is_current);
+        read_source_end_sample(&fetch->source, fetch->client);
     }
     return work + 1;
 }

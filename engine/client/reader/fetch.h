@@ -45,7 +45,7 @@ struct fetch_config {
     bool linearizable;
     uint64_t expected_end; /* A view that ends below this offset needs a linearizable read. */
     uint64_t timeout_ns;  /* For fetch_has_timed_out(): waiting time (wait_limit.h); 0: no limit. */
-    bool follows;         /* For the same: a reply without records counts as progress too. */
+    bool follows;         /* For the same: a reply at the log's end counts as progress too. */
     uint32_t old_records; /* For read_source.h; 0: SOURCE_OLD_RECORDS. */
     fetch_receive receive;
     void *context;
@@ -93,6 +93,8 @@ struct fetch {
     uint8_t busy_node;  /* The last node that has answered WIRE_BUSY since then; 0: none. */
     struct wait_limit limit;
     uint64_t progress_mark; /* The time of the last progress, for `limit`. */
+    uint64_t reply_mark;    /* That of the last reply, ... */
+    uint64_t busy_mark;     /* ... and of the last one with WIRE_BUSY. */
     uint64_t now_ns;        /* The time of the current poll. */
     uint64_t begun_ns;
     uint64_t read_sent_ns;

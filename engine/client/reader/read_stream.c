@@ -142,6 +142,7 @@ static uint32_t count_frame(struct read_stream *stream,
     stream->asks = 0;
     if (!read_point_is_before(frame->end, stream->sent)) {
         stream->sent = frame->end;
+        stream->log_end = result->reply.committed_offset;
         stream->is_at_log_end = frame->end.offset >= result->reply.committed_offset;
     }
     if (step > 0) {

@@ -29,6 +29,7 @@ struct read_stream {
     uint32_t received;      /* The highest frame number of the node. */
     uint32_t granted;       /* The node may send frames up to this number. */
     bool is_at_log_end;     /* The node has sent all records that it knows to be committed. */
+    uint64_t log_end;       /* The offset after those records. */
     uint64_t sent_ns;       /* When the last READ_RANGE with `token` was sent. */
     uint64_t heard_ns;
     uint64_t asked_ns;    /* When the first question without a reply was sent. */

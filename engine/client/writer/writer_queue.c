@@ -89,13 +89,23 @@ writer_queue_measure(const struct writer_queue *queue, uint32_t at, struct write
     return found;
 }
 
-void writer_queue_set_continues(struct writer_queue *queue,
-                                uint32_t at,
-                                uint32_t count,
-                                bool continues)
+void writer_queue_set_continues(struct writer_queue *queue, uint32_t at, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++, at += bytes_of(queue->bytes + at)) {
-        queue->bytes[at + offsetof(struct record_header, continues)] = continues;
+        queue->bytes[at + offsetof(struct record_header, continues)] = true;
+    }
+}
+
+void writer_queue_swap_marks(struct writer_queue *queue,
+                             uint32_t at,
+                             uint32_t count,
+                             uint8_t *marks)
+{
+    for (uint32_t i = 0; i < count; i++, at += bytes_of(queue->bytes + at)) {
+        uint8_t *mark = queue->bytes + at + offsetof(struct record_header, continues);
+        uint8_t before = *mark;
+        *mark = marks[i];
+        marks[i] = before;
     }
 }
 

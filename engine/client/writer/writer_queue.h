@@ -128,10 +128,13 @@ struct writer_extent
 writer_queue_measure(const struct writer_queue *queue, uint32_t at, struct writer_extent most);
 
 /* Set `continues` in `count` adjacent records from offset `at` on. */
-void writer_queue_set_continues(struct writer_queue *queue,
-                                uint32_t at,
-                                uint32_t count,
-                                bool continues);
+void writer_queue_set_continues(struct writer_queue *queue, uint32_t at, uint32_t count);
+
+/* Exchange `continues` of such records with the bytes of `marks`. */
+void writer_queue_swap_marks(struct writer_queue *queue,
+                             uint32_t at,
+                             uint32_t count,
+                             uint8_t *marks);
 
 /* The least that a request can take next: a whole batch, or one record. */
 struct writer_extent writer_queue_next_unit(const struct writer_queue *queue);

@@ -11,7 +11,7 @@ from ._values import Bounds, Record
 
 class AsyncRecords:
     """Committed records in order, each once, for `async for`. It never waits within a batch. A
-    cancelled wait loses no record. After an Error there are no more."""
+    cancelled wait loses no record. Errors are as for the iterators of a Client."""
 
     def __init__(self, get_driver: Callable[[], Driver], reader: Reader) -> None:
         self._get_driver = get_driver
@@ -52,8 +52,8 @@ class AsyncRecords:
             self._driver = self._get_driver()
             async with self._turn:
                 await self._driver.until(reader.has_news)
+        reader.raise_error()
         if reader.is_over:
-            reader.raise_error()
             raise StopAsyncIteration
 
 

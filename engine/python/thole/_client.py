@@ -46,7 +46,8 @@ class Append(Outcome):
         seconds it raises Error with errno.ETIMEDOUT, and the append continues."""
         limit = NO_LIMIT if timeout is None else Limit(timeout)
         if not self._is_done and not self._waiting.until(self.done, limit, is_pure=True):
-            raise Error(errno.ETIMEDOUT, f"the append has no outcome after {timeout} s")
+            raise Error(errno.ETIMEDOUT, self._waiting.connection.with_cause(
+                f"the append has no outcome after {timeout} s", limit))
         if self._failure is not None:
             raise self._failure.look().error()
         return self._offset
@@ -113,6 +114,7 @@ class Client:
         self._waiting = Waiting(self._connection)
         self._latest = Latest()
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
+        self._reopener: Optional[threading.Thread] = None
         self._held_lock = False  # When the program last heard of it.
 
     def __enter__(self) -> Client:
@@ -185,15 +187,16 @@ class Client:
     def _wait_for_room(self, append: Append, data: Payload, expect: Optional[int],
                        limit: Limit) -> None:
         if not self._waiting.until(lambda: self._connection.offer(append, data, expect), limit):
-            raise Error(errno.ETIMEDOUT, "nothing was appended: the client had no room within "
-                        f"{limit.seconds:g} s")
+            raise Error(errno.ETIMEDOUT, self._connection.with_cause(
+                f"nothing was appended: the client had no room within {limit.seconds:g} s", limit))
 
     def _append(self, data: Payload, expect: Optional[int],
                 timeout: Optional[float]) -> Optional[int]:
         limit = NO_LIMIT if timeout is None else Limit(timeout)
         append = self._submit(data, expect, limit, False)  # The caller gets a result or an error.
         if not self._waiting.until(append.done, limit, is_pure=True):
-            raise Unknown("unknown", "timed_out", 0, 0, "the append continues")
+            raise Unknown("unknown", "timed_out", 0, 0,
+                          self._connection.with_cause("the append continues", limit))
         return append.result()
 
     def submit(self, data: Data, expect: Optional[int] = None, *,
@@ -241,8 +244,10 @@ class Client:
 
         def is_flushed() -> object:
             return self.pending == 0 or (len(connection.threads) > 1 and last and last.done())
-        if not self._waiting.until(is_flushed, Limit(timeout)):
-            raise Error(errno.ETIMEDOUT, f"some appends have no outcome after {timeout} s")
+        limit = Limit(timeout)
+        if not self._waiting.until(is_flushed, limit):
+            raise Error(errno.ETIMEDOUT, connection.with_cause(
+                f"some appends have no outcome after {timeout} s", limit))
         with connection.exclusive():
             return connection.tallies.report(threading.current_thread(), check)
 
@@ -276,8 +281,15 @@ class Client:
         self._connection.set_first(sequence)
 
     def reopen(self) -> None:
-        """Continue after the session has stopped."""
-        self._connection.reopen()
+        """Continue after the session has stopped. Each thread whose append has failed may call
+        this: nothing changes if another one has continued already."""
+        connection = self._connection
+        with connection.exclusive():
+            is_in_use = (self._reopener not in (None, threading.current_thread()) or
+                         (len(connection.threads) > 1 and self.pending > 0))
+            if not is_in_use or connection.uses_lock or self.session.stopped != "none":
+                connection.reopen()
+                self._reopener = threading.current_thread()
 
     def end_session(self, name: str, timeout: Optional[float] = None) -> bool:
         """End a named session: its writer stops, and its numbers begin at 1 again. Returns whether

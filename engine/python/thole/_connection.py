@@ -22,7 +22,7 @@ import weakref
 from typing import Any, Dict, List, Optional, Set, Tuple, Union
 
 from . import _native
-from ._arguments import number_of, text_of
+from ._arguments import Limit, number_of, text_of
 from ._native import Part, as_size, as_tag, bare_append, blocking, library
 from ._outcomes import Cause, Outcome, Tallies
 from ._settings import Key, Settings
@@ -110,6 +110,13 @@ class Connection:
     def error(self, result: int) -> Error:
         text = self.call_held(library.thole_error_text).decode(errors="replace")
         return Error(-result, re.sub(r"\bthole_(?=\w+\(\))", "", text))  # The names in Python.
+
+    def with_cause(self, text: str, limit: Limit) -> str:
+        """Add why appends have no outcome within the limit. A mere look needs no cause."""
+        if limit.seconds == 0:
+            return text
+        cause = self.call(library.thole_explain_wait, round(limit.seconds * 1e9))
+        return f"{text}; the cause: {cause.decode(errors='replace')}"
 
     def is_usable(self) -> bool:
         return bool(self._handle) and self._forks == _forks
@@ -213,7 +220,10 @@ class Connection:
         if reason == "denied":
             return str(self.error(-errno.EACCES).strerror)
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
-        return "the session has stopped, continue with reopen()" if needs_reopen else ""
+        texts = ["the session has stopped, continue with reopen()"] if needs_reopen else []
+        if reason == "timed_out":
+            texts.append(f"the cause: {self.error(-errno.ETIMEDOUT).strerror}")
+        return "; ".join(texts)
 
     # ---- Calls that never wait ----
 

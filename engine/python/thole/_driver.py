@@ -64,7 +64,7 @@ class Driver:
             self.connection.close()
 
     def _step(self) -> None:
-        self._step_is_due = False
+        was_requested, self._step_is_due = self._step_is_due, False
         connection = self.connection
         if self.is_closed:
             return
@@ -75,12 +75,15 @@ class Driver:
             if on_cancel is not None and waiter.cancelled():
                 on_cancel()
         self.appends.offer(connection)
-        if connection.poll(0) > 0:
+        has_events = connection.poll(0) > 0
+        if has_events:
             self.appends.report()
             self.appends.offer(connection)
         self._set_timer(connection.call_held(library.thole_timeout_ms))
         self._look_up_hosts(connection)
-        self._wake()
+        # Most steps of idle tails change nothing. But a lease can end outside of a poll.
+        if has_events or was_requested or connection.uses_lock:
+            self._wake()
 
     def _set_timer(self, timeout_ms: int) -> None:
         if self._timer is not None:

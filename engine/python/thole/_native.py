@@ -207,6 +207,7 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_request_wait": (ctypes.c_int, [Part, ctypes.POINTER(Answer), ctypes.c_int]),
     "thole_request_close": (None, [Part]),
     "thole_error_text": (ctypes.c_char_p, [Handle]),
+    "thole_explain_wait": (ctypes.c_char_p, [Handle, ctypes.c_uint64]),
     "thole_version": (ctypes.c_char_p, []),
 }
 

@@ -21,6 +21,7 @@ from ._values import END, NODE_ID_MAX, START, Bounds, InvalidValue, Record, Unno
 RECORDS_HELD_MAX = 1024
 DATA_HELD_MAX = 128 << 10
 
+_PASSING_ERRORS = (errno.ETIMEDOUT, errno.EACCES)  # The reader of libthole continues after these.
 _ITEM_BYTES = ctypes.sizeof(_native.Item)
 _set_attributes = vars(Record)["__dict__"].__set__
 
@@ -84,7 +85,7 @@ class Reader:
             connection.adopt(self, library.thole_reader_close, self._part)
             self._note(connection,
                        connection.call_held(library.thole_reader_open, self._wanted, self._part))
-        if not self.is_over:
+        if not self.has_stopped():
             result = connection.call_part(library.thole_reader_bounds, self._part, self._bounds,
                                           NO_POLL)
             had_bounds, self._has_bounds = self._has_bounds, result == 0
@@ -93,17 +94,17 @@ class Reader:
                     and connection.call_part(library.thole_reader_meets_untimed, self._part) == 1):
                 warnings.warn("the period may be wrong: records from before feature level 4 have "
                               "no time, and count as older than any", Unnoticed)
-        return self._has_bounds or self.is_over
+        return self._has_bounds or self.has_stopped()
 
     def has_news(self, connection: Connection) -> bool:
-        """Fetch records if none are held. Returns whether there are some, or the read is over."""
+        """Fetch records if none are held. Returns whether there are some, an error or the end."""
         held = self.held
         if held.end == 0:  # Until the first record a trim may change the bounds.
             self.has_bounds(connection)
         if self._may_warn and self._bounds.may_lack_records:
             self._may_warn = False
             _warn_trimmed(self._bounds.start)
-        if held.records or self.is_over:
+        if held.records or self.has_stopped():
             return True
         count = connection.call_part(library.thole_reader_copy, self._part, held.end, self._buffer,
                                      NO_POLL)
@@ -125,7 +126,8 @@ class Reader:
     def _note(self, connection: Connection, result: int) -> None:
         if result < 0 and result != -errno.EINPROGRESS:
             self._error = connection.error(result)
-            self.close(connection)
+            if -result not in _PASSING_ERRORS:
+                self.close(connection)
 
     def _unpack(self, count: int) -> Deque[Record]:
         """Works on whole columns, so that no Python code runs for a single record."""
@@ -144,11 +146,16 @@ class Reader:
 
     # ---- Results ----
 
+    def has_stopped(self) -> bool:
+        """Whether the read is over, or waits for raise_error()."""
+        return self.is_over or self._error is not None
+
     def raise_error(self) -> None:
-        """Raise the error that has ended the read, once."""
-        error, self._error = self._error, None
+        """Raise an error that may pass once, and one that has ended the read at every call."""
+        error = self._error
         if error is not None:
-            raise error
+            self._error = None if error.errno in _PASSING_ERRORS else error
+            raise error.with_traceback(None)
 
     def bounds(self) -> Bounds:
         if not self._has_bounds:

@@ -41,6 +41,7 @@ class Queues:
                 return records
             self._latest.reader = None
             self.wait(reader.has_news)
+            reader.raise_error()
         reader.raise_error()
         raise StopIteration
 
@@ -59,8 +60,8 @@ else:
 
 class Records(_RecordMap):
     """Committed records in order, each once. After an exception of a signal handler, next() returns
-    the record that the interrupted call would have returned. After an Error there are no more,
-    unless only the `timeout` of the read has passed."""
+    the record that the interrupted call would have returned. The read continues after an Error with
+    errno.ETIMEDOUT or errno.EACCES. Every further call repeats any other Error."""
 
     # This is a map() that calls deque.popleft() on the queues of Queues. Both are C code of the
     # interpreter, so no exception can occur after a record has left the queue and before the caller

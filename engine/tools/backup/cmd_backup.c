@@ -56,7 +56,7 @@ static const struct option_row backup_options[] = {
      "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")",
      OPTION_TEXT(struct backup, reader.path), .letter = 'c'},
     OPTION_GROUP,
-    {"node", "N", "Copy from this node (the leader)",
+    {"node", "N", "Copy from this node (the leader, and a follower for old records)",
      OPTION_NODE(struct backup, reader.range.node)},
     {"linearizable", NULL,
      "Copy all records that were committed before the call: a leader confirms its leadership and "

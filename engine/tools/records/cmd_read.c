@@ -72,7 +72,7 @@ static void warn_empty_period(const struct record_reader *reader)
 static const struct option_row common_options[] = {
     OPTION_CONFIG(struct read_command, reader.path),
     OPTION_GROUP,
-    {"node", "N", "Read from this node (the leader)",
+    {"node", "N", "Read from this node (the leader, and a follower for old records)",
      OPTION_NODE(struct read_command, reader.range.node)},
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
      OPTION_NUMBER(struct read_command, reader.range.from, 0, CLIENT_OFFSET_MAX)},

@@ -43,7 +43,7 @@ static struct channel **place_of(struct shared_queue *queue, uint16_t udp_port)
 
 /* ---- The queue. The helpers need its mutex. ---- */
 
-/* Move one burst into the inboxes, and return whether it was full. `awake` needs no signal. */
+/* Move one burst into the inboxes, and return whether more may wait. `awake` needs no signal. */
 static bool sort_burst(struct shared_queue *queue, const struct channel *awake)
 {
     struct nic_frame frames[RX_BURST_MAX];
@@ -67,7 +67,7 @@ static bool sort_burst(struct shared_queue *queue, const struct channel *awake)
     if (count > 0) {
         nic_rx_release(queue->device, frames, count);
     }
-    return count == RX_BURST_MAX;
+    return count == RX_BURST_MAX || (queue->device != NULL && queue->device->was_cut_short);
 }
 
 static int watch_device(const struct channel *channel, int operation)
@@ -144,12 +144,14 @@ static void fill_inbox(struct channel *channel)
     struct shared_queue *queue = channel->queue;
     if (pthread_mutex_trylock(&queue->mutex) != 0) {
         (void)sched_yield(); /* The holder may be waiting for this CPU. */
+        channel->nic.was_cut_short = true;
         return;
     }
     bool wants_more = true;
     for (uint32_t i = 0; wants_more && i < RX_BURSTS_MAX; i++) {
         wants_more = sort_burst(queue, channel) && inbox_peek(channel->inbox) == NULL;
     }
+    channel->nic.was_cut_short = wants_more;
     channel->nic.link_is_down = queue->device == NULL || queue->device->link_is_down;
     atomic_store_explicit(&queue->was_polled, true, memory_order_relaxed);
     (void)pthread_mutex_unlock(&queue->mutex);

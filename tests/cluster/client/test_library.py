@@ -260,8 +260,8 @@ class FromPython(Light):
     def test_wrong_options_are_named(self):
         made = self.cluster()
         for options, words in [
-                ({}, "config_path or options.addresses"),
-                ({"addresses": "127.0.0.1:1"}, "options.cluster is 0"),
+                ({}, "config_path or settings.addresses"),
+                ({"addresses": "127.0.0.1:1"}, "settings.cluster is 0"),
                 ({"addresses": "127.0.0.1", "cluster": 1}, "not IPV4:PORT"),
                 ({"addresses": "127.0.0.1:1,127.0.0.1:1", "cluster": 1}, "named before"),
                 ({"addresses": "64=127.0.0.1:1", "cluster": 1}, "numbers from 1 to 63"),

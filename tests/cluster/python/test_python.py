@@ -189,9 +189,10 @@ class Asyncio(Writers):
             with self.assertRaises(thole.Refused):
                 await log.append(b"x", expect=7)
             records = log.read(7)
-            with self.assertRaises(thole.Error) as caught:
-                await anext(records)
-            self.assertEqual((caught.exception.errno, await collect(records)), (errno.ERANGE, []))
+            for _ in range(2):
+                with self.assertRaises(thole.Error) as caught:
+                    await anext(records)
+                self.assertEqual(caught.exception.errno, errno.ERANGE)
             with self.assertRaisesRegex(RuntimeError, "another event loop"):
                 await asyncio.to_thread(asyncio.run, log.append(b"x"))
 

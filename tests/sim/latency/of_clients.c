@@ -128,6 +128,24 @@ static void reader_loses_its_source(struct sim *sim)
     }
 }
 
+/* In turn, each node is the only one with a fast link. */
+static void reader_leaves_slow_sources(struct sim *sim)
+{
+    const uint64_t count = 16 * MIB / 1024;
+    latency_fill(sim, 2 * count * 1024);
+    for (uint32_t fast = 1; fast <= sim->swarm.node_count; fast++) {
+        sim->swarm.hardware.slow_links = ~set_of((uint8_t)fast);
+        uint64_t begin_ns = sim->now_ns;
+        struct application *reader =
+            application_start(sim, &(struct application_config){.kind = APPLICATION_REPLAYER});
+        while (reader->count < count && sim->now_ns - begin_ns < 1000 * MS) {
+            latency_run(sim, MS);
+        }
+        latency_expect_ns(sim, "the time for 16 MiB", sim->now_ns - begin_ns, 400 * MS);
+        application_stop(reader);
+    }
+}
+
 static struct application *start_tail(struct sim *sim, uint32_t number)
 {
     return application_start(
@@ -328,6 +346,7 @@ const struct latency_event latency_events_of_clients[] = {
     {"one_reader_replays", one_reader_replays, prepare_slow_links},
     {"three_readers_replay", three_readers_replay, prepare_slow_links},
     {"reader_loses_its_source", reader_loses_its_source, prepare_slow_links},
+    {"reader_leaves_slow_sources", reader_leaves_slow_sources, prepare_slow_links},
     {"reader_follows_a_follower", reader_follows_a_follower},
     {"many_readers_follow", many_readers_follow},
     {"writer_was_idle", writer_was_idle},

@@ -18,7 +18,7 @@
 #include "tests/sim/sim.h"
 
 #define LIBRARY_READERS_FEW 4u /* Further readers are a crowd of tails. */
-#define LIBRARY_READERS_MAX 400u
+#define LIBRARY_READERS_MAX 1000u
 #define LIBRARY_QUERIES_MAX 4u
 
 struct library_reader {

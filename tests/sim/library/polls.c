@@ -1,8 +1,8 @@
 /* polls.c: when the program on the library polls. See library.h.
  *
- * A prompt program polls only when thole.h asks an event loop to. So a missing deadline stops it,
- * and one that is always over makes it spin. Any other program polls at a fixed gap, whatever
- * arrives meanwhile.
+ * A prompt program polls only when thole.h asks an edge-triggered loop to. So a missing deadline
+ * stops it, and one that is always over makes it spin. Any other program polls at a fixed gap,
+ * whatever arrives meanwhile.
  *
  * Seconds of heartbeats cost many events. So in most seeds only one election timeout of a gap
  * passes for the cluster, and the program's clock skips the rest.
@@ -72,7 +72,10 @@ void polls_plan_next(struct library *library)
         polls_plan(library, library->gap_real_ns);
         return;
     }
-    int64_t left_ns = program->nic.rx_count > 0 ? 0 : thole_timeout_ns(library->client);
+    int64_t left_ns = thole_timeout_ns(library->client);
+    if (left_ns != 0 && program->nic.rx_count > 0) {
+        sim_violation(library->sim, "the library lets its loop sleep while frames wait");
+    }
     program->spins = left_ns == 0 ? program->spins + 1 : 0;
     if (program->spins > SPINS_MAX) {
         sim_violation(library->sim, "the library spins: its timeout is 0, and a poll does nothing");

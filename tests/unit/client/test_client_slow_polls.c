@@ -1,4 +1,4 @@
-/* test_client_slow_polls.c: the public library in a program that polls seldom, with three replicas.
+/* test_client_slow_polls.c: the public library in a program that polls, with three replicas.
  *
  * The linker replaces the clock. Between two polls the replicas run until they have answered, and
  * the program's clock advances by the whole gap.
@@ -272,7 +272,91 @@ static void reader_passes_a_narrow_path_although_the_node_forgets_its_stream(voi
     assert_int_equal(next_record(tail), 1);
 }
 
+/* ---- Edge-triggered loops. ---- */
+
+/* The client drops these frames. */
+static void fill_port(uint32_t count)
+{
+    const struct nic_send send = {
+        .to = f.port->nic.self, .head = (const uint8_t *)"no frame", .head_bytes = 8};
+    for (; count > 0; count--) {
+        assert_int_equal(nic_tx_burst(&f.world->net.ports[0].nic, &send, 1), 1);
+    }
+}
+
+static void assert_empty_before_sleep(void)
+{
+    do {
+        assert_true(thole_poll(f.client, 0) >= 0);
+    } while (thole_timeout_ns(f.client) == 0);
+    assert_int_equal(f.port->head, f.port->tail);
+}
+
+static void loop_does_not_sleep_after_a_full_burst(void **state)
+{
+    (void)state;
+    open_client(0, 1);
+    assert_empty_before_sleep();
+    fill_port(3 * RX_BURST_MAX);
+    assert_empty_before_sleep();
+    f.port->nic.was_cut_short = true; /* As if the port had dropped a whole burst. */
+    assert_int_equal(thole_poll(f.client, 0), 0);
+    assert_int_equal(thole_timeout_ms(f.client), 0);
+}
+
+static void loop_does_not_sleep_after_a_poll_that_only_sent(void **state)
+{
+    (void)state;
+    open_client(0, 1);
+    append();
+    while (f.committed == 0) {
+        poll_times(1);
+    }
+    f.now_ns -= f.gap_ns;
+    append();
+    fill_port(1);
+    assert_empty_before_sleep();
+}
+
+static void failed_outcome_has_its_cause_after_other_calls(void **state)
+{
+    (void)state;
+    open_client(0, SELDOM_MS);
+    for (append(); thole_poll(f.client, 0) == 0;) {
+        f.now_ns += f.gap_ns;
+    }
+    (void)open_tail();
+    assert_null(strstr(thole_error_text(f.client), "10.0.0.1"));
+    assert_int_equal(thole_next(f.client, &(struct thole_completion){0}, 1), 1);
+    assert_non_null(strstr(thole_error_text(f.client), "10.0.0.1"));
+}
+
 /* ---- Older nodes. ---- */
+
+static void first_batch_after_an_upgrade_keeps_its_marks(void **state)
+{
+    (void)state;
+    open_client(0, 10);
+    append();
+    poll_times(POLLS);
+    memset(f.world->levels, 0, sizeof f.world->levels);
+    world_restart(f.world, 0);
+    uint32_t leader = world_wait_leader(f.world);
+    for (uint32_t i = 0; i < POLLS; i++) {
+        (void)world_ask_upgrade(f.world, leader, LEVEL_BATCHES);
+        world_run(f.world, 200);
+    }
+    const struct thole_data batch[] = {{"debit", 5}, {"credit", 6}};
+    assert_int_equal(thole_append_batch(f.client, batch, 2, THOLE_ANY_OFFSET, 0), 0);
+    poll_times(4 * POLLS);
+    struct thole_reader *tail = open_tail();
+    poll_times(POLLS);
+    for (uint32_t offset = 0; offset < 3; offset++) {
+        const struct thole_item *item;
+        assert_int_equal(thole_reader_next(tail, &item, THOLE_NO_POLL), 1);
+        assert_int_equal(item->continues, offset == 1);
+    }
+}
 
 static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void **state)
 {
@@ -291,6 +375,7 @@ static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void
 int main(void)
 {
     static uint32_t older[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
+    static uint32_t unmarking[WORLD_NODES] = {LEVEL_CLIENTS, LEVEL_CLIENTS, LEVEL_CLIENTS};
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(client_by_key_works_at_any_gap_between_polls, open_world,
                                         close_world),
@@ -314,6 +399,14 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             reader_passes_a_narrow_path_although_the_node_forgets_its_stream, open_world,
             close_world),
+        cmocka_unit_test_setup_teardown(loop_does_not_sleep_after_a_full_burst, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(loop_does_not_sleep_after_a_poll_that_only_sent, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(failed_outcome_has_its_cause_after_other_calls, open_world,
+                                        close_world),
+        cmocka_unit_test_prestate_setup_teardown(first_batch_after_an_upgrade_keeps_its_marks,
+                                                 open_world, close_world, unmarking),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,113 @@
+"""An incomplete read never ends like a complete one, and each failure names its cause."""
+import concurrent.futures
+import errno
+import os
+import select
+
+import harness
+from harness.library import thole
+from harness.one_node import on_a_loop
+from harness.records import Records, Stream, run
+
+COUNT = 120  # So many large records fit neither a reader's buffers nor a node's memory.
+
+
+class Causes(Records):
+    def setUp(self):
+        self.made, _ = self.healthy(count=1, size="32MiB")
+        self.node = self.made[1]
+
+    def client(self, **options):
+        return self.enterContext(thole.Client(self.made.path, **options))
+
+    def fill(self):
+        self.append(self.made, (b"x" * 60000 + b"\n") * COUNT)
+
+    def first_warning(self, tail):
+        self.assertTrue(select.select([tail.process.stderr], [], [], harness.PATIENCE_S)[0])
+        return tail.process.stderr.readline().decode()
+
+    def test_a_read_continues_after_the_timeout_of_its_client(self):
+        self.fill()
+        records, offsets, errors = self.client(timeout=1).read(), [], set()
+        while True:
+            try:
+                for record in records:
+                    offsets.append(record.offset)
+                    if record.offset == 0:
+                        self.node.pause()
+                break
+            except thole.Error as error:
+                errors.add(error.errno)
+                self.node.resume()
+        self.assertEqual((offsets, errors), (list(range(COUNT)), {errno.ETIMEDOUT}))
+
+    @on_a_loop
+    async def test_no_error_turns_into_the_end_of_a_read(self):
+        async with thole.AsyncClient(self.made.path, timeout=1) as log:
+            beyond, unanswered = self.client().read(9), log.read()
+            for _ in range(2):
+                self.assertRaisesRegex(thole.Error, "offset 9", next, beyond)
+                self.assertRaisesRegex(thole.Error, "offset 9", list, beyond.batches())
+            self.node.pause()
+            for _ in range(2):
+                with self.assertRaisesRegex(thole.Error, self.node.address):
+                    await anext(unanswered)
+
+    def test_an_append_that_times_out_names_the_silent_address(self):
+        used = self.client(timeout=5)
+        used.append(b"before")
+        command = Stream(self, "append", "-c", self.made.path, "--timeout", "5s")
+        command.put(b"before")
+        command.wait_lines(1)
+        self.node.stop()
+        command.put(b"lost")
+        for log in used, self.client(timeout=0.1):
+            self.assertRaisesRegex(thole.Error, f"reopen.*{self.node.address}", log.append, b"lost")
+        self.assertIn(self.node.address, command.end()[1])
+        with self.assertRaisesRegex(thole.Unknown, self.node.address):
+            thole.Client(self.made.path).append(b"lost", timeout=0.1)
+
+    def test_a_second_thread_may_reopen_after_the_first_has_continued(self):
+        log = self.client(session="orders")
+        log.connect()
+        self.client(session="orders").connect()
+        self.assertRaises(thole.Refused, log.append, b"fenced")
+        log.reopen()
+        epoch = log.connect().epoch
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            pool.submit(log.reopen).result()
+            append = log.submit(b"next")
+            pool.submit(log.reopen).result()
+        self.assertEqual((append.result(), log.session.epoch), (0, epoch))
+
+    def test_a_tail_names_a_damaged_record(self):
+        self.append(self.made, b"before\n")
+        self.append(self.made, b"to be damaged\n")
+        self.fill()
+        with open(os.path.join(self.node.data, "log"), "r+b") as file:
+            os.pwrite(file.fileno(), b"?", file.read().index(b"to be damaged"))
+            os.fsync(file.fileno())
+        tail = Stream(self, "tail", "-c", self.made.path, "-f", "--from", "0")
+        self.assertRegex(self.first_warning(tail), "offset 1 .*damaged")
+
+    def test_a_tail_names_the_address_after_a_clean_stop(self):
+        self.append(self.made, b"before\n")
+        tails = [Stream(self, "tail", "-c", self.made.path, "-f", *more)
+                 for more in ([], ["--node", "1"])]
+        for tail in tails:
+            tail.wait_lines(1)
+        self.node.stop()
+        for tail in tails:
+            self.assertIn(f"no answer from {self.node.address}", self.first_warning(tail))
+
+    def test_blank_lines_of_json_are_skipped_but_count_in_messages(self):
+        text = b'\xef\xbb\xbf\r\n{"data":"a","continues":true}\n \t\r\n{"data":""}\n\n'
+        self.assertEqual(self.append(self.made, text, "--from-json"), b"0\n1\n")
+        self.assertEqual(self.append(self.made, b"\n\n", "--from-json", "--atomic"), b"")
+        done = run("append", "-c", self.made.path, "--from-json", stdin=text + b"wrong\n")
+        self.assert_ran(done, 1, "line 6 is not", "lines 1 to 4 are", "line 6 and those after")
+
+
+if __name__ == "__main__":
+    harness.main()
