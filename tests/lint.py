@@ -4,7 +4,9 @@
     shell         shellcheck
     python        flake8; outside tests/ also mypy, which requires type annotations
     javascript    eslint on the scripts of the report's page, and tsc on their JSDoc types
-    clang-format  the layout of every C file
+    rust          rustfmt and clippy on the crate
+    go            gofmt; the test of the example runs `go vet`, which needs the library
+    clang-format  the layout of every C and C++ file
     clang-tidy    every C file that --build compiles, with the static analyzer in its shallow mode
     analyzer      the same with the analyzer in its deep mode, which costs five times as much
 
@@ -21,6 +23,7 @@ import sys
 import tempfile
 
 COLUMNS_MAX = 100
+CRATE = os.path.join("engine", "rust")
 EXEMPT = os.path.join("tests", "lint_exempt.txt")
 # The scripts of a page share their names. tsc sees them together, so it finds the unknown ones.
 ESLINT_RULES = {"no-undef": "off", "no-unused-vars": ["error", {"vars": "local"}],
@@ -34,7 +37,7 @@ TSC = ["tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2
 
 def language(path):
     """`c`, `python`, `shell`, `javascript` or None, by the ending, else by the first line."""
-    if path.endswith((".c", ".h")):
+    if path.endswith((".c", ".h", ".cpp")):
         return "c"
     if path.endswith((".js", ".d.ts")):
         return "javascript"
@@ -57,7 +60,8 @@ def find_files(root):
     """All files below `root`, without builds, and without hidden folders except .ci."""
     for folder, names, files in os.walk(root):
         names[:] = [name for name in names if name == ".ci" or
-                    not name.startswith((".", "build", "thole-", "__pycache__"))]
+                    not name.startswith((".", "build", "thole-", "__pycache__")) and
+                    os.path.join(folder, name) != os.path.join(root, CRATE, "target")]
         for name in files:
             path = os.path.join(folder, name)
             if os.path.isfile(path) and not os.path.islink(path):
@@ -83,6 +87,23 @@ def lint_javascript(files):
         scripts = [path for path in files if path.endswith(".js")]
         eslint = ["eslint", "--no-eslintrc", "--format", "unix", "--config", config.name]
         return run([(eslint, scripts), (TSC, files)])
+
+
+def lint_rust():
+    """Debian's tools go first, because each version of clippy has other lints."""
+    with tempfile.TemporaryDirectory() as folder:
+        os.environ.update(PATH="/usr/bin:" + os.environ["PATH"], CARGO_TARGET_DIR=folder,
+                          THOLE_LIBRARY=os.path.abspath(EXEMPT))  # Any file: clippy does not link.
+        os.chdir(CRATE)
+        commands = [["cargo-fmt", "--check"],
+                    ["cargo-clippy", "clippy", "--frozen", "--all-targets", "--", "-Dwarnings"]]
+        return int(any([subprocess.run(one, check=False).returncode for one in commands]))
+
+
+def lint_go():
+    differences = subprocess.check_output(["gofmt", "-d", "engine/examples"], text=True)
+    print(differences, end="")
+    return int(differences != "")
 
 
 def lint_c(files, build, deep):
@@ -113,11 +134,13 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=["shell", "python", "javascript", "clang-format",
-                                         "clang-tidy", "analyzer"])
+                                         "clang-tidy", "analyzer", "rust", "go"])
     parser.add_argument("--root", default=os.path.join(os.path.dirname(__file__), ".."))
     parser.add_argument("--build", default="build-clang", help="a folder configured for clang")
     arguments = parser.parse_args()
     os.chdir(arguments.root)
+    if arguments.what in ("rust", "go"):
+        return lint_rust() if arguments.what == "rust" else lint_go()
     with open(EXEMPT, encoding="utf-8") as file:
         exempt = {line.strip() for line in file if not line.startswith("#")}
     found = {"c": [], "python": [], "shell": [], "javascript": []}

@@ -25,7 +25,7 @@ endforeach
 # Static checks.
 test('tidy', python, args: files('tidy.py'), suite: ['default', 'computes'], timeout: 120)
 test('tidy_self_test', python, args: files('tidy_self_test.py'), suite: ['default', 'computes'])
-foreach name : ['clang-format', 'shell', 'python', 'javascript']
+foreach name : ['clang-format', 'shell', 'python', 'javascript', 'rust', 'go']
   test(
     'lint_' + name.underscorify(), python, args: [files('lint.py'), name],
     suite: ['lint', 'computes'], timeout: 300,

@@ -28,9 +28,10 @@ packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
 packages_clang=(clang libclang-rt-dev lld)
 packages_processes=(e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
 packages_part_default=("${packages_processes[@]}" patch python3-dissononce)
-packages_part_ci=("${packages_clang[@]}" "${packages_part_default[@]}" valgrind)
+packages_part_ci=("${packages_clang[@]}" "${packages_part_default[@]}" cargo git valgrind)
 packages_part_lint=(
     "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
+    cargo golang-go rust-clippy rustfmt
 )
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}" xfsprogs)
@@ -42,6 +43,7 @@ packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
     tshark xfsprogs zsh
     cmake git patchelf python3-gevent python3-mesonpy python3-venv python3-wheel
+    golang-go
 )
 packages_part_peers=(
     chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"

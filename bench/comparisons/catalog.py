@@ -8,7 +8,7 @@ from typing import NamedTuple
 from peers_programs import Unavailable, find_server, output_of
 
 from . import (built, catch_up, commands, crowd, engine, failover, floor, keys, library, model,
-               overhead, ports, python, storm, testpmd)
+               overhead, ports, python, rust, storm, testpmd)
 from .setup import Setup
 from .table import Table
 
@@ -27,6 +27,8 @@ COMPARISONS = {
     "library": Comparison("writers and readers of libthole, beside fio and TCP", library.measure,
                           [built.LOAD, built.RELAY], ["fio", "ip", "tc"]),
     "python": Comparison("appends from Python's tasks and threads", python.measure, [built.LOAD]),
+    "rust": Comparison("pipelined appends from Rust and from C", rust.measure, [built.LOAD],
+                       ["cargo"]),
     "model": Comparison("latencies in the simulator, in virtual time", model.measure,
                         [built.SIMULATOR]),
     "iterations": Comparison("the longest iterations of a replica", model.measure_iterations,

@@ -123,5 +123,6 @@ install_subdir(
 )
 install_data(
   '../examples/example.c', '../examples/example_kv.c', '../examples/example_kv.py',
+  '../examples/threads.cpp', '../examples/threads.go', '../examples/Threads.java',
   install_dir: get_option('datadir') / 'doc' / 'libthole', install_tag: 'devel',
 )

@@ -350,7 +350,8 @@ class Source(CommandCase):
                                      "libthole.a", "libthole.pc", "thole.h", "thole",
                                      "thole_compat.h", "thole-config.cmake",
                                      "thole-config-version.cmake",
-                                     "example.c", "example_kv.c", "example_kv.py"})
+                                     "example.c", "example_kv.c", "example_kv.py",
+                                     "threads.cpp", "threads.go", "Threads.java"})
 
     def test_a_client_without_libsodium_refuses_keys(self):
         self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "-Dlibsodium=disabled",

@@ -16,7 +16,7 @@ cluster_files = {}
 foreach folder, names : {
   'client': [
     'batches', 'client_ports', 'forks', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers',
-    'reads', 'records', 'sessions', 'times', 'causes',
+    'reads', 'records', 'sessions', 'times', 'causes', 'languages',
   ],
   'health': ['alerts', 'facts', 'findings', 'lag', 'metrics'],
   'keys': ['key_cost', 'key_lag', 'keys', 'protection'],
@@ -98,6 +98,7 @@ python_tests += {'cluster_protection': {'file': cluster_files['protection'], 'su
 python_tests += {'cluster_group_disks': {'file': cluster_files['group_disks'], 'suite': ['faults', 'asan', 'tsan']}}
 python_tests += {'cluster_forks': {'file': cluster_files['forks'], 'depends': [forks], 'suite': ['ci']}}
 python_tests += {'cluster_causes': {'file': cluster_files['causes'], 'suite': ['commands']}}
+python_tests += {'cluster_languages': {'file': cluster_files['languages'], 'suite': ['tools']}}
 python_tests += {'cluster_diverged': {'file': cluster_files['diverged'], 'suite': ['faults']}}
 python_tests += {'cluster_lag': {'file': cluster_files['lag'], 'suite': ['faults']}}
 usual_send_buffer = shared_module(

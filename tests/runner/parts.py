@@ -66,14 +66,15 @@ PARTS = {
         includes=("packages", "vm", "compilers", "analyzer"), minutes=55),
 
     "lint": Part(
-        "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
+        "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint, tsc, rustfmt, clippy, gofmt",
+        {CLANG: ["lint"]}),
     "commands": Part("slow cases of the commands and of the benchmark, and the quick start"),
     "faults": Part("long runs of clusters with faults, and 40,000 images of power cuts"),
     "network": Part("every port and the lab, with faults; most cases skip without root"),
     "measure": Part("the tools that measure, under real loads"),
     "key_cost": Part("the measurements with and without keys"),
     "compat": Part("clients, mixed clusters and upgrades with the released programs"),
-    "tools": Part("shells, systemd, Meson subprojects, Wireshark and filesystems"),
+    "tools": Part("shells, systemd, Meson subprojects, Wireshark, filesystems, C++, Go and Java"),
     "peers": Part("other systems, the examples of all help texts, the report in Chromium"),
     "sanitizers": Part(
         "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",

@@ -1,0 +1,160 @@
+//! Failed calls, and appends that have no offset.
+
+use crate::sys;
+use std::borrow::Cow;
+use std::{fmt, io};
+
+/// The result of every call.
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// Why an append has failed, or a session has stopped.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Reason {
+    /// There was no answer in time.
+    TimedOut,
+    /// The expected offset was not the end of the log. [`Error::detail`] is the end.
+    Condition,
+    /// Another client has opened the session.
+    Fenced,
+    /// The session does not exist any more, or has forgotten the outcome.
+    Expired,
+    /// The log is full, or the cluster remembers no further session name.
+    Full,
+    /// Sequence numbers were skipped. [`Error::detail`] is the one that the session expects.
+    Gap,
+    /// A node is too old for batches.
+    Unsupported,
+    /// The nodes refuse the key, or the number of groups is wrong.
+    Denied,
+    /// Only a later version of this crate knows the reason.
+    Other,
+}
+
+impl Reason {
+    pub(crate) fn from_raw(reason: u32) -> Option<Self> {
+        Some(match reason {
+            sys::THOLE_NONE => return None,
+            sys::THOLE_TIMED_OUT => Self::TimedOut,
+            sys::THOLE_CONDITION => Self::Condition,
+            sys::THOLE_FENCED => Self::Fenced,
+            sys::THOLE_EXPIRED => Self::Expired,
+            sys::THOLE_FULL => Self::Full,
+            sys::THOLE_GAP => Self::Gap,
+            sys::THOLE_UNSUPPORTED => Self::Unsupported,
+            sys::THOLE_DENIED => Self::Denied,
+            _ => Self::Other,
+        })
+    }
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Kind {
+    Errno(i32),
+    Committed,
+    Refused,
+    Unknown,
+}
+
+/// A failure, whose text names the cause.
+///
+/// After an append the record is not in the log, unless [`is_unknown`](Self::is_unknown) or
+/// [`is_committed`](Self::is_committed) says otherwise.
+#[derive(Clone, Debug)]
+pub struct Error {
+    kind: Kind,
+    reason: Option<Reason>,
+    detail: u64,
+    text: Cow<'static, str>,
+}
+
+impl Error {
+    pub(crate) fn of_call(errno: i32, text: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            kind: Kind::Errno(errno),
+            reason: None,
+            detail: 0,
+            text: text.into(),
+        }
+    }
+
+    pub(crate) fn of_outcome(
+        done: &sys::thole_completion,
+        text: impl Into<Cow<'static, str>>,
+    ) -> Self {
+        let kind = match done.outcome {
+            sys::THOLE_COMMITTED => Kind::Committed,
+            sys::THOLE_REFUSED => Kind::Refused,
+            _ => Kind::Unknown,
+        };
+        Self {
+            kind,
+            reason: Reason::from_raw(done.reason),
+            detail: done.detail,
+            text: text.into(),
+        }
+    }
+
+    pub(crate) fn with_reason(self, reason: Option<Reason>) -> Self {
+        Self { reason, ..self }
+    }
+
+    /// The record is in the log once or not at all.
+    pub fn is_unknown(&self) -> bool {
+        self.kind == Kind::Unknown
+    }
+
+    /// A [repeated](crate::Client::set_first) record is in the log, but the cluster has forgotten
+    /// its offset.
+    pub fn is_committed(&self) -> bool {
+        self.kind == Kind::Committed
+    }
+
+    /// There is no room for the record, or a reader has no result yet. A later call may succeed.
+    pub fn would_block(&self) -> bool {
+        matches!(self.kind, Kind::Errno(sys::EAGAIN | sys::EINPROGRESS))
+    }
+
+    /// The positive errno of a call, as `thole.h` lists them. The outcome of an append has none.
+    pub fn errno(&self) -> Option<i32> {
+        match self.kind {
+            Kind::Errno(errno) => Some(errno),
+            _ => None,
+        }
+    }
+
+    /// The reason of an outcome, or why the session had stopped before an append.
+    pub fn reason(&self) -> Option<Reason> {
+        self.reason
+    }
+
+    /// The number that belongs to some [reasons](Reason).
+    pub fn detail(&self) -> u64 {
+        self.detail
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let outcome = match self.kind {
+            Kind::Errno(_) => "",
+            Kind::Committed => "committed: ",
+            Kind::Refused => "refused: ",
+            Kind::Unknown => "unknown: ",
+        };
+        write!(out, "{outcome}{}", self.text)
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<Error> for io::Error {
+    fn from(error: Error) -> Self {
+        let kind = match error.errno() {
+            _ if error.would_block() => io::ErrorKind::WouldBlock,
+            Some(errno) => Self::from_raw_os_error(errno).kind(),
+            None => io::ErrorKind::Other,
+        };
+        Self::new(kind, error)
+    }
+}

@@ -1,0 +1,34 @@
+//! The client of thole, a durable replicated log. It wraps libthole, whose header `thole.h` has
+//! the details of each call.
+//!
+//! ```no_run
+//! use thole::{Client, Settings};
+//!
+//! let client = Client::open(Settings::file("cluster.ini"))?;
+//! let offset = client.append(b"paid")?;
+//! for record in client.read(offset)? {
+//!     println!("{:?}", record?);
+//! }
+//!
+//! let log = client.share(); // Any thread or task may append now.
+//! log.append(b"shipped").wait()?; // Or `.await`, on any executor.
+//! # Ok::<(), thole::Error>(())
+//! ```
+#![warn(missing_docs)]
+
+mod append;
+mod client;
+mod error;
+mod handle;
+mod reader;
+mod requests;
+mod settings;
+mod shared;
+mod sys;
+
+pub use append::Append;
+pub use client::{Client, Outcome, Session};
+pub use error::{Error, Reason, Result};
+pub use reader::{Bounds, Range, Reader, Record};
+pub use settings::Settings;
+pub use shared::Shared;

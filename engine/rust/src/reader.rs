@@ -1,0 +1,219 @@
+//! Ranges of the log, and their readers.
+
+use crate::handle::nanoseconds;
+use crate::{sys, Client, Result};
+use std::num::NonZeroU64;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{mem, ptr, slice};
+
+/// What to read. An offset converts to the range from there to the committed end.
+#[derive(Clone, Copy, Debug)]
+#[must_use]
+pub struct Range(sys::thole_range);
+
+impl From<u64> for Range {
+    fn from(offset: u64) -> Self {
+        // libthole refuses such an offset, but the two highest ones have another meaning.
+        Self::new(offset.min(sys::THOLE_END - 1), 0)
+    }
+}
+
+impl Range {
+    fn new(from: u64, last: u64) -> Self {
+        Self(sys::thole_range {
+            size: mem::size_of::<sys::thole_range>(),
+            from,
+            last,
+            ..Default::default()
+        })
+    }
+
+    /// All records that are not trimmed.
+    pub fn all() -> Self {
+        Self::new(sys::THOLE_START, 0)
+    }
+
+    /// The last `count` records.
+    pub fn last(count: u64) -> Self {
+        Self::new(sys::THOLE_END, count)
+    }
+
+    /// At most so many records.
+    pub fn count(mut self, count: NonZeroU64) -> Self {
+        self.0.count = count.get();
+        self
+    }
+
+    /// Only records with at least this time.
+    pub fn since(mut self, time: SystemTime) -> Self {
+        self.0.since_ns = nanoseconds(time.duration_since(UNIX_EPOCH).unwrap_or_default());
+        self
+    }
+
+    /// Only records with an earlier time.
+    pub fn until(mut self, time: SystemTime) -> Self {
+        self.0.until_ns = nanoseconds(time.duration_since(UNIX_EPOCH).unwrap_or_default());
+        self
+    }
+
+    /// Reads from this node.
+    pub fn node(mut self, node: u32) -> Self {
+        self.0.node = node;
+        self
+    }
+
+    /// Waits for further records at the end of the log.
+    pub fn follow(mut self) -> Self {
+        self.0.follow = true;
+        self
+    }
+
+    /// Includes every record that was acknowledged to any client before the read began.
+    pub fn linearizable(mut self) -> Self {
+        self.0.linearizable = true;
+        self
+    }
+}
+
+/// A committed record. One that a reader [lends](Reader::lend) has a slice as its data.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Record<Data = Vec<u8>> {
+    /// Its place in the log.
+    pub offset: u64,
+    /// The Raft term of its entry.
+    pub term: u64,
+    /// The id of the session in which it was appended, or 0.
+    pub session: u64,
+    /// Its number in that session.
+    pub sequence: u64,
+    /// When the leader accepted it. Records from before feature level 4 have no time.
+    pub time: Option<SystemTime>,
+    /// The next record is in the same batch.
+    pub continues: bool,
+    /// Its bytes.
+    pub data: Data,
+}
+
+/// What a reader has found when it began.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Bounds {
+    /// The offsets of the log.
+    pub log: std::ops::Range<u64>,
+    /// Those between the times of the range.
+    pub period: std::ops::Range<u64>,
+    /// Trimmed records may have been in the period.
+    pub may_lack_records: bool,
+    /// The period may be wrong, because the search has met records without a time.
+    pub meets_untimed: bool,
+}
+
+/// Returns committed records in order, each once. It ends only when its range is complete.
+///
+/// The read continues after `ETIMEDOUT` and `EACCES`. Every further call repeats any other error,
+/// so a loop must not skip errors.
+///
+/// A lent record is valid until the next call:
+///
+/// ```compile_fail,E0499
+/// fn run(reader: &mut thole::Reader) {
+///     let _both = (reader.lend(None), reader.lend(None));
+/// }
+/// ```
+#[derive(Debug)]
+#[must_use]
+pub struct Reader<'client> {
+    client: &'client Client,
+    raw: *mut sys::thole_reader,
+}
+
+impl Client {
+    /// Opens a reader without waiting. The client can append and have other readers meanwhile.
+    pub fn read(&self, range: impl Into<Range>) -> Result<Reader<'_>> {
+        let (range, mut raw) = (range.into(), ptr::null_mut());
+        // SAFETY: the reader borrows the client, so it stays on its thread and closes before it.
+        let result = unsafe { sys::thole_reader_open(self.handle.raw, &range.0, &mut raw) };
+        self.handle
+            .check(result)
+            .map(|_| Reader { client: self, raw })
+    }
+}
+
+impl Reader<'_> {
+    /// Waits until the read has begun.
+    pub fn bounds(&mut self) -> Result<Bounds> {
+        let mut raw = sys::thole_bounds {
+            size: mem::size_of::<sys::thole_bounds>(),
+            ..Default::default()
+        };
+        // SAFETY: the reader is open, here and below.
+        let bounds = |ms| unsafe { sys::thole_reader_bounds(self.raw, &mut raw, ms) };
+        self.client.handle.wait(None, bounds)?;
+        Ok(Bounds {
+            log: raw.start..raw.end,
+            period: raw.period_start..raw.period_end,
+            may_lack_records: raw.may_lack_records,
+            meets_untimed: unsafe { sys::thole_reader_meets_untimed(self.raw) },
+        })
+    }
+
+    /// The next record without a copy, or `None` at the end of the range. After `timeout` it fails
+    /// with [`would_block`](crate::Error::would_block).
+    pub fn lend(&mut self, timeout: Option<Duration>) -> Result<Option<Record<&[u8]>>> {
+        self.take_record(timeout, true)
+    }
+
+    /// Like [`lend`](Self::lend), for an event loop: it only looks at what polls have received.
+    pub fn try_lend(&mut self) -> Result<Option<Record<&[u8]>>> {
+        self.take_record(None, false)
+    }
+
+    fn take_record<'a, Data: From<&'a [u8]>>(
+        &'a mut self,
+        timeout: Option<Duration>,
+        polls: bool,
+    ) -> Result<Option<Record<Data>>> {
+        let mut item = ptr::null();
+        let count = self.client.handle.wait(timeout, |ms| {
+            let ms = if polls { ms } else { sys::THOLE_NO_POLL };
+            // SAFETY: the reader is open.
+            unsafe { sys::thole_reader_next(self.raw, &mut item, ms) }
+        })?;
+        if count == 0 {
+            return Ok(None);
+        }
+        // SAFETY: both lie in the reader's memory, where only its next call changes them.
+        let (item, data) = unsafe {
+            (
+                *item,
+                slice::from_raw_parts((*item).data, (*item).bytes as usize),
+            )
+        };
+        Ok(Some(Record {
+            offset: item.offset,
+            term: item.term,
+            session: item.session,
+            sequence: item.sequence,
+            time: (item.time_ns != sys::THOLE_NO_TIME)
+                .then(|| UNIX_EPOCH + Duration::from_nanos(item.time_ns)),
+            continues: item.continues,
+            data: data.into(),
+        }))
+    }
+}
+
+impl Iterator for Reader<'_> {
+    type Item = Result<Record>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.take_record(None, true).transpose()
+    }
+}
+
+impl Drop for Reader<'_> {
+    fn drop(&mut self) {
+        // SAFETY: the client is still open.
+        unsafe { sys::thole_reader_close(self.raw) }
+    }
+}

@@ -1,0 +1,247 @@
+//! Both kinds of client with a real node.
+
+mod node;
+
+use node::Node;
+use std::alloc::{GlobalAlloc, Layout, System};
+use std::cell::Cell;
+use std::future::Future;
+use std::sync::Arc;
+use std::task::{Context, Wake};
+use std::time::Duration;
+use std::{io, pin::Pin, thread};
+use thole::{Client, Range, Reason, Settings};
+
+thread_local!(static ALLOCATIONS: Cell<u32> = Cell::new(0));
+
+struct Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;
+
+unsafe impl GlobalAlloc for Counting {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        ALLOCATIONS.with(|count| count.set(count.get() + 1));
+        System.alloc(layout)
+    }
+
+    unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
+        System.dealloc(memory, layout)
+    }
+}
+
+#[test]
+fn batches_conditions_ranges_and_positions_work() -> thole::Result<()> {
+    let node = Node::running();
+    let client = node.client();
+    assert_eq!(client.append(b"")?, 0);
+    assert_eq!(client.append_batch(&[b"debit", b"credit"], Some(1))?, 1);
+    let error = client.append_at(b"late", 1).unwrap_err();
+    assert_eq!(
+        (error.reason(), error.detail(), error.is_unknown()),
+        (Some(Reason::Condition), 3, false)
+    );
+    assert_eq!(node.records(), [&b""[..], b"debit", b"credit"]);
+
+    let mut tail = client.read(Range::last(2).follow().linearizable())?;
+    assert_eq!(tail.bounds()?.log, 0..3);
+    let first = tail.next().unwrap()?;
+    assert!(first.continues && !tail.try_lend()?.unwrap().continues);
+    assert!(tail.lend(Some(Duration::ZERO)).unwrap_err().would_block());
+    assert_eq!(client.append(b"new")?, tail.next().unwrap()?.offset);
+    assert_eq!(
+        client
+            .read(Range::all().since(first.time.unwrap()))?
+            .bounds()?
+            .period
+            .end,
+        4
+    );
+
+    assert_eq!(client.position("audit")?, None);
+    assert_eq!(client.set_position("audit", 2)?, 2);
+    assert_eq!(client.rewind_position("audit", 1)?, 1);
+    assert_eq!(client.position("audit")?, Some(1));
+    assert!(client.forget_position("audit")?);
+    assert_eq!(client.group_count()?, 1);
+    Ok(())
+}
+
+#[test]
+fn appends_and_lent_records_allocate_nothing() -> thole::Result<()> {
+    let node = Node::running();
+    let client = node.client();
+    let before = ALLOCATIONS.with(Cell::get);
+    client.append(b"first")?;
+    while client.submit(b"more", 0).is_ok() {}
+    client.flush()?;
+    assert_eq!(
+        client.outcomes().filter(|done| done.offset.is_ok()).count(),
+        8192
+    );
+    assert_eq!(client.read(0)?.lend(None)?.unwrap().data, b"first");
+    assert_eq!(ALLOCATIONS.with(Cell::get), before);
+    Ok(())
+}
+
+#[test]
+fn an_append_keeps_the_outcomes_of_submitted_records() -> thole::Result<()> {
+    let node = Node::running();
+    let client = Client::open(node.settings().records_max(2))?;
+    client.submit_batch(&[b"a", b"b"], None, 7)?;
+    assert_eq!(client.append(b"c")?, 2);
+    client.submit(b"d", 8)?;
+    assert_eq!(client.append(b"e")?, 4);
+    assert!(client.poll(None)?);
+    let outcomes: Vec<_> = client
+        .outcomes()
+        .map(|done| (done.tag, done.offset.unwrap()))
+        .collect();
+    assert_eq!(outcomes, [(7, 0), (7, 1), (8, 3)]);
+    Ok(())
+}
+
+#[test]
+fn a_named_session_repeats_a_record_and_fences_its_predecessor() -> thole::Result<()> {
+    let node = Node::running();
+    let open = || Client::open(node.settings().session("orders"));
+    let (first, second) = (open()?.share(), open()?);
+    first.append(b"once").wait()?;
+    second.set_first(1)?;
+    assert_eq!(second.append(b"once")?, 0);
+    assert_eq!(
+        first.append(b"never").wait().unwrap_err().reason(),
+        Some(Reason::Fenced)
+    );
+    let before = first.append(b"never");
+    first.reopen()?;
+    let after = first.append_batch(&[b"a", b"b"], None);
+    first.reopen()?;
+    assert_eq!(first.append_at(b"c", 3).wait()?, 3);
+    assert_eq!(before.wait().unwrap_err().reason(), Some(Reason::Fenced));
+    assert_eq!(after.wait()?, 1);
+    assert_eq!(open()?.connect()?.epoch, 4);
+    Ok(())
+}
+
+#[test]
+fn wrong_arguments_are_errors() {
+    let node = Node::new();
+    let error = Client::open(Settings::file("missing.ini")).unwrap_err();
+    assert!(error.to_string().contains("missing.ini"));
+    assert!(Client::open(node.settings().session("a\0b")).is_err());
+    assert!(node.client().read(u64::MAX).is_err());
+    let log = node.client().share();
+    for append in [log.append_batch(&[], None), log.append(&vec![0; 40 << 20])] {
+        let error = append.wait().unwrap_err();
+        assert!(!error.would_block() && !error.is_unknown());
+    }
+}
+
+#[test]
+fn a_timeout_names_the_address_and_ends_no_read() {
+    let mut node = Node::new();
+    let client = node.hasty_client();
+    assert!(client
+        .append(b"lost")
+        .unwrap_err()
+        .to_string()
+        .contains(&node.address));
+    let mut reader = client.read(Range::all().follow()).unwrap();
+    let error = io::Error::from(reader.next().unwrap().unwrap_err());
+    assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    node.start();
+    node.client().append(b"found").unwrap();
+    assert_eq!(
+        reader.take(100).find_map(Result::ok).unwrap().data,
+        b"found"
+    );
+    assert_eq!(
+        node.client()
+            .read(9)
+            .unwrap()
+            .take(3)
+            .filter(Result::is_err)
+            .count(),
+        3
+    );
+}
+
+#[test]
+fn a_frozen_node_stops_the_shared_session() {
+    let node = Node::running();
+    let log = node.hasty_client().share();
+    while log.append(b"first").wait().is_err() {
+        log.reopen().unwrap();
+    }
+    node.signal("STOP");
+    let error = (0..).find_map(|_| log.append(b"next").wait().err());
+    assert_eq!(error.unwrap().reason(), Some(Reason::TimedOut));
+    assert!(!log.append(b"stopped").wait().unwrap_err().is_unknown());
+}
+
+#[test]
+fn a_full_queue_refuses_and_a_drop_waits_for_the_rest() {
+    let mut node = Node::new();
+    let log = node.client().share();
+    let appends: Vec<_> = (0..150_000u32)
+        .map(|number| log.append(&number.to_le_bytes()))
+        .collect();
+    node.start();
+    drop(log);
+    let (records, mut committed) = (node.records(), 0);
+    for (number, append) in (0u32..).zip(appends) {
+        match append.wait() {
+            Ok(offset) => {
+                assert_eq!(offset as usize, committed);
+                assert_eq!(records[committed], number.to_le_bytes());
+                committed += 1;
+            }
+            Err(error) => assert!(error.would_block() && number > 100_000),
+        }
+    }
+    assert!(committed == records.len() && committed < 150_000);
+}
+
+#[test]
+fn threads_get_the_offsets_of_their_own_records() {
+    let node = Node::running();
+    let log = node.client().share();
+    let spawn = |thread| {
+        let log = log.clone();
+        thread::spawn(move || {
+            Vec::from_iter((0..50).map(|i| (log.append(&[thread, i]).wait(), [thread, i])))
+        })
+    };
+    let threads = Vec::from_iter((0..16).map(spawn));
+    let outcomes = Vec::from_iter(
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap()),
+    );
+    let records = node.records();
+    assert_eq!(records.len(), 16 * 50);
+    for (offset, data) in outcomes {
+        assert_eq!(records[offset.unwrap() as usize], data);
+    }
+}
+
+#[test]
+fn a_waker_that_panics_leaves_no_append_waiting() {
+    struct Faulty;
+    impl Wake for Faulty {
+        fn wake(self: Arc<Self>) {
+            panic!("a fault of the executor");
+        }
+    }
+    let mut node = Node::new();
+    let log = node.client().share();
+    let (mut first, second) = (log.append(b"first"), log.append(b"second"));
+    let waker = Arc::new(Faulty).into();
+    assert!(Pin::new(&mut first)
+        .poll(&mut Context::from_waker(&waker))
+        .is_pending());
+    node.start();
+    assert!(second.wait().unwrap_err().is_unknown());
+    assert!(log.append(b"third").wait().is_err() && log.reopen().is_err());
+}

@@ -1,0 +1,87 @@
+//! A node in memory for one test. The variable THOLE names the program.
+
+use std::process::{self, Child, Command, Stdio};
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::{env, fs, path::PathBuf, time::Duration};
+use thole::{Client, Settings};
+
+pub struct Node {
+    pub address: String,
+    config: PathBuf,
+    process: Option<Child>,
+}
+
+impl Node {
+    /// It has a loopback address of its own, and does not run yet.
+    pub fn new() -> Self {
+        static COUNT: AtomicU8 = AtomicU8::new(2);
+        let [low, high, ..] = process::id().to_le_bytes();
+        let host = format!("127.{high}.{low}.{}", COUNT.fetch_add(1, Ordering::Relaxed));
+        let address = format!("{host}:7001");
+        let config = env::temp_dir().join(format!("thole-{host}.ini"));
+        let storage = "[storage]\ndurability = memory\nsize = 128MiB\nsegment = 1MiB\n";
+        let node = format!("[node 1]\naddress = {address}\ndata = unused\n");
+        fs::write(&config, format!("[cluster]\nid = 1\n{node}{storage}")).unwrap();
+        Self {
+            address,
+            config,
+            process: None,
+        }
+    }
+
+    pub fn running() -> Self {
+        let mut node = Self::new();
+        node.start();
+        node
+    }
+
+    pub fn start(&mut self) {
+        let process = Command::new("setpriv")
+            .args(["--pdeathsig", "KILL", &env::var("THOLE").expect("THOLE")])
+            .args(["start", "--node", "1", "--idle", "block", "-c"])
+            .arg(&self.config)
+            .stderr(Stdio::null())
+            .spawn();
+        self.process = Some(process.unwrap());
+        self.client().connect().unwrap();
+    }
+
+    pub fn signal(&self, name: &str) {
+        let id = self.process.as_ref().unwrap().id().to_string();
+        assert!(Command::new("kill")
+            .args(["-s", name, &id])
+            .status()
+            .unwrap()
+            .success());
+    }
+
+    pub fn settings(&self) -> Settings {
+        Settings::file(&self.config).timeout(Duration::from_secs(120))
+    }
+
+    pub fn client(&self) -> Client {
+        Client::open(self.settings()).unwrap()
+    }
+
+    /// A client that may also time out at a running node, if the machine is busy.
+    pub fn hasty_client(&self) -> Client {
+        Client::open(self.settings().timeout(Duration::from_secs(1))).unwrap()
+    }
+
+    pub fn records(&self) -> Vec<Vec<u8>> {
+        self.client()
+            .read(0)
+            .unwrap()
+            .map(|record| record.unwrap().data)
+            .collect()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if let Some(process) = &mut self.process {
+            let _ = process.kill().and_then(|()| process.wait());
+        }
+        let _ = fs::remove_file(&self.config);
+    }
+}

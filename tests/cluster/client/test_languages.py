@@ -1,0 +1,115 @@
+"""The Rust crate, and the examples that share a client among threads in C++, Go and Java."""
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import harness
+from harness import keys
+from harness.cluster import HASTY
+from harness.library import CLIENT, thole
+
+ENGINE = Path(harness.REPOSITORY, "engine")
+THREADS, COUNT = 16, 100
+THROWS = """
+#include <memory>
+#include <thole.h>
+int main() try {
+    thole_settings settings{sizeof settings, "cluster.ini"};
+    settings.timeout_ns = 1;
+    settings.on_completion = [](void *, const thole_completion *) { throw 1; };
+    std::shared_ptr<thole> log(thole_client_open(&settings, nullptr), thole_close);
+    thole_append(log.get(), "", 0, 0);
+    thole_flush(log.get());
+} catch (int) {}
+"""
+
+
+class Language(keys.Case):
+    def setUp(self):
+        """As with an installed library, and with Debian's compilers."""
+        folder = os.path.dirname(os.environ["THOLE_LIBRARY"])
+        Path(self.path("libthole.pc")).write_text(
+            f"libdir={folder}\nName: libthole\nDescription: built\nVersion: {thole.version()}\n"
+            f"Libs: '-L{folder}' -lthole\nCflags: '-I{CLIENT}'\n")
+        self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "LD_LIBRARY_PATH": folder,
+                    "PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
+                    "THOLE_LIBRARY": "", "TMPDIR": self.folder, "GOCACHE": self.path("cache"),
+                    "CARGO_HOME": self.path("cargo"), "CARGO_TARGET_DIR": self.path("target")}
+
+    def shell(self, command, code=0, cwd="."):
+        done = subprocess.run(["sh", "-c", command], cwd=self.path(cwd), env=self.env, text=True,
+                              capture_output=True)
+        self.assert_exit(done, code)
+        return done
+
+
+@harness.part("ci")
+class Rust(Language):
+    def test_the_tests_of_the_crate_pass(self):
+        self.assertIn(f'version = "{thole.version()}"', (ENGINE / "rust/Cargo.toml").read_text())
+        self.shell("cargo test --frozen", cwd=ENGINE / "rust")
+
+    def test_the_manuals_program_builds_from_a_path_and_from_a_git_url(self):
+        shutil.copy(self.healthy(count=1)[0].path, self.folder)
+        shutil.copytree(ENGINE, self.path("source/engine"), symlinks=True,
+                        ignore=shutil.ignore_patterns("target"))
+        self.shell("git init && git add . && git -c user.name=a -c user.email=a@b commit -m test",
+                   cwd="source")
+        page = Path(harness.REPOSITORY, "docs/coding/rust.md").read_text()
+        os.mkdir(self.path("src"))
+        Path(self.path("src/main.rs")).write_text(re.search("(?s)```rust\n(.*?)```", page)[1])
+        for offset, source in [(0, 'path = "source/engine/rust"'),
+                               (2, f'git = "{Path(self.path("source")).as_uri()}"')]:
+            Path(self.path("Cargo.toml")).write_text(
+                '[package]\nname = "user"\nversion = "0.1.0"\nedition = "2021"\n'
+                f"[dependencies]\nthole = {{ {source} }}\n")
+            self.assertIn(f"{offset} paid\n", self.shell("cargo run").stdout)
+
+
+class Examples(Language):
+    def check(self, name, lint, **more):
+        """Build and run an example as its first comment says, while the leader dies."""
+        text = Path(shutil.copy(ENGINE / "examples" / name, self.folder)).read_text()
+        build, command = re.findall(r"(?m)^//(?:\t| {5})(.*?)(?: CONFIG .*)?$", text)
+        self.shell(f"{build} {lint}")
+        self.shell(f"{command} cluster.ini many 1", 2)
+        self.assertIn("missing.ini", self.shell(f"{command} missing.ini 1 1", 1).stderr)
+        made = self.keyed(raft=HASTY, size="32MiB", **more)
+        self.assertIn("key", self.shell(f"{command} '{made.plain_path}' 2 2", 1).stderr)
+        leader = made.wait(lambda: made.group(0).status()["leader"], "a node leads")
+        process = self.background("-c", f"exec {command} '{made.path}' {THREADS} {COUNT}",
+                                  program="sh", env=self.env)
+        printed = [process.stdout.readline()]
+        made[leader].kill()
+        printed += process.stdout
+        self.assert_exit(self.finished(process), 0)
+        with thole.Client(made.path) as log:
+            stored = [f"{one.offset} {one.data.decode()}\n" for one in log.read(linearizable=True)]
+        self.assertEqual(len(stored), THREADS * COUNT)
+        self.assertCountEqual(printed, stored)
+
+    def test_cpp_with_keys_groups_an_age_and_seven_nodes(self):
+        self.check("threads.cpp", "-Wall -Wextra -Werror", count=7, groups=2,
+                   storage="retention_age = 1h\n")
+
+    def test_go(self):
+        self.check("threads.go", "&& go vet threads.go")
+
+    def test_java(self):
+        version = re.search(r"javac (\d+)", subprocess.getoutput("javac -version"))
+        if not version or int(version[1]) < 22:
+            self.skipTest("needs JDK 22 or later in PATH")
+        self.env["PATH"] = os.environ["PATH"]
+        self.check("Threads.java", "--release 22 -Xlint:all -Werror")
+
+    def test_the_abort_after_an_exception_names_the_mistake(self):
+        shutil.copy(self.cluster(1).path, self.folder)
+        Path(self.path("throws.cpp")).write_text(THROWS)
+        self.shell("c++ throws.cpp $(pkg-config --cflags --libs libthole)")
+        self.assertRegex(self.shell("ulimit -c 0; exec ./a.out", -6).stderr, "callback.*exception")
+
+
+if __name__ == "__main__":
+    harness.main()
