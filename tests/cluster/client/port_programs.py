@@ -12,6 +12,7 @@ import pathlib
 import re
 import resource
 import select
+import selectors
 import signal
 import sys
 import threading
@@ -161,6 +162,23 @@ def lines():
     with client() as log:
         for line in sys.stdin:
             print(log.append(line.encode()), flush=True)
+
+
+def tails():
+    """A thousand tails in an edge-triggered loop get a record, after they were idle."""
+    class Edges(selectors.EpollSelector):
+        _EVENT_READ = select.EPOLLIN | select.EPOLLET
+
+    async def follow():
+        async with thole.AsyncClient(CONFIG, net=NET, timeout=120) as log:
+            first = await log.append(b"first")
+            readers = [log.read(first, follow=True) for _ in range(1000)]
+            await asyncio.gather(*map(anext, readers))
+            news = asyncio.gather(*map(anext, readers))
+            await asyncio.sleep(0.5)
+            await log.append(b"news")
+            assert {record.data for record in await news} == {b"news"}
+    asyncio.SelectorEventLoop(Edges()).run_until_complete(follow())
 
 
 def reopen():

@@ -76,6 +76,12 @@ class Settings(Case):
 
 
 @harness.part("network")
+class Socket(Case):
+    def test_a_thousand_tails_get_a_record(self):
+        self.assert_exit(self.program(self.healthy(count=1)[0], "tails", "udp"), 0)
+
+
+@harness.part("network")
 class Memif(Case):
     KIND, OTHER_KIND, SOCKET_TYPE = "memif", "vhost", socket.SOCK_SEQPACKET
 
@@ -97,6 +103,9 @@ class Memif(Case):
 
     def test_an_event_loop_wakes_on_the_port_of_the_variable(self):
         self.assert_exit(self.program(self.linked(), "event_loop", "", THOLE_NET=self.net), 0)
+
+    def test_a_thousand_tails_get_a_record(self):
+        self.assert_exit(self.program(self.linked(), "tails", self.net), 0)
 
     def test_the_application_keeps_its_cpus_signals_output_and_exit_code(self):
         done = self.program(self.linked(), "undisturbed", self.net)
@@ -258,6 +267,11 @@ class AfPacket(Case):
         made = self.on_segment("udp")
         made.place = self.app
         self.assert_exit(self.program(made, "own_eal", self.net), 0)
+
+    def test_a_thousand_tails_get_a_record(self):
+        made = self.on_segment("udp")
+        made.place = self.app
+        self.assert_exit(self.program(made, "tails", self.net), 0)
 
     def test_the_benchmark_needs_no_address_of_the_kernel(self):
         made = self.on_segment(self.KIND)
