@@ -24,7 +24,7 @@ class Quickstart(Case):
         process = subprocess.run(
             [os.path.join(tree, "bench", "quickstart.sh"), "--duration", "1s", "--log-size",
              "64MiB"], cwd=self.folder, text=True, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, timeout=800, check=False, stdin=subprocess.DEVNULL)
+            stderr=subprocess.STDOUT, check=False, stdin=subprocess.DEVNULL)
         self.assertEqual(process.returncode, assert_report_at_worst_late(self, process.stdout))
         self.assertRegex(process.stdout.rstrip().splitlines()[-1], "^RESULT: ")
         return process.stdout

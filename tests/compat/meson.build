@@ -5,7 +5,7 @@ python_tests += {
   'compat_frames': {'file': files('test_frames.py'), 'suite': ['default'], 'depends': compat_frames},
   'compat_programs': {'file': files('test_programs.py'), 'suite': ['default']},
   'compat_stored': {'file': files('test_stored.py'), 'suite': ['default']},
-  'compat_upgrade': {'file': files('test_upgrade.py'), 'suite': ['compat'], 'timeout': 1200},
+  'compat_upgrade': {'file': files('test_upgrade.py'), 'suite': ['compat', 'heavy'], 'timeout': 1200},
   'compat_batches': {'file': files('test_batches.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_groups': {'file': files('test_groups.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_keys': {'file': files('test_keys.py'), 'suite': ['compat'], 'timeout': 1200},

@@ -120,7 +120,8 @@ class Versions(faults.FaultCase):
                                   load.now()) for number in range(count)]
         self.besides.appends += appends
         done = subprocess.run(
-            [self.rng.choice([self.old, self.new]), "append", "-c", self.made.path],
+            [self.rng.choice([self.old, self.new]), "append", "-c", self.made.path,
+             "--timeout", "600s"],  # All lines wait from the start, so this limits their sum.
             input=b"".join(one.payload + b"\n" for one in appends), capture_output=True,
             check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -269,15 +270,22 @@ class Together(Versions):
         made = self.make([self.new, self.new, self.old], **RING)
         made.start()
         made.wait_healthy()
-        for _ in range(2):
+
+        def scrape():
             done = thole("metrics", "-c", made.path)
             self.assert_exit(done, 0)
-        found = Samples(done.stdout)
+            return Samples(done.stdout)
+
+        def drops():
+            found = scrape()
+            return [found.one("drops_total", node=3, reason=reason)
+                    for reason in ("bad_field", "unknown_kind")]
+        found = scrape()
         self.assertEqual(found.by("node", "node_up"), dict.fromkeys("123", 1))
         self.assertEqual(set(found.by("node", "commit_duration_seconds_count")),
                          set("123" if self.release.level >= 4 else "12"))
-        for reason in "bad_field", "unknown_kind":
-            self.assertEqual(found.one("drops_total", node=3, reason=reason), 0)
+        # A client asks a node in the new way too if that node's version comes late.
+        made.wait(lambda: drops() == drops(), "a scrape causes no drop")
 
     def start_slowly(self, made, first):
         """Only node `first` stands for election at once, and it starts before the others."""

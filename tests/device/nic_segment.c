@@ -114,13 +114,17 @@ void segment_case_silent_neighbour_is_requested_again_and_expires(void **state)
     rig_open(&cases, &config);
     uint8_t byte = 1;
     struct nic_send send = {.to = rig_address(1), .head = &byte, .head_bytes = 1};
-    nic_case_connect(&cases);
     struct timespec time = {.tv_nsec = FRESH_NS + FRESH_NS / 4};
-    (void)nanosleep(&time, NULL);
-    nic_case_drain(&cases);
-    uint64_t requests = cases.nics[0]->counters.tx_arp;
-    (void)nic_tx_burst(cases.nics[0], &send, 1);
-    assert_in_range(cases.nics[0]->counters.tx_arp, requests + 1, requests + 1);
+    uint64_t requests = 0;
+    for (uint32_t i = 0; i < 5 && requests == 0; i++) { /* A late packet renews the neighbour. */
+        nic_case_connect(&cases);
+        (void)nanosleep(&time, NULL);
+        nic_case_drain(&cases);
+        uint64_t before = cases.nics[0]->counters.tx_arp;
+        (void)nic_tx_burst(cases.nics[0], &send, 1);
+        requests = cases.nics[0]->counters.tx_arp - before;
+    }
+    assert_int_equal(requests, 1);
     rig_poll(&cases, 5); /* Receive the ARP reply. */
     time.tv_nsec = 3 * FRESH_NS;
     (void)nanosleep(&time, NULL);

@@ -93,6 +93,7 @@ PARTS = {
 # Suites that say how a test runs, and not in which part.
 COMPUTES = "computes"  # It needs only CPU time, and never waits.
 EVERY_CPU = "every_cpu"  # It computes on all CPUs at once.
+HEAVY = "heavy"  # It may wait for a build, and then runs many busy processes.
 AGAINST_GCC = "against_gcc"  # It also gets its last argument as the gcc build has it.
 VARIANT = "variant"  # It repeats a program with other arguments, so marks do not move its cases.
 

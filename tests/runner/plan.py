@@ -7,7 +7,8 @@ import re
 from . import builds
 from .catalog import Case, Test
 from .job import Job
-from .parts import AGAINST_GCC, BUILDS, COMPUTES, EVERY_CPU, GCC, Build, runs_of, with_included
+from .parts import (AGAINST_GCC, BUILDS, COMPUTES, EVERY_CPU, GCC, HEAVY, Build, runs_of,
+                    with_included)
 
 # A time limit only ends a test that hangs, so it leaves room for a slow and busy host.
 TIMEOUT_FACTOR = 5
@@ -78,7 +79,8 @@ def job_of(choice):
         is_python=test.is_unittest, timeout_s=test.timeout_s * TIMEOUT_FACTOR,
         priority=test.priority, alone=case.alone,
         computes=bool(test.suites & {COMPUTES, EVERY_CPU}), every_cpu=EVERY_CPU in test.suites,
-        sanitized=bool(build.sanitizer), is_heavy=build.sanitizer == "thread")
+        sanitized=bool(build.sanitizer),
+        is_heavy=build.sanitizer == "thread" or HEAVY in test.suites)
 
 
 def builds_of(choice):

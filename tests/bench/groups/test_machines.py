@@ -110,6 +110,7 @@ class Machines(harness.Case):
         self.assertEqual((run["config"]["generators"], run["config"]["groups"]), (2, 2))
         self.assertEqual(run["config"]["client"], "own process, af_xdp")
         self.assertEqual((run["offered_per_s"], run["counts"]["acked"]), (32, 128))
+        self.assertIsNotNone(run["verify"], run["invalid_reasons"])
         self.assertEqual((run["verify"]["lost"], run["verify"]["unread"]), (0, 0))
         self.assertIsNone(run["floors_why"])
         for p50_ns in run["latency_ns"]["response"]["p50"], run["floors_ns"]["commit_p50"]:

@@ -76,10 +76,12 @@ class Lag(changing.Case):
     def test_a_learner_with_a_slow_disk_is_a_warning(self) -> None:
         self.begin()
         node = self.made.prepare(self.made.create(4))
-        node.start("--slow-disk", "200ms")
+        disk = SlowDisk(node)
+        node.start(*disk.flag)
         self.assert_exit(self.made.member("add", node.argument), 0)
         self.made.enlist(node)
         self.load()
+        disk.set(max(0.2, self.seconds_for_commits(100)))
         self.wait_warning(4, code=0)
 
     def test_followers_that_keep_up_are_no_warning(self) -> None:
