@@ -56,7 +56,8 @@ static void a_lost_hello_is_repeated_at_the_deadline_and_given_up_at_last(void *
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
 }
 
-/* The node's queue delays the HELLO by 8 s, and the client sends ten frames a second. */
+/* The node's queue delays the HELLO by 8 s. The client sends ten frames a second, and later one in
+ * 2 s, so that the timer of its handshake expires in between. */
 static void a_client_spares_a_restarted_node_and_awaits_its_late_welcome(void **state)
 {
     (void)state;
@@ -67,7 +68,9 @@ static void a_client_spares_a_restarted_node_and_awaits_its_late_welcome(void **
     for (uint32_t i = 0; i < 80; i++) {
         world.now_ns += 100000000;
         (void)seal_host_receive(client, NULL);
-        send_frame(client, node, WIRE_STATUS);
+        if (i < 40 || i % 20 == 0) {
+            send_frame(client, node, WIRE_STATUS);
+        }
         while (under_way() > 0) {
             struct datagram datagram = *seal_world_take(&world);
             uint8_t kind = datagram.data[offsetof(struct prefix_layout, kind)];
