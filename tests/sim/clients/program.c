@@ -213,7 +213,8 @@ bool program_is_stranded(const struct sim *sim, const struct sim_program *progra
     bool any_runs = false;
     for (uint32_t i = 0; moves && i < sim->swarm.node_count; i++) {
         uint8_t id = (uint8_t)(i + 1);
-        bool runs = sim->nodes[i].state == SIM_UP && members_include(sim, i);
+        bool is_cut_off = (sim->cut_off >> i & 1) != 0; /* It may never learn of a move. */
+        bool runs = sim->nodes[i].state == SIM_UP && members_include(sim, i) && !is_cut_off;
         any_runs = any_runs || runs;
         if (runs && client_has_node(program->client, id) &&
             nic_address_equal(client_address(program->client, id), node_address(sim, i))) {
