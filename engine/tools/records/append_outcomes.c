@@ -148,6 +148,7 @@ int append_search(struct append *append, struct fault *fault)
     if (!append->needs_search) {
         return 0;
     }
+    uint64_t sequence = append->first + append->settled;
     uint64_t line = append_line_of(append, append->settled + 1);
     if (result != 0) {
         const struct fault *why = thole_fault(append->client);
@@ -164,5 +165,5 @@ int append_search(struct append *append, struct fault *fault)
         "line %" PRIu64 " cannot be appended: its number %" PRIu64
         " was used before, and that record was trimmed or refused by --expect. Continue "
         "with a later --first; the numbers of lines up to %" PRIu64 " are used",
-        line, append->first + append->settled, line - 1);
+        line, sequence, append_line_of(append, append->settled));
 }
