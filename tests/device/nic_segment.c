@@ -116,8 +116,9 @@ void segment_case_silent_neighbour_is_requested_again_and_expires(void **state)
     struct nic_send send = {.to = rig_address(1), .head = &byte, .head_bytes = 1};
     struct timespec time = {.tv_nsec = FRESH_NS + FRESH_NS / 4};
     uint64_t requests = 0;
-    for (uint32_t i = 0; i < 5 && requests == 0; i++) { /* A late packet renews the neighbour. */
-        nic_case_connect(&cases);
+    nic_case_connect(&cases);
+    /* AF_XDP reads copies of ARP packets after a check of its watch. They renew the neighbour. */
+    for (uint32_t i = 0; i < 5 && requests == 0; i++) {
         (void)nanosleep(&time, NULL);
         nic_case_drain(&cases);
         uint64_t before = cases.nics[0]->counters.tx_arp;
