@@ -175,6 +175,15 @@ static void run_round(struct rig *rig, uint64_t outstanding_max)
     }
 }
 
+/* Records in flight at either end of the count would shift it by a few percent. */
+static void drain(struct rig *rig)
+{
+    for (uint32_t round = 0; rig->committed_count < rig->appended_count; round++) {
+        require(round < ROUNDS_MAX, "the cluster has stopped committing");
+        run_round(rig, 0);
+    }
+}
+
 /* Returns the number of records or of empty polls, which is at least `wanted`. */
 static uint64_t run_load(struct rig *rig, uint64_t wanted)
 {
@@ -182,6 +191,7 @@ static uint64_t run_load(struct rig *rig, uint64_t wanted)
         run_round(rig, rig->outstanding_max == 0 ? 1 : rig->outstanding_max);
     }
     require(rig->committed_count > 0, "the cluster commits nothing");
+    drain(rig);
     const uint64_t before = rig->committed_count;
     uint64_t count = 0;
     begin_counting();
@@ -190,7 +200,8 @@ static uint64_t run_load(struct rig *rig, uint64_t wanted)
         run_round(rig, rig->outstanding_max);
         count = rig->outstanding_max == 0 ? round : rig->committed_count - before;
     }
-    return count;
+    drain(rig);
+    return rig->outstanding_max == 0 ? count : rig->committed_count - before;
 }
 
 /* ---- Time. ---- */
