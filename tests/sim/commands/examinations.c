@@ -112,6 +112,8 @@ static struct lasting_faults find_faults(const struct sim *sim)
             node->state == SIM_UP && raft_vote_threshold(replica_raft(node->replica)).index != 0;
         faults.shortened |= has_threshold ? member : 0;
         faults.behind |= node->state == SIM_UP && !sim_node_keeps_up(sim, i) ? member : 0;
+        /* The others have trimmed the entries that would repair it. */
+        faults.damaged |= node->rotted ? faults.behind & member : 0;
     }
     return faults;
 }
