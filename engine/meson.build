@@ -10,6 +10,7 @@ engine_sources = files(
   'requests/batcher.c', 'requests/batcher_frames.c', 'requests/batcher_session.c', 'requests/offset_search.c',
   'requests/pending_reads.c', 'requests/read_cache.c', 'requests/read_cursor.c', 'requests/read_table.c',
   'requests/reader.c', 'requests/reader_serve.c', 'requests/staging.c', 'requests/staging_fragments.c', 'requests/gate.c',
+  'requests/batcher_large.c', 'requests/staging_uploads.c',
   'repair/comparison.c',
   'repair/entry_requester.c', 'repair/repair.c', 'repair/scrub.c', 'repair/scrub_repair.c',
   'replica/shared/shared.c',

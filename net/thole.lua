@@ -52,7 +52,7 @@ local POSITION_OUTCOMES = {
     [0] = "done", "under way", "not leader", "beyond end", "too many", "full", "old level",
 }
 local ENTRY_KINDS = {"no-op", "client records", "configuration", "trim", "positions"}
-local RECORD_KINDS = {[0] = "append", "registration", "refusal"}
+local RECORD_KINDS = {[0] = "append", "registration", "refusal", "restated", "ended", "piece"}
 local ITEM_KINDS = {[0] = "fact", "counter", "drop"}
 
 -- A struct is a list of its members in order, each {name, bytes, options}. The options are: hex,
@@ -67,8 +67,8 @@ local ENTRY_HEADER = {
     {"magic", 4, {hex = true}}, {"version", 2}, {"kind", 1, {names = ENTRY_KINDS}}, {"pages", 1},
     {"cluster", 8, {hex = true}}, {"term", 8}, {"index", 8}, {"previous_term", 8},
     {"position", 8}, {"first_offset", 8}, {"leader_time_ns", 8}, {"body_bytes", 4},
-    {"record_count", 4}, {"commit_index", 8}, {"session_record_count", 4}, {"time_ns", 8},
-    {"crc", 4, {hex = true}},
+    {"record_count", 4}, {"commit_index", 8}, {"session_record_count", 2}, {"is_joined", 2},
+    {"time_ns", 8}, {"crc", 4, {hex = true}},
 }
 local RECORD = {
     {"bytes", 4}, {"kind", 1, {names = RECORD_KINDS}}, zero(2), {"continues", 1},
@@ -76,6 +76,11 @@ local RECORD = {
 }
 local TIMED_RECORD = {
     RECORD[1], RECORD[2], {"has_time", 1}, zero(1), RECORD[4], RECORD[5], RECORD[6], {"time_ns", 8},
+}
+local PIECE_KIND, PIECE_HEAD_BYTES = 5, 40
+local PIECE = {
+    {"first_position", 8}, {"first_offset", 8}, {"number", 4}, {"skip", 4}, {"end_number", 4},
+    {"end_skip", 4}, {"count", 4}, zero(4),
 }
 local ITEM = {
     {"value", 8}, {"kind", 1, {names = ITEM_KINDS}}, {"name_bytes", 1}, {"text_bytes", 1}, zero(5),
@@ -173,7 +178,8 @@ local KINDS = {
     [32] = {"REQUEST", "request", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"expected_offset", 8, {any = true}},
         {"epoch", 4}, {"record_count", 4}, {"request_bytes", 4}, {"offset", 2},
-        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}, {"wants_next", 4}}}}, zero(1),
+        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}, {"wants_next", 4}, {"large", 8}}}},
+        {"offset_high", 1},
     }, payload = "records", summary = {"first_sequence", "record_count"}},
     [33] = {"REPLY", "reply", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"first_offset", 8}, {"detail", 8},
@@ -257,12 +263,12 @@ local KINDS = {
     [57] = {"LEAVE", "end", END, summary = {"session"}},
     [58] = {"RECEIPT", "receipt", {
         {"session", 8, {hex = true}}, {"received_sequence", 8}, {"arrived", 8, {hex = true}},
-        {"has_last", 1}, zero(7),
+        {"has_last", 1}, {"is_in_line", 1}, {"first_missing", 2}, {"asked_end", 4},
     }, summary = {"received_sequence"}},
     [59] = {"READ_RANGE", "read_range", {
         {"offset", 8}, {"end", 8}, {"proof", 8, {hex = true}}, {"skip", 4}, {"received", 4},
         {"window", 2}, {"frame_bytes", 2},
-        {"flags", 1, {flags = {{"once", 1}, {"asks", 2}, {"batches", 4}}}},
+        {"flags", 1, {flags = {{"once", 1}, {"asks", 2}, {"batches", 4}, {"large", 8}}}},
         zero(3),
     }, summary = {"offset", "received", "window"}},
     [60] = {"READ_PROOF", "read_proof", {{"proof", 8, {hex = true}}}, summary = {}},
@@ -358,6 +364,7 @@ for _, kind in pairs(HANDSHAKE_KINDS) do
 end
 declare_struct("thole.entry_header", ENTRY_HEADER)
 declare_struct("thole.mark", MARK)
+declare_struct("thole.piece", PIECE)
 declare_struct("thole.record", TIMED_RECORD)
 declare_struct("thole.ack", {ACK_CLOCK})
 declare_struct("thole.item", ITEM)
@@ -545,6 +552,16 @@ local function add_marks(tree, tvb, at, last, first)
     end
 end
 
+-- Add the head of a piece, if the body begins with one. Returns where its slices or the records begin.
+local function add_piece(tree, tvb, at, last)
+    if at + 24 + PIECE_HEAD_BYTES > last or tvb(at + 4, 1):uint() ~= PIECE_KIND then
+        return at
+    end
+    local piece = tree:add(tvb(at, 24 + PIECE_HEAD_BYTES), "piece of a large batch")
+    local head = add_struct(piece, "thole.record", RECORD, tvb, at)
+    return add_struct(piece, "thole.piece", PIECE, tvb, head)
+end
+
 function payloads.fragment(tree, tvb, at, last)
     if at == last then
         tree:append_text(" (a poll)")
@@ -562,8 +579,9 @@ function payloads.fragment(tree, tvb, at, last)
         local body = add_struct(header, "thole.entry_header", ENTRY_HEADER, tvb, at)
         local kind, body_bytes = tvb(at + 6, 1):le_uint(), tvb(at + 64, 4):le_uint()
         local page_end = at + PAGE_BYTES - MARK_BYTES - NODE_HEADER_BYTES
+        local body_end = math.min(last, page_end, body + body_bytes)
         if kind == 2 then
-            add_records(tree, tvb, body, math.min(last, page_end, body + body_bytes), math.huge)
+            add_records(tree, tvb, add_piece(tree, tvb, body, body_end), body_end, math.huge)
         end
     end
     add_marks(tree, tvb, at, last, first)

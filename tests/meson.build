@@ -56,14 +56,14 @@ sim = executable(
   'sim/latency/of_crowds.c', 'sim/latency/of_nodes.c', 'sim/latency/of_pipeline.c', 'sim/latency/layers.c',
   'sim/faults/age.c', 'sim/faults/behind.c', 'sim/faults/corruption.c', 'sim/faults/decay.c', 'sim/faults/faults.c',
   'sim/faults/full.c', 'sim/faults/keys.c', 'sim/faults/machines.c', 'sim/faults/members.c', 'sim/faults/minority.c',
-  'sim/faults/histories.c',
+  'sim/faults/histories.c', 'sim/faults/large.c', 'sim/checks/pieces.c', 'sim/latency/of_large.c',
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c',
   'sim/time/clocks.c', 'sim/time/time_check.c',
   view_sources,
   include_directories: root,
   link_with: [engine_lib, thole_objects, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],
-  link_args: '-Wl,--wrap=clock_gettime,--wrap=mem_open,--wrap=mem_close',
+  link_args: '-Wl,--wrap=clock_gettime,--wrap=mem_open,--wrap=mem_open_untouched,--wrap=mem_close',
   dependencies: [isal, models, cc.find_library('m')],
 )
 # The suites and the arguments of each run with fixed seeds.
@@ -81,6 +81,7 @@ endforeach
 foreach name, run : {
   'sim_long': ['sim', '4000', '--covered'],
   'sim_features': ['modes', '150', '--keys --age --mistakes --commands'],
+  'sim_large': ['modes', '100', '--large --trim --decay --library'],
   'sim_damage': ['modes', '250', '--rot --tear --window --minority --crash'],
   'sim_space': ['modes', '150', '--full --behind --members'],
   'sim_elections': ['modes', '250', '--storm --slow-clock --back --links'],

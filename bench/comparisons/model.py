@@ -61,8 +61,8 @@ def measure_iterations(setup: Setup) -> Table:
     runs = [call_json(setup.build / ITERATIONS, "time", setup.rounds())
             for _ in range(setup.rounds(3))]
     table = Table(["a replica with 18,192 sessions", "CPU time of its longest iteration",
-                   "ratio to large records"])
-    bases_us = numbers(runs, "large records.longest_ns", 1e3)
+                   "ratio to 60,000 bytes"])
+    bases_us = numbers(runs, "records of 60,000 bytes.longest_ns", 1e3)
     for phase in runs[0]:
         longest_us = numbers(runs, f"{phase}.longest_ns", 1e3)
         table.add(phase, Figure(longest_us, "us"),

@@ -104,7 +104,9 @@ static void count_copy(struct floor *floor, uint64_t round_id)
         const struct floor_request *request = request_at(floor, round->first_request + i);
         struct floor_frame frame = {
             .kind = FLOOR_REPLY, .id = request->first_sequence, .count = request->count};
-        floor_burst_add(&burst, request->client, &frame, NULL);
+        if (request->count > 0) {
+            floor_burst_add(&burst, request->client, &frame, NULL);
+        }
     }
     floor_burst_flush(&burst);
     round->id = 0;

@@ -28,12 +28,26 @@ static struct floor_link link_of(const struct floor_client *client, uint32_t por
                                client->joins};
 }
 
+/* Send a record that exceeds an entry as several requests. Only the last one gets a reply. */
+static void send_request(struct floor_client *client, struct floor_frame frame)
+{
+    struct floor_link link = link_of(client, client->next_port);
+    client->next_port = (client->next_port + 1) % client->ports->count;
+    for (; frame.bytes > REQUEST_BYTES_MAX; frame.bytes -= REQUEST_BYTES_MAX) {
+        struct floor_frame part = frame;
+        part.count = 0;
+        part.bytes = REQUEST_BYTES_MAX;
+        floor_link_send(&link, client->leader, &part, client->payload);
+    }
+    floor_link_send(&link, client->leader, &frame, client->payload);
+}
+
 void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
 {
     (void)now_ns;
     struct floor_client *client = context;
     uint32_t record_bytes = record_body_bytes(client->record_bytes);
-    uint32_t records_max = REQUEST_BYTES_MAX / record_bytes;
+    uint32_t records_max = record_bytes < REQUEST_BYTES_MAX ? REQUEST_BYTES_MAX / record_bytes : 1;
     records_max = records_max < REQUEST_RECORDS_MAX ? records_max : REQUEST_RECORDS_MAX;
     uint32_t turn_max = turns_records_max(&client->load->config, client->ports->count);
     records_max = records_max < turn_max ? records_max : turn_max;
@@ -44,9 +58,7 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
                                     .id = first_sequence + sent,
                                     .count = records,
                                     .bytes = records * record_bytes};
-        struct floor_link link = link_of(client, client->next_port);
-        client->next_port = (client->next_port + 1) % client->ports->count;
-        floor_link_send(&link, client->leader, &frame, client->payload);
+        send_request(client, frame);
         sent += records;
     }
 }

@@ -10,6 +10,8 @@
 #include <signal.h>
 #include <sys/statvfs.h>
 
+#define LARGE_BYTES_PER_S (50u << 20) /* The default load of large records. */
+
 /* ---- Flags. ---- */
 
 int options_read_rate(const struct option_row *row,
@@ -42,7 +44,7 @@ const struct option_row options_load_table[] = {
     {"nodes", "N", "Replicas, " OPTIONS_NODES " (3)",
      OPTION_NUMBER(struct options, nodes, 1, VOTERS_MAX)},
     {"size", "BYTES", "Size of a record (256)",
-     OPTION_SIZE(struct options, size_bytes, 0, RECORD_BYTES_MAX)},
+     OPTION_SIZE(struct options, size_bytes, 0, LARGE_RECORD_BYTES_MAX)},
     {"duration", "TIME", "How long to send load; the floor takes more time (5s)",
      OPTION_DURATION(struct options, duration_ns, 1, UINT64_MAX)},
     {"warmup", "TIME", "How long to send load before it is measured (1s)",
@@ -79,7 +81,9 @@ const struct option_row options_load_table[] = {
 };
 
 const struct option_row options_demo_table[] = {
-    {"rate", "N|max", "Records a second (50k); max: a closed loop of --outstanding",
+    {"rate", "N|max",
+     "Records a second (50k; with a --size above 60000, as many as make 50 MiB); max: a closed "
+     "loop of --outstanding",
      OPTION_WITHIN(struct options, rate_per_s, options_read_rate, 1, LOAD_RATE_MAX)},
     {"dir", "DIR", "Keep the logs in this folder (default: a temporary folder)",
      OPTION_TEXT(struct options, folder)},
@@ -122,6 +126,20 @@ static uint32_t saturating_outstanding(const struct options *options)
     return count;
 }
 
+/* The usual defaults would offer gigabytes a second. */
+static void scale_to_large(struct options *options)
+{
+    if (!options_has(options, "rate")) {
+        options->rate_per_s = LARGE_BYTES_PER_S / options->size_bytes;
+    }
+    if (!options_has(options, "outstanding")) {
+        uint32_t bytes =
+            options->rate_per_s == UNITS_RATE_MAX ? 2 * LARGE_BATCH_BYTES_MAX : WRITER_BYTES_MAX;
+        uint32_t count = bytes / options->size_bytes;
+        options->outstanding = count > options->writers ? count : options->writers;
+    }
+}
+
 int options_apply(struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
@@ -141,6 +159,9 @@ int options_apply(struct options *options, struct fault *fault)
     }
     if (options->rate_per_s == UNITS_RATE_MAX && !options_has(options, "outstanding")) {
         options->outstanding = saturating_outstanding(options);
+    }
+    if (options->size_bytes > RECORD_BYTES_MAX) {
+        scale_to_large(options);
     }
     if (!options_has(options, "clients")) {
         options->clients = options->writers;

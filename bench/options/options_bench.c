@@ -225,6 +225,11 @@ static int check_target(const struct options *options, struct fault *fault)
         return flags_refuse(flags, name, "target", fault,
                             "--%s is for thole, not for another --target: leave it out", name);
     }
+    if (options->size_bytes > RECORD_BYTES_MAX) {
+        return flags_refuse(flags, "size", "target", fault,
+                            "--size: another --target gets records of at most %u bytes",
+                            RECORD_BYTES_MAX);
+    }
     uint32_t outstanding = options_load(options).outstanding_max;
     uint32_t outstanding_max = floor_outstanding_max(outstanding, options->size_bytes);
     name = options->closed ? "clients" : "outstanding";

@@ -44,13 +44,14 @@ int reader_open(struct reader *reader, struct fault *fault)
         .cluster = reader->feed->config.cluster,
         .leader = reader->feed->config.leader,
         .fetch = {.follows = true, .receive = receive_record, .context = reader},
-        .more_bytes = RECORD_BYTES_MAX + sizeof(struct histogram),
+        .record_bytes = reader->feed->config.record_bytes,
+        .more_bytes = reader->feed->config.record_bytes + sizeof(struct histogram),
     };
     if (log_client_open(&reader->log, &config, fault) != 0) {
         return fault_errno(fault);
     }
     struct mem *mem = &reader->log.mem;
-    reader->expected = mem_alloc(mem, "reader: payload", 1, RECORD_BYTES_MAX, 64);
+    reader->expected = mem_alloc(mem, "reader: payload", reader->feed->config.record_bytes, 1, 64);
     reader->latency = mem_alloc(mem, "reader: latency", 1, sizeof(struct histogram), 64);
     mem_seal(mem);
     return 0;

@@ -30,7 +30,7 @@ const struct option_row plan_options[] = {
     [AXIS_REPLICAS] = {"replicas", "LIST", "Numbers of replicas, such as 1,3,5",
                        OPTION_NUMBER(struct plan, lists[AXIS_REPLICAS].item, 1, VOTERS_MAX)},
     [AXIS_SIZE] = {"sizes", "LIST", "Sizes of a record, such as 64,1KiB",
-                   OPTION_SIZE(struct plan, lists[AXIS_SIZE].item, 0, RECORD_BYTES_MAX)},
+                   OPTION_SIZE(struct plan, lists[AXIS_SIZE].item, 0, LARGE_RECORD_BYTES_MAX)},
     [AXIS_WRITERS] = {"writers", "LIST",
                       "Numbers of writers, each with its own socket and session, such as 1,8,64; "
                       "implies --processes without -c",

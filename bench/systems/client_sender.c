@@ -154,11 +154,14 @@ static int report_committed(struct client_sender *sender,
 static int check_admitted(struct thole *client, enum thole_reason reason, struct fault *fault)
 {
     bool lacks_session = reason == THOLE_TIMED_OUT && writer_open_is_busy(thole_writer(client));
-    if (reason != THOLE_DENIED && !lacks_session) {
+    if (reason != THOLE_DENIED && reason != THOLE_UNSUPPORTED && !lacks_session) {
         return 0;
     }
     (void)thole_refusal(client);
     *fault = *thole_fault(client);
+    if (thole_stopped_at_large(client)) {
+        thole_explain_large(client, fault->text, sizeof fault->text);
+    }
     return fault_errno(fault);
 }
 
@@ -372,6 +375,7 @@ uint64_t client_sender_print_memory(const struct client_sender *sender)
 {
     const struct verifier *verifier = sender->run->verifier;
     uint64_t bytes = print_region("client", &sender->run->mem);
+    fprintf(stderr, "%-58s %14zu\n", "payloads of the next records", sizeof sender->payloads);
     const char *library = sender->writer_count > 1 ? "library, for each writer" : "library";
     bytes += sender->writer_count * print_region(library, thole_memory(sender->writers[0].client));
     return bytes + (verifier != NULL ? print_region("verifier", verifier_memory(verifier)) : 0);

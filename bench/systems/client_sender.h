@@ -43,7 +43,7 @@ struct client_sender {
     struct offset_span committed; /* Since the caller last cleared it. */
     uint32_t burst_count;         /* Of `burst`, whose records point into `payloads`. */
     struct client_record burst[CLIENT_SENDER_BURST];
-    uint8_t payloads[RECORD_BYTES_MAX];
+    uint8_t payloads[LARGE_RECORD_BYTES_MAX];
 };
 
 /* After run_open_client(): open a writer on each port of the run, and become its sender. Returns 0,

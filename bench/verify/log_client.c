@@ -59,13 +59,18 @@ int log_client_open(struct log_client *log,
                                   .watches_log = true,
                                   .negotiates = true};
     memcpy(reads.nodes, port.nodes, sizeof(port.nodes));
-    if (mem_open(&log->mem, client_memory_bytes() + fetch_memory_bytes() + config->more_bytes +
-                                2ull * PAGE_BYTES) != 0) {
+    uint32_t large_bytes = config->record_bytes > RECORD_BYTES_MAX ? LARGE_RECORD_BYTES_MAX : 0;
+    if (mem_open(&log->mem, client_memory_bytes() + large_bytes + fetch_memory_bytes() +
+                                config->more_bytes + 2ull * PAGE_BYTES) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");
     }
     struct client *client = client_init(&log->mem, &reads, port.nic);
     client_set_leader(client, config->leader);
-    fetch_init(&log->fetch, &log->mem, client, &config->fetch, clock_now_ns());
+    struct fetch_config fetch = config->fetch;
+    if (large_bytes > 0) {
+        fetch.large_payload = mem_alloc(&log->mem, "large record", 1, large_bytes, 64);
+    }
+    fetch_init(&log->fetch, &log->mem, client, &fetch, clock_now_ns());
     return 0;
 }
 

@@ -17,7 +17,8 @@ struct log_client_config {
     const struct config *cluster; /* The caller's. */
     uint8_t leader;
     struct fetch_config fetch;
-    uint64_t more_bytes; /* Memory that the caller allocates from `mem`. */
+    uint32_t record_bytes; /* Of the load. Longer records may come without their payload. */
+    uint64_t more_bytes;   /* Memory that the caller allocates from `mem`. */
 };
 
 /* Open the command's port (command_net.h), unless `ports` is open. Give it the cluster's keys, and

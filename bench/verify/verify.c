@@ -21,10 +21,10 @@ uint32_t verify_runs_max(const struct verify_config *config)
 uint64_t verify_memory_bytes(const struct verify_config *config)
 {
     ASSERT(config->node_count <= VOTERS_MAX);
-    uint64_t each = RECOVER_BUFFER_BYTES + RECORD_BYTES_MAX + VERIFY_WINDOW / 8 +
+    uint64_t each = RECOVER_BUFFER_BYTES + sizeof(struct record_scan) + VERIFY_WINDOW / 8 +
                     LOAD_WRITERS_MAX * sizeof(uint64_t) + 4 * PAGE_BYTES;
     return config->node_count * each + verify_runs_max(config) * sizeof(struct verify_run) +
-           RECORD_BYTES_MAX + 4 * PAGE_BYTES;
+           config->record_bytes + 4 * PAGE_BYTES;
 }
 
 struct scan_log verify_scan_log(const struct verify_log *log, uint64_t cluster)
@@ -48,14 +48,14 @@ void verify_init(struct verify *verify,
 {
     ASSERT(config->node_count > 0);
     ASSERT(config->node_count <= (logs != NULL ? VOTERS_MAX : 1));
-    ASSERT(config->record_bytes <= RECORD_BYTES_MAX);
+    ASSERT(config->record_bytes <= LARGE_RECORD_BYTES_MAX);
     *verify = (struct verify){.config = *config, .runs_max = verify_runs_max(config)};
     verify->runs = mem_alloc(mem, "verify: runs of acknowledgements", verify->runs_max,
                              sizeof(struct verify_run), 64);
-    verify->expected = mem_alloc(mem, "verify: expected record", 1, RECORD_BYTES_MAX, 64);
+    verify->expected = mem_alloc(mem, "verify: expected record", config->record_bytes, 1, 64);
     for (uint32_t i = 0; i < config->node_count; i++) {
         struct verify_node *node = &verify->nodes[i];
-        node->payload = mem_alloc(mem, "verify: one record", 1, RECORD_BYTES_MAX, 64);
+        node->records = mem_alloc(mem, "verify: records", 1, sizeof *node->records, 64);
         node->seen = mem_alloc(mem, "verify: sequences seen", 1, VERIFY_WINDOW / 8, 64);
         node->newest_of_writers =
             mem_alloc(mem, "verify: writers", LOAD_WRITERS_MAX, sizeof(uint64_t), 64);
@@ -212,7 +212,7 @@ static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t 
 
 static bool is_ours(struct verify *verify, uint64_t id, const uint8_t *payload, uint32_t bytes)
 {
-    if (bytes != verify->config.record_bytes) {
+    if (payload == NULL || bytes != verify->config.record_bytes) {
         return false;
     }
     record_payload_fill(verify->config.payload_seed, id, verify->expected, bytes);
@@ -227,7 +227,7 @@ static void check_record(struct verify *verify,
                          uint32_t bytes)
 {
     struct verify_node *node = &verify->nodes[number];
-    uint64_t id = record_payload_id(session_sequence, payload, bytes);
+    uint64_t id = payload != NULL ? record_payload_id(session_sequence, payload, bytes) : 0;
     bool ours = is_ours(verify, id, payload, bytes);
     if (!ours && !verify->config.shared) {
         node->found.damaged++;
@@ -259,12 +259,15 @@ static void check_entry(struct verify *verify, uint32_t number, const uint8_t *e
     }
     node->entries++;
     node->pages += header->pages;
-    uint32_t cursor = 0;
-    uint32_t payload_offset = 0;
+    /* The scan may have begun within a batch of another writer. */
+    uint32_t unread_count = record_scan_enter(node->records, entry) ? 0 : piece_of(entry)->count;
+    for (uint32_t i = 0; i < unread_count; i++) {
+        check_record(verify, number, 0, NULL, 0);
+    }
     struct record_header record;
-    while (entry_append_next(entry, &cursor, &record, &payload_offset)) {
-        entry_body_read(entry, payload_offset, node->payload, record.bytes);
-        check_record(verify, number, record.sequence, node->payload, record.bytes);
+    const uint8_t *payload;
+    while ((payload = record_scan_next(node->records, &record)) != NULL) {
+        check_record(verify, number, record.sequence, payload, record.bytes);
     }
 }
 

@@ -25,6 +25,7 @@
 #include "bench/result/counts.h"
 #include "engine/base/limits.h"
 #include "engine/base/mem.h"
+#include "engine/base/piece.h"
 #include "storage/disk.h"
 #include "storage/recovery/scan.h"
 
@@ -70,7 +71,7 @@ struct verify_run {
 struct verify_node {
     bool dropped; /* Its file is not read any further. */
     struct scan scan;
-    uint8_t *payload; /* Of one record. */
+    struct record_scan *records;
     uint64_t next_offset;
     uint64_t skipped_offset; /* Records below it that were not read are unread, and not missing. */
     uint64_t run;            /* The first run that the scan has not passed completely. */

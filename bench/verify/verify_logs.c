@@ -123,6 +123,7 @@ static int open_reads(struct verify_logs *logs, struct mem *mem, struct fault *f
 {
     const struct verify_logs_config *config = logs->config;
     struct log_client_config client = {.cluster = config->cluster,
+                                       .record_bytes = config->verify.record_bytes,
                                        .leader = config->leader,
                                        .fetch = {.receive = receive_record, .context = logs}};
     struct verify_config verify = config->verify;

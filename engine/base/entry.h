@@ -51,7 +51,8 @@ struct entry_header {
     uint32_t body_bytes;
     uint32_t record_count;         /* Appended records. Each one has an offset. */
     uint64_t commit_index;         /* The leader's commit index when it created this entry. */
-    uint32_t session_record_count; /* Records that belong to a session, of every kind. */
+    uint16_t session_record_count; /* Records that belong to a session, of every kind. */
+    uint16_t is_joined; /* 1: a large batch goes on, so no log may begin after this entry. */
     /* When the leader accepted it, since 1970 UTC. It never decreases along the log; 0: none. */
     uint64_t time_ns __attribute__((packed, aligned(4)));
     uint32_t crc; /* CRC-32C of the 92 bytes before it. */
@@ -83,14 +84,15 @@ struct page_mark {
 };
 _Static_assert(sizeof(struct page_mark) == PAGE_MARK_BYTES, "16 bytes on disk and wire");
 
-/* Only appended records have an offset. The others change client sessions (docs/reference/wire.md).
- */
+/* Appended records have an offset, also those within pieces. The other kinds change client sessions
+ * (docs/reference/wire.md). */
 enum record_kind {
     RECORD_APPEND,
     RECORD_REGISTER, /* Opens a session. */
     RECORD_REFUSED,  /* Uses up the sequence numbers of records whose condition did not hold. */
     RECORD_RESTATED, /* The complete state of a session, which replaces its older records. */
     RECORD_ENDED,    /* Ends a session. */
+    RECORD_PIECE,    /* A part of a large batch (piece.h). */
     RECORD_KIND_COUNT
 };
 
@@ -202,11 +204,14 @@ MUST_USE bool entry_record_next(const uint8_t *entry,
                                 struct record_header *record,
                                 uint32_t *payload_offset);
 
-/* The same, but only for appended records. The first one has the offset header->first_offset. */
+/* The same, but only for appended records. It passes over a piece, whose offsets come first. */
 MUST_USE bool entry_append_next(const uint8_t *entry,
                                 uint32_t *cursor,
                                 struct record_header *record,
                                 uint32_t *payload_offset);
+
+/* The cursor behind the next `count` appended records, which the entry must have. */
+uint32_t entry_skip_appends(const uint8_t *entry, uint32_t cursor, uint32_t count);
 
 /* Get the next run of a validated entry: from `runs`, or from its records if that is NULL. *cursor
  * is 0 at first. Returns false behind the last run. */

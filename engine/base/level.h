@@ -30,6 +30,7 @@
 /* More than UNCOMMITTED_CLIENT_FIRST_MAX uncommitted entries. */
 #define LEVEL_PIPELINE   6u
 #define LEVEL_WANTS_NEXT 6u /* Requests with the flag `wants_next`. */
+#define LEVEL_LARGE      6u /* Large batches. */
 
 #define LEVEL_NEWEST 6u
 

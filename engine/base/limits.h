@@ -23,9 +23,15 @@
 #define PAGE_MARK_BYTES    16u /* At the end of every page. */
 #define ENTRY_BODY_OFFSET  (NODE_HEADER_BYTES + ENTRY_HEADER_BYTES)
 
-#define RECORD_BYTES_MAX    60000u /* Payload of one record. */
+#define RECORD_BYTES_MAX    60000u /* Payload of one record in an entry. */
 #define RECORD_HEADER_BYTES 24u
 #define ENTRY_RECORDS_MAX   2720u /* The largest entry has no room for more empty records. */
+
+/* A batch is *large* if it exceeds RECORD_BYTES_MAX, REQUEST_RECORDS_MAX or REQUEST_BYTES_MAX. It
+ * then takes several entries (engine/base/piece.h). A large record is a batch of one. */
+#define LARGE_BATCH_BYTES_MAX   (1536u * 1024u) /* With headers and padding. */
+#define LARGE_BATCH_RECORDS_MAX 16384u
+#define LARGE_RECORD_BYTES_MAX  (LARGE_BATCH_BYTES_MAX - RECORD_HEADER_BYTES)
 
 /* ---- Cluster and Raft ---- */
 
@@ -347,6 +353,11 @@
 #define STAGING_HOLD_NS 1000000000u
 #define STAGING_IDLE_NS 100000000u
 
+/* Large requests that a leader receives at once, in less than 24 MiB. One that waits for a buffer
+ * loses its place after STAGING_LINE_NS of silence. */
+#define UPLOADS_MAX     15u
+#define STAGING_LINE_NS (2ull * BACKOFF_MAX_NS)
+
 /* ---- Reads at one replica (engine/requests/reader.h) ---- */
 
 #define ACTIVE_READS_MAX  4096u /* Streams, and READs that wait for the disk or for a commit. */
@@ -355,6 +366,8 @@
 
 #define READ_HOLD_NS           100000000u  /* Longest wait of a READ for a commit or a block. */
 #define READ_STREAM_SILENCE_NS 1000000000u /* A stream ends so long after its last READ_RANGE. */
+/* So long a node reports that it has refused a large batch to a reader of an older version. */
+#define READ_REFUSAL_REPORT_NS 60000000000ull
 
 /* One poll sends so many frames of streams. The turn of one read counts as at least
  * READ_TURN_FRAMES_MIN, because a port joins only frames to one client. It counts as more if the

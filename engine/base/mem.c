@@ -21,30 +21,47 @@ static uint64_t align_up(uint64_t value, uint64_t align)
     return (value + align - 1) & ~(align - 1);
 }
 
-static int map_and_touch(struct mem *mem, uint64_t bytes, bool huge)
+static int map(struct mem *mem, uint64_t bytes, int flags)
 {
     ASSERT(bytes > 0);
     if (bytes > UINT64_MAX / 2) {
         return -ENOMEM;
     }
     uint64_t mapped_bytes = align_up(bytes, PAGE_BYTES);
-    /* MAP_POPULATE saves a fault for each page, but would come before the advice below. */
-    int flags = MAP_PRIVATE | MAP_ANONYMOUS | (huge ? 0 : MAP_POPULATE);
+    flags |= MAP_PRIVATE | MAP_ANONYMOUS;
     void *base = mmap(NULL, mapped_bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
     if (base == MAP_FAILED) {
         return -ENOMEM;
     }
-    if (huge) { /* A kernel without transparent huge pages refuses this advice. */
-        (void)madvise(base, mapped_bytes, MADV_HUGEPAGE);
-    }
-    /* Only a write is sure to allocate a page. A read would map the shared zero page, and the first
-     * write would fault later. */
-    for (uint64_t offset = 0; offset < mapped_bytes; offset += PAGE_BYTES) {
-        ((volatile uint8_t *)base)[offset] = 0;
-    }
     mem_init(mem, base, mapped_bytes);
     mem->owned = true;
     return 0;
+}
+
+static int map_and_touch(struct mem *mem, uint64_t bytes, bool huge)
+{
+    /* MAP_POPULATE saves a fault for each page, but would come before the advice below. */
+    if (map(mem, bytes, huge ? 0 : MAP_POPULATE) != 0) {
+        return -ENOMEM;
+    }
+    if (huge) { /* A kernel without transparent huge pages refuses this advice. */
+        (void)madvise(mem->base, mem->bytes, MADV_HUGEPAGE);
+    }
+    /* Only a write is sure to allocate a page. A read would map the shared zero page, and the first
+     * write would fault later. */
+    for (uint64_t offset = 0; offset < mem->bytes; offset += PAGE_BYTES) {
+        ((volatile uint8_t *)mem->base)[offset] = 0;
+    }
+    return 0;
+}
+
+int mem_open_untouched(struct mem *mem, uint64_t bytes)
+{
+    int result = map(mem, bytes, 0);
+    if (result == 0) { /* Otherwise the first byte may take 2 MiB. */
+        (void)madvise(mem->base, mem->bytes, MADV_NOHUGEPAGE);
+    }
+    return result;
 }
 
 int mem_open(struct mem *mem, uint64_t bytes)

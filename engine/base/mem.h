@@ -40,6 +40,10 @@ MUST_USE int mem_open(struct mem *mem, uint64_t bytes);
  * compacted memory. */
 MUST_USE int mem_open_huge(struct mem *mem, uint64_t bytes);
 
+/* Like mem_open(), but a page takes memory only from its first use on. For room that most programs
+ * never need. */
+MUST_USE int mem_open_untouched(struct mem *mem, uint64_t bytes);
+
 /* Like mem_open(), but no core dump contains the memory. */
 MUST_USE int mem_open_secret(struct mem *mem, uint64_t bytes);
 

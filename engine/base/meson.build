@@ -1,5 +1,6 @@
 base_sources = files(
-  'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'prng.c', 'ring.c', 'siphash.c',
+  'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'piece.c', 'prng.c', 'ring.c',
+  'siphash.c',
   'text/ascii.c', 'text/date.c', 'text/units.c', 'thread/preemptions.c', 'time/backoff.c', 'time/round_trip.c',
 )
 base_lib = static_library(

@@ -53,17 +53,23 @@
 extern "C" {
 #endif
 
-#define THOLE_RECORD_BYTES_MAX 60000u
 #define THOLE_NODES_MAX        16u
 #define THOLE_SESSION_NAME_MAX 40u
 #define THOLE_ERROR_BYTES      512u
 #define THOLE_ADDRESS_BYTES    24u
 
-/* The limits of a batch. Each record counts with THOLE_BATCH_HEADER_BYTES more, rounded up to a
- * multiple of 8. */
-#define THOLE_BATCH_RECORDS_MAX  1024u
-#define THOLE_BATCH_BYTES_MAX    65120u
-#define THOLE_BATCH_HEADER_BYTES 24u
+/* The limits of a record and of a batch. In a batch each record counts with
+ * THOLE_BATCH_HEADER_BYTES more, rounded up to a multiple of 8. */
+#define THOLE_LARGE_RECORD_BYTES_MAX  1572840u
+#define THOLE_LARGE_BATCH_RECORDS_MAX 16384u
+#define THOLE_LARGE_BATCH_BYTES_MAX   1572864u
+#define THOLE_BATCH_HEADER_BYTES      24u
+
+/* A record or batch above one of these is *large*. It needs feature level 6, and readers with
+ * range.large. */
+#define THOLE_RECORD_BYTES_MAX  60000u
+#define THOLE_BATCH_RECORDS_MAX 1024u
+#define THOLE_BATCH_BYTES_MAX   65120u
 
 #define THOLE_ANY_OFFSET UINT64_MAX       /* A batch has no condition. */
 #define THOLE_NO_OFFSET  UINT64_MAX       /* The cluster no longer knows the offset. */
@@ -106,16 +112,18 @@ enum thole_reason {
      * continues. See thole_set_first(). */
     THOLE_EXPIRED,
 
-    /* If `detail` is 0, the log of some node is full. The outcome is THOLE_UNKNOWN if another copy
-     * of the request may still commit. Otherwise the session's name is new, and the cluster
-     * remembers its maximum of names, `detail`: an operator must end a session first. */
+    /* If `detail` is 0, the log of some node is full, or too small for a large batch. The outcome
+     * is THOLE_UNKNOWN if another copy of the request may still commit. Otherwise the session's
+     * name is new, and the cluster remembers its maximum of names, `detail`: an operator must end a
+     * session first. */
     THOLE_FULL,
 
     /* thole_set_first() skipped numbers, or only some numbers of a batch were used before. `detail`
      * is the number that the session expects. */
     THOLE_GAP,
 
-    /* The client had to send a batch to a node of a version before 0.3.0. */
+    /* The client had to send a batch to a node of a version before 0.3.0, or a large one below
+     * feature level 6. */
     THOLE_UNSUPPORTED,
 
     /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second, or if
@@ -166,7 +174,7 @@ struct thole_settings {
      * progress. 0: 30 s. */
     uint64_t timeout_ns;
     /* Limit of appends without an outcome, and of outcomes that thole_next() has not returned yet,
-     * both together. 0: 8192. */
+     * both together. 0: 16384, or 8192 if memory_bytes is below 8 MiB. */
     uint32_t records_max;
 
     /* The Raft group, in a cluster with several. Each group is a log with its own order, offsets,
@@ -240,12 +248,12 @@ void thole_close(struct thole *client);
 
 /* ---- Appending ---- */
 
-/* Queue a record of 0 to THOLE_RECORD_BYTES_MAX bytes. `data` is copied. The outcome has the same
- * `tag`.
+/* Queue a record of 0 to THOLE_LARGE_RECORD_BYTES_MAX bytes. `data` is copied. The outcome has the
+ * same `tag`.
  *
  * Returns 0; -EAGAIN if records_max or the memory is reached: call thole_poll() and try again;
- * -EMSGSIZE if the record is too long; -ESHUTDOWN if the session has stopped: see thole_reopen();
- * -ENOLCK: see thole_lock().
+ * -EMSGSIZE if the record is too long, also for settings.memory_bytes; -ESHUTDOWN if the session
+ * has stopped: see thole_reopen(); -ENOLCK: see thole_lock().
  */
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag);
 
@@ -265,7 +273,7 @@ struct thole_data {
  * is refused if its first record would get another one, as in thole_append_at().
  *
  * Returns like thole_append(), and queues nothing if it fails. -EMSGSIZE also means that the batch
- * exceeds THOLE_BATCH_RECORDS_MAX, THOLE_BATCH_BYTES_MAX or the client's own settings.
+ * exceeds THOLE_LARGE_BATCH_RECORDS_MAX, THOLE_LARGE_BATCH_BYTES_MAX or the client's own settings.
  */
 int thole_append_batch(struct thole *client,
                        const struct thole_data *records,
@@ -457,7 +465,10 @@ struct thole_range {
     /* Include every record that was acknowledged to any client before this read began. Otherwise
      * the read ends where the log of the node ends, which may lack the newest records. */
     bool linearizable;
-    uint8_t reserved[2];
+    /* The program takes large records and batches. The reader then maps 4 MiB more, which take
+     * memory only as far as they are used. */
+    bool large;
+    uint8_t reserved[1];
 };
 
 /* A committed record. Later versions add members at the end. */
@@ -506,9 +517,12 @@ int thole_reader_open(struct thole *client,
  *     -ERANGE        the next record is trimmed, or after the end of the log without `follow`
  *     -ESTALE        the cluster was formatted anew since this client has read its log, or the log
  *                    has lost committed records
+ *     -EMSGSIZE      range.large is not set, and the next record is large, or the part of its batch
+ *                    that lies within the range
  *
- * Only the last two errors are final. Offsets are valid in the log that this client has read last.
- * So after -ESTALE a read from an offset fails again, and one from THOLE_START reads the new log.
+ * Only the last three errors are final. Offsets are valid in the log that this client has read
+ * last. So after -ESTALE a read from an offset fails again, and one from THOLE_START reads the new
+ * log.
  */
 int thole_reader_next(struct thole_reader *reader, const struct thole_item **item, int timeout_ms);
 
@@ -553,7 +567,8 @@ struct thole_buffer {
 };
 
 /* Drop the records below the offset `taken`, and copy the next ones. The copy ends with a batch,
- * unless the first one exceeds the buffer. Returns how many, or like thole_reader_next(). */
+ * unless the first one exceeds the buffer. Returns how many, or like thole_reader_next(). With
+ * range.large, -EMSGSIZE means that the next record needs a larger buffer, and is not final. */
 int thole_reader_copy(struct thole_reader *reader,
                       uint64_t taken,
                       const struct thole_buffer *buffer,

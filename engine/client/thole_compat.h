@@ -69,6 +69,7 @@ struct thole_read {
  *     -ESTALE        the cluster was formatted anew since this client has read its log, or the log
  *                    has lost committed records
  *     -ETIMEDOUT     there was no progress within the time limit
+ *     -EMSGSIZE      the next record or batch is large: use a reader with range.large
  *     -ECANCELED     thole_read_stop() was called
  *
  * Offsets are valid in the log that this client has read last. So after -ESTALE a read from an
@@ -154,8 +155,8 @@ struct thole_cursor {
  *
  * Returns the number of records in cursor->records; 0 if there are no further records; -EAGAIN if
  * the time has passed or if thole_next() and thole_peek() have an outcome; -EINTR; -EBUSY during a
- * read of thole_read_begin(); -EINVAL; -ERANGE, -ESTALE and -ETIMEDOUT like thole_reading(). After
- * an error the next call continues.
+ * read of thole_read_begin(); -EINVAL; -ERANGE, -ESTALE, -ETIMEDOUT and -EMSGSIZE like
+ * thole_reading(). After an error the next call continues.
  */
 int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms);
 

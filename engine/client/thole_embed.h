@@ -77,13 +77,17 @@ struct thole_burst {
     bool is_batch;                   /* Queue all records as one batch, or none. */
 };
 
-/* Queue records of at most RECORD_BYTES_MAX each. Returns how many, at least 1, or an error like
- * thole_append() and thole_append_batch(). */
+/* Queue records that each fit writer_batch_bytes_max(). Returns how many, at least 1, or an error
+ * like thole_append() and thole_append_batch(). */
 int thole_append_burst(struct thole *client, const struct thole_burst *burst);
 
 /* The outcome that a further record would have, after the session has stopped. Sets the error like
  * an append. */
 struct thole_completion thole_refusal(struct thole *client);
+
+/* Whether the feature level or the log has refused a large batch, and then the cause and remedy. */
+bool thole_stopped_at_large(const struct thole *client);
+void thole_explain_large(const struct thole *client, char *text, size_t text_bytes);
 
 /* The error of thole_error_text(), with an exit code. */
 const struct fault *thole_fault(const struct thole *client);

@@ -256,6 +256,15 @@ static int plan_fit(struct plan *plan, uint64_t memory_bytes, struct fault *faul
     return 0;
 }
 
+/* A limit of memory that was enough for the default of version 0.4.0 still is. */
+static uint32_t records_max_of(const struct thole_settings *settings)
+{
+    bool is_tight =
+        settings->memory_bytes != 0 && settings->memory_bytes < THOLE_MEMORY_DEFAULT / 2;
+    uint32_t usual = is_tight ? THOLE_RECORDS_DEFAULT / 2 : THOLE_RECORDS_DEFAULT;
+    return settings->records_max != 0 ? settings->records_max : usual;
+}
+
 static int plan_make(struct plan *plan, const struct thole_settings *settings, struct fault *fault)
 {
     const struct thole_setup *setup = plan->setup;
@@ -298,7 +307,7 @@ static int plan_make(struct plan *plan, const struct thole_settings *settings, s
         .name = (const uint8_t *)settings->session,
         .name_bytes = settings->session == NULL ? 0 : (uint32_t)strlen(settings->session),
         .timeout_ns = timeout_ns,
-        .records_max = settings->records_max == 0 ? THOLE_RECORDS_DEFAULT : settings->records_max,
+        .records_max = records_max_of(settings),
         .stops_at_refused = setup->stops_at_refused,
     };
     plan->slots = 1;

@@ -54,7 +54,9 @@ static void receive_record(void *context, const struct fetch_record *record)
         return;
     }
     bool had_batch = reader->queue.whole > 0;
-    if (!record_queue_put(&reader->queue, record)) {
+    enum queue_result result = record_queue_put(&reader->queue, record);
+    if (result != QUEUE_HAS_ROOM) {
+        reader->meets_large = result == QUEUE_TOO_LARGE;
         fetch_stop(&reader->fetch);
     }
     if (!had_batch && reader->queue.whole > 0) {
@@ -83,6 +85,16 @@ static void finish_stale(struct thole_reader *reader)
     finish(reader, -ESTALE);
 }
 
+static void finish_at_large(struct thole_reader *reader)
+{
+    const struct record_queue *queue = &reader->queue;
+    fault_set(&reader->fault, FAULT_FAILED,
+              "the record or batch at offset %" PRIu64 " is too large for this program. Let it "
+              "call thole_reader_open() with range.large, or upgrade its binding of thole",
+              reader->fetch.offset - 1 - (queue->count - queue->whole));
+    finish(reader, -EMSGSIZE);
+}
+
 /* The client's fault explains the error. */
 static void interrupt(struct thole_reader *reader, int error)
 {
@@ -109,6 +121,7 @@ static void begin(struct thole_reader *reader, uint64_t now_ns)
         .receive = receive_record,
         .context = reader,
         .lane = reader->lane,
+        .large_payload = reader->range.large ? reader->large->payload : NULL,
     };
     struct mem mem;
     mem_init(&mem, reader->pages, fetch_memory_bytes());
@@ -290,6 +303,8 @@ static uint32_t step(struct thole_reader *reader, uint64_t now_ns)
     }
     if (reader->state != READING_RANGE) {
         continue_view(reader);
+    } else if (reader->meets_large) {
+        finish_at_large(reader);
     } else if (fetch->ended != FETCH_ACTIVE || fetch->offset >= reader->end) {
         end_range(reader);
     }

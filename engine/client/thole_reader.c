@@ -51,6 +51,25 @@ static int map_spare(struct thole *client)
     return 0;
 }
 
+static int map_large(struct thole *client, struct thole_reader *reader)
+{
+    struct mem mem;
+    if (mem_open_untouched(&mem, sizeof *reader->large) != 0) {
+        return thole_fail(client, -ENOMEM, "no memory for a reader with range.large");
+    }
+    reader->large = mem_alloc(&mem, "reader of large batches", 1, sizeof *reader->large, 64);
+    reader->large->mem = mem;
+    return 0;
+}
+
+static void free_large(struct thole_reader *reader)
+{
+    if (reader->large != NULL) {
+        struct mem mem = reader->large->mem;
+        mem_close(&mem);
+    }
+}
+
 /* Free spare readers until so many remain. That in the client's own memory always does. */
 static void free_spares(struct thole *client, uint32_t count)
 {
@@ -65,6 +84,7 @@ static void free_spares(struct thole *client, uint32_t count)
         *link = reader->next;
         client->spare_count--;
         client_remove_lane(client->core, reader->lane);
+        free_large(reader);
         mem_close(&mem);
     }
 }
@@ -75,6 +95,9 @@ void thole_readers_fini(struct thole *client)
         thole_reader_close(client->readers);
     }
     free_spares(client, 0);
+    if (client->spare_readers != NULL) {
+        free_large(client->spare_readers);
+    }
 }
 
 /* ---- The range ---- */
@@ -118,6 +141,9 @@ int thole_reader_open(struct thole *client,
     if (result == 0 && client->spare_readers == NULL) {
         result = map_spare(client);
     }
+    if (result == 0 && known.large && client->spare_readers->large == NULL) {
+        result = map_large(client, client->spare_readers);
+    }
     *reader = result == 0 ? client->spare_readers : NULL;
     struct thole_reader *opened = *reader;
     if (opened == NULL) {
@@ -126,7 +152,7 @@ int thole_reader_open(struct thole *client,
     client->spare_readers = opened->next;
     client->spare_count--;
     memset(opened, 0, offsetof(struct thole_reader, fetch));
-    record_queue_clear(&opened->queue);
+    record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
     opened->client = client;
     opened->range = known;
     opened->log = known.from < THOLE_END ? client->read_log : 0;
@@ -262,6 +288,12 @@ int thole_reader_copy(struct thole_reader *reader,
         return result;
     }
     uint32_t count = thole_reader_fit(reader, buffer->items_max, buffer->data_bytes);
+    if (count == 0) {
+        const struct thole_item *next = &queue->items[queue->taken];
+        return thole_fail(reader->client, -EMSGSIZE,
+                          "the record at offset %" PRIu64 " needs a buffer of %u bytes",
+                          next->offset, next->bytes);
+    }
     uint8_t *data = buffer->data;
     for (uint32_t i = 0; i < count; i++) {
         struct thole_item *item = &buffer->items[i];

@@ -20,6 +20,13 @@ enum reading_state {
     READING_OVER,
 };
 
+/* What a reader with range.large needs in addition. */
+struct large_reader {
+    struct mem mem; /* It contains this struct. */
+    struct large_queue queue;
+    uint8_t payload[LARGE_RECORD_BYTES_MAX];
+};
+
 struct thole_reader {
     struct thole_reader *next; /* Among the open or the spare ones. */
     struct thole *client;
@@ -32,17 +39,19 @@ struct thole_reader {
     bool meets_untimed; /* The record of READING_PREVIOUS has no time. */
     bool wants_records;
     bool has_delivered;
-    bool is_paused; /* Between two calls of thole_fetch(). */
-    bool resumes;   /* It needs no bounds: a cursor has set `end` and `log`. */
-    uint32_t log;   /* In which range.from is valid; 0: any. */
-    uint64_t end;   /* Of the range. While the queue is full, fetch.end is lower. */
+    bool meets_large; /* Its queue does not take the next batch. */
+    bool is_paused;   /* Between two calls of thole_fetch(). */
+    bool resumes;     /* It needs no bounds: a cursor has set `end` and `log`. */
+    uint32_t log;     /* In which range.from is valid; 0: any. */
+    uint64_t end;     /* Of the range. While the queue is full, fetch.end is lower. */
 
     /* thole_reader_open() zeroes only what comes before. */
     struct fetch fetch;
     struct read_lane *lane; /* `own_lane`, unless the reader is in the client's memory. */
     struct read_lane own_lane;
-    struct mem mem; /* With `own_lane`: it contains this reader. */
-    uint8_t *pages; /* For `fetch`. */
+    struct mem mem;             /* With `own_lane`: it contains this reader. */
+    uint8_t *pages;             /* For `fetch`. */
+    struct large_reader *large; /* NULL: no range has needed it yet. */
     struct record_queue queue;
 };
 

@@ -59,6 +59,38 @@ const char *thole_explain_wait(struct thole *client, uint64_t waited_ns)
     return client->fault.text;
 }
 
+bool thole_stopped_at_large(const struct thole *client)
+{
+    enum writer_state state = writer_state(client->writer);
+    return (state == WRITER_FULL || state == WRITER_UNSUPPORTED) &&
+           writer_stopped_large_bytes(client->writer) != 0;
+}
+
+void thole_explain_large(const struct thole *client, char *text, size_t text_bytes)
+{
+    if (writer_state(client->writer) == WRITER_FULL) {
+        (void)snprintf(
+            text, text_bytes,
+            "the log has no room for an append of %u bytes. Raise `size` and run `thole log "
+            "resize`. In a log without a retention, `thole trim` also makes room",
+            writer_stopped_large_bytes(client->writer));
+    } else {
+        (void)snprintf(text, text_bytes,
+                       "a record above %u bytes, or a batch above %u records or %u bytes, needs "
+                       "feature level %u. Install this version on all nodes and readers, and run "
+                       "`thole upgrade`",
+                       RECORD_BYTES_MAX, REQUEST_RECORDS_MAX, REQUEST_BYTES_MAX, LEVEL_LARGE);
+    }
+}
+
+__attribute__((cold, noinline)) static int fail_large(struct thole *client)
+{
+    char text[FAULT_TEXT_BYTES];
+    thole_explain_large(client, text, sizeof text);
+    return thole_fail(client, -ESHUTDOWN, "%s. Then continue with %s", text,
+                      client->lock.state == LOCK_UNUSED ? "thole_reopen()" : "thole_lock()");
+}
+
 int thole_fail_stopped(struct thole *client)
 {
     struct thole_session session;
@@ -75,6 +107,9 @@ int thole_fail_stopped(struct thole *client)
                           "within %s. Continue with thole_reopen() when every append has its "
                           "outcome. `thole status` shows whether the cluster is available",
                           limit);
+    }
+    if (thole_stopped_at_large(client)) {
+        return fail_large(client);
     }
     if (session.stopped == THOLE_UNSUPPORTED) {
         return thole_fail(client, -ESHUTDOWN,

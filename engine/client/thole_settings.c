@@ -12,7 +12,7 @@ _Static_assert(sizeof(struct thole_settings) ==
                    offsetof(struct thole_settings, group_count) + sizeof(uint64_t),
                "the settings end without padding");
 
-_Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 2,
+_Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,
                "a range ends without padding");
 _Static_assert(sizeof(struct thole_query) == offsetof(struct thole_query, reserved) + 4,
                "a query ends without padding");

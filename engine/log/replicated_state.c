@@ -39,6 +39,12 @@ static const struct log_start *boundary_of(const struct replicated_state *replic
     return at->position >= from && at->position < from + replicated->segment_bytes ? at : NULL;
 }
 
+/* Whether the row only stands in for a segment in which no log can begin. */
+static bool is_covered(const struct log_start *row)
+{
+    return row->last.term == 0 && row->last.index != 0;
+}
+
 /* No boundary of the former log may remain above a new start. Those below never count, so a
  * snapshot need not clear megabytes. */
 static void clear_boundaries(struct replicated_state *replicated,
@@ -254,29 +260,30 @@ static void append_trim(struct replicated_state *replicated, const uint8_t *entr
     replicated->trims[replicated->trim_count++] = trim;
 }
 
-/* If the entry begins or ends at a possible start of the log, note it. That is the first border of
- * entries at or after a segment boundary. */
+/* The boundary of a segment is its first end of an entry that is not joined. A segment without one
+ * is *covered* by a large batch. It gets a row with term 0, so that the rows have no gap. */
 static void append_boundary(struct replicated_state *replicated, const struct entry_header *header)
 {
-    uint64_t segment = header->position / replicated->segment_bytes;
-    if (header->position % replicated->segment_bytes != 0) {
-        segment++; /* The entry may end at or above the next boundary. */
-        uint64_t end = header->position + (uint64_t)header->pages * PAGE_BYTES;
-        if (end < segment * replicated->segment_bytes) {
-            return;
-        }
+    uint64_t end = header->position + (uint64_t)header->pages * PAGE_BYTES;
+    uint64_t segment = end / replicated->segment_bytes;
+    if (LIKELY(boundary_of(replicated, segment) != NULL)) {
+        return;
+    }
+    if (header->position / replicated->segment_bytes < segment &&
+        boundary_of(replicated, segment - 1) == NULL) {
+        replicated->boundaries[(segment - 1) % replicated->boundary_count] = (struct log_start){
+            .position = header->position,
+            .last = {.index = header->index},
+            .offset = header->first_offset,
+        };
+    }
+    if (!header->is_joined) {
         replicated->boundaries[segment % replicated->boundary_count] = (struct log_start){
             .position = end,
             .last = {.term = header->term, .index = header->index},
             .offset = header->first_offset + header->record_count,
         };
-        return;
     }
-    replicated->boundaries[segment % replicated->boundary_count] = (struct log_start){
-        .position = header->position,
-        .last = {.term = header->previous_term, .index = header->index - 1},
-        .offset = header->first_offset,
-    };
 }
 
 void replicated_append_own(struct replicated_state *replicated, const uint8_t *entry)
@@ -373,7 +380,7 @@ static const struct log_start *own_start(const struct replicated_state *replicat
 {
     uint64_t segment = start->position / replicated->segment_bytes;
     const struct log_start *at = boundary_of(replicated, segment);
-    if (at == NULL || segment > replicated->saved_segment) {
+    if (at == NULL || is_covered(at) || segment > replicated->saved_segment) {
         return NULL;
     }
     bool is_equal = at->position == start->position && at->offset == start->offset &&
@@ -420,8 +427,8 @@ bool replicated_apply(struct replicated_state *replicated, uint64_t index)
 
 void replicated_discard(struct replicated_state *replicated, uint64_t offset, uint64_t index)
 {
-    uint64_t segment = replicated->wanted_start.position / replicated->segment_bytes + 1;
-    const struct log_start *next = boundary_of(replicated, segment);
+    const struct log_start *next =
+        replicated_boundary_above(replicated, replicated->wanted_start.position);
     if (next == NULL || next->last.index > replicated->applied_index) {
         return;
     }
@@ -486,12 +493,23 @@ bool replicated_boundary_below(const struct replicated_state *replicated,
     uint64_t first = replicated->wanted_start.position / replicated->segment_bytes + 1;
     for (uint64_t segment = position / replicated->segment_bytes; segment >= first; segment--) {
         const struct log_start *at = boundary_of(replicated, segment);
-        if (at != NULL && at->position <= position) {
+        if (at != NULL && at->position <= position && !is_covered(at)) {
             *boundary = *at;
             return true;
         }
     }
     return false;
+}
+
+const struct log_start *replicated_boundary_above(const struct replicated_state *replicated,
+                                                  uint64_t position)
+{
+    uint64_t segment = position / replicated->segment_bytes + 1;
+    const struct log_start *next = boundary_of(replicated, segment);
+    while (next != NULL && is_covered(next)) {
+        next = boundary_of(replicated, ++segment);
+    }
+    return next;
 }
 
 struct log_start replicated_boundary_before(const struct replicated_state *replicated,
@@ -510,7 +528,9 @@ struct log_start replicated_boundary_before(const struct replicated_state *repli
             end = middle;
         }
     }
-    return *last;
+    struct log_start found;
+    return replicated_boundary_below(replicated, last->position, &found) ? found
+                                                                         : replicated->wanted_start;
 }
 
 static uint8_t *put64(uint8_t *to, uint64_t value)

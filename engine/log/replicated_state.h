@@ -188,6 +188,10 @@ MUST_USE bool replicated_boundary_below(const struct replicated_state *replicate
                                         uint64_t position,
                                         struct log_start *boundary);
 
+/* The first boundary in a later segment than that of `position`, or NULL. */
+const struct log_start *replicated_boundary_above(const struct replicated_state *replicated,
+                                                  uint64_t position);
+
 /* The last boundary that keeps the records from `offset` on, or wanted_start if that is later. */
 struct log_start replicated_boundary_before(const struct replicated_state *replicated,
                                             uint64_t offset);

@@ -60,6 +60,7 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
         return replica_repair_poll(r); /* With a damaged log there is no core to step. */
     }
     r->working = false;
+    batcher_begin_iteration(&r->batcher);
     replica_clocks_poll(r);
     replica_stages_poll(r, replica_queued_index(r));
     const struct received received = replica_receive(r);
@@ -188,9 +189,11 @@ static bool short_iteration(struct replica *r, uint32_t *work)
         done += step_and_drain(r);
     }
     *work += completed + done;
-    /* A stream has stopped at its limit, or the end of the drain has caused further work. */
+    /* A stream or a large batch has stopped at its limit, or the end of the drain has caused
+     * further work. */
     loop->has_more = done >= STREAM_FRAGMENTS_PER_DRAIN || raft_needs_drain(r->raft) ||
-                     replica_has_new_durable(r);
+                     replica_has_new_durable(r) ||
+                     (UNLIKELY(batcher_is_cutting(&r->batcher)) && *work > 0);
     uint64_t deadline_ns = earlier_ns(loop->deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS);
     limit_short_iterations(r, earlier_ns(deadline_ns, commit_deadline_ns(r)));
     return true;

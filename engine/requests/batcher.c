@@ -29,6 +29,7 @@ void batcher_reset(struct batcher *batcher)
     batcher->record_count = 0;
     batcher->session_record_count = 0;
     batcher->run_head = batcher->run_tail;
+    batcher->cutting = (struct batcher_cutting){0};
     staging_reset(&batcher->staging);
     gate_reset(&batcher->gate);
 }
@@ -162,9 +163,10 @@ batcher_reserve(struct batcher *batcher, const struct replica_context *context, 
     return log_reserve(context->log, context->log->end_position, bytes, context->reusable_position);
 }
 
-enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context)
+enum wire_status batcher_check_entry(const struct batcher *batcher,
+                                     const struct replica_context *context)
 {
-    struct log *log = context->log;
+    const struct log *log = context->log;
     uint64_t end = log->end_position + ENTRY_BYTES_MAX;
     enum wire_status room = batcher_check_space(batcher, context);
     if (room != WIRE_OK) {
@@ -179,6 +181,15 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     if (uncommitted_count(context) + 1 > uncommitted_client_max(batcher->limits.level)) {
         return WIRE_BUSY; /* A leadership transfer seals entries although the gate is closed. */
     }
+    return WIRE_OK;
+}
+
+enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context)
+{
+    enum wire_status status = batcher_check_entry(batcher, context);
+    if (status != WIRE_OK) {
+        return status;
+    }
     batcher->slot = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
     if (batcher->slot == NULL) {
         return WIRE_BUSY; /* A port still reads the old entry in the slot. */
@@ -189,6 +200,9 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
 
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need)
 {
+    if (UNLIKELY(batcher_is_cutting(batcher)) && !batcher_is_open(batcher)) {
+        return need.bytes == 0; /* The next entry begins with a piece. */
+    }
     return batcher->body_bytes + need.bytes <= entry_body_bytes_max(ENTRY_PAGES_MAX) &&
            batcher->session_record_count + need.session_records <= ENTRY_SESSION_RECORDS_MAX;
 }
@@ -243,6 +257,7 @@ struct request {
     uint32_t count;
     bool conditional;
     bool wants_next;
+    bool large;
     const uint8_t *records; /* NULL: none of them is new. */
     uint32_t bytes;
 };
@@ -313,12 +328,8 @@ static void note_session(const struct replica_context *context,
     sessions_accept(context->sessions, &note);
 }
 
-/* Append the remaining records to the open entry. */
-static void append_records(struct batcher *batcher,
-                           const struct replica_context *context,
-                           struct request *request)
+static void put_records(struct batcher *batcher, const struct request *request)
 {
-    uint64_t offset = tail_offset(batcher, context);
     if (request->records == batcher->slot) { /* The request was placed in this entry. */
         ASSERT(batcher->body_bytes == 0);
     } else {
@@ -329,10 +340,24 @@ static void append_records(struct batcher *batcher,
                              batcher->body_bytes + request->bytes);
     }
     batcher->body_bytes += request->bytes;
+    batcher->session_record_count += request->session != 0 ? request->count : 0;
+}
+
+/* Append the remaining records to the open entry, or the next piece of them. */
+static void append_records(struct batcher *batcher,
+                           const struct replica_context *context,
+                           struct request *request)
+{
+    if (LIKELY(!request->large)) {
+        put_records(batcher, request);
+    } else if (!batcher_put_piece(batcher)) {
+        request->count = 0;
+        return;
+    }
+    uint64_t offset = tail_offset(batcher, context);
     batcher->record_count += request->count;
     context->counters->request_records += request->count;
     if (request->session != 0) {
-        batcher->session_record_count += request->count;
         note_session(context, request, offset, NOTE_APPENDED);
     }
     answer_records(batcher, context, request, request->count,
@@ -363,11 +388,11 @@ static void refuse_condition(struct batcher *batcher,
                    (struct wire_reply){.status = WIRE_CONDITION, .detail = tail});
 }
 
-/* Whether new records with this admission number may be appended. WIRE_FULL promises that no copy
+/* Whether the new records of a request may be appended. WIRE_FULL promises that no copy
  * with a number up to batcher->admission ever commits. Copies that earlier leaders have accepted
  * are excluded only when an entry of this term is committed. */
 static enum wire_status
-admit(struct batcher *batcher, const struct replica_context *context, uint64_t admission)
+admit(struct batcher *batcher, const struct replica_context *context, const struct request *request)
 {
     uint64_t term = raft_term(context->raft);
     uint64_t first = wire_first_admission(term);
@@ -375,7 +400,10 @@ admit(struct batcher *batcher, const struct replica_context *context, uint64_t a
         batcher->admission = first;
         batcher->admission_is_spent = false;
     }
-    if (UNLIKELY(batcher->slot == NULL && batcher_is_full(batcher, context))) {
+    bool is_full = UNLIKELY(request->large)
+                       ? !batcher_fits_batch(batcher, context)
+                       : batcher->slot == NULL && batcher_is_full(batcher, context);
+    if (UNLIKELY(is_full)) {
         if (raft_entry_term(context->raft, raft_commit_index(context->raft)) != term) {
             return WIRE_BUSY;
         }
@@ -386,7 +414,7 @@ admit(struct batcher *batcher, const struct replica_context *context, uint64_t a
         batcher->admission++;
         batcher->admission_is_spent = false;
     }
-    return admission == batcher->admission ? WIRE_OK : WIRE_BUSY;
+    return request->admission == batcher->admission ? WIRE_OK : WIRE_BUSY;
 }
 
 /* Append the remaining records, which are new, unless their condition is not met or there is no
@@ -397,7 +425,7 @@ static void append_or_refuse(struct batcher *batcher,
 {
     ASSERT(request->records != NULL);
     if (request->admission != 0) {
-        enum wire_status status = admit(batcher, context, request->admission);
+        enum wire_status status = admit(batcher, context, request);
         if (UNLIKELY(status != WIRE_OK)) {
             refuse_rest(context, request, status, batcher->admission);
             return;
@@ -483,12 +511,16 @@ bool batcher_must_seal_first(const struct batcher *batcher,
                              struct batcher_need need)
 {
     /* A node that lost leadership in this burst refuses the request anyway. */
-    return !batcher_has_room(batcher, need) && raft_accepts_proposals(context->raft) &&
+    return !batcher_has_room(batcher, need) && !batcher_is_cutting(batcher) &&
+           raft_accepts_proposals(context->raft) &&
            gate_allows_large(&batcher->gate, pipeline_of(batcher, context));
 }
 
 struct batcher_need batcher_request_need(const struct wire_request *request)
 {
+    if (UNLIKELY(request->large)) {
+        return (struct batcher_need){.bytes = REQUEST_BYTES_MAX};
+    }
     struct batcher_need need = {.bytes = request->request_bytes,
                                 .session_records =
                                     request->session != 0 ? request->record_count : 0};
@@ -516,6 +548,7 @@ static struct request request_of(const struct client_request *received, const ui
         .count = head->record_count,
         .conditional = head->conditional,
         .wants_next = head->wants_next,
+        .large = head->large,
         .records = records,
         .bytes = head->request_bytes,
     };
@@ -535,8 +568,8 @@ void batcher_decide(struct batcher *batcher,
                     const uint8_t *records)
 {
     struct request rest = request_of(request, records);
-    struct batcher_need need =
-        records == NULL ? (struct batcher_need){0} : batcher_request_need(&request->head);
+    struct batcher_need need = records == NULL || rest.large ? (struct batcher_need){0}
+                                                             : batcher_request_need(&request->head);
     enum wire_status status = batcher_may_accept(batcher, context, need);
     if (status != WIRE_OK) {
         refuse_rest(context, &rest, status, 0);
@@ -553,8 +586,10 @@ void batcher_decide(struct batcher *batcher,
 
 /* ---- Entries ---- */
 
-static struct entry_header next_header(const struct replica_context *context)
+static struct entry_header next_header(struct batcher *batcher,
+                                       const struct replica_context *context)
 {
+    batcher->cutting.ends_joined = batcher->cutting.is_joined;
     const struct log *log = context->log;
     struct entry_id last = raft_last(context->raft);
     ASSERT(last.index == log->last.index);
@@ -567,6 +602,7 @@ static struct entry_header next_header(const struct replica_context *context)
         .first_offset = log->next_offset,
         .leader_time_ns = log->last_time_ns,
         .commit_index = raft_commit_index(context->raft),
+        .is_joined = batcher->cutting.is_joined,
         .time_ns = log->last_wall_ns,
     };
     if (replica_context_has_time(context)) {
@@ -587,11 +623,11 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     ASSERT(batcher->slot != NULL);
     ASSERT(batcher->body_bytes > 0);
     ASSERT(batcher->slot == log_slot(context->log, context->log->end_position));
-    struct entry_header header = next_header(context);
+    struct entry_header header = next_header(batcher, context);
     header.kind = ENTRY_CLIENT;
     header.body_bytes = batcher->body_bytes;
     header.record_count = batcher->record_count;
-    header.session_record_count = batcher->session_record_count;
+    header.session_record_count = (uint16_t)batcher->session_record_count;
     entry_seal(batcher->slot, &header);
     gate_note_sealed(&batcher->gate, header.index, context->now_ns);
     if (is_large(batcher)) {
@@ -623,10 +659,10 @@ const uint8_t *batcher_create(struct batcher *batcher,
     if (slot == NULL) {
         return NULL;
     }
-    struct entry_header header = next_header(context);
+    struct entry_header header = next_header(batcher, context);
     header.kind = (uint8_t)content->kind;
     header.body_bytes = content->body_bytes;
-    header.session_record_count = content->session_record_count;
+    header.session_record_count = (uint16_t)content->session_record_count;
     if (content->body_bytes > 0) {
         entry_body_write(slot, 0, content->body, content->body_bytes);
     }

@@ -17,6 +17,7 @@
 #define ENGINE_REQUESTS_BATCHER_H
 
 #include "engine/base/level.h"
+#include "engine/base/piece.h"
 #include "engine/context/replica_context.h"
 #include "engine/log/log.h"
 #include "engine/log/session_idle.h"
@@ -54,7 +55,16 @@ struct batcher_limits {
     uint64_t create_position;
     uint32_t level;      /* The feature level in force. */
     bool trims;          /* A trim will make room in a full log, as with a retention. */
+    bool trims_once;     /* Only an operator's trim is under way. */
     uint32_t last_level; /* At the end of the log. It decides about times and marks of batches. */
+};
+
+/* The large batch whose pieces enter the log. Its request is staging.cut. */
+struct batcher_cutting {
+    struct piece_cutter cutter;
+    bool has_cut;     /* This iteration of the loop has made a piece. */
+    bool is_joined;   /* The batch has pieces but no last one, so new entries are joined. */
+    bool ends_joined; /* The last entry of the log is joined. */
 };
 
 struct batcher {
@@ -77,6 +87,7 @@ struct batcher {
     uint64_t small_due_ns; /* The gate holds such an entry until then. */
     uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_is_paced(). */
     struct gate gate;
+    struct batcher_cutting cutting;
 };
 
 uint64_t batcher_memory_bytes(void);
@@ -89,10 +100,28 @@ MUST_USE bool batcher_request(struct batcher *batcher,
                               const struct wire_frame *frame,
                               struct nic_address from);
 
+/* Allow the next piece of a large batch. One in each iteration keeps the iterations short. */
+static inline void batcher_begin_iteration(struct batcher *batcher)
+{
+    batcher->cutting.has_cut = false;
+}
+
+static inline bool batcher_is_cutting(const struct batcher *batcher)
+{
+    return batcher->staging.cut != NULL;
+}
+
+/* Whether the log ends within a large batch that will never be complete. The next one then waits
+ * for any other entry. */
+static inline bool batcher_has_abandoned(const struct batcher *batcher)
+{
+    return batcher->cutting.ends_joined && !batcher->cutting.is_joined;
+}
+
 /* Whether complete requests wait for their turn. */
 static inline bool batcher_holds_requests(const struct batcher *batcher)
 {
-    return batcher->staging.ready_count > 0;
+    return batcher->staging.ready_count > 0 || batcher_is_cutting(batcher);
 }
 
 /* Decide about the held requests that need not wait any longer, each in its turn. Returns false if

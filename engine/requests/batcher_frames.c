@@ -13,6 +13,9 @@
 
 #include <string.h>
 
+/* A request of this size fits beside each piece of a large batch. */
+#define PASSING_BYTES_MAX (REQUEST_BYTES_MAX - PIECE_BODY_BYTES_MAX)
+
 enum order {
     ORDER_NEXT,    /* It has the next record of its session, or no session. */
     ORDER_AHEAD,   /* Earlier records are missing. */
@@ -40,27 +43,68 @@ static struct standing standing_of(const struct replica_context *context,
     return (struct standing){is_ahead ? ORDER_AHEAD : ORDER_NEXT, session->next_sequence};
 }
 
-/* Tell the client what has arrived, if its request or an earlier one lacks frames. */
-static void send_receipt(const struct batcher *batcher,
-                         const struct replica_context *context,
-                         const struct staging_request *staged,
-                         uint64_t next_sequence)
+static void send_receipt(const struct replica_context *context,
+                         const struct client_request *request,
+                         struct wire_receipt receipt)
 {
-    const struct client_request *request = &staged->request;
-    uint64_t received = staging_received_end(&batcher->staging, request, next_sequence);
-    if (received >= request->head.first_sequence + request->head.record_count) {
-        return;
-    }
-    struct wire_frame frame = {.header = context->header,
-                               .receipt = {.session = request->head.session,
-                                           .received_sequence = received,
-                                           .arrived = staged->arrived,
-                                           .has_last = staged->last_bytes > 0}};
+    struct wire_frame frame = {.header = context->header, .receipt = receipt};
     frame.header.kind = WIRE_RECEIPT;
     frame.header.to_incarnation = request->client_incarnation;
     frame.header.token = request->token;
     outbox_put(context->outbox, request->address, &frame);
     context->counters->receipts++;
+}
+
+/* Tell the client what has arrived, if its request or an earlier one lacks frames. */
+static void report_missing(const struct batcher *batcher,
+                           const struct replica_context *context,
+                           const struct staging_request *staged,
+                           uint64_t next_sequence)
+{
+    const struct client_request *request = &staged->request;
+    uint64_t received = staging_received_end(&batcher->staging, request, next_sequence);
+    if (received < request->head.first_sequence + request->head.record_count) {
+        send_receipt(context, request,
+                     (struct wire_receipt){.session = request->head.session,
+                                           .received_sequence = received,
+                                           .arrived = staged->arrived,
+                                           .has_last = staged->last_bytes > 0});
+    }
+}
+
+/* The same for a large request, whose receipts also move the window of its client. */
+static void report_upload(const struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct staging_request *staged,
+                          uint32_t asked_end)
+{
+    const struct client_request *request = &staged->request;
+    const struct standing standing = standing_of(context, request);
+    struct wire_receipt receipt = staging_describe_upload(staged);
+    receipt.asked_end = asked_end;
+    receipt.received_sequence =
+        standing.order == ORDER_DECIDED
+            ? request->head.first_sequence
+            : staging_received_end(&batcher->staging, request, standing.next_sequence);
+    send_receipt(context, request, receipt);
+}
+
+/* `sender` needs no invitation, because its frames are arriving. */
+static void grant_buffers(struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct staging_request *sender)
+{
+    const struct staging_request *granted;
+    while ((granted = staging_grant(&batcher->staging, context->now_ns)) != NULL) {
+        if (granted != sender) {
+            report_upload(batcher, context, granted, 0);
+        }
+    }
+}
+
+void batcher_invite(struct batcher *batcher, const struct replica_context *context)
+{
+    grant_buffers(batcher, context, NULL);
 }
 
 /* Whether the frame begins a request that an entry can take whole, once its other frames are there.
@@ -82,13 +126,11 @@ static bool is_behind(const struct batcher *batcher, const struct wire_request *
            !batcher_has_room(batcher, batcher_request_need(head));
 }
 
-/* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
- * frame contradicts earlier ones, or if the complete request is invalid or decided. */
-static struct staging_request *stage(struct batcher *batcher,
-                                     const struct replica_context *context,
-                                     const struct client_request *request,
-                                     const struct wire_frame *frame,
-                                     struct standing standing)
+/* The slot of the request, which may be new. NULL: there is none, or it has other records. */
+static struct staging_request *slot_of(struct batcher *batcher,
+                                       const struct replica_context *context,
+                                       const struct client_request *request,
+                                       struct standing standing)
 {
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
@@ -107,6 +149,23 @@ static struct staging_request *stage(struct batcher *batcher,
         return NULL;
     }
     staged->request.address = request->address; /* An answer goes to the last sender. */
+    return staged;
+}
+
+/* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
+ * frame contradicts earlier ones, or if the complete request is invalid or decided. */
+static struct staging_request *stage(struct batcher *batcher,
+                                     const struct replica_context *context,
+                                     const struct client_request *request,
+                                     const struct wire_frame *frame,
+                                     struct standing standing)
+{
+    struct staging *staging = &batcher->staging;
+    const struct wire_request *head = &request->head;
+    struct staging_request *staged = slot_of(batcher, context, request, standing);
+    if (staged == NULL) {
+        return NULL;
+    }
     if (staged->received_bytes == 0 && !batcher_is_open(batcher) &&
         is_placeable(batcher, frame, standing)) {
         uint8_t *entry = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
@@ -128,6 +187,28 @@ static struct staging_request *stage(struct batcher *batcher,
     staging_remove(staging, staged);
     batcher_decide(batcher, context, request, staged->bytes);
     return NULL;
+}
+
+/* The records are checked when they are cut, because all at once would take too long. */
+__attribute__((noinline)) static void receive_large(struct batcher *batcher,
+                                                    const struct replica_context *context,
+                                                    const struct client_request *request,
+                                                    const struct wire_frame *frame,
+                                                    struct standing standing)
+{
+    struct staging_request *staged = slot_of(batcher, context, request, standing);
+    if (staged == NULL) {
+        return;
+    }
+    staged->request.admission = request->admission;
+    staging_touch(staged, context->now_ns);
+    grant_buffers(batcher, context, staged);
+    if (staging_upload(staged, frame)) {
+        staging_make_ready(&batcher->staging, staged);
+    }
+    if (request->head.asks) {
+        report_upload(batcher, context, staged, request->head.offset + frame->payload_bytes);
+    }
 }
 
 static void receive_plain(struct batcher *batcher,
@@ -164,13 +245,17 @@ static bool receive_pipelined(struct batcher *batcher,
         batcher_decide(batcher, context, request, frame->payload);
         return true;
     }
+    if (UNLIKELY(head->large)) {
+        receive_large(batcher, context, request, frame, standing);
+        return true;
+    }
     if (is_placeable(batcher, frame, standing) && batcher_is_ripe(batcher, context) &&
         !batcher_has_room(batcher, batcher_request_need(head))) {
         return false; /* The end of this burst would seal the entry anyway. */
     }
     const struct staging_request *staged = stage(batcher, context, request, frame, standing);
     if (staged != NULL && head->asks) {
-        send_receipt(batcher, context, staged, standing.next_sequence);
+        report_missing(batcher, context, staged, standing.next_sequence);
     }
     return true;
 }
@@ -228,13 +313,14 @@ bool batcher_request(struct batcher *batcher,
     return true;
 }
 
-/* The records of a complete request, for batcher_decide(). */
+/* The records of a complete request, for batcher_decide(). Only batcher_cut() appends large ones.
+ */
 static const uint8_t *records_of(const struct staging *staging,
                                  const struct replica_context *context,
                                  const struct staging_request *staged)
 {
     if (staged != staging->placed) {
-        return staged->bytes;
+        return staged->request.head.large ? NULL : staged->bytes;
     }
     if (!raft_accepts_proposals(context->raft)) {
         return NULL; /* Entries of another leader may have overwritten them. */
@@ -268,7 +354,13 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
 {
     struct staging *staging = &batcher->staging;
     while (batcher_holds_requests(batcher)) {
+        if (UNLIKELY(batcher_is_cutting(batcher)) && !batcher_is_open(batcher)) {
+            batcher_cut(batcher, context);
+        }
         struct staging_request *staged = staging_next(staging);
+        if (staged == NULL) {
+            break;
+        }
         const struct client_request *request = &staged->request;
         enum order order = standing_of(context, request).order;
         if (order == ORDER_AHEAD) {
@@ -277,11 +369,16 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
         }
         struct batcher_need need =
             request->is_frame ? batcher_open_need() : batcher_request_need(&request->head);
-        if (order == ORDER_NEXT && !batcher_has_room(batcher, need) &&
-            raft_accepts_proposals(context->raft)) {
+        bool appends = order == ORDER_NEXT && raft_accepts_proposals(context->raft);
+        if (appends && batcher_is_cutting(batcher) && need.bytes > PASSING_BYTES_MAX) {
+            staging_park_next(staging);
+        } else if (appends && !batcher_has_room(batcher, need)) {
             return !batcher_must_seal_first(batcher, context, need);
+        } else if (appends && request->head.large) {
+            batcher_begin_cutting(batcher);
+        } else {
+            release(batcher, context, staged, order);
         }
-        release(batcher, context, staged, order);
     }
     return true;
 }

@@ -1,5 +1,6 @@
 /* batcher_internal.h: what batcher.c (requests and entries) shares with batcher_frames.c
- * (frames of requests) and batcher_session.c (sessions). No other file includes it. */
+ * (frames of requests), batcher_large.c (large batches) and batcher_session.c (sessions). No other
+ * file includes it. */
 #ifndef ENGINE_REQUESTS_BATCHER_INTERNAL_H
 #define ENGINE_REQUESTS_BATCHER_INTERNAL_H
 
@@ -11,7 +12,8 @@ struct batcher_need {
     uint32_t session_records;
 };
 
-/* The room for the records, or for their refusal, which is larger than the smallest record. */
+/* The room for the records, or for their refusal, which is larger than the smallest record. A large
+ * request needs an empty entry. */
 struct batcher_need batcher_request_need(const struct wire_request *request);
 
 /* The room for a registration, and for the records that end idle sessions. An END needs less. */
@@ -25,7 +27,8 @@ static inline struct batcher_need batcher_open_need(void)
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need);
 
 /* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
- * if this node accepts no requests now. For a placed request it is the entry that has them. */
+ * if this node accepts no requests now. For a placed request it is the entry that has them. Of a
+ * large one it appends only the next piece. */
 void batcher_decide(struct batcher *batcher,
                     const struct replica_context *context,
                     const struct client_request *request,
@@ -69,6 +72,10 @@ enum wire_status batcher_check_space(const struct batcher *batcher,
 uint8_t *
 batcher_reserve(struct batcher *batcher, const struct replica_context *context, uint32_t bytes);
 
+/* Returns WIRE_OK if the log's space, its memory and the pipeline allow a further client entry. */
+enum wire_status batcher_check_entry(const struct batcher *batcher,
+                                     const struct replica_context *context);
+
 /* Open an entry at the end of the log. Returns WIRE_OK, or the reason why that is not possible. */
 enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context);
 
@@ -86,5 +93,24 @@ void batcher_answer_when_committed(struct batcher *batcher,
 void batcher_refuse(const struct replica_context *context,
                     struct batcher_run run,
                     enum wire_status status);
+
+/* ---- batcher_frames.c ---- */
+
+/* Give the free buffers for large requests to the next senders, and tell them so. */
+void batcher_invite(struct batcher *batcher, const struct replica_context *context);
+
+/* ---- batcher_large.c ---- */
+
+/* The large request whose turn has come is cut from now on. */
+void batcher_begin_cutting(struct batcher *batcher);
+
+/* Open an entry with its next piece, unless that must wait or the request is refused. */
+void batcher_cut(struct batcher *batcher, const struct replica_context *context);
+
+/* Whether the log has room for the rest of that request, or trims can make it. */
+bool batcher_fits_batch(const struct batcher *batcher, const struct replica_context *context);
+
+/* Put the next piece into the empty open entry. Returns whether it is the last one. */
+bool batcher_put_piece(struct batcher *batcher);
 
 #endif

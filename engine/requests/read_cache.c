@@ -167,6 +167,13 @@ static struct read_block *choose_victim(struct read_cache *cache, uint64_t now_n
     return spare != NULL ? spare : needed;
 }
 
+void read_cache_pass(struct read_cache *cache, uint64_t position)
+{
+    for (uint32_t i = 0; i < READ_BLOCKS; i++) {
+        cache->blocks[i].is_needed &= cache->blocks[i].end.position != position;
+    }
+}
+
 uint64_t read_cache_release_ns(const struct read_cache *cache, uint64_t now_ns)
 {
     uint64_t release_ns = UINT64_MAX;
@@ -259,6 +266,13 @@ bool read_block_check(struct read_block *block, uint64_t position, uint64_t clus
         block->intact_pages |= bit;
     }
     return (block->intact_pages & bit) != 0;
+}
+
+bool read_block_check_head(const struct read_block *block, uint64_t position)
+{
+    const uint8_t *entry = read_block_entry(block, position);
+    return (block->intact_pages & page_bit(block, position)) != 0 ||
+           entry_page_valid(entry, 0, entry_header_of(entry));
 }
 
 void read_block_drop(struct read_block *block)

@@ -109,6 +109,9 @@ struct read_block *read_cache_load(struct read_cache *cache,
                                    const struct replica_context *context,
                                    const struct read_load *load);
 
+/* A stream needs the blocks that end at `position` no more. */
+void read_cache_pass(struct read_cache *cache, uint64_t position);
+
 /* When a block that a stream needs may next be replaced for a read that waits; UINT64_MAX: time
  * alone frees none. */
 uint64_t read_cache_release_ns(const struct read_cache *cache, uint64_t now_ns);
@@ -119,6 +122,9 @@ const uint8_t *read_block_entry(const struct read_block *block, uint64_t positio
 
 /* Whether the rest of that entry is intact too. */
 MUST_USE bool read_block_check(struct read_block *block, uint64_t position, uint64_t cluster);
+
+/* Whether its first page is. */
+MUST_USE bool read_block_check_head(const struct read_block *block, uint64_t position);
 
 void read_block_drop(struct read_block *block);
 

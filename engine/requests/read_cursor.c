@@ -1,11 +1,13 @@
 /* read_cursor.c: see read_cursor.h. */
 #include "engine/requests/read_cursor.h"
 
+#include "engine/base/piece.h"
+
 #include <string.h>
 
-/* A header, a time and the shortest piece of a record. */
-#define PIECE_BYTES_MIN (RECORD_HEADER_BYTES + 16u)
-_Static_assert(PIECE_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
+/* A header, a time and the shortest part of a record. */
+#define PART_BYTES_MIN (RECORD_HEADER_BYTES + 16u)
+_Static_assert(PART_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
 
 /* One call of read_cursor_pack(). */
 struct walk {
@@ -195,6 +197,18 @@ static void note_damage(struct walk *walk)
     }
 }
 
+static bool stop_at_damage(struct walk *walk)
+{
+    note_damage(walk);
+    return stop(walk, READ_STOP_DAMAGED);
+}
+
+static bool is_intact(const struct walk *walk)
+{
+    return walk->block == NULL || read_block_check(walk->block, walk->cursor->entry.position,
+                                                   walk->context->header.cluster);
+}
+
 static void pass_entry(struct walk *walk)
 {
     struct read_cursor *cursor = walk->cursor;
@@ -205,6 +219,11 @@ static void pass_entry(struct walk *walk)
     if (walk->block != NULL && cursor->entry.position == walk->block->end.position) {
         walk->block->is_needed = false;
         cursor->has_passed_block = true;
+    }
+    /* A cursor that has met a large batch may meet more, and their searches leave blocks that
+     * overlap. */
+    if (UNLIKELY(cursor->batch.last_position != 0)) {
+        read_cache_pass(walk->cache, cursor->entry.position);
     }
 }
 
@@ -235,15 +254,62 @@ static bool find_entry(struct walk *walk)
             pass_entry(walk);
             continue;
         }
-        if (walk->block != NULL &&
-            !read_block_check(walk->block, header->position, walk->context->header.cluster)) {
-            note_damage(walk);
-            return stop(walk, READ_STOP_DAMAGED);
+        if (!is_intact(walk)) {
+            return stop_at_damage(walk);
         }
         cursor->walked_bytes = 0;
         return true;
     }
     return false;
+}
+
+static struct piece_point point_in_batch(const struct read_cursor *cursor)
+{
+    return (struct piece_point){(uint32_t)(cursor->offset - cursor->batch.offset), cursor->skip};
+}
+
+/* Whether the entry can be trusted to say which slices it has. A seek checks only this page of the
+ * entries that it passes, because all their pages would make the iteration long. */
+static bool has_valid_head(const struct walk *walk)
+{
+    return is_expected(walk->cursor, walk->entry) &&
+           (walk->block == NULL ||
+            read_block_check_head(walk->block, walk->cursor->entry.position));
+}
+
+/* Find the intact piece with the cursor's place in its batch. */
+static bool find_piece(struct walk *walk)
+{
+    const struct read_cursor *cursor = walk->cursor;
+    const struct piece_point point = point_in_batch(cursor);
+    for (; fetch(walk); pass_entry(walk)) {
+        if (cursor->entry.position > cursor->batch.last_position || !has_valid_head(walk)) {
+            return stop_at_damage(walk);
+        }
+        const struct piece *piece = piece_of(walk->entry);
+        if (piece != NULL && piece_point_is_before(point, piece->end)) {
+            bool belongs = piece->first_position == cursor->batch.first_position &&
+                           !piece_point_is_before(point, piece->begin);
+            return (belongs && is_intact(walk)) || stop_at_damage(walk);
+        }
+    }
+    return false;
+}
+
+/* The entry that was found ends a large batch with the cursor's record. Return to its first piece.
+ */
+static bool enter_batch(struct walk *walk, const struct piece *last)
+{
+    const struct entry_header *header = entry_header_of(walk->entry);
+    if (last->first_position < walk->context->log->start.position) {
+        return stop_at_damage(walk); /* No correct log begins within a batch. */
+    }
+    walk->cursor->batch = (struct read_batch){.offset = header->first_offset,
+                                              .time_ns = header->time_ns,
+                                              .first_position = last->first_position,
+                                              .last_position = header->position,
+                                              .count = last->count};
+    return seek_to(walk->cursor, (struct log_point){last->first_position, last->first_offset});
 }
 
 /* Take the result of a search, and follow a trim. */
@@ -257,6 +323,7 @@ resume(struct read_cursor *cursor, const struct read_cache *cache, const struct 
     read_cursor_release(cursor);
     if (cursor->entry.position < log->start.position) {
         cursor->is_near = false;
+        cursor->batch.count = 0;
     }
 }
 
@@ -282,37 +349,43 @@ enum read_stop read_cursor_find_time(struct read_cursor *cursor,
 
 /* ---- Packing ---- */
 
-/* Pass the records of a new entry that come before the cursor's. */
-static void enter_body(struct read_cursor *cursor, const uint8_t *entry)
+/* Pass the records of a new entry from this offset up to the cursor's. */
+static void enter_body(struct read_cursor *cursor, const uint8_t *entry, uint64_t offset)
 {
     cursor->entry_crc = entry_header_of(entry)->crc;
-    for (uint64_t offset = cursor->entry.offset; offset < cursor->offset; offset++) {
-        struct record_header record;
-        uint32_t payload_offset;
-        bool found = entry_append_next(entry, &cursor->body_offset, &record, &payload_offset);
-        ASSERT(found);
-    }
+    cursor->body_offset =
+        entry_skip_appends(entry, cursor->body_offset, (uint32_t)(cursor->offset - offset));
 }
 
-/* Pack the rest of the cursor's record. Returns false if it does not fit: then a piece of it may
- * have been packed. */
-static bool
-pack_record(struct read_cursor *cursor, const uint8_t *entry, struct read_packing *packing)
+/* What the header of a record or slice does not say. */
+struct surroundings {
+    uint64_t time_ns;
+    uint64_t batch_end;     /* No batch goes on beyond this offset, whatever its client has sent. */
+    bool is_large;          /* All records up to there are one batch. */
+    uint32_t earlier_bytes; /* Of this record, in earlier pieces. */
+    bool has_later_bytes;
+};
+
+/* Pack the rest of the cursor's record. Returns false if it does not fit or the entry lacks its
+ * end: then a part of it may have been packed. */
+__attribute__((always_inline)) static inline bool pack_record(struct read_cursor *cursor,
+                                                              const uint8_t *entry,
+                                                              struct surroundings around,
+                                                              struct read_packing *packing)
 {
     struct record_header record;
     uint32_t payload_offset;
     uint32_t body_offset = cursor->body_offset;
     bool found = entry_append_next(entry, &body_offset, &record, &payload_offset);
     ASSERT(found);
-    uint32_t skip = cursor->skip < record.bytes ? cursor->skip : record.bytes;
+    uint32_t skip = cursor->skip - around.earlier_bytes;
+    skip = skip < record.bytes ? skip : record.bytes;
     uint32_t room = packing->bytes_max - packing->bytes;
     record.bytes -= skip;
-    if (record.continues != 0) { /* A batch ends with its entry, whatever its client has sent. */
-        const struct entry_header *header = entry_header_of(entry);
-        record.continues = packing->marks_batches &&
-                           cursor->offset + 1 < header->first_offset + header->record_count;
+    if (record.continues != 0 || around.is_large) {
+        record.continues = packing->marks_batches && cursor->offset + 1 < around.batch_end;
     }
-    uint64_t time_ns = packing->is_streamed ? entry_header_of(entry)->time_ns : 0;
+    uint64_t time_ns = packing->is_streamed ? around.time_ns : 0;
     record.reserved[0] = time_ns != packing->time_ns;
     uint32_t time_bytes = wire_time_bytes(&record);
     if (time_bytes + record_body_bytes(record.bytes) > room) {
@@ -334,14 +407,47 @@ pack_record(struct read_cursor *cursor, const uint8_t *entry, struct read_packin
     entry_body_read(entry, payload_offset + skip, to + sizeof record + time_bytes, record.bytes);
     packing->bytes += bytes;
     packing->record_count++;
-    if (packing->partial) {
-        cursor->skip = skip + record.bytes;
+    if (packing->partial || around.has_later_bytes) {
+        packing->partial = true;
+        cursor->skip = around.earlier_bytes + skip + record.bytes;
         return false;
     }
     cursor->offset++;
     cursor->skip = 0;
     cursor->body_offset = body_offset;
     return true;
+}
+
+/* Like pack_entry(), for the slices of the piece that was found. */
+static bool pack_piece(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
+{
+    struct read_cursor *cursor = walk->cursor;
+    struct read_batch *batch = &cursor->batch;
+    const struct piece *piece = piece_of(walk->entry);
+    packing->term = entry_header_of(walk->entry)->term;
+    if (cursor->body_offset == 0) {
+        cursor->body_offset = PIECE_SLICES_OFFSET;
+        enter_body(cursor, walk->entry, batch->offset + piece->begin.number);
+    }
+    while (cursor->offset < end_offset &&
+           piece_point_is_before(point_in_batch(cursor), piece->end)) {
+        uint32_t number = point_in_batch(cursor).number;
+        const struct surroundings around = {
+            .time_ns = batch->time_ns,
+            .batch_end = batch->offset + batch->count,
+            .is_large = true,
+            .earlier_bytes = number == piece->begin.number ? piece->begin.skip : 0,
+            .has_later_bytes = number == piece->end.number,
+        };
+        if (!pack_record(cursor, walk->entry, around, packing)) {
+            return false;
+        }
+    }
+    if (cursor->offset >= batch->offset + batch->count) {
+        batch->count = 0;
+        cursor->body_offset = 0;
+    }
+    return cursor->offset < end_offset;
 }
 
 /* Pack records of the entry that was found, below `end_offset`. Returns false if the frame is
@@ -353,12 +459,19 @@ static bool pack_entry(struct walk *walk, uint64_t end_offset, struct read_packi
     if (packing->record_count > 0 && header->term != packing->term) {
         return false;
     }
-    packing->term = header->term;
     if (cursor->body_offset == 0) {
-        enter_body(cursor, walk->entry);
+        const struct piece *piece = piece_of(walk->entry);
+        uint64_t offset = header->first_offset + (piece != NULL ? piece->count : 0);
+        if (piece != NULL && cursor->offset < offset) {
+            return packing->takes_large ? enter_batch(walk, piece) : stop(walk, READ_STOP_LARGE);
+        }
+        enter_body(cursor, walk->entry, offset);
     }
-    while (pack_record(cursor, walk->entry, packing)) {
-        bool is_last = cursor->offset == header->first_offset + header->record_count;
+    packing->term = header->term;
+    const struct surroundings around = {.time_ns = header->time_ns,
+                                        .batch_end = header->first_offset + header->record_count};
+    while (pack_record(cursor, walk->entry, around, packing)) {
+        bool is_last = cursor->offset == around.batch_end;
         if (is_last) {
             pass_entry(walk);
         }
@@ -380,18 +493,20 @@ enum read_stop read_cursor_pack(struct read_cursor *cursor,
     ASSERT(cursor->offset >= context->log->start.offset);
     ASSERT(cursor->offset < end_offset);
     packing->bytes_max &= ~7u;
-    ASSERT(packing->bytes_max >= PIECE_BYTES_MIN);
+    ASSERT(packing->bytes_max >= PART_BYTES_MIN);
     resume(cursor, cache, context->log);
     struct walk walk = {.cursor = cursor,
                         .cache = cache,
                         .context = context,
                         .may_load = packing->may_load,
                         .stop = READ_STOP_FRAME};
-    while (find_entry(&walk) && pack_entry(&walk, end_offset, packing)) {
-        walk.may_load = false; /* The frame does not wait for more records. */
+    while (LIKELY(cursor->batch.count == 0)
+               ? find_entry(&walk) && pack_entry(&walk, end_offset, packing)
+               : find_piece(&walk) && pack_piece(&walk, end_offset, packing)) {
+        walk.may_load &= packing->record_count == 0; /* A frame does not wait for more records. */
     }
     uint32_t room = packing->bytes_max - packing->bytes;
-    if (packing->is_streamed && room < PIECE_BYTES_MIN && cursor->offset < end_offset) {
+    if (packing->is_streamed && room < PART_BYTES_MIN && cursor->offset < end_offset) {
         /* A port can send frames of equal size as one. */
         memset(packing->payload + packing->bytes, 0, room);
         packing->bytes += room;

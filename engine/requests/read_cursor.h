@@ -13,6 +13,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The large batch through whose pieces a cursor walks. A search finds only its last piece, which
+ * names the first one. */
+struct read_batch {
+    uint64_t offset;
+    uint64_t time_ns;
+    uint64_t first_position; /* Of the entries with its first and last piece. */
+    uint64_t last_position;
+    uint32_t count; /* 0: the cursor is in no such batch. */
+};
+
 struct read_cursor {
     uint64_t offset;     /* Of the next record. */
     uint64_t end_offset; /* The range ends before this record. */
@@ -27,6 +37,7 @@ struct read_cursor {
     bool has_passed_block;     /* The read is long, so it gets larger blocks. */
     uint64_t damaged_position; /* Of the last damaged header that it met; UINT64_MAX: none. */
     struct read_io *awaited;   /* The block or search whose waiter it is, or NULL. */
+    struct read_batch batch;
 };
 
 /* Why a cursor has stopped to pack. */
@@ -35,16 +46,24 @@ enum read_stop {
     READ_STOP_DISK,    /* The next record comes with cursor->awaited. */
     READ_STOP_CACHE,   /* The next record needs a block or a search, and got none. */
     READ_STOP_DAMAGED, /* The next record is damaged on this node's disk. */
+    READ_STOP_LARGE,   /* The next record is in a large batch, which the client does not take. */
 };
+
+/* Whether the read cannot go on at this node. */
+static inline bool read_stop_is_refusal(enum read_stop stop)
+{
+    return stop == READ_STOP_DAMAGED || stop == READ_STOP_LARGE;
+}
 
 /* The payload of one READ_REPLY. */
 struct read_packing {
     /* The caller sets these and zeroes the rest. */
     uint8_t *payload;
     uint32_t bytes_max;
-    bool is_streamed;   /* Fill the frame with a piece of the last record. */
+    bool is_streamed;   /* Fill the frame with a part of the last record. */
     bool marks_batches; /* The client knows record_header.continues. */
-    bool may_load;      /* The cursor may take a block or a search of the cache. */
+    bool takes_large;
+    bool may_load; /* The cursor may take a block or a search of the cache. */
 
     uint32_t bytes;
     uint32_t record_count;

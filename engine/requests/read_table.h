@@ -44,6 +44,7 @@ struct active_read {
     uint64_t hash; /* Of the client, and of the token unless the kind is READ_STREAM. */
     struct read_cursor cursor;
     bool marks_batches;
+    bool takes_large;
     uint32_t frame_bytes;
     uint32_t number;     /* Of the last frame with records. It wraps. */
     uint32_t credit_end; /* The number of the last frame that the client has room for. */

@@ -78,10 +78,16 @@ enum read_stop reader_send_records(struct reader *reader,
         .bytes_max = read->frame_bytes - wire_head_bytes(WIRE_READ_REPLY),
         .is_streamed = frame.read_reply.streamed,
         .marks_batches = read->marks_batches,
+        .takes_large = read->takes_large,
         .may_load = may_load,
     };
     enum read_stop stop = read_cursor_pack(&read->cursor, &reader->cache, context, &packing);
     if (packing.record_count == 0) {
+        if (stop == READ_STOP_LARGE) {
+            reader->outdated = (struct outdated_reader){context->now_ns + READ_REFUSAL_REPORT_NS,
+                                                        read->cursor.offset, read->client.address};
+            context->counters->reads_outdated++;
+        }
         return stop;
     }
     read->number++;
@@ -164,7 +170,7 @@ void reader_request(struct reader *reader,
         read.due_ns = reader_pace_ns(reader, context->now_ns);
     } else {
         stop = reader_send_records(reader, context, &read, reader_may_load(reader));
-        waits = read_has_credit(&read) && stop != READ_STOP_DAMAGED;
+        waits = read_has_credit(&read) && !read_stop_is_refusal(stop);
     }
     struct active_read *added =
         waits ? read_table_add(&reader->table, &read, context->now_ns) : NULL;
@@ -198,6 +204,20 @@ static struct active_read *open_stream(struct reader *reader,
     return added;
 }
 
+/* Whether the next turn of the stream may end at a large batch, and in any case answers its client.
+ * An older client that follows the log takes an empty reply for progress, and would never report
+ * the refusal. */
+static bool may_be_refused(const struct reader *reader,
+                           const struct replica_context *context,
+                           const struct active_read *stream)
+{
+    const struct read_cursor *cursor = &stream->cursor;
+    return !stream->takes_large && context->now_ns < reader->outdated.until_ns &&
+           read_has_credit(stream) && cursor->offset < context->committed_offset &&
+           cursor->offset < cursor->end_offset && stream->queue != READ_QUEUE_DISK &&
+           stream->queue != READ_QUEUE_CACHE;
+}
+
 void reader_range(struct reader *reader,
                   const struct replica_context *context,
                   const struct wire_frame *frame,
@@ -221,6 +241,7 @@ void reader_range(struct reader *reader,
         .cursor = read_cursor_at(range->offset, range->skip, range->end),
         .frame_bytes = frame_bytes_for(context, range->frame_bytes),
         .marks_batches = range->batches,
+        .takes_large = range->large,
         .number = range->received,
         .credit_end = range->received + range->window,
     };
@@ -240,7 +261,7 @@ void reader_range(struct reader *reader,
         bool is_more = (int32_t)(wanted.credit_end - stream->credit_end) > 0;
         stream->credit_end = is_more ? wanted.credit_end : stream->credit_end;
     }
-    if (stream != NULL && range->asks) {
+    if (stream != NULL && range->asks && !may_be_refused(reader, context, stream)) {
         reader_send_status(context, stream, WIRE_OK);
     }
     if (stream != NULL && stream->queue == READ_QUEUE_CLIENT) {

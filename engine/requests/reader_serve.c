@@ -152,7 +152,7 @@ static uint32_t take_turn(struct reader *reader,
     if (stop == READ_STOP_CACHE && frame_count == 0 && read->queue == READ_QUEUE_CACHE) {
         return 0;
     }
-    if (stop == READ_STOP_DAMAGED) {
+    if (read_stop_is_refusal(stop)) {
         end_with(reader, context, read, WIRE_BUSY);
     } else {
         if (read->kind == READ_STREAM && read->cursor.offset < read->cursor.end_offset) {

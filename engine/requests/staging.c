@@ -16,16 +16,30 @@ static const struct {
     uint32_t bytes;
     uint32_t count;
 } sizes[STAGING_SIZES] = {
-    {SLOT_BYTES_MIN, 2048}, {PAGE_BYTES, 1024}, {4 * PAGE_BYTES, 256}, {ENTRY_BYTES_MAX, 128}};
+    {SLOT_BYTES_MIN, 2048}, {PAGE_BYTES, 1024}, {4 * PAGE_BYTES, 256},
+    {ENTRY_BYTES_MAX, 128}, {0, 1024}, /* Large requests, which get their buffers later. */
+};
 
 uint64_t staging_memory_bytes(void)
 {
-    uint64_t bytes = (sizeof(struct staging_list) << BUCKET_BITS) + 2ull * PAGE_BYTES;
+    uint64_t bytes = (sizeof(struct staging_list) << BUCKET_BITS) + 3ull * PAGE_BYTES +
+                     UPLOADS_MAX * (LARGE_BATCH_BYTES_MAX + sizeof(struct upload));
     for (uint32_t i = 0; i < STAGING_SIZES; i++) {
         bytes +=
             sizes[i].count * (sizes[i].bytes + sizeof(struct staging_request) + sizeof(void *));
     }
     return bytes;
+}
+
+static void init_uploads(struct staging *staging, struct mem *mem)
+{
+    uint8_t *bytes = mem_alloc(mem, "large requests", UPLOADS_MAX, LARGE_BATCH_BYTES_MAX, 64);
+    staging->uploads = mem_alloc(mem, "uploads", UPLOADS_MAX, sizeof *staging->uploads, 64);
+    for (uint64_t i = 0; i < UPLOADS_MAX; i++) {
+        staging->uploads[i].bytes = bytes + i * LARGE_BATCH_BYTES_MAX;
+    }
+    TAILQ_INIT(&staging->line);
+    TAILQ_INIT(&staging->parked);
 }
 
 void staging_init(struct staging *staging, struct mem *mem)
@@ -52,6 +66,7 @@ void staging_init(struct staging *staging, struct mem *mem)
         slots += sizes[i].count;
         bytes += (uint64_t)sizes[i].count * sizes[i].bytes;
     }
+    init_uploads(staging, mem);
 }
 
 /* ---- Slots. ---- */
@@ -101,6 +116,11 @@ void staging_touch(struct staging_request *staged, uint64_t now_ns)
 
 static void free_slot(struct staging *staging, struct staging_request *staged)
 {
+    if (staged->upload != NULL) {
+        staged->upload->owner = NULL;
+    } else if (staged->request.head.large) {
+        TAILQ_REMOVE(&staging->line, staged, in_line);
+    }
     LIST_REMOVE(staged, link);
     LIST_INSERT_HEAD(&staged->pool->freed, staged, link);
     staged->pool->used_count--;
@@ -116,6 +136,9 @@ void staging_remove(struct staging *staging, struct staging_request *staged)
 
 void staging_reset(struct staging *staging)
 {
+    if (staging->cut != NULL) {
+        staging_end_cut(staging);
+    }
     while (staging->ready_count > 0) {
         free_slot(staging, staging->ready[--staging->ready_count]);
     }
@@ -155,7 +178,7 @@ static struct staging_request *take_slot(struct staging_pool *pool)
 static uint64_t share_bytes(const struct wire_request *head)
 {
     uint64_t by_records = head->record_count * (ENTRY_BYTES_MAX / ENTRY_SESSION_RECORDS_MAX);
-    return head->request_bytes > by_records ? head->request_bytes : by_records;
+    return head->request_bytes > by_records || head->large ? head->request_bytes : by_records;
 }
 
 /* What the bucket of a new request holds. */
@@ -181,16 +204,25 @@ static struct neighbours neighbours_of(const struct staging *staging,
     return found;
 }
 
+static struct staging_pool *pool_for(struct staging *staging, const struct wire_request *head)
+{
+    if (head->large) {
+        return &staging->pools[STAGING_SIZES - 1];
+    }
+    struct staging_pool *pool = staging->pools;
+    ASSERT(head->request_bytes <= ENTRY_BYTES_MAX);
+    while (pool->slot_bytes < head->request_bytes) {
+        pool++;
+    }
+    return pool;
+}
+
 struct staging_request *staging_begin(struct staging *staging,
                                       const struct client_request *request,
                                       bool is_ahead,
                                       uint64_t now_ns)
 {
-    struct staging_pool *pool = staging->pools;
-    ASSERT(request->head.request_bytes <= ENTRY_BYTES_MAX);
-    while (pool->slot_bytes < request->head.request_bytes) {
-        pool++;
-    }
+    struct staging_pool *pool = pool_for(staging, &request->head);
     uint32_t quarters = is_ahead ? 3 : 4;
     if (pool->used_count >= pool->slot_count / 4 * quarters &&
         !remove_silent(staging, TAILQ_FIRST(&pool->waiting), now_ns)) {
@@ -209,21 +241,29 @@ struct staging_request *staging_begin(struct staging *staging,
                                        .bytes = staged->bytes};
     LIST_INSERT_HEAD(bucket_of(staging, request), staged, link);
     begin_waiting(staged);
+    if (request->head.large) {
+        TAILQ_INSERT_TAIL(&staging->line, staged, in_line);
+    }
     staging->count++;
     return staged;
 }
 
 /* ---- The order. ---- */
 
-void staging_make_ready(struct staging *staging, struct staging_request *staged)
+static void put_in_order(struct staging *staging, struct staging_request *staged)
 {
-    end_waiting(staged);
-    staged->state = STAGED_READY;
     uint32_t at = staging->ready_count++;
     for (; at > 0 && staging->ready[(at - 1) / 2]->turn > staged->turn; at = (at - 1) / 2) {
         staging->ready[at] = staging->ready[(at - 1) / 2];
     }
     staging->ready[at] = staged;
+}
+
+void staging_make_ready(struct staging *staging, struct staging_request *staged)
+{
+    end_waiting(staged);
+    staged->state = STAGED_READY;
+    put_in_order(staging, staged);
 }
 
 static struct staging_request *take_next(struct staging *staging)
@@ -248,13 +288,43 @@ static struct staging_request *take_next(struct staging *staging)
 /* The virtual time advances by what each waiting request would have got of the entry, so no request
  * waits for ever. It stays within one entry of the turns, or a new client would pass the others
  * many times. */
-void staging_serve_next(struct staging *staging)
+static struct staging_request *give_turn(struct staging *staging)
 {
     struct staging_request *staged = take_next(staging);
     uint64_t turn =
         staging->turn + 1 + share_bytes(&staged->request.head) / (staging->ready_count + 1);
     staging->turn = staged->turn > turn + ENTRY_BYTES_MAX ? staged->turn - ENTRY_BYTES_MAX : turn;
-    free_slot(staging, staged);
+    return staged;
+}
+
+void staging_serve_next(struct staging *staging)
+{
+    free_slot(staging, give_turn(staging));
+}
+
+const struct staging_request *staging_cut_next(struct staging *staging)
+{
+    ASSERT(staging->cut == NULL);
+    staging->cut = give_turn(staging);
+    return staging->cut;
+}
+
+void staging_park_next(struct staging *staging)
+{
+    ASSERT(staging->cut != NULL);
+    struct staging_request *staged = take_next(staging);
+    TAILQ_INSERT_TAIL(&staging->parked, staged, waiting);
+}
+
+void staging_end_cut(struct staging *staging)
+{
+    free_slot(staging, staging->cut);
+    staging->cut = NULL;
+    struct staging_request *staged = TAILQ_FIRST(&staging->parked);
+    for (; staged != NULL; staged = TAILQ_NEXT(staged, waiting)) {
+        put_in_order(staging, staged);
+    }
+    TAILQ_INIT(&staging->parked);
 }
 
 void staging_defer_next(struct staging *staging)

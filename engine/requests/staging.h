@@ -11,6 +11,9 @@
  * One request at a time may be *placed*: it is reassembled in the body of a future entry instead of
  * its slot. That saves a copy of each byte if the request becomes that entry.
  *
+ * A large request is reassembled in one of a few buffers. Requests stand in line for these, in the
+ * order of their first frames. While one is *cut*, those that cannot pass it are *parked*.
+ *
  * No call walks all requests: a hash table finds those of a client, and a heap has their order.
  *
  * Must not know what the leader does with a request.
@@ -24,7 +27,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#define STAGING_SIZES 4u /* Of slots. Large requests cannot use up the slots of smaller ones. */
+#define STAGING_SIZES 5u /* Of slots. Longer requests cannot use up the slots of shorter ones. */
 
 /* The head of a request, and its sender. */
 struct client_request {
@@ -39,8 +42,17 @@ struct client_request {
 
 enum staged_state {
     STAGED_PARTIAL, /* Fragments are missing. */
-    STAGED_READY,   /* It waits for its turn. */
+    STAGED_READY,   /* It waits for its turn, or is parked or cut. */
     STAGED_AHEAD,   /* It waits for an earlier request of its session. */
+};
+
+/* The buffer of a large request. */
+struct upload {
+    struct staging_request *owner; /* NULL: it is free. */
+    uint8_t *bytes;                /* LARGE_BATCH_BYTES_MAX. */
+    uint32_t first_missing;        /* The number of a fragment. */
+    /* Bit i: fragment i. The last fragment has no bit, and the last word stays empty. */
+    uint64_t arrived[LARGE_BATCH_BYTES_MAX / FRAGMENT_BYTES_MIN / 64 + 1];
 };
 
 struct staging_request {
@@ -48,7 +60,9 @@ struct staging_request {
     enum staged_state state;
     struct staging_pool *pool;
     LIST_ENTRY(staging_request) link; /* In the bucket of its client, or among the free slots. */
-    TAILQ_ENTRY(staging_request) waiting; /* In its pool, unless it is ready. */
+    TAILQ_ENTRY(staging_request) waiting; /* In its pool unless it is ready, or parked. */
+    TAILQ_ENTRY(staging_request) in_line; /* While a large request has no buffer. */
+    struct upload *upload;
     uint64_t updated_ns;
     uint64_t turn;    /* Its place in the order: a virtual time, in bytes. */
     uint64_t arrived; /* Bit i: fragment i. The last fragment has no bit. */
@@ -80,6 +94,10 @@ struct staging {
     struct staging_pool pools[STAGING_SIZES];
     struct staging_request *placed; /* NULL: no request is placed. */
     uint8_t *placed_entry;
+    struct staging_request *cut; /* NULL: no request is cut. */
+    TAILQ_HEAD(, staging_request) parked;
+    TAILQ_HEAD(, staging_request) line;
+    struct upload *uploads; /* UPLOADS_MAX. */
 };
 
 uint64_t staging_memory_bytes(void);
@@ -141,6 +159,14 @@ void staging_serve_next(struct staging *staging);
 /* That request must wait for an earlier one, until staging_resume(). */
 void staging_defer_next(struct staging *staging);
 
+/* That request is large and gets its turn. It keeps its slot until staging_end_cut(). */
+const struct staging_request *staging_cut_next(struct staging *staging);
+
+/* That request must wait until then, and keeps its place in the order. */
+void staging_park_next(struct staging *staging);
+
+void staging_end_cut(struct staging *staging);
+
 /* The leader has decided about this request, so the one that follows it is ready. */
 void staging_resume(struct staging *staging, const struct client_request *decided, uint64_t now_ns);
 
@@ -154,5 +180,17 @@ MUST_USE bool staging_hold_frame(struct staging *staging,
 uint64_t staging_received_end(const struct staging *staging,
                               const struct client_request *sender,
                               uint64_t sequence);
+
+/* ---- Large requests ---- */
+
+/* Give the first request in line a buffer that is free, or whose sender is silent. Returns that
+ * request, or NULL. */
+const struct staging_request *staging_grant(struct staging *staging, uint64_t now_ns);
+
+/* Like staging_put(). A request without a buffer drops the fragments. */
+bool staging_upload(struct staging_request *staged, const struct wire_frame *frame);
+
+/* The members of a receipt that say what has arrived. */
+struct wire_receipt staging_describe_upload(const struct staging_request *staged);
 
 #endif

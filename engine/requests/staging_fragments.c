@@ -38,8 +38,9 @@ void staging_evict(struct staging *staging)
 bool staging_has_head(const struct staging_request *staged, const struct wire_request *head)
 {
     const struct wire_request *one = &staged->request.head;
-    return one->request_bytes == head->request_bytes && one->session == head->session &&
-           one->first_sequence == head->first_sequence && one->record_count == head->record_count;
+    return one->large == head->large && one->request_bytes == head->request_bytes &&
+           one->session == head->session && one->first_sequence == head->first_sequence &&
+           one->record_count == head->record_count;
 }
 
 /* Note a fragment (bit 0) and its successors. Returns a bitmap of the new ones: none if the request

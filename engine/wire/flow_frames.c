@@ -5,8 +5,9 @@
 static enum wire_reason receipt_decode(const struct receipt_layout *fixed, struct wire_frame *out)
 {
     if (fixed->session == 0 || fixed->received_sequence == 0 ||
-        fixed->received_sequence >= NUMBER_LIMIT || fixed->has_last > 1 ||
-        !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
+        fixed->received_sequence >= NUMBER_LIMIT || (fixed->has_last | fixed->is_in_line) > 1 ||
+        fixed->first_missing >= LARGE_BATCH_BYTES_MAX / FRAGMENT_BYTES_MIN ||
+        fixed->asked_end > LARGE_BATCH_BYTES_MAX) {
         return WIRE_DROP_bad_field;
     }
     out->receipt = (struct wire_receipt){
@@ -14,6 +15,9 @@ static enum wire_reason receipt_decode(const struct receipt_layout *fixed, struc
         .received_sequence = fixed->received_sequence,
         .arrived = fixed->arrived,
         .has_last = fixed->has_last == 1,
+        .is_in_line = fixed->is_in_line == 1,
+        .first_missing = fixed->first_missing,
+        .asked_end = fixed->asked_end,
     };
     return WIRE_DROP_ok;
 }
@@ -21,9 +25,9 @@ static enum wire_reason receipt_decode(const struct receipt_layout *fixed, struc
 static enum wire_reason range_decode(const struct read_range_layout *fixed, struct wire_frame *out)
 {
     if ((fixed->offset | fixed->end) >= NUMBER_LIMIT || fixed->offset > fixed->end ||
-        fixed->skip > RECORD_BYTES_MAX || fixed->frame_bytes < ENTRY_FRAME_BYTES_MIN ||
+        fixed->skip > LARGE_RECORD_BYTES_MAX || fixed->frame_bytes < ENTRY_FRAME_BYTES_MIN ||
         fixed->frame_bytes > FRAME_BYTES_MAX ||
-        fixed->flags > (RANGE_ONCE | RANGE_ASKS | RANGE_BATCHES) ||
+        fixed->flags > (RANGE_ONCE | RANGE_ASKS | RANGE_BATCHES | RANGE_LARGE) ||
         !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
         return WIRE_DROP_bad_field;
     }
@@ -38,6 +42,7 @@ static enum wire_reason range_decode(const struct read_range_layout *fixed, stru
         .once = (fixed->flags & RANGE_ONCE) != 0,
         .asks = (fixed->flags & RANGE_ASKS) != 0,
         .batches = (fixed->flags & RANGE_BATCHES) != 0,
+        .large = (fixed->flags & RANGE_LARGE) != 0,
     };
     return WIRE_DROP_ok;
 }
@@ -66,8 +71,9 @@ static struct read_range_layout range_encode(const struct wire_read_range *range
         .received = range->received,
         .window = range->window,
         .frame_bytes = range->frame_bytes,
-        .flags = (uint8_t)((range->once ? RANGE_ONCE : 0u) | (range->asks ? RANGE_ASKS : 0u) |
-                           (range->batches ? RANGE_BATCHES : 0u)),
+        .flags =
+            (uint8_t)((range->once ? RANGE_ONCE : 0u) | (range->asks ? RANGE_ASKS : 0u) |
+                      (range->batches ? RANGE_BATCHES : 0u) | (range->large ? RANGE_LARGE : 0u)),
     };
 }
 
@@ -80,6 +86,9 @@ void wire_flow_encode(const struct wire_frame *frame, struct head_layout *head)
             .received_sequence = frame->receipt.received_sequence,
             .arrived = frame->receipt.arrived,
             .has_last = frame->receipt.has_last ? 1 : 0,
+            .is_in_line = frame->receipt.is_in_line ? 1 : 0,
+            .first_missing = frame->receipt.first_missing,
+            .asked_end = frame->receipt.asked_end,
         };
         return;
     case WIRE_READ_RANGE:

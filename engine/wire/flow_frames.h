@@ -13,12 +13,17 @@
 #include <stdint.h>
 
 /* RECEIPT: which frames of the request header.token the leader has. It answers a REQUEST with
- * `asks` if that request, or an earlier one of its session, lacks frames. */
+ * `asks` if that request, or an earlier one of its session, lacks frames. A large request gets one
+ * for each `asks`, and one when it gets a buffer after it has stood in line. */
 struct wire_receipt {
     uint64_t session;
     uint64_t received_sequence; /* The leader has all requests below this number, complete. */
     uint64_t arrived;           /* Bit i: fragment i has arrived. The last fragment has no bit. */
     bool has_last;
+    /* Only for a large request: */
+    bool is_in_line;        /* It has no buffer yet, so its frames are dropped. */
+    uint16_t first_missing; /* The fragment from which `arrived` counts. */
+    uint32_t asked_end; /* The byte at which the fragment with `asks` ends; 0: none has asked. */
 };
 
 /* READ_RANGE: open or renew the stream header.token, which delivers the committed records from
@@ -35,6 +40,7 @@ struct wire_read_range {
     bool once;            /* A further stream that repairs a hole, and is never renewed. */
     bool asks;            /* Reply at once, without records, where the stream is. */
     bool batches;         /* Records keep `continues`. Only for a node that knows LEVEL_BATCHES. */
+    bool large;           /* Large batches are welcome. Only for a node that knows LEVEL_LARGE. */
 };
 
 /* A node pads a frame of a stream to its full size if fewer bytes than these remain. */

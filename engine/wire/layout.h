@@ -26,9 +26,11 @@
 #define REQUEST_PIPELINED    1u
 #define REQUEST_ASKS         2u
 #define REQUEST_WANTS_NEXT   4u
+#define REQUEST_LARGE        8u
 #define RANGE_ONCE           1u
 #define RANGE_ASKS           2u
 #define RANGE_BATCHES        4u
+#define RANGE_LARGE          8u
 #define STATUS_DURABLE       1u
 #define STATUS_BOOTSTRAPPED  2u
 #define STATUS_ACCEPTS       4u
@@ -169,7 +171,7 @@ struct request_layout {
     uint32_t request_bytes;
     uint16_t offset;
     uint8_t flags;
-    uint8_t reserved;
+    uint8_t offset_high;
 };
 
 struct reply_layout {
@@ -328,7 +330,9 @@ struct receipt_layout {
     uint64_t received_sequence;
     uint64_t arrived;
     uint8_t has_last;
-    uint8_t reserved[7];
+    uint8_t is_in_line;
+    uint16_t first_missing;
+    uint32_t asked_end;
 };
 
 struct read_range_layout {

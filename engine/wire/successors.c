@@ -23,6 +23,9 @@ uint32_t successors_max(const struct wire_frame *frame)
         rest_bytes = frame->entry.used_bytes - NODE_HEADER_BYTES - frame->entry.offset;
     } else if (frame->header.kind == WIRE_REQUEST && !frame->request.asks) {
         rest_bytes = frame->request.request_bytes - frame->request.offset - 1;
+        /* Only the lower 16 bits of the offset change. */
+        uint32_t near_bytes = (~frame->request.offset & UINT16_MAX) + frame->payload_bytes;
+        rest_bytes = rest_bytes < near_bytes ? rest_bytes : near_bytes;
     }
     return rest_bytes < frame->payload_bytes ? 0 : rest_bytes / frame->payload_bytes - 1;
 }
@@ -34,7 +37,7 @@ void successor_begin(struct successor_head *head,
     bool is_entry = frame->header.kind == WIRE_ENTRY;
     ASSERT(is_entry || frame->header.kind == WIRE_REQUEST);
     head->kind = frame->header.kind;
-    head->offset = is_entry ? frame->entry.offset : frame->request.offset;
+    head->offset = is_entry ? frame->entry.offset : frame->request.offset & UINT16_MAX;
     head->payload_bytes = frame->payload_bytes;
     memcpy(head->bytes, encoded, is_entry ? ENTRY_HEAD_BYTES : REQUEST_HEAD_BYTES);
     memset(head->bytes + CRC_AT, 0, sizeof(uint32_t));

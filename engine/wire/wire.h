@@ -215,6 +215,8 @@ struct wire_request {
     bool asks; /* With `pipelined`: the last frame that the client sends of the request for now. */
     /* With `pipelined`: an OK for repeated records names the session's next number. */
     bool wants_next;
+    /* With `pipelined` and an admission number: the records are one large batch. */
+    bool large;
 };
 
 /* A leader's first admission number in a term. It counts on in the lower half. */

@@ -132,7 +132,7 @@ class Usage(CommandCase):
         self.assertEqual(thole("--version").stdout, thole("version").stdout)
 
     def test_a_wrong_value_exits_2_and_names_its_flag(self):
-        for flag, value in [("--rate", "fast"), ("--rate", "0"), ("--size", "60001"),
+        for flag, value in [("--rate", "fast"), ("--rate", "0"), ("--size", "1572841"),
                             ("--size", "-1"), ("--duration", "5"), ("--duration", "0s"),
                             ("--durability", "maybe"), ("--idle", "never"), ("--cpu", "a"),
                             ("--outstanding", "0"), ("--outstanding", "1000000"),
@@ -367,7 +367,8 @@ class Result(CommandCase):
         ports = int(re.search(r"^ports: .* = +(\d+)$", process.stderr, re.M).group(1))
         self.assertGreater(ports, 4 * 2047 * 8192, "a port's buffers, each of a frame")
         total = int(re.search(r"^memory of the whole run +(\d+)$", process.stderr, re.M).group(1))
-        reported = sum(regions) + regions[1] + ports
+        payloads = int(re.search(r"^payloads .* (\d+)$", process.stderr, re.M).group(1))
+        reported = sum(regions) + regions[1] + ports + payloads
         self.assertGreaterEqual(total, reported)
         self.assertLess(total, reported + (1 << 20))
 

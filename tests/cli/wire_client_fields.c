@@ -56,9 +56,11 @@ static void put_request(const struct wire_frame *frame)
     put("request.epoch", request->epoch);
     put("request.record_count", request->record_count);
     put("request.request_bytes", request->request_bytes);
-    put("request.offset", request->offset);
-    put("request.flags",
-        (request->pipelined ? 1u : 0) | (request->asks ? 2u : 0) | (request->wants_next ? 4u : 0));
+    put("request.offset", request->offset & UINT16_MAX);
+    put("request.offset_high", request->offset >> 16);
+    put("request.flags", (request->pipelined ? 1u : 0) | (request->asks ? 2u : 0) |
+                             (request->wants_next ? 4u : 0) | (request->large ? 8u : 0));
+    put("request.flags.large", request->large);
     put("request.flags.pipelined", request->pipelined);
     put("request.flags.asks", request->asks);
     put("request.flags.wants_next", request->wants_next);
@@ -119,6 +121,9 @@ static void put_flow(const struct wire_frame *frame)
         put("receipt.received_sequence", frame->receipt.received_sequence);
         put("receipt.arrived", frame->receipt.arrived);
         put("receipt.has_last", frame->receipt.has_last);
+        put("receipt.is_in_line", frame->receipt.is_in_line);
+        put("receipt.first_missing", frame->receipt.first_missing);
+        put("receipt.asked_end", frame->receipt.asked_end);
         return;
     }
     const struct wire_read_range *range = &frame->read_range;
@@ -129,8 +134,9 @@ static void put_flow(const struct wire_frame *frame)
     put("read_range.received", range->received);
     put("read_range.window", range->window);
     put("read_range.frame_bytes", range->frame_bytes);
-    put("read_range.flags",
-        (range->once ? 1u : 0) | (range->asks ? 2u : 0) | (range->batches ? 4u : 0));
+    put("read_range.flags", (range->once ? 1u : 0) | (range->asks ? 2u : 0) |
+                                (range->batches ? 4u : 0) | (range->large ? 8u : 0));
+    put("read_range.flags.large", range->large);
     put("read_range.flags.once", range->once);
     put("read_range.flags.asks", range->asks);
     put("read_range.flags.batches", range->batches);

@@ -8,6 +8,7 @@
  * wire_encode() got, and records, items and entries in the order of their bytes. The same seed
  * gives the same frames.
  */
+#include "engine/base/piece.h"
 #include "net/ethernet/headers.h"
 #include "tests/cli/wire_client_fields.h"
 #include "tests/cli/wire_fields.h"
@@ -223,8 +224,38 @@ static void put_entry_header(const struct entry_header *header)
     put("entry_header.record_count", header->record_count);
     put("entry_header.commit_index", header->commit_index);
     put("entry_header.session_record_count", header->session_record_count);
+    put("entry_header.is_joined", header->is_joined);
     put("entry_header.time_ns", header->time_ns);
     put("entry_header.crc", header->crc);
+}
+
+/* Make the records that follow the slices of a piece. Returns where they begin. */
+static uint32_t write_piece(uint8_t *entry, const struct entry_header *header)
+{
+    const struct record_header record = {.bytes = header->body_bytes - RECORD_HEADER_BYTES,
+                                         .kind = RECORD_PIECE};
+    const struct piece piece = {
+        header->position / 2, header->first_offset / 2, {1, 8}, {2, 16}, 3, 0};
+    entry_body_write(entry, 0, &record, sizeof record);
+    entry_body_write(entry, sizeof record, &piece, sizeof piece);
+    return PIECE_SLICES_OFFSET;
+}
+
+static void put_piece(const uint8_t *entry)
+{
+    const struct piece *piece = piece_of(entry);
+    put("record.bytes", entry_header_of(entry)->body_bytes - RECORD_HEADER_BYTES);
+    put("record.kind", RECORD_PIECE);
+    put("record.continues", 0);
+    put("record.session", 0);
+    put("record.sequence", 0);
+    put("piece.first_position", piece->first_position);
+    put("piece.first_offset", piece->first_offset);
+    put("piece.number", piece->begin.number);
+    put("piece.skip", piece->begin.skip);
+    put("piece.end_number", piece->end.number);
+    put("piece.end_skip", piece->end.skip);
+    put("piece.count", piece->count);
 }
 
 /* Build the entry of which `frame` is a fragment, and point the frame to that part. All records but
@@ -250,10 +281,11 @@ static void entry_fill(struct prng *prng, struct wire_frame *frame, uint8_t *ent
         .time_ns = fixed->position + 1,
         .commit_index = fixed->id.index - 1,
         .body_bytes = body_bytes,
+        .is_joined = body_bytes > 2 * PIECE_SLICES_OFFSET && prng_chance(prng, 500000),
     };
     memset(entry, 0, ENTRY_BYTES_MAX);
     uint32_t record_bytes = (uint32_t)prng_between(prng, 0, 20) * 8;
-    uint32_t at = 0;
+    uint32_t at = header.is_joined ? write_piece(entry, &header) : 0;
     while (body_bytes - at >= RECORD_HEADER_BYTES) {
         uint32_t rest = body_bytes - at - RECORD_HEADER_BYTES;
         bool is_last = rest < record_bytes + RECORD_HEADER_BYTES;
@@ -267,7 +299,7 @@ static void entry_fill(struct prng *prng, struct wire_frame *frame, uint8_t *ent
         header.record_count++;
     }
     header.session_record_count = header.record_count < ENTRY_SESSION_RECORDS_MAX
-                                      ? header.record_count
+                                      ? (uint16_t)header.record_count
                                       : ENTRY_SESSION_RECORDS_MAX;
     entry_seal(entry, &header);
     ASSERT(entry_header_of(entry)->pages == fixed->pages);
@@ -288,6 +320,10 @@ static void put_fragment(const struct wire_frame *frame, const uint8_t *entry)
         const struct entry_header *header = entry_header_of(entry);
         put_entry_header(header);
         uint32_t at = ENTRY_BODY_OFFSET;
+        if (header->is_joined) {
+            put_piece(entry);
+            at += PIECE_SLICES_OFFSET;
+        }
         uint32_t end = ENTRY_BODY_OFFSET + header->body_bytes;
         end = end < PAGE_BYTES - PAGE_MARK_BYTES ? end : PAGE_BYTES - PAGE_MARK_BYTES;
         end = end < last ? end : last;
@@ -354,6 +390,23 @@ static uint32_t damage(struct prng *prng, uint8_t *frame, uint32_t *frame_bytes)
     return prng_chance(prng, 300000) ? (uint32_t)prng_between(prng, 1, *frame_bytes) : *frame_bytes;
 }
 
+/* Give a random frame the fields of a large batch, if its kind has any. */
+static void enlarge(struct prng *prng, struct wire_frame *frame)
+{
+    if (frame->header.kind == WIRE_REQUEST && frame->request.pipelined) {
+        frame->header.term = wire_first_admission(1);
+        frame->request.large = true;
+        frame->request.request_bytes = LARGE_BATCH_BYTES_MAX;
+        frame->request.offset = LARGE_BATCH_BYTES_MAX - frame->payload_bytes;
+    } else if (frame->header.kind == WIRE_RECEIPT) {
+        frame->receipt.is_in_line = prng_chance(prng, 500000);
+        frame->receipt.asked_end = (uint32_t)prng_below(prng, LARGE_BATCH_BYTES_MAX);
+        frame->receipt.first_missing = (uint16_t)(frame->receipt.asked_end / FRAGMENT_BYTES_MIN);
+    } else if (frame->header.kind == WIRE_READ_RANGE) {
+        frame->read_range.large = true;
+    }
+}
+
 static void frame_add(struct prng *prng, enum wire_kind kind, bool broken, FILE *pcap, FILE *json)
 {
     static uint8_t payload[FRAME_BYTES_MAX];
@@ -361,6 +414,9 @@ static void frame_add(struct prng *prng, enum wire_kind kind, bool broken, FILE 
     static _Alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
     struct wire_frame frame;
     frame_random(prng, kind, &frame, payload);
+    if (prng_chance(prng, 500000)) {
+        enlarge(prng, &frame);
+    }
     if ((kind == WIRE_ENTRY || kind == WIRE_REPAIR_ENTRY) && frame.payload_bytes > 0) {
         entry_fill(prng, &frame, entry);
     }

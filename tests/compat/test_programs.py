@@ -201,6 +201,8 @@ class Library(Programs):
                 lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
             for member in re.findall(r"(\w+)(?:\[\w+\])*;", members):
                 place = f"offsetof(struct {name}, {member})"
+                if member == "reserved":  # New members take its first bytes.
+                    place += f" + sizeof((struct {name} *)0)->reserved"
                 lines.append(f'printf("{name}.{member} %zu\\n", {place});')
         source = self.path("layout.c")
         with open(source, "w", encoding="ascii") as out:

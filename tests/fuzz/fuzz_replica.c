@@ -313,7 +313,9 @@ static uint32_t entry_body(struct entry_header *header, uint8_t *entry)
             .sequence = tweak(world->next_sequence + i)};
         at += record_write(entry, at, &record);
         header->record_count += record.kind == RECORD_APPEND;
-        header->session_record_count += record.session != 0;
+        if (record.session != 0) {
+            header->session_record_count++;
+        }
     }
     return at;
 }

@@ -88,8 +88,9 @@ struct sim_swarm {
     uint64_t request_gap_ns; /* Mean gap between the requests of one client. */
     uint32_t records_min;    /* Of one request. */
     uint32_t records_max;
-    uint32_t large_ppm; /* A record of up to RECORD_BYTES_MAX. */
-    uint32_t small_max; /* Longest of the other records. */
+    uint32_t long_ppm;        /* A record of up to RECORD_BYTES_MAX. */
+    uint32_t small_max;       /* Longest of the other records. */
+    uint32_t large_batch_ppm; /* Of the calls of programs. */
     uint32_t read_ppm;
     uint32_t operator_ppm; /* An operator's command instead of a request. */
 

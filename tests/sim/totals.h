@@ -68,6 +68,8 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(asks_cancelled) X(asks_timed_out) X(asked_reports) X(asked_histograms) X(asked_sessions)     \
     X(asked_ends) X(asked_positions) X(asked_long_lists) X(asked_trims) X(asked_transfers)         \
     X(asked_upgrades) X(asked_changes)                                                             \
+    X(large_batches) X(large_abandoned) X(large_passed) X(large_interrupted) X(large_fetched)      \
+    X(large_too_large)                                                                             \
     X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 

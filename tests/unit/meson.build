@@ -45,6 +45,7 @@ unit_tests = {
     'base_mem': [base],
     'base_prng': [base],
     'base_ring': [base, threads],
+    'base_piece': [base],
     'base_runs': [base],
     'base_siphash': [base],
     'base_units': [base],
@@ -68,6 +69,7 @@ unit_tests = {
     'client_busy_poll': [engine],
     'client_full': [engine],
     'client_members': [engine],
+    'client_large': [engine],
     'client_pipeline': [engine],
     'client_probes': [engine],
     'client_read': [engine],
@@ -174,6 +176,7 @@ unit_tests = {
   },
   'requests': {
     'batcher': [engine],
+    'batcher_large': [engine],
     'batcher_placed': [engine],
     'gate': [engine],
     'staging': [engine],

@@ -76,6 +76,9 @@
     X(left, learners, NUMBER, \
       "The learners that one of the last three changes removed; bit N is node N.") \
     X(keys, plain_sender, TEXT, "The address of the latest plain frame that the node accepted.") \
+    X(readers, outdated, TEXT, \
+      "The address of a reader that was too old for a large batch in the last minute.") \
+    X(readers, outdated_offset, NUMBER, "The offset at which that reader has stopped.") \
     X(port, spec, TEXT, "The kind of the port, and its device.") \
     X(port, driver, TEXT, "DPDK only: the port's driver.") \
     X(port, mac, TEXT, "DPDK only: the port's MAC address.") \
@@ -245,6 +248,9 @@
     X(replica, read_streams, COUNTER, "Streams of records that clients opened.") \
     X(replica, read_repairs, COUNTER, "Further streams, for frames that a client lost.") \
     X(replica, read_frames, COUNTER, "Frames with records sent in streams.") \
+    X(replica, large_batches, COUNTER, "Large records and batches appended as leader.") \
+    X(replica, reads_outdated, DROP, \
+      "Reads refused at a large batch, because their client has a version before 0.5.0.") \
     X(replica, read_proofs, COUNTER, \
       "Proofs of their address sent to clients: one for each reader, and again after a restart " \
       "of the node.") \

@@ -42,10 +42,10 @@ struct client_config {
     bool asks_version_first;
 };
 
-/* A record to append. */
-struct client_record {
+/* A record to append. The library reads the array of a program's batch through this type. */
+struct __attribute__((may_alias)) client_record {
     const uint8_t *payload;
-    uint32_t bytes; /* 0 to RECORD_BYTES_MAX. */
+    uint32_t bytes; /* 0 to LARGE_RECORD_BYTES_MAX. */
 };
 
 enum client_outcome {
@@ -160,6 +160,9 @@ uint8_t client_spare_node(const struct client *client, raft_set avoided);
 /* Ask a node for its claim. It is no spare node before it has answered. */
 void client_doubt_node(struct client *client, uint8_t node, uint64_t now_ns);
 
+/* The feature level by the latest list of members. It may have risen since; 0: not known. */
+uint32_t client_level(const struct client *client);
+
 /* Whether the cluster removes an unnamed session only after SESSION_IDLE_NS. */
 bool client_sessions_last(const struct client *client);
 
@@ -240,8 +243,9 @@ void client_flush(struct client *client);
 /* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
 bool client_node_is_current(const struct client *client, uint8_t node);
 
-/* The same for those of LEVEL_BATCHES. */
+/* The same for those of LEVEL_BATCHES, and of LEVEL_LARGE. */
 bool client_node_knows_batches(const struct client *client, uint8_t node);
+bool client_node_knows_large(const struct client *client, uint8_t node);
 /* Whether the presumed leader is known to accept requests with `wants_next`. */
 bool client_leader_names_next(const struct client *client);
 

@@ -68,6 +68,7 @@ struct node_version {
     bool is_known;
     bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
     bool names_next;    /* It knows LEVEL_WANTS_NEXT. */
+    bool knows_large;   /* It knows LEVEL_LARGE. */
     bool knows_batches; /* It knows LEVEL_BATCHES. */
     bool lacks_members; /* It does not answer MEMBERS. */
 };

@@ -39,6 +39,11 @@ uint8_t client_spare_node(const struct client *client, raft_set avoided)
     return nodes == 0 ? 0 : (uint8_t)(63 - __builtin_clzll(nodes));
 }
 
+uint32_t client_level(const struct client *client)
+{
+    return client->members.level;
+}
+
 bool client_sessions_last(const struct client *client)
 {
     return client->members.level >= LEVEL_SESSIONS &&

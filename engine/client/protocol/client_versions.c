@@ -33,6 +33,12 @@ bool client_node_knows_batches(const struct client *client, uint8_t node)
     return client->versions[client_slot(client, node)].knows_batches;
 }
 
+bool client_node_knows_large(const struct client *client, uint8_t node)
+{
+    ASSERT(client_has_node(client, node));
+    return client->versions[client_slot(client, node)].knows_large;
+}
+
 bool client_leader_names_next(const struct client *client)
 {
     return client->versions[client->leader_slot].names_next;
@@ -143,6 +149,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
         version->knows_batches = level >= LEVEL_BATCHES;
         version->names_next = level >= LEVEL_WANTS_NEXT;
+        version->knows_large = level >= LEVEL_LARGE;
         version->lacks_members = level < LEVEL_MEMBERS;
     }
 }

@@ -34,7 +34,9 @@ void fetch_init(struct fetch *fetch,
     };
     wait_limit_begin(&fetch->limit, config->timeout_ns == 0 ? UINT64_MAX : config->timeout_ns,
                      now_ns);
-    fetch->pieces = mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
+    fetch->pieces = config->large_payload != NULL
+                        ? config->large_payload
+                        : mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
     struct read_lane *lane = config->lane != NULL ? config->lane : client_first_lane(client);
     read_stream_init(&fetch->stream, mem, client, lane);
     lane->receive_stream = receive_streamed;
@@ -112,7 +114,7 @@ static void deliver(struct fetch *fetch,
                     uint32_t bytes)
 {
     ASSERT(fetch->offset < fetch->end);
-    ASSERT(bytes <= RECORD_BYTES_MAX);
+    ASSERT(bytes <= LARGE_RECORD_BYTES_MAX);
     struct fetch_record record = {
         .offset = fetch->offset,
         .term = term,
@@ -145,11 +147,14 @@ static void deliver_piece(struct fetch *fetch,
     uint32_t end = skip + header->bytes;
     if (skip == 0 && is_last) {
         deliver(fetch, frame->term, header, payload, end);
-    } else if (end >= fetch->pieces_bytes && end <= RECORD_BYTES_MAX) {
-        memcpy(fetch->pieces + skip, payload, header->bytes);
+    } else if (end >= fetch->pieces_bytes && end <= LARGE_RECORD_BYTES_MAX) {
+        bool fits = end <= RECORD_BYTES_MAX || fetch->config.large_payload != NULL;
+        if (fits) {
+            memcpy(fetch->pieces + skip, payload, header->bytes);
+        }
         fetch->pieces_bytes = end;
         if (is_last) {
-            deliver(fetch, frame->term, header, fetch->pieces, end);
+            deliver(fetch, frame->term, header, fits ? fetch->pieces : NULL, end);
         }
     }
 }
@@ -393,6 +398,11 @@ static void send_read(struct fetch *fetch, bool is_current)
     };
     if (fetch->sought_ns != 0 && is_current) {
         read.what = (struct wire_read){.offset = fetch->sought_ns, .by_time = true};
+    } else if (!client_node_is_older(fetch->client,
+                                     read.node != 0 ? read.node : client_leader(fetch->client))) {
+        /* Its records come only in a stream, and it would refuse a READ at a large batch. */
+        read.what =
+            (struct wire_read){.offset = CLIENT_OFFSET_MAX, .linearizable = requires_proof(fetch)};
     }
     fetch->read_pending = client_read(fetch->client, fetch->now_ns, &read);
     ASSERT(fetch->read_pending);

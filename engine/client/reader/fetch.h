@@ -32,8 +32,8 @@ struct fetch_record {
     uint64_t term;    /* Of its entry. */
     uint64_t session; /* The session in which it was appended; 0: none. */
     uint64_t sequence;
-    uint64_t time_ns; /* 0: it has none, or the client does not negotiate. */
-    const uint8_t *payload;
+    uint64_t time_ns;       /* 0: it has none, or the client does not negotiate. */
+    const uint8_t *payload; /* NULL: the record needs config.large_payload. */
     uint32_t bytes;
     bool continues; /* The next record is in the same batch. */
 };
@@ -50,6 +50,7 @@ struct fetch_config {
     fetch_receive receive;
     void *context;
     struct read_lane *lane; /* NULL: the client's first one. */
+    uint8_t *large_payload; /* Room for LARGE_RECORD_BYTES_MAX, or NULL. */
 };
 
 /* Where the log starts and ends, by the last reply. */
@@ -100,7 +101,7 @@ struct fetch {
     uint64_t read_sent_ns;
     uint64_t next_read_ns; /* No read is sent earlier. */
     uint32_t pieces_bytes; /* Received of the record at `offset`. */
-    uint8_t *pieces;       /* RECORD_BYTES_MAX. */
+    uint8_t *pieces;       /* config.large_payload, or else RECORD_BYTES_MAX. */
     struct read_source source;
     struct read_stream stream;
     bool stream_has_failed; /* It is closed when the frames before the failure are delivered. */

@@ -53,6 +53,7 @@ static void send_range(struct read_stream *stream, uint64_t token, struct wire_r
                                .read_range = range};
     frame.read_range.proof = stream->lane->proofs[stream->node];
     frame.read_range.batches = stream->has_batches;
+    frame.read_range.large = stream->takes_large;
     frame.read_range.frame_bytes = (uint16_t)stream->frame_bytes;
     client_post_in_lane(stream->client, stream->lane, &frame, stream->node);
 }
@@ -104,6 +105,7 @@ void read_stream_open(
         .sharers = stream->sharers,
         .client_id = client_id(stream->client),
         .has_batches = client_node_knows_batches(stream->client, node),
+        .takes_large = client_node_knows_large(stream->client, node),
         .frame_bytes = client_use_path(stream->client, node, now_ns),
         .token = client_new_token(stream->client),
         .end = end < CLIENT_OFFSET_MAX ? end : CLIENT_OFFSET_MAX,
@@ -169,7 +171,7 @@ void read_stream_put(struct read_stream *stream,
                      struct read_point delivered)
 {
     struct read_frame frame = read_frame_of(&result->reply, result->records, result->records_bytes);
-    if (frame.end.skip > RECORD_BYTES_MAX ||
+    if (frame.end.skip > LARGE_RECORD_BYTES_MAX ||
         read_point_is_before((struct read_point){stream->end, 0}, frame.end)) {
         return; /* No correct node sends that. */
     }

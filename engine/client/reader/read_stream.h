@@ -20,6 +20,7 @@ struct read_stream {
     struct pace pace;
     uint8_t node;       /* 0: the stream is closed. */
     bool has_batches;   /* The node marks them. */
+    bool takes_large;   /* The node knows large batches. */
     uint32_t sharers;   /* The caller may say how many streams fill the buffer of the port. */
     uint64_t client_id; /* Under which it was opened. The client drops replies to an earlier one. */
     uint32_t frame_bytes; /* That the node is asked to send. */

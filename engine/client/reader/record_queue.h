@@ -9,9 +9,15 @@
 #include "engine/client/reader/fetch.h"
 #include "engine/client/thole.h"
 
-/* With so much the queue is full. It has room for one more batch, which is at most an entry. */
+/* With so much the queue is full. It has room for one more batch. */
 #define QUEUE_FULL_RECORDS 512u
 #define QUEUE_FULL_BYTES   65536u
+
+/* The memory of a queue that takes large batches. */
+struct large_queue {
+    struct thole_item items[QUEUE_FULL_RECORDS + LARGE_BATCH_RECORDS_MAX];
+    uint8_t data[QUEUE_FULL_BYTES + LARGE_BATCH_BYTES_MAX];
+};
 
 struct record_queue {
     uint32_t taken; /* The caller advances it. */
@@ -19,14 +25,25 @@ struct record_queue {
     uint32_t count;
     uint32_t bytes;
     uint32_t batch_bytes; /* Of the unfinished batch, as in an entry. */
-    struct thole_item items[QUEUE_FULL_RECORDS + REQUEST_BYTES_MAX / RECORD_HEADER_BYTES + 1];
-    uint8_t data[QUEUE_FULL_BYTES + REQUEST_BYTES_MAX + RECORD_BYTES_MAX];
+    struct thole_item *items;
+    uint8_t *data;
+    struct thole_item own_items[QUEUE_FULL_RECORDS + REQUEST_RECORDS_MAX];
+    uint8_t own_data[QUEUE_FULL_BYTES + REQUEST_BYTES_MAX];
 };
 
+enum queue_result {
+    QUEUE_HAS_ROOM,
+    QUEUE_FULL,
+    QUEUE_TOO_LARGE, /* The record was not added, because the queue does not take its batch. */
+};
+
+/* Without `large` the queue takes no large batches. */
+void record_queue_init(struct record_queue *queue, struct large_queue *large);
 void record_queue_clear(struct record_queue *queue);
 
-/* Add a copy of the record. Returns false if the queue is full now. */
-MUST_USE bool record_queue_put(struct record_queue *queue, const struct fetch_record *record);
+/* Add a copy of the record. */
+MUST_USE enum queue_result record_queue_put(struct record_queue *queue,
+                                            const struct fetch_record *record);
 
 /* Free the room of the whole batches, which are all taken. */
 void record_queue_recycle(struct record_queue *queue);

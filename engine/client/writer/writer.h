@@ -37,7 +37,7 @@ enum writer_state {
     WRITER_GAP,
     WRITER_REFUSED,     /* A condition did not hold, and stops_at_refused is set. */
     WRITER_TIMED_OUT,   /* The time limit of a record has passed. */
-    WRITER_UNSUPPORTED, /* A batch is next, and the presumed leader has an older version. */
+    WRITER_UNSUPPORTED, /* The version or feature level is too old for the next batch. */
     WRITER_DENIED,      /* writer_deny() */
     WRITER_COPIED,      /* writer_abandon() */
     WRITER_OVERTAKEN,   /* A copy of this writer has used its numbers. */
@@ -108,8 +108,9 @@ void writer_set_first(struct writer *writer, uint64_t sequence);
 void writer_defer_from(struct writer *writer, uint64_t number);
 
 /* Accept records, which writer_poll() sends in order. Payloads are copied, and only an empty one
- * may be NULL. Returns how many were accepted: fewer than `count` if there is no room, 0 if the
- * writer has stopped. The time limit of the records begins with the next writer_poll(). */
+ * may be NULL. Each must fit writer_batch_bytes_max(). Returns how many were accepted: fewer than
+ * `count` if there is no room, 0 if the writer has stopped. The time limit of the records begins
+ * with the next writer_poll(). */
 MUST_USE uint32_t writer_append(struct writer *writer,
                                 const struct client_record *records,
                                 uint32_t count);
@@ -125,7 +126,7 @@ MUST_USE uint32_t writer_append_expecting(struct writer *writer,
                                           uint64_t expected_offset);
 
 /* Accept all of the records as one batch, or none if there is no room. A batch is committed at
- * adjacent offsets or not at all. It has 1 to REQUEST_RECORDS_MAX records, and up to
+ * adjacent offsets or not at all. It has 1 to LARGE_BATCH_RECORDS_MAX records, and up to
  * writer_batch_bytes_max() by record_body_bytes(). `expected_offset` may be NULL. */
 MUST_USE bool writer_append_batch(struct writer *writer,
                                   const struct client_record *records,
@@ -140,8 +141,12 @@ uint32_t writer_unsent(const struct writer *writer);
 /* Stop opening the session, unless a record waits for it. */
 void writer_cancel_open(struct writer *writer);
 
-/* REQUEST_BYTES_MAX, unless the writer has less memory than that. */
+/* LARGE_BATCH_BYTES_MAX, unless the writer has less memory than that. */
 uint32_t writer_batch_bytes_max(const struct writer *writer);
+
+/* The bytes of the oldest request without a result when the writer stopped, if that was a large
+ * batch; otherwise 0. */
+uint32_t writer_stopped_large_bytes(const struct writer *writer);
 
 /* Process replies, send requests, and call `done` for records with an outcome. `done` may append
  * records, but call no other function of the writer. Returns the amount of work done. */

@@ -41,6 +41,7 @@ struct writer_span {
     uint8_t status; /* An enum wire_status. */
     bool offset_known;
     bool is_batch; /* A request takes all of its records or none. */
+    bool is_large; /* Such a batch has a request of its own. */
     bool conditional;
     bool continues_call; /* It shares its condition with the span before it. */
 };
@@ -86,7 +87,7 @@ static inline void writer_queue_close(struct writer_queue *queue)
 MUST_USE static inline bool writer_queue_push(struct writer_queue *queue,
                                               const struct client_record *record)
 {
-    ASSERT(record->bytes <= RECORD_BYTES_MAX);
+    ASSERT(record->bytes <= LARGE_RECORD_BYTES_MAX);
     ASSERT(record->bytes == 0 || record->payload != NULL);
     const struct record_header header = {.bytes = record->bytes};
     const uint32_t bytes = record_body_bytes(record->bytes);

@@ -17,7 +17,8 @@ uint64_t writer_open_overdue_ns(const struct writer *writer)
 uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_request *request)
 {
     return request->has_loss
-               ? request->sent_ns + round_trip_timeout_ns(&writer->pace.trip, PROBE_MIN_NS)
+               ? request->sent_ns +
+                     round_trip_timeout_ns(writer_trip_of(writer, request), PROBE_MIN_NS)
                : pace_overdue_ns(&writer->pace, request->sent_ns, WRITER_RETRY_MIN_NS);
 }
 

@@ -217,8 +217,8 @@ class Connection:
     def _remedy(self, reason: str, detail: int) -> str:
         if (reason, detail) == ("expired", FORGOTTEN):
             return "the session has forgotten whether the condition held, read the expected offset"
-        if reason == "denied":
-            return str(self.error(-errno.EACCES).strerror)
+        if reason in ("denied", "full", "unsupported"):
+            return str(self.error(-errno.ESHUTDOWN).strerror)
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         texts = ["the session has stopped, continue with reopen()"] if needs_reopen else []
         if reason == "timed_out":

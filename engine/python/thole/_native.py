@@ -99,7 +99,8 @@ class Range(ctypes.Structure):
     _fields_ = [("size", ctypes.c_size_t), ("from_", ctypes.c_uint64), ("last", ctypes.c_uint64),
                 ("count", ctypes.c_uint64), ("since_ns", ctypes.c_uint64),
                 ("until_ns", ctypes.c_uint64), ("node", ctypes.c_uint32),
-                ("follow", ctypes.c_bool), ("linearizable", ctypes.c_bool)]
+                ("follow", ctypes.c_bool), ("linearizable", ctypes.c_bool),
+                ("large", ctypes.c_bool)]
 
 
 class Item(ctypes.Structure):

@@ -17,9 +17,11 @@ from ._native import NO_POLL, library
 from ._times import Time, nanoseconds
 from ._values import END, NODE_ID_MAX, START, Bounds, InvalidValue, Record, Unnoticed
 
-# What a read fetches at once. Any batch fits.
+# What a read fetches at once, until it meets a larger batch.
 RECORDS_HELD_MAX = 1024
 DATA_HELD_MAX = 128 << 10
+_LARGE_RECORDS_MAX = 16384
+_LARGE_BYTES_MAX = 1536 << 10
 
 _PASSING_ERRORS = (errno.ETIMEDOUT, errno.EACCES)  # The reader of libthole continues after these.
 _ITEM_BYTES = ctypes.sizeof(_native.Item)
@@ -39,7 +41,7 @@ def range_of(start: int, count: int, last: int, follow: bool, linearizable: bool
         ctypes.sizeof(_native.Range), start if start in (START, END) else number_of("start", start),
         number_of("last", last, UINT64_MAX), number_of("count", count, UINT64_MAX), since_ns,
         until_ns, number_of("node", node, NODE_ID_MAX), flag_of("follow", follow),
-        flag_of("linearizable", linearizable))
+        flag_of("linearizable", linearizable), True)
 
 
 def _warn_trimmed(start: int) -> None:
@@ -59,6 +61,38 @@ class _Held(NamedTuple):
     end: int  # The offset after the last record.
 
 
+class _Room:
+    """The memory into which libthole copies records."""
+
+    def __init__(self, count: int, data_bytes: int) -> None:
+        self.items = bytearray(count * _ITEM_BYTES)
+        self.data = bytearray(data_bytes)
+        self.buffer = _native.Buffer(ctypes.addressof(ctypes.c_char.from_buffer(self.items)),
+                                     ctypes.addressof(ctypes.c_char.from_buffer(self.data)),
+                                     _ITEM_BYTES, count, data_bytes)
+
+    def was_too_small(self, result: int) -> bool:
+        """Whether more room may help after this result of thole_reader_copy()."""
+        last_mark = (result - 1) * _ITEM_BYTES + _native.Item.continues.offset
+        return len(self.data) < _LARGE_BYTES_MAX and (
+            result == -errno.EMSGSIZE or (result > 0 and self.items[last_mark] != 0))
+
+    def unpack(self, count: int) -> Deque[Record]:
+        """Works on whole columns, so that no Python code runs for a single record."""
+        rows = memoryview(self.items)[:count * _ITEM_BYTES]
+        words, step = rows.cast("Q"), _ITEM_BYTES // 8
+        sizes = rows.cast("I")[_native.Item.bytes.offset // 4::2 * step].tolist()
+        data = io.BytesIO(memoryview(self.data)[:sum(sizes)])
+        fields = zip(words[0::step], words[1::step], words[2::step], words[3::step],
+                     map(data.read, sizes))
+        new: Callable[..., Record] = tuple.__new__  # Record() is a Python function around it.
+        records = collections.deque(map(new, itertools.repeat(Record), fields))
+        shared = {"_first_offset": words[0], "_times_ns": array.array("Q", bytes(words[4::step])),
+                  "_marks": bytes(rows[_native.Item.continues.offset::_ITEM_BYTES])}
+        collections.deque(map(_set_attributes, records, itertools.repeat(shared)), maxlen=0)
+        return records
+
+
 class Reader:
     """It holds whole batches, and gets further ones when the caller has removed all records."""
 
@@ -70,11 +104,7 @@ class Reader:
         self._part = _native.Part()
         self._bounds = _native.Bounds(ctypes.sizeof(_native.Bounds))
         self._has_bounds = False
-        self._items = bytearray(RECORDS_HELD_MAX * _ITEM_BYTES)
-        self._data = bytearray(DATA_HELD_MAX)
-        self._buffer = _native.Buffer(ctypes.addressof(ctypes.c_char.from_buffer(self._items)),
-                                      ctypes.addressof(ctypes.c_char.from_buffer(self._data)),
-                                      _ITEM_BYTES, RECORDS_HELD_MAX, DATA_HELD_MAX)
+        self._room = _Room(RECORDS_HELD_MAX, DATA_HELD_MAX)
         self._error: Optional[OSError] = None
 
     # ---- Within exclusive() ----
@@ -106,12 +136,16 @@ class Reader:
             _warn_trimmed(self._bounds.start)
         if held.records or self.has_stopped():
             return True
-        count = connection.call_part(library.thole_reader_copy, self._part, held.end, self._buffer,
+        room = self._room
+        count = connection.call_part(library.thole_reader_copy, self._part, held.end, room.buffer,
                                      NO_POLL)
+        if room.was_too_small(count):
+            self._room = _Room(_LARGE_RECORDS_MAX, _LARGE_BYTES_MAX)
+            return self.has_news(connection)
         if count == 0:
             self.close(connection)
         elif count > 0:
-            records = self._unpack(count)
+            records = room.unpack(count)
             # Only this assignment stores the records. If an exception prevents it, libthole returns
             # the same ones again. If a signal handler has read meanwhile, these are outdated.
             if self.held is held:
@@ -128,21 +162,6 @@ class Reader:
             self._error = connection.error(result)
             if -result not in _PASSING_ERRORS:
                 self.close(connection)
-
-    def _unpack(self, count: int) -> Deque[Record]:
-        """Works on whole columns, so that no Python code runs for a single record."""
-        rows = memoryview(self._items)[:count * _ITEM_BYTES]
-        words, step = rows.cast("Q"), _ITEM_BYTES // 8
-        sizes = rows.cast("I")[_native.Item.bytes.offset // 4::2 * step].tolist()
-        data = io.BytesIO(memoryview(self._data)[:sum(sizes)])
-        fields = zip(words[0::step], words[1::step], words[2::step], words[3::step],
-                     map(data.read, sizes))
-        new: Callable[..., Record] = tuple.__new__  # Record() is a Python function around it.
-        records = collections.deque(map(new, itertools.repeat(Record), fields))
-        shared = {"_first_offset": words[0], "_times_ns": array.array("Q", bytes(words[4::step])),
-                  "_marks": bytes(rows[_native.Item.continues.offset::_ITEM_BYTES])}
-        collections.deque(map(_set_attributes, records, itertools.repeat(shared)), maxlen=0)
-        return records
 
     # ---- Results ----
 

@@ -1,9 +1,6 @@
 /* leadership.c: what a leader proposes on its own, from the first entry of its term on. */
 #include "engine/replica/proposals/proposals_internal.h"
 
-/* No-ops that fill a segment leave room for a trim and a client entry. */
-#define UNCOMMITTED_NOOPS_MAX (UNCOMMITTED_CLIENT_FIRST_MAX - UNCOMMITTED_SPARE)
-
 uint64_t replica_proposals_memory_bytes(void)
 {
     return sizeof(struct proposals_state);

@@ -70,17 +70,32 @@ uint32_t replica_make_room(struct replica *r)
     return !r->context.stopping && replica_propose_trim(r) ? 2 : 1;
 }
 
-uint32_t replica_release_requests(struct replica *r)
+/* Without an entry that is not joined, abandoned batches could leave the log no boundary. */
+static bool close_abandoned_batch(struct replica *r)
+{
+    const struct batcher_content content = {.kind = ENTRY_NOOP};
+    return batcher_has_abandoned(&r->batcher) && !batcher_is_open(&r->batcher) &&
+           !r->context.stopping && raft_accepts_proposals(r->raft) &&
+           r->log.last.index - raft_commit_index(r->raft) < UNCOMMITTED_NOOPS_MAX &&
+           replica_propose_entry(r, &content, NULL) != NULL;
+}
+
+__attribute__((noinline)) static uint32_t release_held(struct replica *r)
 {
     uint32_t count = 0;
-    while (UNLIKELY(batcher_holds_requests(&r->batcher))) {
+    while (batcher_holds_requests(&r->batcher)) {
         replica_update_limits(r);
         if (batcher_release(&r->batcher, &r->context)) {
-            break;
+            return count + close_abandoned_batch(r);
         }
         count += replica_make_room(r);
     }
     return count;
+}
+
+uint32_t replica_release_requests(struct replica *r)
+{
+    return UNLIKELY(batcher_holds_requests(&r->batcher)) ? release_held(r) : 0;
 }
 
 /* Whether the disks of this node and of a quorum had nothing to write at their latest report. */

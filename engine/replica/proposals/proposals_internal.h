@@ -4,6 +4,9 @@
 
 #include "engine/replica/proposals/proposals.h"
 
+/* No-ops leave room for a trim and a client entry. */
+#define UNCOMMITTED_NOOPS_MAX (UNCOMMITTED_CLIENT_FIRST_MAX - UNCOMMITTED_SPARE)
+
 /* A transfer of leadership that waits until its target is ready. */
 struct transfer_request {
     uint64_t term;

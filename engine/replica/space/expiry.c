@@ -148,7 +148,8 @@ static uint64_t filled_position(const struct replica *r)
     uint64_t bytes = r->log.stride_bytes > segment_bytes ? r->log.stride_bytes : segment_bytes;
     uint64_t begin = r->log.end_position / bytes * bytes;
     struct log_start first = r->replicated.wanted_start;
-    bool has_earlier = replicated_boundary_below(&r->replicated, begin + ENTRY_BYTES_MAX, &first);
+    uint64_t latest = begin + r->replicated.segment_bytes - 1; /* A batch delays the boundary. */
+    bool has_earlier = replicated_boundary_below(&r->replicated, latest, &first);
     /* If this log begins inside a peer's segment, that peer still has what was trimmed here. */
     bool peer_keeps_more = first.position % segment_bytes >= r->replicated.segment_bytes;
     bool has_records = first.offset < r->log.next_offset;
@@ -178,7 +179,7 @@ static void request_noops(struct replica *r)
 bool replica_expiry_needs_entry(const struct replica *r)
 {
     return UNLIKELY(r->log.end_position < r->space->expiry.noops_position) &&
-           replica_has_room_for_clock(r);
+           !r->batcher.cutting.is_joined && replica_has_room_for_clock(r);
 }
 
 void replica_expire(struct replica *r)
@@ -198,7 +199,7 @@ void replica_expire(struct replica *r)
     add_mark(r);
     if (raft_is_leader(r->raft)) {
         request_trim(r);
-        if (replica_context_has_time(&r->context)) {
+        if (replica_context_has_time(&r->context) && !r->batcher.cutting.is_joined) {
             request_noops(r);
         }
     }

@@ -138,6 +138,7 @@ void replica_update_limits(struct replica *r)
         .create_position = own_space - (trims ? 0 : LOG_TRIM_RESERVE_BYTES + sessions_bytes),
         .level = replicated_level(&r->replicated),
         .trims = trims || awaits_size,
+        .trims_once = trims && !replica_trims(r),
         .last_level = replicated_last_level(&r->replicated),
     };
 }

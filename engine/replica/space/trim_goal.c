@@ -86,12 +86,36 @@ static bool find_requested_goal(struct replica *r)
         return false;
     }
     uint64_t half = r->replicated.wanted_start.position + wal_ring_bytes(r->wal) / 2;
+    const struct log_start *next =
+        replicated_boundary_above(&r->replicated, r->replicated.wanted_start.position);
+    half = next != NULL && next->position > half ? next->position : half; /* Behind a batch. */
     struct log_start start = r->space->trim_request.start;
     if (limit > r->replicated.wanted_start.position &&
         !find_start(r, half < limit ? half : limit, &start)) {
         return false;
     }
     r->space->trim_goal = start;
+    return true;
+}
+
+/* The retention counts on a boundary in each segment. If the oldest batch covers the next one, a
+ * full log must give up that whole batch. */
+static bool find_goal_behind_batch(struct replica *r)
+{
+    const struct batcher_limits *limits = &r->batcher.limits;
+    uint64_t from = r->space->retention.start_position;
+    from = from > r->replicated.wanted_start.position ? from : r->replicated.wanted_start.position;
+    if (r->log.end_position + ENTRY_BYTES_MAX + limits->reserve_bytes <=
+        from + limits->ring_bytes) {
+        return false;
+    }
+    uint64_t segment_bytes = r->replicated.segment_bytes;
+    const struct log_start *next = replicated_boundary_above(&r->replicated, from);
+    if (next == NULL || next->position / segment_bytes == from / segment_bytes + 1 ||
+        next->position > r->context.commit_position) {
+        return false;
+    }
+    r->space->trim_goal = *next;
     return true;
 }
 
@@ -106,6 +130,9 @@ static bool find_trim_goal(struct replica *r)
     uint64_t limit = retention_limit(&r->space->retention, &view);
     if (limit == 0) {
         return false;
+    }
+    if (find_goal_behind_batch(r)) {
+        return true;
     }
     limit = r->context.commit_position < limit ? r->context.commit_position : limit;
     limit = r->space->hold_trim_position < limit ? r->space->hold_trim_position : limit;

@@ -57,6 +57,16 @@ static void add_state(struct replica *r, struct report *report)
     }
 }
 
+static void add_readers(const struct replica *r, struct report *report)
+{
+    const struct outdated_reader *outdated = &r->reader.outdated;
+    char address[NIC_ADDRESS_BYTES];
+    bool is_recent = r->context.now_ns < outdated->until_ns;
+    report_set_text(report, REPORT_readers_outdated,
+                    is_recent ? nic_address_text(outdated->address, address) : NULL);
+    report_set(report, REPORT_readers_outdated_offset, is_recent ? outdated->offset : 0);
+}
+
 static void add_peers(const struct replica *r, struct report *report)
 {
     report_set(report, REPORT_peers_unheard,
@@ -142,6 +152,7 @@ void replica_fill_report(struct replica *r, struct report *report)
     *report = r->config.host.report != NULL ? *r->config.host.report : (struct report){0};
     add_log(r, report);
     add_state(r, report);
+    add_readers(r, report);
     add_peers(r, report);
     add_departures(r, report);
     add_port(r->nic, report);

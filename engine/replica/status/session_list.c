@@ -63,6 +63,14 @@ static bool keep_committed(const struct replica *r, struct page *page)
     return r->was_leader && r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
 }
 
+/* A writer refuses large batches by the level of the reply. A new leader may not know yet that the
+ * upgrade is committed. */
+static bool may_allow_large(const struct replica *r)
+{
+    return replicated_level(&r->replicated) < LEVEL_LARGE &&
+           replicated_last_level(&r->replicated) >= LEVEL_LARGE;
+}
+
 void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from)
@@ -86,7 +94,7 @@ void replica_answer_sessions(struct replica *r,
                 page_add(&page, table, slot);
             }
         }
-        if (!keep_committed(r, &page)) {
+        if (!keep_committed(r, &page) || may_allow_large(r)) {
             r->counters.frames_dropped++;
             return;
         }

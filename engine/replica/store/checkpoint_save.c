@@ -311,12 +311,14 @@ void replica_checkpoints_begin(struct replica *r)
 }
 
 /* The last applied entry, if a checkpoint of it may begin; else NULL. A start creates snapshots
- * only for the boundaries that it reads, so none may wait. */
+ * only for the boundaries that it reads, so none may wait. It also takes the last segment's row
+ * for known, which a large batch delays. */
 static const struct log_entry *entry_to_save(const struct replica *r)
 {
     uint64_t index = r->replicated.applied_index;
+    uint64_t segment = r->context.commit_position / r->replicated.segment_bytes;
     bool may_begin = replicated_level(&r->replicated) >= LEVEL_CHECKPOINTS &&
-                     !wal_checkpoint_is_busy(r->wal) &&
+                     r->replicated.saved_segment == segment && !wal_checkpoint_is_busy(r->wal) &&
                      replicated_snapshot_due(&r->replicated) == NULL;
     /* The entry may be trimmed, or thousands of uncommitted ones may follow it. */
     return may_begin && index > raft_terms(r->raft)->floor.index ? log_entry(&r->log, index) : NULL;

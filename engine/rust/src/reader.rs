@@ -24,6 +24,7 @@ impl Range {
             size: mem::size_of::<sys::thole_range>(),
             from,
             last,
+            large: true,
             ..Default::default()
         })
     }

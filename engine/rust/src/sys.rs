@@ -130,7 +130,8 @@ header! {
         node: u32,
         follow: bool,
         linearizable: bool,
-        reserved: [u8; 2],
+        large: bool,
+        reserved: [u8; 1],
     }
 
     struct thole_item {

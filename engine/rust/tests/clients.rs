@@ -31,6 +31,20 @@ unsafe impl GlobalAlloc for Counting {
 }
 
 #[test]
+fn large_records_and_batches_come_back() -> thole::Result<()> {
+    let node = Node::running();
+    let client = node.client();
+    let data: Vec<u8> = (0..1u32 << 18).flat_map(u32::to_le_bytes).collect();
+    let batch: Vec<&[u8]> = data.chunks(64).collect();
+    assert_eq!(client.append(&data)?, 0);
+    assert!(client.append(&data.repeat(2)).is_err());
+    assert_eq!(client.append_batch(&batch, Some(1))?, 1);
+    let records = node.records();
+    assert!(records[0] == data && records[1..] == batch);
+    Ok(())
+}
+
+#[test]
 fn batches_conditions_ranges_and_positions_work() -> thole::Result<()> {
     let node = Node::running();
     let client = node.client();
@@ -77,7 +91,7 @@ fn appends_and_lent_records_allocate_nothing() -> thole::Result<()> {
     client.flush()?;
     assert_eq!(
         client.outcomes().filter(|done| done.offset.is_ok()).count(),
-        8192
+        16384
     );
     assert_eq!(client.read(0)?.lend(None)?.unwrap().data, b"first");
     assert_eq!(ALLOCATIONS.with(Cell::get), before);

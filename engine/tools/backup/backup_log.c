@@ -1,7 +1,7 @@
 /* backup_log.c: see backup_log.h. */
 #include "engine/tools/backup/backup_log.h"
 
-#include "engine/base/entry.h"
+#include "engine/base/piece.h"
 #include "engine/tools/common/groups.h"
 
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 int backup_log_open(struct backup_log *backup, const char *data, struct fault *fault)
 {
     struct offline *offline = &backup->offline;
-    if (offline_open(offline, data, NULL, RECORD_BYTES_MAX + PAGE_BYTES, fault) != 0) {
+    if (offline_open(offline, data, NULL, 0, fault) != 0) {
         return fault_errno(fault);
     }
     if (offline->found.refused == FAULT_ENVIRONMENT) {
@@ -19,7 +19,6 @@ int backup_log_open(struct backup_log *backup, const char *data, struct fault *f
         fault_set(fault, FAULT_ENVIRONMENT, "%s", offline->found.what);
         return offline_close(offline, fault);
     }
-    backup->payload = mem_alloc(&offline->tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
     return 0;
 }
 
@@ -31,20 +30,23 @@ static bool is_at(const struct backup_log *backup, const char *path)
            log.st_dev == other.st_dev && log.st_ino == other.st_ino;
 }
 
-static void copy_entry(struct backup_log *backup, const struct walk_item *item)
+/* Returns false if the entry ends a batch that lacks a piece. */
+static bool copy_entry(struct backup_log *backup, const struct walk_item *item)
 {
-    uint32_t cursor = 0;
-    uint32_t payload_offset = 0;
-    uint64_t end_offset = item->header.first_offset + item->header.record_count;
+    static struct record_scan scan; /* Large. */
+    if (!record_scan_enter(&scan, item->entry)) {
+        return false;
+    }
     struct record_header record;
-    while (entry_append_next(item->entry, &cursor, &record, &payload_offset)) {
-        entry_body_read(item->entry, payload_offset, backup->payload, record.bytes);
-        backup_put(&backup->writer, item->header.time_ns, backup->payload, record.bytes,
-                   record.continues != 0 && backup->writer.next_offset + 1 < end_offset);
+    const uint8_t *payload;
+    while ((payload = record_scan_next(&scan, &record)) != NULL) {
+        backup_put(&backup->writer, item->header.time_ns, payload, record.bytes,
+                   record.continues != 0);
     }
     if (item->header.index > backup->offline.commit_index) {
         backup->uncommitted_count += item->header.record_count;
     }
+    return true;
 }
 
 /* Copy the part of the log that recovery has proven. Returns 0 or -errno. */
@@ -64,9 +66,9 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
                     groups_current(), 1);
     backup_begin(&backup->writer, backup->output.file, &header);
     walk_init(&walk, backup->offline.tool.disk, found, backup->offline.buffer);
-    while (backup->writer.next_offset < header.end_offset && walk_next(&walk, &item) &&
-           item.status == WALK_OK) {
-        copy_entry(backup, &item);
+    bool goes_on = true;
+    while (goes_on && backup->writer.next_offset < header.end_offset) {
+        goes_on = walk_next(&walk, &item) && item.status == WALK_OK && copy_entry(backup, &item);
     }
     if (backup->writer.next_offset < header.end_offset && backup->writer.error == 0) {
         return fault_set(

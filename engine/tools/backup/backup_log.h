@@ -16,7 +16,6 @@ struct backup_log {
     struct backup_output output;
     struct backup_writer writer;
     uint64_t uncommitted_count; /* Records that are not known to be committed. */
-    uint8_t *payload;           /* RECORD_BYTES_MAX. */
 };
 
 /* Open the log in the folder or on the device `data`. The caller closes it with offline_close().

@@ -20,6 +20,7 @@
 #include "engine/base/text/units.h"
 
 #include "engine/base/level.h"
+#include "engine/base/piece.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -41,7 +42,9 @@ struct backup {
     uint32_t group_count; /* Or of another node, if that runs more. */
     uint8_t protection;
     bool has_outgrown_level; /* A record has what that level lacks. */
-    bool begun;              /* The header is written. */
+    uint32_t batch_count;    /* Of the unfinished batch, like the next. */
+    uint32_t batch_bytes;
+    bool begun; /* The header is written. */
     /* Only with --node: the member that knew of the most committed records before the copy began.
      */
     uint8_t furthest_node;
@@ -178,11 +181,23 @@ static void begin(struct backup *backup, uint64_t first_offset)
     backup->begun = true;
 }
 
+/* Count the record in its batch, and return the feature level that both need. */
+static uint32_t level_for(struct backup *backup, const struct thole_item *record)
+{
+    uint32_t count = backup->batch_count + 1;
+    uint32_t bytes = backup->batch_bytes + record_body_bytes(record->bytes);
+    backup->batch_count = record->continues ? count : 0;
+    backup->batch_bytes = record->continues ? bytes : 0;
+    if (batch_is_large(count, bytes, record->bytes)) {
+        return LEVEL_LARGE;
+    }
+    return record->continues ? LEVEL_BATCHES : record->time_ns != 0 ? LEVEL_TIME : LEVEL_FIRST;
+}
+
 static bool write_record(void *context, const struct thole_item *record)
 {
     struct backup *backup = context;
-    if ((record->time_ns != 0 && backup->level < LEVEL_TIME) ||
-        (record->continues && backup->level < LEVEL_BATCHES)) {
+    if (level_for(backup, record) > backup->level) {
         backup->has_outgrown_level = true; /* The node was behind when it reported its level. */
         return false;
     }
@@ -264,6 +279,8 @@ static int reopen(struct backup *backup, struct fault *fault)
     *fault = (struct fault){0};
     backup->begun = false;
     backup->has_outgrown_level = false;
+    backup->batch_count = 0;
+    backup->batch_bytes = 0;
     backup->writer = (struct backup_writer){0};
     thole_reader_close(reader->reader);
     if (thole_reader_open(reader->client, &reader->range, &reader->reader) != 0) {

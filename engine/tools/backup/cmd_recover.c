@@ -21,11 +21,11 @@ struct recover_command {
     struct restore_arguments arguments;
     struct survivors survivors;
     struct config config;
-    struct restore restore;
 };
 
 /* The log that each group was copied from; closed. */
 static struct backup_log sources[GROUPS_MAX];
+static struct restore restore;
 
 static const struct option_row recover_options[] = {
     {NULL, "DATA", "the folder or block device of each surviving node",
@@ -167,7 +167,7 @@ static void print_next_steps(const struct recover_command *command, FILE *out)
             if (node != arguments->node) {
                 fprintf(out, "  thole restore -c %s %s --node %u --restore-id %s%s\n",
                         arguments->path, command->flags.path, node,
-                        restore_printed_id(&command->restore, arguments, id), choice);
+                        restore_printed_id(&restore, arguments, id), choice);
             }
         }
     }
@@ -182,8 +182,7 @@ static int recover_group(void *arguments)
         return command_fail(&fault);
     }
     command->arguments.protection = sources[groups_current()].offline.found.protection;
-    json_t *summary =
-        restore_nodes(&command->restore, &command->config, &command->arguments, &fault);
+    json_t *summary = restore_nodes(&restore, &command->config, &command->arguments, &fault);
     if (summary == NULL) {
         return command_fail(&fault);
     }

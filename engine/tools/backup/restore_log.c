@@ -2,7 +2,7 @@
 #include "engine/tools/backup/restore_log.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/entry.h"
+#include "engine/base/piece.h"
 #include "engine/base/text/units.h"
 #include "engine/config/log_size.h"
 #include "engine/log/replicated_state.h"
@@ -34,8 +34,11 @@ struct packer {
     uint64_t next_offset;
     uint32_t body_bytes; /* Of the open entry. */
     uint32_t record_count;
-    uint32_t batch_bytes; /* Of the unfinished batch at its end. */
+    bool has_piece;
+    uint32_t batch_bytes; /* Of the unfinished batch, which is in no entry yet. */
     uint32_t batch_count;
+    bool batch_is_large;
+    uint64_t largest_bytes; /* The most that a leader would reserve for one large batch. */
     uint64_t time_ns;
     /* The first time. The retention clock begins there, so no record expires at once. */
     uint64_t retention_ns;
@@ -57,6 +60,8 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
         .body_bytes = packer->body_bytes,
         .record_count = packer->record_count,
         .commit_index = packer->index,
+        .session_record_count = packer->has_piece,
+        .is_joined = packer->has_piece && packer->record_count == 0,
         .time_ns = packer->time_ns,
         .leader_time_ns = packer->retention_ns,
     };
@@ -70,52 +75,79 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
     packer->next_offset += packer->record_count;
     packer->body_bytes = 0;
     packer->record_count = 0;
+    packer->has_piece = false;
 }
 
-/* Seal the open entry. An unfinished batch moves to the next one, so that no trim divides it. */
-static void packer_seal_batches(struct packer *packer)
+static void packer_cut(struct packer *packer, uint8_t *batch)
 {
-    static uint8_t batch[REQUEST_BYTES_MAX];
-    packer->body_bytes -= packer->batch_bytes;
-    packer->record_count -= packer->batch_count;
-    if (packer->entry != NULL) {
-        entry_body_read(packer->entry, packer->body_bytes, batch, packer->batch_bytes);
+    static uint8_t unwritten[ENTRY_BYTES_MAX];
+    struct record_header record;
+    for (uint32_t i = 0, at = 0; i < packer->batch_count;
+         i++, at += record_body_bytes(record.bytes)) {
+        memcpy(&record, batch + at, sizeof record);
+        record.sequence = i; /* Slices have consecutive numbers, also without a session. */
+        memcpy(batch + at, &record, sizeof record);
     }
-    packer_seal(packer, ENTRY_CLIENT);
-    if (packer->entry != NULL) {
-        entry_body_write(packer->entry, 0, batch, packer->batch_bytes);
+    struct piece_cutter cutter = {
+        .records = batch,
+        .bytes = packer->batch_bytes,
+        .count = packer->batch_count,
+        .piece = {.first_position = packer->position, .first_offset = packer->next_offset},
+    };
+    uint64_t bytes = piece_rest_bytes(&cutter);
+    packer->largest_bytes = bytes > packer->largest_bytes ? bytes : packer->largest_bytes;
+    while (cutter.piece.count == 0) {
+        packer->body_bytes = piece_cut(&cutter, packer->entry != NULL ? packer->entry : unwritten);
+        ASSERT(packer->body_bytes > 0);
+        packer->record_count = cutter.piece.count;
+        packer->has_piece = true;
+        if (cutter.piece.count == 0) {
+            packer_seal(packer, ENTRY_CLIENT);
+        }
     }
-    packer->body_bytes = packer->batch_bytes;
-    packer->record_count = packer->batch_count;
 }
 
-/* Add the record that was read last. */
-static void packer_add(struct packer *packer, const struct backup_reader *reader)
+static void packer_add_batch(struct packer *packer, uint8_t *batch, uint64_t time_ns)
 {
-    static const uint8_t zeros[8];
-    const uint64_t time_ns = reader->time_ns;
-    const uint32_t bytes = reader->bytes;
-    const bool continues = reader->batch_bytes > 0;
-    uint32_t whole_bytes = record_body_bytes(bytes);
-    uint32_t used_bytes = RECORD_HEADER_BYTES + bytes;
-    if (packer->body_bytes + whole_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) ||
-        (packer->record_count > 0 && time_ns != packer->time_ns)) {
-        packer_seal_batches(packer);
+    if (packer->record_count > 0 &&
+        (packer->batch_is_large || time_ns != packer->time_ns ||
+         packer->body_bytes + packer->batch_bytes > REQUEST_BYTES_MAX)) {
+        packer_seal(packer, ENTRY_CLIENT);
     }
     packer->time_ns = time_ns;
     packer->retention_ns = packer->retention_ns != 0 ? packer->retention_ns : time_ns;
-    if (packer->entry != NULL) {
-        const struct record_header record = {
-            .bytes = bytes, .kind = RECORD_APPEND, .continues = continues};
-        uint32_t at = packer->body_bytes;
-        entry_body_write(packer->entry, at, &record, sizeof record);
-        entry_body_write(packer->entry, at + RECORD_HEADER_BYTES, reader->payload, bytes);
-        entry_body_write(packer->entry, at + used_bytes, zeros, whole_bytes - used_bytes);
+    if (packer->batch_is_large) {
+        packer_cut(packer, batch);
+        return;
     }
-    packer->body_bytes += whole_bytes;
-    packer->record_count++;
-    packer->batch_bytes = reader->batch_bytes;
-    packer->batch_count = continues ? packer->batch_count + 1 : 0;
+    if (packer->entry != NULL) {
+        entry_body_write(packer->entry, packer->body_bytes, batch, packer->batch_bytes);
+    }
+    packer->body_bytes += packer->batch_bytes;
+    packer->record_count += packer->batch_count;
+}
+
+/* Add the record that was read last. A batch enters the log whole, so that no trim divides it. */
+static void packer_add(struct packer *packer, const struct backup_reader *reader)
+{
+    static uint8_t batch[LARGE_BATCH_BYTES_MAX];
+    const struct record_header record = {.bytes = reader->bytes,
+                                         .continues = reader->batch_bytes > 0};
+    uint8_t *to = batch + packer->batch_bytes;
+    packer->batch_bytes += record_body_bytes(record.bytes);
+    packer->batch_count++;
+    memset(batch + packer->batch_bytes - sizeof(uint64_t), 0, sizeof(uint64_t)); /* The padding. */
+    memcpy(to, &record, sizeof record);
+    memcpy(to + sizeof record, reader->payload, record.bytes);
+    packer->batch_is_large |=
+        reader->header.version >= BACKUP_VERSION_LARGE &&
+        batch_is_large(packer->batch_count, packer->batch_bytes, record.bytes);
+    if (!record.continues) {
+        packer_add_batch(packer, batch, reader->time_ns);
+        packer->batch_bytes = 0;
+        packer->batch_count = 0;
+        packer->batch_is_large = false;
+    }
 }
 
 /* It has no retention: the cluster adopts that of the files when all voters run. */
@@ -195,7 +227,7 @@ static const char *advise_size(const struct restore *restore, char advice[ADVICE
 
 /* A log with the same [storage] may have held records up to its reserve, also beyond its retention:
  * a leader keeps what a member lacks. So only more than that is refused. */
-static void check_room(const struct restore *restore, struct fault *fault)
+static void check_room(const struct restore *restore, uint64_t largest_bytes, struct fault *fault)
 {
     const struct config *config = restore->config;
     struct geometry geometry;
@@ -216,6 +248,14 @@ static void check_room(const struct restore *restore, struct fault *fault)
                   "%s: %s",
                   restore->backup_path, needed, restore->path, units_format_size(room_bytes, room),
                   advise_size(restore, advice));
+    } else if (config->retention_bytes != 0 &&
+               largest_bytes + LOG_RESERVE_BYTES > geometry.ring_bytes / 2) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.100s has a large batch, for which a log with a `retention` needs %s of "
+                  "segments. This one has %s: increase `[storage] size` in %.100s",
+                  restore->backup_path,
+                  units_format_size(2 * (largest_bytes + LOG_RESERVE_BYTES), needed),
+                  units_format_size(geometry.ring_bytes, room), restore->path);
     } else if (config->retention_bytes != 0 && restore->log_bytes > config->retention_bytes) {
         fprintf(stderr,
                 "thole: the records take %s, so `retention = %s` may trim the oldest ones as soon "
@@ -265,7 +305,7 @@ int restore_check(struct restore *restore,
     restore->log_bytes = packer.position;
     check_cluster(restore, fault);
     if (fault->code == 0) {
-        check_room(restore, fault);
+        check_room(restore, packer.largest_bytes, fault);
     }
     if (fault->code == 0) {
         warn_age(config, packer.retention_ns);
@@ -376,7 +416,7 @@ static int put_entry(struct log_writer *writer, struct packer *packer)
     if (result == 0 && writer->batch_bytes + ENTRY_BYTES_MAX > RESTORE_BATCH_BYTES) {
         result = write_batch(writer);
     }
-    packer->entry = writer->batch + writer->batch_bytes;
+    packer->entry = result == 0 ? writer->batch + writer->batch_bytes : NULL;
     return result;
 }
 

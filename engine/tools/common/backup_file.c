@@ -26,7 +26,7 @@ uint32_t backup_level(const struct backup_header *header)
 void backup_choose_format(struct backup_header *header, uint32_t level)
 {
     if (level >= LEVEL_BATCHES || header->group_count != 0) {
-        header->version = BACKUP_VERSION_BATCHES;
+        header->version = level >= LEVEL_LARGE ? BACKUP_VERSION_LARGE : BACKUP_VERSION_BATCHES;
         header->level = (uint8_t)level;
     } else {
         header->version = level >= LEVEL_TIME ? BACKUP_VERSION_TIMES : BACKUP_VERSION;
@@ -72,7 +72,7 @@ void backup_put(struct backup_writer *writer,
                 uint32_t bytes,
                 bool continues)
 {
-    ASSERT(bytes <= RECORD_BYTES_MAX);
+    ASSERT(bytes <= LARGE_RECORD_BYTES_MAX);
     ASSERT(writer->next_offset < writer->end_offset);
     uint32_t time_bytes = writer->has_times ? sizeof time_ns : 0;
     struct backup_record record = {
@@ -148,7 +148,7 @@ static bool all_zero(const uint8_t *bytes, uint32_t count)
 
 static bool is_known(const struct backup_header *header)
 {
-    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_BATCHES;
+    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_LARGE;
 }
 
 static bool has_valid_set(const struct backup_header *header)
@@ -162,8 +162,9 @@ static bool has_valid_set(const struct backup_header *header)
 
 static bool has_valid_level(const struct backup_header *header)
 {
+    uint32_t level_min = header->version >= BACKUP_VERSION_LARGE ? LEVEL_LARGE : LEVEL_FIRST;
     return header->version >= BACKUP_VERSION_BATCHES
-               ? header->level >= LEVEL_FIRST && header->level <= LEVEL_NEWEST
+               ? header->level >= level_min && header->level <= LEVEL_NEWEST
                : header->level == 0;
 }
 
@@ -206,7 +207,7 @@ static int header_read(struct backup_reader *reader, struct fault *fault)
             fault, FAULT_ENVIRONMENT,
             "%.200s is a backup of format %u, and this program reads up to format %u: restore it "
             "with the program that made it",
-            reader->path, reader->header.version, BACKUP_VERSION_BATCHES);
+            reader->path, reader->header.version, BACKUP_VERSION_LARGE);
     }
     reader->next_offset = reader->header.first_offset;
     return fault_errno(fault);
@@ -235,6 +236,7 @@ int backup_open(struct backup_reader *reader, const char *path, struct fault *fa
     reader->bytes = 0;
     reader->time_ns = 0;
     reader->batch_bytes = 0;
+    reader->batch_count = 0;
     reader->file = fopen(path, "rbe");
     if (reader->file == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot open the backup %.200s: %s", path,
@@ -285,10 +287,12 @@ int backup_next(struct backup_reader *reader, struct fault *fault)
     if (get_bytes(reader, &record, sizeof record, fault) != 0) {
         return fault_errno(fault);
     }
+    bool has_large = reader->header.version >= BACKUP_VERSION_LARGE;
     bool continues =
         record.magic == BACKUP_BATCH_MAGIC && backup_level(&reader->header) >= LEVEL_BATCHES;
     if ((record.magic != BACKUP_RECORD_MAGIC && !continues) ||
-        record.crc != crc32c(0, &record, RECORD_CRC_AT) || record.bytes > RECORD_BYTES_MAX) {
+        record.crc != crc32c(0, &record, RECORD_CRC_AT) ||
+        record.bytes > (has_large ? LARGE_RECORD_BYTES_MAX : RECORD_BYTES_MAX)) {
         damage_fault(reader, at, "the header of a record is wrong", fault);
         return fault_errno(fault);
     }
@@ -314,13 +318,15 @@ int backup_next(struct backup_reader *reader, struct fault *fault)
         return fault_errno(fault);
     }
     uint32_t batch_bytes = reader->batch_bytes + record_body_bytes(record.bytes);
-    if (batch_bytes > REQUEST_BYTES_MAX ||
+    if (batch_bytes > (has_large ? LARGE_BATCH_BYTES_MAX : REQUEST_BYTES_MAX) ||
+        reader->batch_count == LARGE_BATCH_RECORDS_MAX ||
         (reader->batch_bytes > 0 && time_ns != reader->time_ns) ||
         (continues && record.offset + 1 == reader->header.end_offset)) {
         damage_fault(reader, at, "the record is in an impossible batch", fault);
         return fault_errno(fault);
     }
     reader->batch_bytes = continues ? batch_bytes : 0;
+    reader->batch_count = continues ? reader->batch_count + 1 : 0;
     reader->time_ns = time_ns;
     reader->bytes = record.bytes;
     reader->payload_bytes += record.bytes;

@@ -1,6 +1,6 @@
 /* backup_file.h: writes and reads the file format of a backup.
  *
- *     header (64)   cluster, node, and the range of offsets; in format 3 the level and the set
+ *     header (64)   cluster, node, and the range of offsets; from format 3 the level and the set
  *     record (24 + payload), one for each offset, in order; from format 2 with a time (8) between
  *     trailer (48)  the number of records, and a checksum of everything before it
  *
@@ -28,6 +28,7 @@
 #define BACKUP_VERSION         1u
 #define BACKUP_VERSION_TIMES   2u
 #define BACKUP_VERSION_BATCHES 3u
+#define BACKUP_VERSION_LARGE   4u           /* Like 3, with the limits of large batches. */
 #define BACKUP_OFFSET_LIMIT    (1ull << 62) /* As of a log on disk. */
 
 struct backup_header {
@@ -111,10 +112,11 @@ struct backup_reader {
     uint64_t next_offset;
     uint64_t payload_bytes;
     uint32_t file_crc;
-    uint8_t payload[RECORD_BYTES_MAX]; /* Of the last record. */
-    uint32_t bytes;                    /* Its length. */
-    uint64_t time_ns;                  /* Its time; 0: none. */
+    uint8_t payload[LARGE_RECORD_BYTES_MAX]; /* Of the last record. */
+    uint32_t bytes;                          /* Its length. */
+    uint64_t time_ns;                        /* Its time; 0: none. */
     uint32_t batch_bytes; /* Of its batch so far, as in an entry; 0: the batch ends with it. */
+    uint32_t batch_count;
 };
 
 /* Open the file and read its header. Returns 0; or -errno, with nothing open: FAULT_FAILED for a

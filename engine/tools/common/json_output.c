@@ -26,7 +26,7 @@ set_bytes(json_t *object, const char *key, const uint8_t *bytes, uint32_t count,
 
 void output_add_record(json_t *object, const uint8_t *bytes, uint32_t count, char *base64)
 {
-    ASSERT(count <= RECORD_BYTES_MAX);
+    ASSERT(count <= LARGE_RECORD_BYTES_MAX);
     set_bytes(object, "data", bytes, count, base64);
 }
 

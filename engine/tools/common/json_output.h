@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define OUTPUT_BASE64_BYTES ((RECORD_BYTES_MAX + 2u) / 3u * 4u + 1u)
+#define OUTPUT_BASE64_BYTES ((LARGE_RECORD_BYTES_MAX + 2u) / 3u * 4u + 1u)
 
 struct output_member {
     const char *key;

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 struct late_readers
 health_find_late(const struct position_list *positions, uint64_t from, uint64_t end)
@@ -99,9 +100,30 @@ static void warn_readers(struct health *health, const struct node_answer *leader
     }
 }
 
+/* Such a reader can only say that the record is damaged, or that no node leads. */
+static void warn_outdated_reader(struct health *health, const struct health_nodes *nodes)
+{
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct node_answer *answer = &nodes->answers[i];
+        if (!answer_is_of_member(answer) || !answer_has(answer, REPORT_readers_outdated) ||
+            !answer_has(answer, REPORT_readers_outdated_offset)) {
+            continue;
+        }
+        const char *address = report_text(&answer->report, REPORT_readers_outdated);
+        if (strcmp(address, REPORT_NONE) != 0) {
+            health_add(health, FINDING_reader_outdated,
+                       "the reader at %s has stopped at offset %" PRIu64 ", because its version "
+                       "cannot read a large record or batch: upgrade it to 0.5.0 or later",
+                       address, answer_number(answer, REPORT_readers_outdated_offset));
+            return;
+        }
+    }
+}
+
 void health_warn_log(struct health *health, const struct health_nodes *nodes)
 {
     warn_full(health, nodes);
+    warn_outdated_reader(health, nodes);
     if (nodes->leader == NULL) {
         return;
     }

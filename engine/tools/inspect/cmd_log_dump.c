@@ -5,7 +5,7 @@
 #include "engine/tools/common/payload.h"
 #include "engine/tools/inspect/offline.h"
 
-#include "engine/base/entry.h"
+#include "engine/base/piece.h"
 #include "engine/log/replicated_state.h"
 #include "engine/log/session.h"
 
@@ -20,8 +20,10 @@ struct dump {
     bool all;
     struct offline offline;
     struct offline_totals totals;
-    uint8_t *payload; /* RECORD_BYTES_MAX. */
-    char *base64;     /* OUTPUT_BASE64_BYTES. */
+    struct record_scan *scan;
+    bool lacks_batch;       /* The current entry ends a large batch of which a piece is missing. */
+    const uint8_t *payload; /* Of the current record. */
+    char *base64;           /* OUTPUT_BASE64_BYTES. */
 };
 
 static const struct option_row dump_options[] = {
@@ -49,6 +51,8 @@ static const char *record_kind_name(uint8_t kind)
         return "restated";
     case RECORD_ENDED:
         return "ended";
+    case RECORD_PIECE:
+        return "piece";
     case RECORD_KIND_COUNT:
         break;
     }
@@ -188,19 +192,65 @@ static json_t *record_json(struct dump *dump, const struct record_header *record
     return object;
 }
 
-/* Print the records of a whole client entry, or append them to `list` when it is not NULL. */
+static void dump_piece(const struct dump *dump, const struct piece *piece, json_t *list)
+{
+    if (list == NULL) {
+        printf("  %-8s of the large batch at position %" PRIu64 ": from byte %u of record %u to "
+               "before byte %u of record %u%s\n",
+               record_kind_name(RECORD_PIECE), piece->first_position, piece->begin.skip,
+               piece->begin.number, piece->end.skip, piece->end.number,
+               dump->lacks_batch  ? "; the last one, but AN EARLIER ONE IS MISSING"
+               : piece->count > 0 ? "; the last one"
+                                  : "");
+        return;
+    }
+    json_t *object = output_object((struct output_member[]){
+        {"kind", json_string(record_kind_name(RECORD_PIECE))},
+        {"offset", json_null()},
+        {"session", json_null()},
+        {"sequence", json_null()},
+        {"data", json_string("")},
+        {"first_position", output_number(piece->first_position)},
+        {"ends_records", output_number(piece->count)},
+        {"lacks_piece", json_boolean(dump->lacks_batch)},
+        {0},
+    });
+    json_array_append_new(list, object);
+}
+
+static void
+dump_record(struct dump *dump, const struct record_header *record, uint64_t offset, json_t *list)
+{
+    if (list != NULL) {
+        json_array_append_new(list, record_json(dump, record, offset));
+    } else {
+        print_record(dump, record, offset);
+    }
+}
+
+/* Print the records of a whole client entry, or append them to `list` when it is not NULL. Those of
+ * a large batch follow its last piece. */
 static void dump_records(struct dump *dump, const struct walk_item *item, json_t *list)
 {
+    static uint8_t payload[RECORD_BYTES_MAX];
+    const struct piece *piece = piece_of(item->entry);
     uint64_t offset = item->header.first_offset;
+    struct record_header record;
+    if (piece != NULL) {
+        dump_piece(dump, piece, list);
+        for (uint32_t i = 0; !dump->lacks_batch && i < piece->count; i++) {
+            dump->payload = record_scan_next(dump->scan, &record);
+            dump_record(dump, &record, offset + i, list);
+        }
+        offset += piece->count;
+    }
     uint32_t cursor = 0;
     uint32_t payload_offset = 0;
-    struct record_header record;
+    dump->payload = payload;
     while (entry_record_next(item->entry, &cursor, &record, &payload_offset)) {
-        entry_body_read(item->entry, payload_offset, dump->payload, record.bytes);
-        if (list != NULL) {
-            json_array_append_new(list, record_json(dump, &record, offset));
-        } else {
-            print_record(dump, &record, offset);
+        if (record.kind != RECORD_PIECE) {
+            entry_body_read(item->entry, payload_offset, payload, record.bytes);
+            dump_record(dump, &record, offset, list);
         }
         offset += record.kind == RECORD_APPEND;
     }
@@ -350,6 +400,7 @@ static int dump_log(struct dump *dump)
     int code = 0;
     while (code == 0 && ferror(stdout) == 0 && walk_next(&walk, &item)) {
         offline_count(&dump->totals, &item);
+        dump->lacks_batch = walk_is_whole(&item) && !record_scan_enter(dump->scan, item.entry);
         if (is_printed(dump, &item) && dump->options.json) {
             code = print_json(dump, &item);
         } else if (is_printed(dump, &item)) {
@@ -363,11 +414,11 @@ static int dump_run(void *arguments)
 {
     struct dump *dump = arguments;
     struct fault fault = {0};
-    uint64_t extra_bytes = RECORD_BYTES_MAX + OUTPUT_BASE64_BYTES + PAGE_BYTES;
+    uint64_t extra_bytes = sizeof *dump->scan + OUTPUT_BASE64_BYTES + PAGE_BYTES;
     if (offline_open(&dump->offline, dump->options.data, NULL, extra_bytes, &fault) != 0) {
         return command_fail(&fault);
     }
-    dump->payload = mem_alloc(&dump->offline.tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
+    dump->scan = mem_alloc(&dump->offline.tool.mem, "records", 1, sizeof *dump->scan, 64);
     dump->base64 = mem_alloc(&dump->offline.tool.mem, "base64", 1, OUTPUT_BASE64_BYTES, 64);
     int code = dump_log(dump);
     return offline_close(&dump->offline, &fault) != 0 ? command_fail(&fault) : code;
@@ -387,7 +438,7 @@ const struct command command_log_dump = {
         "`records` have offset, session, sequence, and data, or data_base64 if the bytes are "
         "not UTF-8; and where they apply, `opens`: the session that the record opens, "
         "`refuses`: how many appends were refused, `restates`: a copy of a session whose "
-        "earlier records may be trimmed."
+        "earlier records may be trimmed. The records of a large batch follow its last `piece`."
         "\vExit codes: 0 printed, also if the log is damaged (`thole log verify` checks that); "
         "1 no copy of the superblock can be read; 3 DATA is not a log, is of another version, "
         "or is open in a running node.\n\n"

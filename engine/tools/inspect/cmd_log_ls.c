@@ -37,6 +37,7 @@ struct ls_segment {
     struct entry_id last;
     uint64_t first_offset;
     uint64_t next_offset;
+    bool has_boundary;
     char state[LS_STATE_BYTES]; /* Condition of the snapshot at its boundary. */
 };
 
@@ -48,6 +49,7 @@ struct ls {
     struct superblock_set superblocks;
     uint8_t *pages; /* SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES, page aligned. */
     json_t *segments;
+    bool follows_joined; /* The entry before the current one is joined. */
     /* With --json: the object of group 0, which contains those of the others. */
     json_t *result;
 };
@@ -185,8 +187,13 @@ static void segment_add(struct ls *ls,
     if (first) {
         segment->first = id;
         segment->first_offset = item->header.first_offset;
+        (void)snprintf(segment->state, sizeof segment->state, "none needed");
+    }
+    if (!segment->has_boundary && !ls->follows_joined) {
+        segment->has_boundary = true;
         check_snapshot(ls, walk, item, segment->state);
     }
+    ls->follows_joined = item->header.is_joined;
     segment->last = id;
     segment->next_offset = item->header.first_offset + item->header.record_count;
     segment->entries++;
@@ -199,6 +206,7 @@ static void print_segments(struct ls *ls)
     struct walk_item item;
     struct ls_segment segment;
     uint64_t segment_bytes = ls->offline.found.segment_bytes;
+    ls->follows_joined = false;
     segment_begin(&segment, ls->offline.found.start.position / segment_bytes);
     walk_init(&walk, ls->offline.tool.disk, &ls->offline.found, ls->offline.buffer);
     while (walk_next(&walk, &item)) {

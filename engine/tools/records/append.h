@@ -8,7 +8,7 @@
 #include "engine/tools/records/json_batch.h"
 #include "engine/tools/records/lines.h"
 
-#define APPEND_LINES_MAX    8192u                     /* Without a printed outcome. */
+#define APPEND_LINES_MAX    LARGE_BATCH_RECORDS_MAX   /* Without a printed outcome. */
 #define APPEND_TEXT_BYTES   65536u                    /* Of offsets, for one write to stdout. */
 #define APPEND_RECENT_LINES (2ull * APPEND_LINES_MAX) /* A message names no older line. */
 
@@ -28,8 +28,8 @@ struct append {
         *wrong; /* With from_json: what is wrong with line `decoded`, which ends the input. */
     uint64_t decoded;
     uint64_t blank_count; /* Of those lines. The counts below leave them out. */
-    uint64_t blanks_before[APPEND_RECENT_LINES];    /* A ring, by such a count. */
-    struct client_record records[APPEND_LINES_MAX]; /* The lines that were read last. */
+    uint64_t blanks_before[APPEND_RECENT_LINES];        /* A ring, by such a count. */
+    struct client_record records[APPEND_LINES_MAX + 1]; /* The lines that were read last. */
     uint32_t record_count;
     uint32_t record_next; /* The first of them that the library has not accepted. */
 

@@ -177,6 +177,29 @@ static void gap_fault(const struct append *append, const char *where, struct fau
               session_name(append), append_line_of(append, next - append->first), next);
 }
 
+static void large_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    char cause[FAULT_TEXT_BYTES];
+    thole_explain_large(append->client, cause, sizeof cause);
+    fault_set(fault, FAULT_FAILED, "line %" PRIu64 " was refused: %s; %s",
+              append_line_of(append, append->acked + 1), cause, where);
+}
+
+static void input_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    if (append->wrong != NULL) {
+        fault_set(fault, FAULT_FAILED, "line %" PRIu64 " %s; %s", append->decoded, append->wrong,
+                  where);
+        return;
+    }
+    ASSERT(append->lines.too_long);
+    fault_set(fault, FAULT_FAILED,
+              "line %" PRIu64
+              " was refused: it is longer than %u bytes, the limit of a record; %s. "
+              "Divide that line",
+              append_line_of(append, append->acked + 1), LARGE_RECORD_BYTES_MAX, where);
+}
+
 void append_fault(const struct append *append, struct fault *fault)
 {
     char where[APPEND_WHERE_BYTES];
@@ -186,18 +209,13 @@ void append_fault(const struct append *append, struct fault *fault)
     uint64_t line = append_line_of(append, append->acked + 1);
     append_where(append, where);
     append_advice(append, advice);
+    if (outcome->reason != THOLE_CONDITION && thole_stopped_at_large(append->client)) {
+        large_fault(append, where, fault);
+        return;
+    }
     switch (outcome->reason) {
     case THOLE_NONE:
-        if (append->wrong != NULL) {
-            fault_set(fault, FAULT_FAILED, "line %" PRIu64 " %s; %s", append->decoded,
-                      append->wrong, where);
-            return;
-        }
-        ASSERT(append->lines.too_long);
-        fault_set(fault, FAULT_FAILED,
-                  "line %" PRIu64
-                  " was refused: it is longer than %u bytes, the limit of a record; %s",
-                  line, RECORD_BYTES_MAX, where);
+        input_fault(append, where, fault);
         return;
     case THOLE_TIMED_OUT:
         timeout_fault(append, where, fault);

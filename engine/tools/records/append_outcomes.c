@@ -122,10 +122,13 @@ static bool match_record(struct append *append, const struct thole_item *record)
 /* Returns 0, or an error of thole_reader_next(). */
 static int read_log(struct append *append)
 {
-    const struct thole_range range = {sizeof range, append->search_offset, .linearizable = true};
+    const struct thole_range range = {sizeof range, append->search_offset, .linearizable = true,
+                                      .large = true};
     struct thole_reader *reader = NULL;
     int result = thole_reader_open(append->client, &range, &reader);
-    ASSERT(result == 0);
+    if (result != 0) {
+        return result;
+    }
     const struct thole_item *item = NULL;
     do {
         while ((result = thole_reader_next(reader, &item, 0)) == -EINPROGRESS) {

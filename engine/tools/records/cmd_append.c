@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define APPEND_TIMEOUT_NS   30000000000u
-#define APPEND_MEMORY_BYTES (8u * 1024u * 1024u)
+#define APPEND_MEMORY_BYTES (9u * 1024u * 1024u)
 #define APPEND_NUMBER_MAX   (CLIENT_OFFSET_MAX / 2) /* Counting on from it cannot overflow. */
 
 static struct append append_state; /* Large: without an initializer it takes no room in the file. */
@@ -37,7 +37,7 @@ static const struct option_row append_options[] = {
      OPTION_NUMBER(struct append, expected, 0, APPEND_NUMBER_MAX),
      OPTION_GIVEN(struct append, expects)},
     {"atomic", NULL,
-     "Append all lines at adjacent offsets, or none: up to 1024 lines and 65120 bytes, with 24 to "
+     "Append all lines at adjacent offsets, or none: up to 16384 lines and 1.5 MiB, with 24 to "
      "31 bytes more for each line",
      OPTION_SWITCH(struct append, atomic)},
     {"from-json", NULL,
@@ -147,29 +147,31 @@ static int refill(struct append *append, struct fault *fault)
 /* Read all of stdin as one batch, and refuse one that is too large. Returns 0 or -errno. */
 static int read_batch(struct append *append, struct fault *fault)
 {
-    _Static_assert(LINES_BYTES > REQUEST_BYTES_MAX, "an input that fills the buffer is too large");
     int result = lines_read_all(&append->lines);
     if (result != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot read stdin: %s; no line is appended",
                          strerror(-result));
     }
-    uint32_t count = lines_next(&append->lines, append->records, REQUEST_RECORDS_MAX + 1);
-    uint32_t bytes = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        bytes += record_body_bytes(append->records[i].bytes);
-        if (i == REQUEST_RECORDS_MAX || bytes > REQUEST_BYTES_MAX) {
-            return fault_set(fault, FAULT_FAILED,
-                             "line %u exceeds the limit of --atomic: %u lines and %u bytes, with "
-                             "24 to 31 bytes more for each line. No line is appended. Divide the "
-                             "input, or leave out --atomic",
-                             i + 1, REQUEST_RECORDS_MAX, REQUEST_BYTES_MAX);
+    uint32_t count = lines_next(&append->lines, append->records, LARGE_BATCH_RECORDS_MAX + 1);
+    uint32_t fitting = 0;
+    for (uint32_t bytes = 0; fitting < count && fitting < LARGE_BATCH_RECORDS_MAX; fitting++) {
+        bytes += record_body_bytes(append->records[fitting].bytes);
+        if (bytes > LARGE_BATCH_BYTES_MAX) {
+            break;
         }
+    }
+    if (fitting < count || !input_is_over(append)) {
+        return fault_set(fault, FAULT_FAILED,
+                         "line %u exceeds the limit of --atomic: %u lines and %u bytes, with "
+                         "24 to 31 bytes more for each line. No line is appended. Divide the "
+                         "input, or leave out --atomic",
+                         fitting + 1, LARGE_BATCH_RECORDS_MAX, LARGE_BATCH_BYTES_MAX);
     }
     if (append->lines.too_long) {
         return fault_set(fault, FAULT_FAILED,
                          "line %u is longer than %u bytes, the limit of a record. No line is "
                          "appended",
-                         count + 1, RECORD_BYTES_MAX);
+                         count + 1, LARGE_RECORD_BYTES_MAX);
     }
     append->record_count = count;
     return 0;
@@ -285,7 +287,7 @@ const struct command command_append = {
         "the --timeout of a line has passed. Stops at the first line that is refused, and names it."
         "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
         "another writer has opened the session, the log is full, the cluster remembers no further "
-        "session name, the line is longer than 60000 bytes, or the input is too large for "
+        "session name, the line is longer than 1572840 bytes, or the input is too large for "
         "--atomic); 4 a line was not acknowledged in time. A message on stderr says which lines "
         "are in the log, which are not, and which may "
         "be. With --session the same lines can be repeated with the same numbers: for those in the "

@@ -14,7 +14,7 @@
 int job_lines_open(struct job_lines *relay, struct thole *client, struct fault *fault)
 {
     int ends[2];
-    *relay = (struct job_lines){.client = client};
+    relay->client = client;
     if (pipe(ends) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot create a pipe: %s", strerror(errno));
     }
@@ -70,8 +70,8 @@ static uint32_t append_lines(struct job_lines *relay, struct fault *fault)
     }
     if (relay->lines.too_long) {
         fault_set(fault, FAULT_FAILED,
-                  "line %" PRIu64 " is longer than %u bytes, the limit of a record",
-                  relay->accepted_count + 1, RECORD_BYTES_MAX);
+                  "line %" PRIu64 " is longer than %u bytes, the limit of a record. Divide it",
+                  relay->accepted_count + 1, LARGE_RECORD_BYTES_MAX);
     }
     return count;
 }

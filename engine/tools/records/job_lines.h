@@ -27,7 +27,7 @@ struct job_lines {
     uint64_t unknown_count;
 };
 
-/* Returns 0, or -errno, with nothing open. */
+/* `relay` is all zeros. Returns 0, or -errno, with nothing open. */
 MUST_USE int job_lines_open(struct job_lines *relay, struct thole *client, struct fault *fault);
 
 /* Append lines and print offsets, or set the fault. Returns the amount of work done. */

@@ -39,12 +39,12 @@ static const char *add_object(struct json_batch *batch, const json_t *object)
         count--;
     }
     uint32_t bytes = (uint32_t)(encoded != NULL ? count * 3 / 4 : count);
-    if (bytes > RECORD_BYTES_MAX) {
-        return "has more than 60000 bytes of data, the limit of a record";
+    if (bytes > LARGE_RECORD_BYTES_MAX) {
+        return "has more than 1572840 bytes of data, the limit of a record";
     }
-    if (batch->count == REQUEST_RECORDS_MAX ||
-        batch->bytes + record_body_bytes(bytes) > REQUEST_BYTES_MAX) {
-        return "exceeds the limit of a batch, 1024 records and 65120 bytes";
+    if (batch->count == LARGE_BATCH_RECORDS_MAX ||
+        batch->bytes + record_body_bytes(bytes) > LARGE_BATCH_BYTES_MAX) {
+        return "exceeds the limit of a batch, 16384 records and 1.5 MiB";
     }
     uint8_t *data = batch->data + batch->bytes;
     if (encoded == NULL) {

@@ -9,8 +9,8 @@ struct json_batch {
     bool continues; /* It lacks records. Otherwise the next line begins another one. */
     uint32_t count;
     uint32_t bytes; /* By record_body_bytes(). */
-    struct client_record records[REQUEST_RECORDS_MAX];
-    uint8_t data[REQUEST_BYTES_MAX];
+    struct client_record records[LARGE_BATCH_RECORDS_MAX];
+    uint8_t data[LARGE_BATCH_BYTES_MAX];
 };
 
 /* Add the record of a line. Returns NULL, or what is wrong with the line. */

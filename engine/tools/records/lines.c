@@ -9,9 +9,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#define READ_BYTES_MAX (512u * 1024u) /* So short lines use little of the buffer. */
+
 static uint32_t line_bytes_max(const struct lines *lines)
 {
-    return lines->are_json ? LINES_JSON_BYTES_MAX : RECORD_BYTES_MAX;
+    return lines->are_json ? LINES_JSON_BYTES_MAX : LARGE_RECORD_BYTES_MAX;
 }
 
 uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max)
@@ -21,10 +23,13 @@ uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t
     while (count < max && lines->begin < lines->end && !lines->too_long) {
         const uint8_t *line = lines->bytes + lines->begin;
         uint32_t rest_bytes = lines->end - lines->begin;
-        const uint8_t *newline = memchr(line, '\n', rest_bytes);
+        const uint8_t *newline =
+            memchr(line + lines->searched_bytes, '\n', rest_bytes - lines->searched_bytes);
         if (newline == NULL && !lines->ended && rest_bytes <= line_bytes_max(lines)) {
+            lines->searched_bytes = rest_bytes;
             break;
         }
+        lines->searched_bytes = 0;
         uint32_t line_bytes = newline == NULL ? rest_bytes : (uint32_t)(newline - line);
         if (line_bytes > line_bytes_max(lines)) {
             lines->too_long = true;
@@ -45,8 +50,10 @@ bool lines_ready(const struct lines *lines)
 
 static int read_more(struct lines *lines)
 {
+    uint32_t room = LINES_BYTES - lines->end;
     for (;;) {
-        ssize_t got = read(lines->fd, lines->bytes + lines->end, LINES_BYTES - lines->end);
+        ssize_t got = read(lines->fd, lines->bytes + lines->end,
+                           room < READ_BYTES_MAX ? room : READ_BYTES_MAX);
         if (got >= 0) {
             lines->end += (uint32_t)got;
             lines->ended = got == 0;
@@ -76,7 +83,7 @@ int lines_read_all(struct lines *lines)
 {
     ASSERT(lines->end == 0);
     int result = 0;
-    while (result == 0 && !lines->ended && lines->end < LINES_BYTES) {
+    while (result == 0 && !lines->ended && lines->end <= LARGE_BATCH_BYTES_MAX) {
         result = read_more(lines);
     }
     return result;

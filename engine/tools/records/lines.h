@@ -8,17 +8,19 @@
 
 #include "engine/client/protocol/client.h"
 
-#define LINES_JSON_BYTES_MAX (7u * RECORD_BYTES_MAX) /* JSON writes a byte as up to six. */
-#define LINES_BYTES          (8u * RECORD_BYTES_MAX)
+#define LINES_JSON_BYTES_MAX (7u * LARGE_RECORD_BYTES_MAX) /* JSON writes a byte as up to six. */
+#define LINES_BYTES          (8u * LARGE_RECORD_BYTES_MAX)
 
 /* Set `fd` and perhaps `are_json`, and everything else to zero. */
 struct lines {
     int fd;
-    bool are_json;  /* A line has up to LINES_JSON_BYTES_MAX, and otherwise RECORD_BYTES_MAX. */
-    bool ended;     /* The descriptor has reached its end. */
+    bool
+        are_json; /* A line has up to LINES_JSON_BYTES_MAX, and otherwise LARGE_RECORD_BYTES_MAX. */
+    bool ended;   /* The descriptor has reached its end. */
     bool too_long;  /* The next line is longer than that. */
     uint32_t begin; /* Of the bytes that no call has returned yet. */
     uint32_t end;
+    uint32_t searched_bytes; /* From `begin` on. They have no newline. */
     uint8_t bytes[LINES_BYTES];
 };
 
@@ -32,8 +34,8 @@ bool lines_ready(const struct lines *lines);
  * after a line that is too long, or before lines_next() has returned 0. Returns 0 or -errno. */
 MUST_USE int lines_read(struct lines *lines);
 
-/* Read until the end, or until the buffer is full. Only in place of the first lines_read(). Returns
- * 0 or -errno. */
+/* Read until the end, or until the input exceeds any batch. Only in place of the first
+ * lines_read(). Returns 0 or -errno. */
 MUST_USE int lines_read_all(struct lines *lines);
 
 #endif

@@ -186,7 +186,11 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
         await_node(reader->client, (uint8_t)reader->range.node);
     }
     reader->range.size = sizeof reader->range;
-    if (thole_reader_open(reader->client, &reader->range, &reader->reader) != 0) {
+    reader->range.large = true;
+    int result = thole_reader_open(reader->client, &reader->range, &reader->reader);
+    if (result == -ENOMEM) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a reader");
+    } else if (result != 0) {
         fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->range.node,
                   reader->path);
     } else if (record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault) == 0) {

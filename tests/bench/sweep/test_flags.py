@@ -45,7 +45,7 @@ class Refused(Case):
         self.assert_refused("sweep", [
             (["--rates", "1k,fast"], "--rates", "`fast`"), (["--rates", "1k,,2k"], "--rates"),
             (["--rates", "1k,101M"], "100 M"), (["--rates", "1k,1000"], "twice"),
-            (["--rates", ""], "--rates"), (["--sizes", "64,1MiB"], "60000"),
+            (["--rates", ""], "--rates"), (["--sizes", "64,2MiB"], "1572840"),
             (["--sizes", "1,024"], "1024"), (["--replicas", "3,8"], "limit, 7"),
             (["--clients", "1,0"], "--clients"),
             (["--clients", "1,65537"], "65536"),

@@ -7,8 +7,8 @@ import harness
 from harness.library import thole
 from harness.records import Records, Stream, run
 
-LINES_MAX = 1024
-BYTES_MAX = 65120
+LINES_MAX = 16384
+BYTES_MAX = 1572864
 HEADER_BYTES = 24
 
 
@@ -28,10 +28,10 @@ class Batches(Records):
         made, _ = self.healthy(count=1)
         most = lines_of(b"line", LINES_MAX)
         widest = [b"x" * 60000, b"y" * (BYTES_MAX - 60000 - 2 * HEADER_BYTES)]
-        for lines, words in [(most + [b"more"], ["line 1025", "1024"]),
-                             ([widest[0], widest[1] + b"y"], ["line 2", "65120"]),
-                             ([b"z" * 1000] * 1000, ["line 64", "65120"]),
-                             ([b"short", b"x" * 60001], ["line 2", "60000"])]:
+        for lines, words in [(most + [b"more"], ["line 16385", "16384"]),
+                             ([widest[0], widest[1] + b"y"], ["line 2", "1572864"]),
+                             ([b"z" * 1000] * 2000, ["line 1537", "1572864"]),
+                             ([b"short", b"x" * 1572841], ["line 2", "1572840"])]:
             self.assert_ran(self.atomic(made, lines), 1, *words)
         self.assert_ran(self.atomic(made, []), 0)
         self.assertEqual(self.read(made), [])
@@ -108,7 +108,7 @@ class Batches(Records):
         with thole.Client(self.cluster(count=1).path) as log:
             for records, expect, code, word in [
                     ([b""] * (LINES_MAX + 1), None, errno.EMSGSIZE, str(LINES_MAX)),
-                    ([bytes(40000)] * 2, None, errno.EMSGSIZE, str(BYTES_MAX)),
+                    ([bytes(800000)] * 2, None, errno.EMSGSIZE, str(BYTES_MAX)),
                     ([], None, errno.EINVAL, "one"), ([b"a"], -1, errno.EINVAL, "-1")]:
                 with self.assertRaisesRegex(thole.Error, word) as caught:
                     log.append_batch(records, expect)

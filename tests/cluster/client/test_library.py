@@ -172,12 +172,12 @@ class FromPython(Light):
     def test_records_of_every_size_come_back(self):
         made, _ = self.healthy(count=1)
         log = self.client(made)
-        sizes = [0, 1, 7, 8, 1000, 8192, 60000]
+        sizes = [0, 1, 7, 8, 1000, 8192, 60000, 60001, 1572840]
         offsets = [log.append(b"x" * size) for size in sizes]
         self.assertEqual(offsets, list(range(len(sizes))))
         self.assertEqual([len(record.data) for record in log.read()], sizes)
-        with self.assertRaisesRegex(thole.Error, "60001 bytes: at most 60000"):
-            log.append(b"x" * 60001)
+        with self.assertRaisesRegex(thole.Error, "1572841 bytes: at most 1572840"):
+            log.append(b"x" * 1572841)
 
     def test_a_condition_that_fails_is_refused_with_the_end(self):
         made, _ = self.healthy(count=1)

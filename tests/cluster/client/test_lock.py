@@ -147,7 +147,7 @@ class Command(Locks):
             self.assert_exit(harness.thole("lock", "x", "--", program, cwd=self.made.folder), code)
         self.finish(self.start("printf 'a\\nhalf'; kill -9 $$", "--append"), 137)
         self.finish(self.start("echo; (sleep 0.2; printf b) & sleep 600 >&2 &", "--append"), 0)
-        self.finish(self.start("printf 'c\\n%60001s\\nd\\n' x", "--append"), 1,
+        self.finish(self.start("printf 'c\\n%1572841s\\nd\\n' x", "--append"), 1,
                     "line 2 is longer", "the first 1 lines are in the log")
         holder = self.start(f"trap 'echo e; exit 9' TERM; {SLEEPER}", "--append")
         holder.stderr.readline()

@@ -75,9 +75,9 @@ class Readers(Records, Level):
     def test_wrong_json_appends_no_part_of_its_batch(self):
         made, _ = self.healthy(count=1)
         good = b'{"data":"a"}\n{"data":"b","continues":true}\n'
-        wrong = [b"", b"text", b"{}", b'{"data":1}', b'{"data_base64":"a"}', b"x" * 500000,
+        wrong = [b"", b"text", b"{}", b'{"data":1}', b'{"data_base64":"a"}', b"x" * 10**7,
                  b'{"data_base64":"a!=="}', b'{"data":"","continues":1}',
-                 b'{"data":"%s"}' % (b"x" * 60001), b'{"data":"","continues":true}\n' * 1024]
+                 b'{"data":"%s"}' % (b"x" * 1572841), b'{"data":"","continues":true}\n' * 16384]
         for rest in wrong:
             self.assert_ran(run("append", "-c", made.path, "--from-json", stdin=good + rest), 1,
                             "line")

@@ -74,9 +74,9 @@ class Content(Records):
 
     def test_a_line_too_long_is_named_and_those_before_it_are_appended(self):
         made, _ = self.healthy(count=1)
-        for stdin in [b"one\ntwo\n" + b"x" * 60001 + b"\nfour\n", b"one\ntwo\n" + b"x" * 500000]:
+        for stdin in [b"one\ntwo\n" + b"x" * 1572841 + b"\nfour\n", b"one\ntwo\n" + b"x" * 10**7]:
             done = run("append", "-c", made.path, stdin=stdin)
-            self.assert_ran(done, 1, "line 3 was refused", "60000")
+            self.assert_ran(done, 1, "line 3 was refused", "1572840")
             self.assertEqual(len(done.stdout.splitlines()), 2)
         self.assertEqual([data for _, data in self.read(made)], [b"one", b"two"] * 2)
 

@@ -194,7 +194,7 @@ class Backups(Timed):
         times = self.times(made)
         self.assertEqual([one is None for one in times], [True, True, False, False])
         version, level, made = self.copy(made, "b2")
-        self.assertEqual((version, level, self.times(made)), (3, 6, times))
+        self.assertEqual((version, level, self.times(made)), (4, 6, times))
         self.assertEqual(self.read(made, "--since", "1h"), [(2, b"new"), (3, b"new")])
         self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
         self.assert_ran(run("read", "-c", made.path, "--until", "1h"), 0, "offset 2 have no time")

@@ -476,12 +476,11 @@ static void batch_check(struct sim *sim, const struct sim_record *record)
     ledger->batch_payload = record->payload + 1;
 }
 
-static void append_apply(struct sim *sim,
-                         const uint8_t *entry,
-                         const struct record_header *header,
-                         uint32_t payload_offset)
+void ledger_append(struct sim *sim,
+                   const uint8_t *entry,
+                   const struct record_header *header,
+                   const uint8_t *payload)
 {
-    static uint8_t payload[RECORD_BYTES_MAX];
     struct sim_stream *stream = stream_of_record(sim, header->session, header->sequence, "appends");
     struct sim_record *record = record_of(sim, stream, header->sequence, "appends");
     condition_check(sim, record, true);
@@ -493,7 +492,6 @@ static void append_apply(struct sim *sim,
         sim_violation(sim, "offset %" PRIu64 " has the mark %u, and %u records of its batch follow",
                       sim->offset_end, header->continues, record->batch_rest);
     }
-    entry_body_read(entry, payload_offset, payload, header->bytes);
     if (header->bytes != record_bytes(sim, record->payload) ||
         !record_is(sim, record->payload, payload, header->bytes)) {
         sim_violation(sim, "offset %" PRIu64 " does not hold the bytes that were sent",
@@ -603,6 +601,8 @@ void ledger_apply(struct sim *sim, const uint8_t *entry)
         sim_violation(sim, "entry %" PRIu64 " begins at offset %" PRIu64 " instead of %" PRIu64,
                       header->index, header->first_offset, sim->offset_end);
     }
+    pieces_apply(sim, entry);
+    static uint8_t payload[RECORD_BYTES_MAX];
     uint32_t cursor = 0;
     struct record_header record;
     uint32_t payload_offset = 0;
@@ -610,7 +610,10 @@ void ledger_apply(struct sim *sim, const uint8_t *entry)
            entry_record_next(entry, &cursor, &record, &payload_offset)) {
         switch ((enum record_kind)record.kind) {
         case RECORD_APPEND:
-            append_apply(sim, entry, &record, payload_offset);
+            entry_body_read(entry, payload_offset, payload, record.bytes);
+            ledger_append(sim, entry, &record, payload);
+            break;
+        case RECORD_PIECE:
             break;
         case RECORD_REGISTER:
             register_apply(sim, entry, payload_offset);

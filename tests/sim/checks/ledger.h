@@ -22,6 +22,10 @@
 #define SIM_STREAM_CHUNKS    (SIM_STREAM_RECORDS / SIM_CHUNK_RECORDS)
 /* Sequence of a record without a session: client + 1 above these bits, its number below. */
 #define SIM_NUMBER_SHIFT 32u
+/* The payload numbers of a large batch have one of these bits: its records are huge, or many. */
+#define SIM_PAYLOAD_HUGE  (1ull << 62)
+#define SIM_PAYLOAD_MANY  (1ull << 61)
+#define SIM_PAYLOAD_LARGE (SIM_PAYLOAD_HUGE | SIM_PAYLOAD_MANY)
 
 /* What the log decided about a record. */
 enum sim_outcome { SIM_UNDECIDED, SIM_APPENDED, SIM_REFUSED_RECORD };

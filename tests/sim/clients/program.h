@@ -46,7 +46,8 @@ struct sim_writing {
     uint64_t reopen_ns;    /* The writer has stopped, and stays so until then; 0: it has not. */
     uint64_t goal;         /* Liveness: a record from this one on must commit; SIM_NEVER: none. */
     bool has_batched;      /* The writer has accepted a batch. */
-    bool call_is_refused;  /* A record of the last reported call failed its condition. */
+    bool has_large;
+    bool call_is_refused; /* A record of the last reported call failed its condition. */
     /* All that identifies the session's log while its nodes name none, as those of 0.1.0. */
     bool log_lacks_id;
     uint64_t log_stores[SIM_NODES_MAX];
@@ -69,6 +70,7 @@ struct sim_fetching {
     enum sim_fetch_phase phase;
     struct fetch fetch;
     struct record_queue *queue;
+    uint8_t *large_payload;
     struct mem mem;
     uint64_t floor; /* End of the committed records when the fetch began. */
     uint64_t next;  /* The offset that it must deliver next. */

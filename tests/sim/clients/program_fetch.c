@@ -20,6 +20,9 @@ void fetching_start(struct sim_program *program)
     *fetching = (struct sim_fetching){.phase = SIM_NO_FETCH};
     fetching->mem.base = mem_alloc(&program->mem, "fetch", 1, fetch_memory_bytes(), PAGE_BYTES);
     fetching->queue = mem_alloc(&program->mem, "queue", 1, sizeof *fetching->queue, 64);
+    fetching->large_payload = mem_alloc(&program->mem, "record", 1, LARGE_RECORD_BYTES_MAX, 64);
+    record_queue_init(fetching->queue,
+                      mem_alloc(&program->mem, "large queue", 1, sizeof(struct large_queue), 64));
 }
 
 static uint64_t distance_draw(struct prng *prng)
@@ -57,7 +60,7 @@ static void
 batch_check(struct sim *sim, const struct sim_program *program, const struct fetch_record *record)
 {
     struct record_queue *queue = program->fetching.queue;
-    bool has_room = record_queue_put(queue, record);
+    bool has_room = record_queue_put(queue, record) == QUEUE_HAS_ROOM;
     bool must_hold = !program->is_older && divides_batch(sim, record->offset + 1);
     if ((queue->whole < queue->count) != must_hold || (must_hold && !has_room)) {
         sim_violation(sim, "program %u gets a wrong end of a batch at offset %" PRIu64,
@@ -82,8 +85,10 @@ void fetching_check_record(struct sim *sim,
                            const struct fetch_record *record)
 {
     const struct sim_offset *known = &sim->offsets[record->offset];
-    if (record->session != known->session || record->sequence != known->sequence ||
-        record->term != known->term ||
+    bool is_large = (known->payload & SIM_PAYLOAD_LARGE) != 0;
+    sim->totals->covers.large_fetched += is_large;
+    if ((is_large && program->is_older) || record->session != known->session ||
+        record->sequence != known->sequence || record->term != known->term ||
         record->time_ns != (program->is_older ? 0 : known->time_ns) ||
         record->bytes != record_bytes(sim, known->payload) ||
         !record_is(sim, known->payload, record->payload, record->bytes)) {
@@ -126,7 +131,8 @@ static void fetch_begin(struct sim *sim, struct sim_program *program)
     struct sim_fetching *fetching = &program->fetching;
     struct prng *prng = &sim->random_client;
     uint8_t node = (uint8_t)prng_between(prng, 1, sim->swarm.node_count);
-    struct fetch_config config = {.receive = record_check, .context = program};
+    struct fetch_config config = {
+        .receive = record_check, .context = program, .large_payload = fetching->large_payload};
     config.node = prng_below(prng, 2) == 0 && client_has_node(program->client, node) ? node : 0;
     config.linearizable = prng_below(prng, 2) == 0;
     config.follows = prng_below(prng, 2) == 0;
@@ -337,6 +343,10 @@ bool fetching_is_settled(const struct sim *sim, const struct sim_program *progra
     if (!is_polled(fetching) ||
         (fetching->phase == SIM_FETCHING && fetching->next >= fetching->goal)) {
         return true;
+    }
+    if (program->is_older && fetching->phase == SIM_FETCHING && fetching->next < sim->offset_end &&
+        (sim->offsets[fetching->next].payload & SIM_PAYLOAD_LARGE) != 0) {
+        return true; /* Its version stops before a large batch. */
     }
     return node != 0 && !sim_node_keeps_up(sim, node - 1u);
 }

@@ -7,6 +7,8 @@
  */
 #include "tests/sim/sim.h"
 
+#include "engine/base/piece.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -68,6 +70,7 @@ void writing_attach(struct sim_program *program, struct writer *writer)
     writing->goal = SIM_NEVER;
     writing->call_is_refused = false;
     writing->has_batched = false;
+    writing->has_large = false;
 }
 
 void writing_start(struct sim *sim, struct sim_program *program)
@@ -87,6 +90,9 @@ void writing_start(struct sim *sim, struct sim_program *program)
     };
     config.records_max = records[prng_below(prng, 5)];
     config.bytes_max = bytes[prng_below(prng, 3)];
+    if (sim_has(sim, FAULT_LARGE)) {
+        config.bytes_max = LARGE_BATCH_BYTES_MAX;
+    }
     config.stops_at_refused = prng_below(prng, 8) == 0;
     writing_attach(program, writer_init(&program->mem, &config));
     writing->records_max = config.records_max;
@@ -124,7 +130,7 @@ static uint32_t append_batch(struct sim_writing *writing,
     uint32_t taken = 0;
     for (uint32_t bytes = 0; taken < count && taken < REQUEST_RECORDS_MAX; taken++) {
         bytes += record_body_bytes(records[taken].bytes);
-        if (bytes > writer_batch_bytes_max(writing->writer)) {
+        if (bytes > writer_batch_bytes_max(writing->writer) || bytes > REQUEST_BYTES_MAX) {
             break;
         }
     }
@@ -151,12 +157,51 @@ uint64_t writing_draw_condition(struct sim *sim, const struct sim_program *progr
                                    : prng_below(prng, sim->offset_end + 2);
 }
 
+bool writing_begin_large(struct sim *sim,
+                         struct sim_program *program,
+                         struct sim_call *call,
+                         uint32_t count_max)
+{
+    struct prng *prng = &sim->random_client;
+    uint32_t ppm = sim->swarm.large_batch_ppm / (upgrade_is_done(sim) ? 1 : 5);
+    if (ppm == 0 || sim->calm || program->is_older || !sim_happens(prng, ppm)) {
+        return false;
+    }
+    bool has_many = count_max > REQUEST_RECORDS_MAX && prng_below(prng, 4) == 0;
+    uint64_t first = program->next_payload | (has_many ? SIM_PAYLOAD_MANY : SIM_PAYLOAD_HUGE);
+    uint32_t count = (uint32_t)(has_many ? prng_between(prng, REQUEST_RECORDS_MAX + 1, count_max)
+                                         : prng_between(prng, 1, 3));
+    uint32_t bytes = 0;
+    uint32_t longest_bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t own_bytes = record_bytes(sim, first + i);
+        bytes += record_body_bytes(own_bytes);
+        longest_bytes = own_bytes > longest_bytes ? own_bytes : longest_bytes;
+    }
+    if (count > count_max || bytes > LARGE_BATCH_BYTES_MAX ||
+        !batch_is_large(count, bytes, longest_bytes)) {
+        return false;
+    }
+    program->next_payload = first;
+    program->writing.has_large = true;
+    call->count = count;
+    call->is_batch = count > 1 || prng_below(prng, 2) == 0;
+    return true;
+}
+
+void writing_end_large(struct sim_program *program)
+{
+    program->next_payload &= ~SIM_PAYLOAD_LARGE;
+}
+
 void writing_fill(const struct sim *sim, const struct sim_program *program, struct sim_call *call)
 {
-    static uint8_t bytes[CALL_BYTES_MAX];
+    static uint8_t bytes[LARGE_BATCH_BYTES_MAX];
     static struct client_record records[SIM_PENDING_MAX];
     uint32_t filled = 0;
-    for (uint32_t at = 0; filled < call->count && at + RECORD_BYTES_MAX <= sizeof bytes; filled++) {
+    bool is_large = (program->next_payload & SIM_PAYLOAD_LARGE) != 0;
+    for (uint32_t at = 0;
+         filled < call->count && (is_large || at + RECORD_BYTES_MAX <= CALL_BYTES_MAX); filled++) {
         uint64_t payload = program->next_payload + filled;
         records[filled] =
             (struct client_record){.payload = bytes + at, .bytes = record_bytes(sim, payload)};
@@ -197,9 +242,14 @@ append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t ex
     struct sim_call call = {.expected_offset = expected_offset,
                             .count = count < offered_max ? count : offered_max,
                             .is_batch = !program->is_older && writing_draws_batch(sim)};
+    bool is_large = writing_begin_large(sim, program, &call, offered_max - 1);
     writing_fill(sim, program, &call);
     uint32_t filled = call.count;
-    if (call.is_batch) {
+    if (call.is_batch && is_large) {
+        const uint64_t *offset = expected_offset == SIM_NEVER ? NULL : &expected_offset;
+        call.count =
+            writer_append_batch(writing->writer, call.records, filled, offset) ? filled : 0;
+    } else if (call.is_batch) {
         call.count = append_batch(writing, call.records, filled, expected_offset);
     } else if (expected_offset != SIM_NEVER) {
         call.count =
@@ -211,6 +261,7 @@ append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t ex
     if (call.count > 0) {
         writing_note_call(sim, program, &call);
     }
+    writing_end_large(program);
 }
 
 void writing_act(struct sim *sim, struct sim_program *program)
@@ -455,7 +506,8 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         covers->writers_full++;
         break;
     case WRITER_UNSUPPORTED:
-        has_reason = writing->has_batched && sim->upgrade_ns != 0;
+        has_reason = (writing->has_batched && sim->upgrade_ns != 0) ||
+                     (writing->has_large && sim->committed[1].level < LEVEL_LARGE);
         covers->batches_unsupported++;
         break;
     case WRITER_DENIED:

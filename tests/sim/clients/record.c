@@ -49,7 +49,15 @@ uint32_t record_bytes(const struct sim *sim, uint64_t payload)
 {
     const struct sim_swarm *swarm = &sim->swarm;
     uint64_t draw = mix(first_word(sim, payload));
-    if (draw % MILLION >= swarm->large_ppm) {
+    if ((payload & SIM_PAYLOAD_HUGE) != 0) {
+        static const uint32_t most[] = {100, 70000, 70000, 150000, 150000, 300000, 600000, 600000};
+        uint32_t bytes = (uint32_t)(draw >> 32) % most[draw % 8];
+        return draw % 97 == 0 ? LARGE_RECORD_BYTES_MAX - bytes : bytes;
+    }
+    if ((payload & SIM_PAYLOAD_MANY) != 0) {
+        return (uint32_t)(draw >> 32) % 64;
+    }
+    if (draw % MILLION >= swarm->long_ppm) {
         return (uint32_t)((draw >> 32) % ((uint64_t)swarm->small_max + 1));
     }
     return draw >> 62 == 0 ? RECORD_BYTES_MAX : (uint32_t)((draw >> 32) % (RECORD_BYTES_MAX + 1));
@@ -80,7 +88,7 @@ void route_request(struct sim *sim,
                    struct wire_frame *frame,
                    uint64_t payload)
 {
-    static uint8_t body[ENTRY_BYTES_MAX];
+    static uint8_t body[LARGE_BATCH_BYTES_MAX];
     struct wire_request *request = &frame->request;
     uint32_t bytes = 0;
     struct sim_stream *stream =

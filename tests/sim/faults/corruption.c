@@ -64,7 +64,7 @@ static void swarm_without_faults(struct sim_swarm *swarm, bool wraps)
         .request_gap_ns = wraps ? 200000 : 1000000,
         .records_min = 1,
         .records_max = 4,
-        .large_ppm = wraps ? 500000 : 150000,
+        .long_ppm = wraps ? 500000 : 150000,
         .small_max = 256,
         .plain_ppm = wraps ? 1000000 : 300000,
     };

@@ -31,6 +31,7 @@ const struct sim_fault *const sim_faults[FAULT_KINDS] = {
     [FAULT_COMMANDS] = &commands_fault,
     [FAULT_LIBRARY] = &library_fault,
     [FAULT_HISTORIES] = &histories_fault,
+    [FAULT_LARGE] = &large_fault,
 };
 
 /* A fault of the running seed. */

@@ -85,7 +85,7 @@ static void lower_load(struct sim_swarm *swarm, struct prng *prng)
 {
     swarm->client_count = swarm->client_count > 2 ? 2 : swarm->client_count;
     swarm->request_gap_ns = swarm->election_min_ns / prng_between(prng, 2, 8);
-    swarm->large_ppm = 0;
+    swarm->long_ppm = 0;
     swarm->burst_ppm = 0;
     swarm->herd_ppm = 0;
     swarm->scrub_bytes_per_s = 0;

@@ -69,8 +69,8 @@ static bool receive_record(void *context, const struct thole_record *record)
 /* Returns false if the writer is full. */
 static bool append(struct application *application, uint64_t due_ns)
 {
-    static uint8_t payload[RECORD_BYTES_MAX];
-    static struct client_record records[REQUEST_RECORDS_MAX];
+    static uint8_t payload[LARGE_RECORD_BYTES_MAX];
+    static struct client_record records[LARGE_BATCH_RECORDS_MAX];
     const struct application_config *config = &application->config;
     const struct thole_burst burst = {.records = records,
                                       .tag = due_ns,
@@ -103,8 +103,34 @@ static void append_due(struct application *application)
     }
 }
 
+static void keep_reading_large(struct application *application)
+{
+    const struct thole_range all = {sizeof all, THOLE_START, .large = true};
+    const struct thole_item *item = NULL;
+    int result = 0;
+    do {
+        if (application->reader == NULL) {
+            result = thole_reader_open(application->client, &all, &application->reader);
+            ASSERT(result == 0);
+        }
+        result = thole_reader_next(application->reader, &item, THOLE_NO_POLL);
+        application->count += result == 1;
+        if (result == 0) {
+            thole_reader_close(application->reader);
+            application->reader = NULL;
+        }
+    } while (result >= 0);
+    if (result != -EINPROGRESS) {
+        sim_violation(application->sim, "%s", thole_error_text(application->client));
+    }
+}
+
 static void keep_reading(struct application *application)
 {
+    if (application->config.reads_large) {
+        keep_reading_large(application);
+        return;
+    }
     bool follows = application->config.kind == APPLICATION_TAIL;
     int state = thole_reading(application->client);
     if (state == 0) {
@@ -250,7 +276,8 @@ static void open_client(struct application *application)
     }
     char name[SESSION_NAME_MAX];
     snprintf(name, sizeof name, "writer-%u", application->nic.endpoint);
-    uint64_t memory_bytes = kind == APPLICATION_BULK ? BULK_MEMORY_BYTES : 0;
+    bool is_large = application->config.record_bytes > RECORD_BYTES_MAX;
+    uint64_t memory_bytes = kind == APPLICATION_BULK ? BULK_MEMORY_BYTES + is_large * 2 * MIB : 0;
     const struct thole_settings settings = {
         .session = application->config.has_own_name ? name : application->config.session,
         .memory_bytes = application->config.records_max != 0 ? CROWD_MEMORY_BYTES : memory_bytes,

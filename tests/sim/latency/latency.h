@@ -8,6 +8,7 @@
  *     of_nodes.c     events that happen to nodes       of_clients.c   events that clients cause
  *     of_crowds.c    thousands of writers              of_pipeline.c  zones and bulk writers
  *     application.c  writers, readers and locks        measure.c      what the events share
+ *     of_large.c     records and batches of 1 MiB
  */
 #ifndef TESTS_SIM_LATENCY_LATENCY_H
 #define TESTS_SIM_LATENCY_LATENCY_H
@@ -31,6 +32,7 @@ extern const struct latency_event latency_events_of_nodes[];
 extern const struct latency_event latency_events_of_clients[];
 extern const struct latency_event latency_events_of_crowds[];
 extern const struct latency_event latency_events_of_pipeline[];
+extern const struct latency_event latency_events_of_large[];
 
 /* ---- application.c ---- */
 
@@ -52,6 +54,7 @@ struct application_config {
     uint64_t records_per_s; /* Poisson arrivals; 0: a writer waits for each outcome, ... */
     uint64_t pause_ns;      /* ... and then so long. */
     uint8_t node;           /* To read from; 0: the default. */
+    bool reads_large;       /* A replayer takes large records. */
     uint32_t session_count; /* Of a flood. */
     uint64_t lease_ns;
     uint32_t records_max;      /* Without an outcome; 0: the default. */
@@ -63,8 +66,9 @@ struct application {
     struct application_config config;
     struct sim *sim;
     struct sim_nic nic;
-    struct thole *client; /* NULL: it has stopped, or is a flood. */
-    uint32_t life;        /* Counts its planned polls. Only the last one counts. */
+    struct thole *client;        /* NULL: it has stopped, or is a flood. */
+    struct thole_reader *reader; /* With config.reads_large. */
+    uint32_t life;               /* Counts its planned polls. Only the last one counts. */
     uint64_t wake_ns;
     uint64_t due_ns;      /* Of its next record; SIM_NEVER: none is due. */
     uint64_t next_offset; /* Its next record has at least this one. */

@@ -37,9 +37,13 @@ static void append(struct library *library, struct sim_call call)
     for (uint32_t i = 0; i < call.count; i++) {
         bytes += record_body_bytes(call.records[i].bytes);
     }
-    int expected = bytes > THOLE_BATCH_BYTES_MAX || call.count > writing->records_max ? -EMSGSIZE
-                   : writer_is_stopped(writing->writer)                               ? -ESHUTDOWN
-                                                                                      : 0;
+    if (bytes > THOLE_BATCH_BYTES_MAX &&
+        (library->program->next_payload & SIM_PAYLOAD_LARGE) == 0) {
+        return; /* The checks know a large batch by its payloads. */
+    }
+    int expected = call.count > writing->records_max    ? -EMSGSIZE
+                   : writer_is_stopped(writing->writer) ? -ESHUTDOWN
+                                                        : 0;
     int result = call_library(library, &call);
     if (result != expected && (result != -EAGAIN || writing->accepted == writing->reported)) {
         sim_violation(library->sim, "an append of the library returns %d instead of %d", result,
@@ -203,10 +207,14 @@ void appends_act(struct library *library)
     uint32_t count = 1 + (uint32_t)library_draw(library, CALL_RECORDS_MAX);
     struct sim_call call = {.is_batch = writing_draws_batch(sim)};
     call.count = call.is_batch ? count : 1;
+    if (writing_begin_large(sim, library->program, &call, CALL_RECORDS_MAX)) {
+        count = call.count;
+    }
     for (uint32_t i = 0; i < count; i += call.count) {
         call.expected_offset = writing_draw_condition(sim, library->program);
         append(library, call);
     }
+    writing_end_large(library->program);
     if (library_draw(library, 16) == 0) {
         withdraw(library);
     }

@@ -23,6 +23,8 @@ int real_clock(clockid_t clock, struct timespec *now) __asm__("__real_clock_gett
 int virtual_clock(clockid_t clock, struct timespec *now) __asm__("__wrap_clock_gettime");
 int real_mem_open(struct mem *mem, uint64_t bytes) __asm__("__real_mem_open");
 int process_mem_open(struct mem *mem, uint64_t bytes) __asm__("__wrap_mem_open");
+int process_mem_open_untouched(struct mem *mem,
+                               uint64_t bytes) __asm__("__wrap_mem_open_untouched");
 void real_mem_close(struct mem *mem) __asm__("__real_mem_close");
 void process_mem_close(struct mem *mem) __asm__("__wrap_mem_close");
 
@@ -61,6 +63,11 @@ int process_mem_open(struct mem *mem, uint64_t bytes)
     process.mappings[process.count++].bytes = bytes;
     mem_init(mem, base, bytes);
     return 0;
+}
+
+int process_mem_open_untouched(struct mem *mem, uint64_t bytes)
+{
+    return process_mem_open(mem, bytes);
 }
 
 static void unmap(uint32_t slot)

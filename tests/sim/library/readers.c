@@ -39,6 +39,7 @@ static struct thole_range draw_range(struct library *library)
     range.count = draw_or_zero(library, NEAR_RECORDS);
     range.follow = library_draw(library, 2) == 0;
     range.linearizable = library_draw(library, 2) == 0;
+    range.large = sim_has(sim, FAULT_LARGE) && library_draw(library, 3) > 0;
     uint8_t node = (uint8_t)draw_or_zero(library, sim->swarm.node_count + 1);
     range.node = client_has_node(library->program->client, node) ? node : 0;
     if (!range.follow && range.node == 0) {
@@ -194,6 +195,10 @@ has_cause(const struct library *library, const struct library_reader *reader, in
                                     library->program->writing.timeout_ns);
     case -ERANGE:
         return may_be_beyond_end || reader->next < library->sim->clocks.trimmed_offset;
+    case -EMSGSIZE:
+        library->sim->totals->covers.large_too_large++;
+        return !range->large &&
+               (library->sim->offsets[reader->next].payload & SIM_PAYLOAD_LARGE) != 0;
     case -EACCES:
         return library_has_wrong_groups(library);
     case -ESTALE: /* Only its stores identify such a log, and all may have been replaced. */
@@ -208,9 +213,10 @@ has_cause(const struct library *library, const struct library_reader *reader, in
 /* Returns how many records it has taken, or like thole_reader_next(). */
 static int take(struct library *library, struct library_reader *reader)
 {
-    static uint8_t data[THOLE_RECORD_BYTES_MAX];
+    static uint8_t data[THOLE_LARGE_RECORD_BYTES_MAX];
     static struct thole_item copies[COPY_RECORDS];
-    const struct thole_buffer buffer = {copies, data, sizeof copies[0], COPY_RECORDS, sizeof data};
+    const struct thole_buffer buffer = {copies, data, sizeof copies[0], COPY_RECORDS,
+                                        reader->range.large ? sizeof data : THOLE_RECORD_BYTES_MAX};
     const struct thole_item *items = copies;
     uint64_t taken = reader->has_delivered ? reader->next : 0;
     int count = reader->copies ? thole_reader_copy(reader->handle, taken, &buffer, THOLE_NO_POLL)

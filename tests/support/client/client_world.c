@@ -222,7 +222,7 @@ void client_world_step(struct client_world *c)
     carry_to_clients(c, port);
 }
 
-uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t payload[RECORD_BYTES_MAX])
+uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t *payload)
 {
     if (bytes == 0) {
         bytes = (uint32_t)(number * 7919 % (number % 50 == 49 ? RECORD_BYTES_MAX + 1 : 700));
@@ -236,7 +236,7 @@ uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t payload[R
 
 void client_world_offer(struct client_world *c, uint64_t count, uint32_t bytes)
 {
-    static uint8_t payload[RECORD_BYTES_MAX];
+    static uint8_t payload[LARGE_RECORD_BYTES_MAX];
     for (uint32_t i = 0; i < c->client_count; i++) {
         struct writer *writer = c->clients[i].writer;
         struct client_record record = {.payload = payload};

@@ -64,6 +64,6 @@ void client_world_offer(struct client_world *c, uint64_t count, uint32_t bytes);
 void client_world_append(struct client_world *c, uint64_t count, uint32_t bytes);
 
 /* Write the payload of the record with this number, from 0. Returns its length. */
-uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t payload[RECORD_BYTES_MAX]);
+uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t *payload);
 
 #endif

@@ -51,7 +51,8 @@ void put_record(struct entry_builder *m, const struct record_header *record, con
                      record_body_bytes(record->bytes) - used);
     m->header.body_bytes += record_body_bytes(record->bytes);
     m->header.record_count += record->kind == RECORD_APPEND;
-    m->header.session_record_count += record->kind != RECORD_APPEND || record->session != 0;
+    m->header.session_record_count +=
+        (uint16_t)(record->kind != RECORD_APPEND || record->session != 0);
     m->offset += record->kind == RECORD_APPEND;
 }
 

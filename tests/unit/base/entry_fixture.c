@@ -43,7 +43,7 @@ void record_put(struct entry_header *header,
     entry_body_write(entry, at + RECORD_HEADER_BYTES + payload_bytes, zero, padding);
     header->body_bytes += record_body_bytes(payload_bytes);
     header->record_count += kind == RECORD_APPEND;
-    header->session_record_count += kind != RECORD_APPEND || session != 0;
+    header->session_record_count += (uint16_t)(kind != RECORD_APPEND || session != 0);
 }
 
 void record_add(struct entry_header *header, uint32_t payload_bytes, uint64_t sequence)

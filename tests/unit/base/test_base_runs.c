@@ -31,7 +31,8 @@ static void make_entry(uint64_t seed)
         entry_body_write(entry, header.body_bytes, &record, sizeof record);
         header.body_bytes += record_body_bytes(record.bytes);
         header.record_count += record.kind == RECORD_APPEND;
-        header.session_record_count += record.kind != RECORD_APPEND || record.session != 0;
+        header.session_record_count +=
+            (uint16_t)(record.kind != RECORD_APPEND || record.session != 0);
     }
     entry_seal(entry, &header);
     assert_null(entry_check_and_pad(entry, entry_used_bytes(header.body_bytes), CLUSTER, &runs));

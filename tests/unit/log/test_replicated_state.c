@@ -16,6 +16,7 @@ struct fixture {
     uint64_t index;
     uint64_t position;
     uint64_t offset;
+    bool is_joined; /* Of the next entries. */
 };
 
 static struct raft_configuration three_voters(uint64_t store)
@@ -62,6 +63,7 @@ static void append(struct fixture *f, enum entry_kind kind, const void *body, ui
         .first_offset = f->offset,
         .body_bytes = body_bytes,
         .record_count = kind == ENTRY_CLIENT,
+        .is_joined = f->is_joined,
     };
     memset(f->entry, 0, sizeof f->entry);
     if (body_bytes > 0) {
@@ -212,6 +214,24 @@ static void trim_moves_the_wanted_start_only_when_committed(void **state)
     append(f, ENTRY_TRIM, body, sizeof body);
     replicated_truncate(&f->replicated, f->index - 1, f->position - PAGE_BYTES);
     assert_false(replicated_apply(&f->replicated, f->index));
+}
+
+static void no_log_begins_within_a_large_batch(void **state)
+{
+    struct fixture *f = *state;
+    struct log_start start;
+    for (f->is_joined = true; f->position < 3 * SEGMENT + SEGMENT / 2;) {
+        append_client(f, 16);
+    }
+    f->is_joined = false;
+    append_client(f, 1);
+    assert_false(replicated_apply(&f->replicated, f->index));
+    assert_int_equal(f->replicated.saved_segment, 3);
+    assert_false(replicated_boundary_below(&f->replicated, f->position - 1, &start));
+    assert_int_equal(replicated_boundary_before(&f->replicated, f->offset - 1).position, 0);
+    assert_int_equal(replicated_boundary_before(&f->replicated, f->offset).position, f->position);
+    replicated_discard(&f->replicated, 0, f->index);
+    assert_int_equal(f->replicated.wanted_start.position, f->position);
 }
 
 static void append_trim(struct fixture *f, uint64_t position)
@@ -514,6 +534,7 @@ int main(void)
             state_that_misses_sessions_is_complete_after_a_trim_to_its_start, setup, teardown),
         cmocka_unit_test_setup_teardown(trim_moves_the_wanted_start_only_when_committed, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(no_log_begins_within_a_large_batch, setup, teardown),
         cmocka_unit_test_setup_teardown(snapshot_is_due_once_for_each_applied_boundary, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(truncated_boundary_is_forgotten, setup, teardown),

@@ -43,7 +43,7 @@ static uint32_t append_restated(struct session_log *log, uint64_t index)
     entry_begin(&log->builder);
     entry_body_write(log->builder.entry, 0, records.body, records.bytes);
     log->builder.header.body_bytes = records.bytes;
-    log->builder.header.session_record_count = records.count;
+    log->builder.header.session_record_count = (uint16_t)records.count;
     entry_end(log);
     return records.count;
 }

@@ -1,6 +1,7 @@
 /* crowd.c: see crowd.h. */
 #include "tests/unit/replica/crowd.h"
 
+#include "engine/base/piece.h"
 #include "storage/disks/disk_memory.h"
 #include "storage/layout/format.h"
 #include "tests/support/cmocka.h"
@@ -136,6 +137,11 @@ static void receive_reply(struct crowd *crowd, const struct nic_frame *received)
             (struct crowd_client){frame.open_reply.session, frame.open_reply.next_sequence};
     } else if (frame.header.kind == WIRE_REPLY) {
         assert_int_equal(frame.reply.status, WIRE_OK);
+        crowd->offset = frame.reply.first_offset;
+    } else if (frame.header.kind == WIRE_READ_PROOF) {
+        crowd->proof = frame.read_proof.proof;
+    } else if (frame.header.kind == WIRE_READ_REPLY) {
+        assert_true(frame.read_reply.record_count > 0);
     } else {
         assert_int_equal(frame.header.kind, WIRE_SESSIONS_REPLY);
     }
@@ -224,24 +230,36 @@ void crowd_open_session(struct crowd *crowd, uint32_t client, bool has_name)
     count_request(crowd);
 }
 
-static void send_record(struct crowd *crowd, uint32_t client, struct record_header record)
+static void
+send_records(struct crowd *crowd, uint32_t client, struct record_header record, uint32_t count)
 {
-    static uint8_t body[ENTRY_BYTES_MAX];
-    const uint32_t bytes = record_body_bytes(record.bytes);
+    static uint8_t body[LARGE_BATCH_BYTES_MAX];
+    const uint32_t bytes = count * record_body_bytes(record.bytes);
+    const bool is_large = batch_is_large(count, bytes, record.bytes);
+    const uint64_t term = raft_term(replica_raft(crowd->replicas[crowd->leader]));
     const uint32_t part_bytes = wire_request_bytes(FRAME_BYTES_USUAL);
-    memcpy(body, &record, sizeof record);
+    for (uint32_t i = 0; i < count; i++) {
+        struct record_header next = record;
+        next.sequence += i;
+        memcpy(body + i * record_body_bytes(record.bytes), &next, sizeof next);
+    }
     for (uint32_t at = 0; at < bytes; at += part_bytes) {
         struct wire_frame frame = {
-            .header.kind = WIRE_REQUEST,
+            .header = {.kind = WIRE_REQUEST, .term = is_large ? wire_first_admission(term) : 0},
             .request = {.session = record.session,
                         .first_sequence = record.sequence,
                         .epoch = record.session != 0,
-                        .record_count = 1,
+                        .record_count = count,
+                        .pipelined = is_large,
+                        .large = is_large,
                         .request_bytes = bytes,
                         .offset = at},
             .payload = body + at,
             .payload_bytes = bytes - at < part_bytes ? bytes - at : part_bytes,
         };
+        if (is_large && at / part_bytes % RX_BURST_MAX == 0) {
+            crowd_step(crowd);
+        }
         send_frame(crowd, client, &frame);
     }
     count_request(crowd);
@@ -250,15 +268,44 @@ static void send_record(struct crowd *crowd, uint32_t client, struct record_head
 void crowd_append(struct crowd *crowd, uint32_t client)
 {
     struct crowd_client *own = &crowd->clients[client];
-    send_record(crowd, client,
-                (struct record_header){
-                    .bytes = 8, .session = own->session, .sequence = own->next_sequence++});
+    send_records(crowd, client,
+                 (struct record_header){
+                     .bytes = 8, .session = own->session, .sequence = own->next_sequence++},
+                 1);
 }
 
 void crowd_append_bytes(struct crowd *crowd, uint32_t bytes)
 {
-    send_record(crowd, 0, (struct record_header){.bytes = bytes, .sequence = 1});
+    send_records(crowd, 0, (struct record_header){.bytes = bytes, .sequence = 1}, 1);
     crowd_settle(crowd);
+}
+
+void crowd_append_large(struct crowd *crowd, uint32_t count, uint32_t bytes)
+{
+    struct crowd_client *own = &crowd->clients[CROWD_CLIENTS_MAX - 1];
+    const struct record_header first = {
+        .bytes = bytes, .session = own->session, .sequence = own->next_sequence};
+    own->next_sequence += count;
+    send_records(crowd, CROWD_CLIENTS_MAX - 1, first, count);
+    crowd_settle(crowd);
+}
+
+void crowd_read(struct crowd *crowd, uint64_t offset, uint32_t skip)
+{
+    struct wire_frame frame = {.header.kind = WIRE_READ_RANGE,
+                               .read_range = {.offset = offset,
+                                              .skip = skip,
+                                              .end = offset + 1,
+                                              .window = 1,
+                                              .frame_bytes = FRAME_BYTES_USUAL,
+                                              .once = true,
+                                              .large = true}};
+    for (uint32_t i = 0; i < 2; i++) { /* The first request gets the proof. */
+        send_frame(crowd, 0, &frame);
+        count_request(crowd);
+        crowd_settle(crowd);
+        frame.read_range.proof = crowd->proof;
+    }
 }
 
 void crowd_end_session(struct crowd *crowd, uint32_t client)

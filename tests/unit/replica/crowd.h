@@ -38,6 +38,8 @@ struct crowd {
     uint32_t apart; /* A node that only clients reach; CROWD_NODES_MAX: none. */
     uint32_t unanswered_count;
     uint64_t now_ns;
+    uint64_t offset; /* Of the latest append. */
+    uint64_t proof;
     struct crowd_client clients[CROWD_CLIENTS_MAX];
 };
 
@@ -61,6 +63,10 @@ void crowd_end_session(struct crowd *crowd, uint32_t client);
 void crowd_list_sessions(struct crowd *crowd);
 /* One record without a session. */
 void crowd_append_bytes(struct crowd *crowd, uint32_t bytes);
+/* One large batch of the last client. Sets `offset`. */
+void crowd_append_large(struct crowd *crowd, uint32_t count, uint32_t bytes);
+/* Read one frame of a stream, from a byte of a record on. */
+void crowd_read(struct crowd *crowd, uint64_t offset, uint32_t skip);
 
 /* Run until all requests have succeeded. */
 void crowd_settle(struct crowd *crowd);

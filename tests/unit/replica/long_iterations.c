@@ -8,6 +8,7 @@
  *
  * The trap flag of x86-64 counts the instructions. Callgrind would slow down the whole run.
  */
+#include "engine/base/piece.h"
 #include "tests/support/cmocka.h"
 #include "tests/unit/replica/crowd.h"
 
@@ -20,20 +21,34 @@
 #define LISTED         3u /* Iterations of each phase. */
 #define ITERATIONS_MAX (1u << 20)
 #define CLIENTS        (SESSIONS_MAX + SESSIONS_UNNAMED_MAX)
-#define LARGE_BYTES    60000u
 #define TRAP_FLAG      0x100ull
 #define BURST          16u
 #define DISK_BYTES     (192u << 20)
 
-enum phase { SETUP, LARGE_RECORDS, CHECKPOINTS, RESTATING, LISTING, ELECTION, REPLACING, PHASES };
+enum phase {
+    SETUP,
+    LONG_RECORDS,
+    CHECKPOINTS,
+    RESTATING,
+    LISTING,
+    ELECTION,
+    REPLACING,
+    LARGE_RECORD,
+    EMPTY_RECORDS,
+    SEEKS,
+    PHASES
+};
 
 static const char *const phase_names[PHASES] = {
-    [LARGE_RECORDS] = "large records",
+    [LONG_RECORDS] = "records of 60,000 bytes",
     [CHECKPOINTS] = "checkpoints",
     [RESTATING] = "restating",
     [LISTING] = "listing names",
     [ELECTION] = "election and truncation",
     [REPLACING] = "replacing idle sessions",
+    [LARGE_RECORD] = "a record of 1.5 MiB",
+    [EMPTY_RECORDS] = "16,384 empty records",
+    [SEEKS] = "seeks into both",
 };
 
 static struct iteration {
@@ -180,15 +195,37 @@ static void depose_leader(struct crowd *crowd)
     assert_true(sessions.tails_rebuilt > 0);
 }
 
+/* The seeks read the disk, and end at the last slices of a piece. */
+static void run_large_phases(struct crowd *crowd)
+{
+    phase = LARGE_RECORD;
+    crowd_append_large(crowd, 1, LARGE_RECORD_BYTES_MAX);
+    const uint64_t offset = crowd->offset;
+    phase = EMPTY_RECORDS;
+    crowd_append_large(crowd, LARGE_BATCH_RECORDS_MAX, 0);
+    phase = SETUP;
+    for (uint32_t i = 0; i < 3; i++) {
+        crowd_append_large(crowd, 1, LARGE_RECORD_BYTES_MAX);
+    }
+    phase = SEEKS;
+    for (uint32_t i = 0; i < 2; i++) { /* The second ones find all blocks in the cache. */
+        crowd_read(crowd, offset, LARGE_RECORD_BYTES_MAX - 20000 - i * RECORD_BYTES_MAX);
+        crowd_read(
+            crowd,
+            offset + (6 - i) * (RECORD_BYTES_MAX - sizeof(struct piece)) / RECORD_HEADER_BYTES - 10,
+            0);
+    }
+}
+
 static void run_phases(void)
 {
     iteration_count = 0;
     phase = SETUP;
     struct crowd *crowd = open_timed();
     fill_sessions(crowd);
-    phase = LARGE_RECORDS;
+    phase = LONG_RECORDS;
     for (uint32_t i = 0; i < 16; i++) {
-        crowd_append_bytes(crowd, LARGE_BYTES);
+        crowd_append_bytes(crowd, RECORD_BYTES_MAX);
     }
     assert_int_equal(leader_counters(crowd)->checkpoints, 0);
     phase = CHECKPOINTS;
@@ -207,6 +244,7 @@ static void run_phases(void)
     }
     crowd_settle(crowd);
     assert_true(leader_counters(crowd)->sessions_ended >= CROWD_CLIENTS_MAX - CLIENTS);
+    run_large_phases(crowd);
     crowd_close(crowd);
 }
 
@@ -227,11 +265,11 @@ static const struct iteration *take_longest(enum phase from)
 
 static void print_longest(void)
 {
-    for (enum phase listed = LARGE_RECORDS; listed < PHASES; listed++) {
+    for (enum phase listed = LONG_RECORDS; listed < PHASES; listed++) {
         const struct iteration *at = take_longest(listed);
         assert_non_null(at);
         printf("%s\"%s\": {\"longest_ns\": %u, \"numbers\": [%td",
-               listed == LARGE_RECORDS ? "{" : ",\n", phase_names[listed], at->shortest_ns,
+               listed == LONG_RECORDS ? "{" : ",\n", phase_names[listed], at->shortest_ns,
                at - iterations);
         for (uint32_t i = 1; i < LISTED && (at = take_longest(listed)) != NULL; i++) {
             printf(", %td", at - iterations);

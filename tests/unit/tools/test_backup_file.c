@@ -212,13 +212,12 @@ static void other_version_is_no_damage(void **state)
     struct backup_header header;
     struct fault fault;
     memcpy(&header, fixture->bytes, sizeof header);
-    header.version = BACKUP_VERSION_BATCHES + 1;
+    header.version = BACKUP_VERSION_LARGE + 1;
     header.more[0] = 1; /* A later version may use these bytes. */
     header_seal(fixture, &header);
     (void)read_all(fixture->path, &fault);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
-    assert_non_null(strstr(fault.text, "format 3"));
-    assert_non_null(strstr(fault.text, "format 3"));
+    assert_non_null(strstr(fault.text, "format 4"));
 }
 
 static void impossible_header_is_refused_despite_a_good_checksum(void **state)

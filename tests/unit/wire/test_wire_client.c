@@ -269,9 +269,8 @@ static void reply_with_a_bad_field_is_dropped(void **state)
         assert_int_equal(decode_changed_frame(WIRE_REPLY, at, LIMIT, 8), WIRE_DROP_bad_field);
     }
     assert_int_equal(decode_changed_frame(WIRE_REPLY, 120, 0, 4), WIRE_DROP_bad_field);
-    assert_int_equal(decode_changed_frame(WIRE_REPLY, 120, ENTRY_RECORDS_MAX, 4), WIRE_DROP_ok);
-    assert_int_equal(decode_changed_frame(WIRE_REPLY, 120, ENTRY_RECORDS_MAX + 1, 4),
-                     WIRE_DROP_bad_field);
+    assert_int_equal(decode_changed_frame(WIRE_REPLY, 120, 16384, 4), WIRE_DROP_ok);
+    assert_int_equal(decode_changed_frame(WIRE_REPLY, 120, 16385, 4), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_REPLY, 124, WIRE_STATUS_COUNT, 1),
                      WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_REPLY, 125, NODE_ID_MAX, 1), WIRE_DROP_ok);
@@ -645,7 +644,7 @@ static void read_reply_has_whole_records_or_one_piece(void **state)
     reply.partial = false;
     reply.skip = 6;
     assert_int_equal(decode_read_reply(reply, 32), WIRE_DROP_ok);
-    reply.skip = RECORD_BYTES_MAX + 1;
+    reply.skip = LARGE_RECORD_BYTES_MAX + 1;
     assert_int_equal(decode_read_reply(reply, 32), WIRE_DROP_bad_field);
     reply.skip = 0;
     reply.committed_offset = 7;

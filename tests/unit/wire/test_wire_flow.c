@@ -148,8 +148,10 @@ static void receipt_with_a_bad_field_is_dropped(void **state)
     assert_int_equal(decode_with(receipt, 104, 0, 8), OK);
     assert_int_equal(decode_with(receipt, 112, 0, 1), OK);
     assert_int_equal(decode_with(receipt, 112, 2, 1), BAD);
-    for (uint32_t at = 113; at < 120; at++) {
-        assert_int_equal(decode_with(receipt, at, 1, 1), BAD);
+    for (uint32_t more = 0; more < 2; more++) {
+        assert_int_equal(decode_with(receipt, 113, 1 + more, 1), more ? BAD : OK);
+        assert_int_equal(decode_with(receipt, 114, 1535 + more, 2), more ? BAD : OK);
+        assert_int_equal(decode_with(receipt, 116, 1572864 + more, 4), more ? BAD : OK);
     }
 }
 
@@ -161,15 +163,15 @@ static void read_range_with_a_bad_field_is_dropped(void **state)
     assert_int_equal(decode_with(range, 96, LIMIT - 1, 8), OK);
     assert_int_equal(decode_with(range, 96, LIMIT, 8), BAD);
     assert_int_equal(decode_with(range, 104, 0, 8), OK); /* The client has no proof yet. */
-    assert_int_equal(decode_with(range, 112, RECORD_BYTES_MAX, 4), OK);
-    assert_int_equal(decode_with(range, 112, RECORD_BYTES_MAX + 1, 4), BAD);
+    assert_int_equal(decode_with(range, 112, LARGE_RECORD_BYTES_MAX, 4), OK);
+    assert_int_equal(decode_with(range, 112, LARGE_RECORD_BYTES_MAX + 1, 4), BAD);
     assert_int_equal(decode_with(range, 122, 0, 2), BAD);
     assert_int_equal(decode_with(range, 122, ENTRY_FRAME_BYTES_MIN - 1, 2), BAD);
     assert_int_equal(decode_with(range, 122, ENTRY_FRAME_BYTES_MIN, 2), OK);
     assert_int_equal(decode_with(range, 122, FRAME_BYTES_MAX, 2), OK);
     assert_int_equal(decode_with(range, 122, FRAME_BYTES_MAX + 1, 2), BAD);
     for (uint32_t flags = 0; flags <= UINT8_MAX; flags++) {
-        assert_int_equal(decode_with(range, 124, flags, 1), flags <= 7 ? OK : BAD);
+        assert_int_equal(decode_with(range, 124, flags, 1), flags <= 15 ? OK : BAD);
     }
     for (uint32_t at = 125; at < 128; at++) {
         assert_int_equal(decode_with(range, at, 1, 1), BAD);
@@ -263,6 +265,27 @@ static void only_a_pipelined_request_has_an_admission_number(void **state)
     assert_int_equal(decode_with(frame, 126, 0, 1), BAD);
 }
 
+static void only_a_large_request_has_the_higher_limits(void **state)
+{
+    (void)state;
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    struct wire_frame frame = fragment;
+    frame.request.large = true;
+    frame.request.record_count = 16384;
+    frame.request.request_bytes = 1572864;
+    frame.request.offset = 0x170400;
+    assert_int_equal(decode(frame), BAD); /* It lacks an admission number. */
+    frame.header.term = wire_first_admission(1);
+    assert_int_equal(decode(frame), OK);
+    wire_encode(&frame, head);
+    assert_int_equal(bytes_le(head + 124, 4), 0x17090400);
+    assert_int_equal(decode_with(frame, 116, 16385, 4), BAD);
+    assert_int_equal(decode_with(frame, 120, 1572872, 4), BAD);
+    assert_int_equal(decode_with(frame, 126, 1, 1), BAD);
+    assert_int_equal(decode_with(frame, 127, 0x18, 1), BAD);
+    assert_int_equal(decode_with(fragment, 127, 1, 1), BAD);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +300,7 @@ int main(void)
         cmocka_unit_test(only_a_streamed_reply_has_a_piece_behind_other_records),
         cmocka_unit_test(only_a_few_zeros_follow_the_records_of_a_streamed_reply),
         cmocka_unit_test(only_a_pipelined_request_has_an_admission_number),
+        cmocka_unit_test(only_a_large_request_has_the_higher_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

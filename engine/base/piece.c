@@ -1,0 +1,260 @@
+/* piece.c: see piece.h. */
+#include "engine/base/piece.h"
+
+#include <string.h>
+
+/* A piece but the last takes at least so much of its batch. It may repeat the header of a record,
+ * and lack the room for the next one. */
+#define PIECE_TAKEN_BYTES_MIN (PIECE_BODY_BYTES_MAX - PIECE_SLICES_OFFSET - 2 * RECORD_HEADER_BYTES)
+
+_Static_assert(ENTRY_BODY_OFFSET + PIECE_SLICES_OFFSET <= PAGE_BYTES - PAGE_MARK_BYTES,
+               "the head of a piece lies in the first page");
+
+/* ---- Validation ---- */
+
+static bool points_are_valid(const struct piece *piece)
+{
+    const struct piece_point end = piece->end;
+    bool is_whole = end.number == piece->count && end.skip == 0;
+    return piece_point_is_before(piece->begin, end) && (piece->count == 0 || is_whole) &&
+           end.number <= LARGE_BATCH_RECORDS_MAX && end.skip < LARGE_RECORD_BYTES_MAX &&
+           piece->begin.skip < LARGE_RECORD_BYTES_MAX &&
+           (piece->begin.skip | end.skip) % sizeof(uint64_t) == 0;
+}
+
+static bool fits_header(const struct piece *piece, const struct entry_header *header)
+{
+    if (header->is_joined != (piece->count == 0)) {
+        return false;
+    }
+    if (piece_is_first(piece)) {
+        return piece->first_position == header->position &&
+               piece->first_offset == header->first_offset;
+    }
+    return piece->first_position < header->position && piece->first_position % PAGE_BYTES == 0 &&
+           piece->first_offset <= header->first_offset;
+}
+
+/* Whether the body from `cursor` to `end` has just the slices of these records of the batch. */
+static bool
+has_slices(const uint8_t *entry, uint32_t cursor, uint32_t end, struct record_run wanted)
+{
+    if (wanted.count == 0) {
+        return cursor == end;
+    }
+    struct record_run run;
+    return entry_run_check(entry, end, &cursor, &run) == NULL && cursor == end &&
+           run.count == wanted.count && run.first.kind == RECORD_APPEND &&
+           run.first.session == wanted.first.session && run.first.sequence == wanted.first.sequence;
+}
+
+static bool slices_are_valid(const uint8_t *entry, const struct record_header *record)
+{
+    const struct piece *piece = piece_of(entry);
+    /* The slices that end their records, and the one that does not. */
+    struct record_run ending = {.first = *record, .count = piece->end.number - piece->begin.number};
+    struct record_run open = {.first = *record, .count = piece->end.skip > 0};
+    ending.first.sequence += piece->begin.number;
+    open.first.sequence += piece->end.number;
+    uint32_t payload_bytes = piece->end.skip - (ending.count == 0 ? piece->begin.skip : 0);
+    uint32_t open_bytes = open.count * record_body_bytes(payload_bytes);
+    uint32_t end = RECORD_HEADER_BYTES + record->bytes;
+    if (open_bytes > end - PIECE_SLICES_OFFSET) {
+        return false;
+    }
+    uint32_t stated_bytes = 0;
+    entry_body_read(entry, end - open_bytes, &stated_bytes, open.count * sizeof stated_bytes);
+    return stated_bytes == payload_bytes &&
+           has_slices(entry, PIECE_SLICES_OFFSET, end - open_bytes, ending) &&
+           has_slices(entry, end - open_bytes, end, open);
+}
+
+__attribute__((noinline)) const char *piece_check(const uint8_t *entry,
+                                                  const struct record_run *record)
+{
+    if (record->payload_offset != RECORD_HEADER_BYTES) {
+        return "piece not first in its entry";
+    }
+    const struct piece *piece = piece_of(entry);
+    if (record->first.bytes < sizeof *piece || piece->reserved != 0 || !points_are_valid(piece)) {
+        return "piece head invalid";
+    }
+    if (!fits_header(piece, entry_header_of(entry))) {
+        return "piece contradicts its entry";
+    }
+    return slices_are_valid(entry, &record->first) ? NULL : "piece slices invalid";
+}
+
+/* ---- Cutting ---- */
+
+static struct record_header next_header(const struct piece_cutter *cutter)
+{
+    return (struct record_header){.session = cutter->session,
+                                  .sequence = cutter->first_sequence + cutter->piece.end.number};
+}
+
+/* Copy the whole, valid records that fit to `at` of the body. Returns their length. */
+static uint32_t copy_records(struct piece_cutter *cutter, uint8_t *entry, uint32_t at)
+{
+    const uint8_t *from = cutter->records + cutter->done_bytes;
+    uint32_t rest_bytes = cutter->bytes - cutter->done_bytes;
+    uint32_t room = PIECE_BODY_BYTES_MAX - at;
+    struct record_run run = {.first = next_header(cutter)};
+    uint32_t bytes = record_run_extend(&run, from, rest_bytes < room ? rest_bytes : room);
+    entry_body_write(entry, at, from, bytes);
+    cutter->done_bytes += bytes;
+    cutter->piece.end.number += run.count;
+    return bytes;
+}
+
+/* Read the header of the next record. Returns false if the record is invalid. */
+static bool read_record(const struct piece_cutter *cutter, struct record_header *record)
+{
+    static const uint8_t zeros[sizeof(uint64_t)];
+    const uint8_t *from = cutter->records + cutter->done_bytes;
+    uint32_t rest_bytes = cutter->bytes - cutter->done_bytes;
+    if (rest_bytes < sizeof *record) {
+        return false;
+    }
+    memcpy(record, from, sizeof *record);
+    struct record_header expected = next_header(cutter);
+    expected.bytes = record->bytes;
+    expected.continues = record->continues != 0;
+    return memcmp(record, &expected, sizeof expected) == 0 && record->bytes <= rest_bytes &&
+           record_body_bytes(record->bytes) <= rest_bytes &&
+           memcmp(from + sizeof *record + record->bytes, zeros, -record->bytes % sizeof zeros) == 0;
+}
+
+/* Copy as much of the next record as fits. Returns the length of the slice; 0: it is invalid. */
+static uint32_t copy_slice(struct piece_cutter *cutter, uint8_t *entry, uint32_t at)
+{
+    struct piece_point *end = &cutter->piece.end;
+    struct record_header slice;
+    if (!read_record(cutter, &slice)) {
+        return 0;
+    }
+    const uint8_t *from = cutter->records + cutter->done_bytes + sizeof slice + end->skip;
+    uint32_t room = PIECE_BODY_BYTES_MAX - at - RECORD_HEADER_BYTES;
+    if (slice.bytes - end->skip > room) {
+        slice.bytes = room;
+        end->skip += room;
+    } else {
+        cutter->done_bytes += record_body_bytes(slice.bytes);
+        slice.bytes -= end->skip;
+        *end = (struct piece_point){.number = end->number + 1};
+    }
+    uint32_t bytes = record_body_bytes(slice.bytes);
+    entry_body_write(entry, at, &slice, sizeof slice);
+    entry_body_write(entry, at + RECORD_HEADER_BYTES, from, bytes - RECORD_HEADER_BYTES);
+    return bytes;
+}
+
+uint32_t piece_cut(struct piece_cutter *cutter, uint8_t *entry)
+{
+    struct piece *piece = &cutter->piece;
+    ASSERT(cutter->done_bytes < cutter->bytes);
+    piece->begin = piece->end;
+    uint32_t at = PIECE_SLICES_OFFSET;
+    while (cutter->done_bytes < cutter->bytes && at + RECORD_HEADER_BYTES < PIECE_BODY_BYTES_MAX) {
+        uint32_t bytes = piece->end.skip == 0 ? copy_records(cutter, entry, at) : 0;
+        bytes = bytes > 0 ? bytes : copy_slice(cutter, entry, at);
+        if (bytes == 0) {
+            return 0;
+        }
+        at += bytes;
+    }
+    bool is_last = cutter->done_bytes == cutter->bytes;
+    if (is_last ? piece->end.number != cutter->count : piece->end.number >= cutter->count) {
+        return 0;
+    }
+    piece->count = is_last ? cutter->count : 0;
+    const struct record_header header = {.bytes = at - RECORD_HEADER_BYTES,
+                                         .kind = RECORD_PIECE,
+                                         .session = cutter->session,
+                                         .sequence = cutter->first_sequence};
+    entry_body_write(entry, 0, &header, sizeof header);
+    entry_body_write(entry, sizeof header, piece, sizeof *piece);
+    return at;
+}
+
+uint64_t piece_rest_bytes(const struct piece_cutter *cutter)
+{
+    uint64_t bytes = cutter->bytes - cutter->done_bytes - cutter->piece.end.skip;
+    return (bytes + PIECE_TAKEN_BYTES_MIN - 1) / PIECE_TAKEN_BYTES_MIN * ENTRY_BYTES_MAX;
+}
+
+/* ---- Joining ---- */
+
+static bool follows(const struct piece *piece, const struct piece *before)
+{
+    return before->count == 0 && piece->first_position == before->first_position &&
+           piece->begin.number == before->end.number && piece->begin.skip == before->end.skip;
+}
+
+/* Add the slices of the entry. Returns false if they do not continue the batch, or exceed it. */
+static bool join(struct record_scan *scan, const struct piece *piece)
+{
+    uint64_t term = entry_header_of(scan->entry)->term;
+    if (piece_is_first(piece)) {
+        scan->joined_bytes = 0; /* The batch before may have been abandoned. */
+        scan->term = term;
+    } else if (!follows(piece, &scan->piece) || term != scan->term) {
+        return false;
+    }
+    uint32_t cursor = PIECE_SLICES_OFFSET;
+    for (struct piece_point at = piece->begin; piece_point_is_before(at, piece->end);
+         at = (struct piece_point){.number = at.number + 1}) {
+        struct record_header record;
+        uint32_t payload_offset;
+        bool is_found = entry_record_next(scan->entry, &cursor, &record, &payload_offset);
+        ASSERT(is_found);
+        uint32_t bytes = record_body_bytes(at.skip + record.bytes);
+        if (bytes > sizeof scan->joined - scan->joined_bytes) {
+            return false;
+        }
+        uint8_t *to = scan->joined + scan->joined_bytes;
+        entry_body_read(scan->entry, payload_offset, to + sizeof record + at.skip, record.bytes);
+        record.bytes += at.skip;
+        memcpy(to, &record, sizeof record);
+        scan->joined_bytes += at.number < piece->end.number ? bytes : 0;
+    }
+    return true;
+}
+
+bool record_scan_enter(struct record_scan *scan, const uint8_t *entry)
+{
+    const struct piece *piece = piece_of(entry);
+    scan->entry = entry;
+    scan->cursor = 0;
+    scan->left_count = entry_header_of(entry)->record_count;
+    scan->joined_count = 0;
+    scan->joined_at = 0;
+    if (piece == NULL) {
+        return true;
+    }
+    scan->piece = join(scan, piece) ? *piece : (struct piece){0};
+    scan->joined_count = scan->piece.count;
+    scan->left_count -= piece->count - scan->joined_count;
+    return scan->joined_count == piece->count;
+}
+
+const uint8_t *record_scan_next(struct record_scan *scan, struct record_header *record)
+{
+    if (scan->left_count == 0) {
+        return NULL;
+    }
+    scan->left_count--;
+    if (scan->joined_count > 0) {
+        const uint8_t *from = scan->joined + scan->joined_at;
+        memcpy(record, from, sizeof *record);
+        scan->joined_at += record_body_bytes(record->bytes);
+        record->continues = --scan->joined_count > 0;
+        return from + sizeof *record;
+    }
+    uint32_t payload_offset;
+    bool is_found = entry_append_next(scan->entry, &scan->cursor, record, &payload_offset);
+    ASSERT(is_found);
+    entry_body_read(scan->entry, payload_offset, scan->payload, record->bytes);
+    record->continues &= scan->left_count > 0; /* Any other batch ends with its entry. */
+    return scan->payload;
+}

@@ -1,0 +1,210 @@
+/* writer_upload.c: sends a large request, which may exceed the window many times.
+ *
+ * Its fragments leave in runs. The last one of each run asks for a receipt, which moves the window
+ * and shows what was lost. A receipt replaces what the writer knew, because the leader may have
+ * given the request's buffer to another sender.
+ */
+#include "engine/client/writer/writer_internal.h"
+
+#include "engine/base/level.h"
+#include "engine/wire/successors.h"
+
+#define RUN_FRAGMENTS TX_BURST_MAX
+#define RECEIPT_BITS  64u
+
+/* ---- The feature level. No fragment leaves before it is known, so a refusal is certain. ---- */
+
+bool writer_may_upload(const struct writer *writer)
+{
+    return client_level(writer->client) >= LEVEL_LARGE ||
+           writer->uploads.allowed_log == writer->log;
+}
+
+/* The client's own copy may be older than the upgrade. */
+void writer_request_level(struct writer *writer, const struct writer_request *request)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_SESSIONS, .token = request->token},
+                               .sessions = {.after = WIRE_SESSIONS_NONE}};
+    (void)client_post(writer->client, &frame, 0);
+}
+
+void writer_note_level(struct writer *writer,
+                       struct writer_request *request,
+                       const struct wire_frame *frame)
+{
+    const struct wire_sessions_reply *reply = &frame->sessions_reply;
+    if (!reply->leads) {
+        writer_redirect(writer, frame->header.from, reply->leader);
+        return;
+    }
+    writer_note_leader(writer, frame->header.from);
+    if (reply->level >= LEVEL_LARGE) {
+        writer->uploads.allowed_log = writer->log;
+        request->due = true;
+    } else if (!writer_may_upload(writer)) {
+        writer_stop(writer, WRITER_UNSUPPORTED, WIRE_OK, 0);
+    }
+}
+
+/* ---- Sending. ---- */
+
+/* Send the fragments from `first` to before `end`. */
+static void send_run(struct writer *writer,
+                     const struct writer_request *request,
+                     uint32_t first,
+                     uint32_t end,
+                     bool asks)
+{
+    struct wire_frame frame = writer_frame_of(writer, request);
+    frame.is_repeat = request->upload.lost != 0 || request->timed_out;
+    writer->pace.sent_frames += end - first;
+    for (uint32_t number = first; number < end; number += 1 + frame.successor_count) {
+        frame.request.offset = number * request->part_bytes;
+        frame.request.asks = asks && number + 1 == end;
+        uint32_t rest_bytes = request->bytes - frame.request.offset;
+        frame.payload = writer->queue.bytes + request->at + frame.request.offset;
+        frame.payload_bytes = rest_bytes < request->part_bytes ? rest_bytes : request->part_bytes;
+        uint32_t between = number + 2 < end ? end - number - 2 : 0;
+        frame.successor_count = between < successors_max(&frame) ? between : successors_max(&frame);
+        (void)client_post(writer->client, &frame, 0);
+    }
+}
+
+/* The first fragment that may not be sent yet. */
+static uint32_t window_end(const struct writer *writer, const struct writer_request *request)
+{
+    uint32_t end = request->upload.arrived + writer->pace.window_bytes / request->part_bytes + 1;
+    end = end < writer_fragment_count(request) ? end : writer_fragment_count(request);
+    return request->upload.is_in_line ? 0 : end;
+}
+
+static bool has_fragments_due(const struct writer *writer, const struct writer_request *request)
+{
+    return request->upload.lost != 0 || request->upload.sent < window_end(writer, request);
+}
+
+static void repeat_lost(struct writer *writer, struct writer_request *request)
+{
+    struct writer_upload *upload = &request->upload;
+    while (upload->lost != 0) {
+        uint32_t number = upload->arrived + (uint32_t)__builtin_ctzll(upload->lost);
+        uint64_t others = upload->lost & (upload->lost - 1);
+        send_run(writer, request, number, number + 1, others == 0);
+        upload->lost = others;
+        upload->repeated = (uint16_t)(number + 1);
+        writer->pace.lost_frames++;
+        writer->counters.frames_repeated++;
+    }
+}
+
+static void send_new_runs(struct writer *writer, struct writer_request *request)
+{
+    struct writer_upload *upload = &request->upload;
+    struct writer_uploads *uploads = &writer->uploads;
+    const uint32_t limit = window_end(writer, request);
+    while (upload->sent < limit) {
+        uint32_t end = upload->sent + RUN_FRAGMENTS < limit ? upload->sent + RUN_FRAGMENTS : limit;
+        send_run(writer, request, upload->sent, end, true);
+        if (uploads->timed_token == 0) {
+            uploads->timed_token = request->token;
+            uploads->timed_ns = writer->now_ns;
+            uploads->timed_end = end;
+        }
+        upload->sent = (uint16_t)end;
+    }
+    writer->pace.was_full |= limit < writer_fragment_count(request);
+}
+
+__attribute__((noinline)) void writer_upload(struct writer *writer, struct writer_request *request)
+{
+    struct writer_upload *upload = &request->upload;
+    if (request->timed_out || (upload->sent == 0 && request->sends > 0)) {
+        writer->uploads.timed_token = 0; /* It is not known which copy a receipt is for. */
+    }
+    if (has_fragments_due(writer, request)) {
+        repeat_lost(writer, request);
+        send_new_runs(writer, request);
+        return;
+    }
+    uint32_t end = upload->sent > 0 ? upload->sent : 1;
+    upload->repeated = 0;
+    send_run(writer, request, end - 1, end, true);
+}
+
+/* ---- Receipts. ---- */
+
+static void measure(struct writer *writer, const struct writer_request *request, uint32_t asked_end)
+{
+    struct writer_uploads *uploads = &writer->uploads;
+    if (uploads->timed_token == request->token && asked_end >= uploads->timed_end) {
+        round_trip_add(&uploads->trip, writer->now_ns - uploads->timed_ns);
+        pace_answered(&writer->pace, uploads->timed_ns, writer->now_ns);
+        uploads->timed_token = 0;
+    } else if ((int64_t)(request->token - uploads->timed_token) > 0) {
+        uploads->timed_token = 0; /* The receipt of that earlier request was lost. */
+    }
+}
+
+/* The fragments of the window that the receipt shows to be lost, and that were not repeated yet. */
+static uint64_t find_lost(const struct writer *writer,
+                          const struct writer_request *request,
+                          const struct wire_receipt *receipt)
+{
+    const struct writer_upload *upload = &request->upload;
+    uint32_t end = window_end(writer, request);
+    end = end < upload->reported ? end : upload->reported;
+    end -= end == writer_fragment_count(request) && receipt->has_last;
+    uint64_t lost = 0;
+    for (uint32_t i = 0; i < RECEIPT_BITS && upload->arrived + i < end; i++) {
+        lost |= upload->arrived + i >= upload->repeated ? ~receipt->arrived & 1ull << i : 0;
+    }
+    return lost;
+}
+
+static void note_fragments(struct writer *writer,
+                           struct writer_request *request,
+                           const struct wire_receipt *receipt,
+                           uint32_t asked_end)
+{
+    struct writer_upload *upload = &request->upload;
+    request->is_held =
+        receipt->first_missing + 1u == writer_fragment_count(request) && receipt->has_last;
+    uint16_t arrived = (uint16_t)(receipt->first_missing + request->is_held);
+    if (arrived > upload->arrived) {
+        request->timeouts = 0;
+        request->sent_ns = writer->now_ns;
+        writer->probes = probes_begin(writer->now_ns);
+    }
+    upload->arrived = arrived;
+    upload->sent = upload->sent > arrived ? upload->sent : arrived;
+    upload->reported = upload->reported > asked_end ? upload->reported : (uint16_t)asked_end;
+    upload->lost = find_lost(writer, request, receipt);
+}
+
+__attribute__((noinline)) void writer_note_upload(struct writer *writer,
+                                                  struct writer_request *request,
+                                                  const struct wire_receipt *receipt)
+{
+    struct writer_upload *upload = &request->upload;
+    uint32_t asked_end = (receipt->asked_end + request->part_bytes - 1) / request->part_bytes;
+    writer->timeouts = 0;
+    if (receipt->first_missing >= writer_fragment_count(request) || request->sends == 0 ||
+        (asked_end > upload->sent && asked_end > 1)) {
+        return; /* It is about fragments that were sent before the upload began anew. */
+    }
+    if (receipt->is_in_line || (upload->is_in_line && asked_end > 0)) {
+        writer->uploads.meets_line = receipt->is_in_line;
+    }
+    bool has_nothing = receipt->first_missing == 0 && receipt->arrived == 0;
+    if (receipt->is_in_line || (has_nothing && (upload->arrived > 0 || asked_end == 0))) {
+        *upload = (struct writer_upload){.is_in_line = receipt->is_in_line};
+        request->is_held = false;
+        request->timeouts = 0;
+    } else {
+        upload->is_in_line = false;
+        measure(writer, request, asked_end);
+        note_fragments(writer, request, receipt, asked_end);
+    }
+    request->has_loss = upload->arrived < upload->reported;
+    request->due |= has_fragments_due(writer, request);
+}

@@ -1,0 +1,205 @@
+/* test_client_large.c: the shipped writer and fetch with large records, and real replicas. */
+#include "engine/base/level.h"
+#include "engine/client/reader/fetch.h"
+#include "engine/replica/shared/shared.h"
+#include "tests/support/client/client_world.h"
+#include "tests/support/log_space.h"
+
+#include <string.h>
+
+#define BYTES     1000000u
+#define STEPS_MAX 200000u
+
+static void check_record(void *context, const struct fetch_record *record)
+{
+    static uint8_t payload[BYTES];
+    (void)context;
+    assert_int_equal(record->bytes, client_world_payload(record->offset, BYTES, payload));
+    assert_int_equal(memcmp(record->payload, payload, BYTES), 0);
+}
+
+static void finish(struct client_world *c, struct fetch *fetch)
+{
+    for (uint32_t steps = 0; !fetch_is_done(fetch); steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+        (void)fetch_poll(fetch, c->w->now_ns);
+    }
+    assert_int_equal(fetch->ended, FETCH_ACTIVE);
+}
+
+/* Check the whole log of a node. Returns its first offset. */
+static uint64_t read_all(struct client_world *c, uint8_t node)
+{
+    static uint8_t payload[LARGE_RECORD_BYTES_MAX];
+    static struct fetch fetch;
+    struct mem mem = c->clients[0].mem;
+    const struct fetch_config config = {
+        .node = node, .receive = check_record, .large_payload = payload};
+    fetch_init(&fetch, &mem, c->clients[0].client, &config, c->w->now_ns);
+    finish(c, &fetch);
+    fetch_range(&fetch, fetch.view.start_offset, c->clients[0].committed);
+    fetch.needs_proof = node == 0; /* That READ must not meet the large record. */
+    finish(c, &fetch);
+    return fetch.view.start_offset;
+}
+
+static struct client_world *open_world(uint64_t retention_bytes)
+{
+    return client_world_open(world_open(FRAME_BYTES_MAX, retention_bytes), 1, 1);
+}
+
+static void run(struct client_world *c, uint32_t steps)
+{
+    for (; steps > 0; steps--) {
+        client_world_step(c);
+    }
+}
+
+/* Offer the next record, and stop when the leader has made its first piece. */
+static struct replica *run_into_batch(struct client_world *c)
+{
+    struct replica *leader = c->w->replica[world_leader(c->w)];
+    client_world_offer(c, c->clients[0].committed + 1, BYTES);
+    for (uint32_t steps = 0; !leader->batcher.cutting.is_joined; steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+    }
+    return leader;
+}
+
+static void only_lost_fragments_are_repeated(void **state)
+{
+    (void)state;
+    struct client_world *c = open_world(0);
+    const struct writer_counters *counters = writer_counters(c->clients[0].writer);
+    client_world_append(c, 2, BYTES);
+    assert_int_equal(counters->frames_repeated, 0);
+    c->loss_ppm = 50000;
+    client_world_append(c, 5, BYTES);
+    assert_in_range(counters->frames_repeated, 1, c->lost_frames);
+    assert_int_equal(read_all(c, 0), 0);
+    client_world_close(c);
+}
+
+static void path_may_shrink_during_and_after_an_upload(void **state)
+{
+    (void)state;
+    for (uint32_t is_after = 0; is_after < 2; is_after++) {
+        struct client_world *c = open_world(0);
+        client_world_append(c, 1, BYTES);
+        if (is_after) {
+            (void)run_into_batch(c);
+            c->lost_kind = WIRE_REPLY;
+        } else {
+            client_world_offer(c, 2, BYTES);
+            run(c, 5);
+        }
+        c->to_nodes_bytes = ENTRY_FRAME_BYTES_MIN;
+        client_world_append(c, 3, BYTES);
+        assert_int_equal(read_all(c, 0), 0);
+        client_world_close(c);
+    }
+}
+
+static void batch_that_a_transfer_or_restart_interrupts_is_appended_once(void **state)
+{
+    (void)state;
+    struct client_world *c = open_world(0);
+    assert_int_equal(replica_transfer(run_into_batch(c), RAFT_NO_NODE), RAFT_TRANSFER_OK);
+    client_world_append(c, 1, BYTES);
+    (void)run_into_batch(c);
+    run(c, 6);
+    world_restart(c->w, 0);
+    client_world_append(c, 2, BYTES);
+    assert_int_equal(c->clients[0].next_offset, 2);
+    assert_int_equal(read_all(c, 0), 0);
+    client_world_close(c);
+}
+
+static void longest_retention_in_small_segments_keeps_whole_records(void **state)
+{
+    (void)state;
+    const struct geometry geometry = geometry_of(WORLD_DISK_BYTES);
+    uint64_t retention_bytes = geometry_retention_max(&geometry);
+    struct client_world *c = open_world(retention_bytes);
+    c->w->checkpoint_every_bytes = PAGE_BYTES;
+    world_restart(c->w, retention_bytes);
+    client_world_append(c, 12, BYTES);
+    (void)run_into_batch(c);
+    run(c, 14);
+    world_restart(c->w, retention_bytes);
+    client_world_append(c, 25, BYTES);
+    run(c, 2000);
+    for (uint8_t node = 1; node <= WORLD_NODES; node++) {
+        assert_in_range(read_all(c, node), 15, 18);
+    }
+    client_world_close(c);
+}
+
+static void older_reader_is_refused_and_reported_for_a_while(void **state)
+{
+    (void)state;
+    struct client_world *c = open_world(0);
+    struct world *w = c->w;
+    client_world_append(c, 1, 100);
+    client_world_append(c, 2, RECORD_BYTES_MAX + 1);
+    uint32_t node = world_leader(w);
+    for (uint32_t offset = 0; offset < 2; offset++) {
+        assert_string_equal(report_text(world_ask_report(w, node), REPORT_readers_outdated),
+                            REPORT_NONE);
+        world_send_read(w, node, offset, 0);
+        world_run(w, 10);
+        assert_int_equal(w->read_reply.status, offset == 0 ? WIRE_OK : WIRE_BUSY);
+        assert_int_equal(w->read_reply.record_count, offset == 0);
+    }
+    assert_int_equal(report_number(world_ask_report(w, node), REPORT_readers_outdated_offset), 1);
+    world_run_by(w, 1, READ_REFUSAL_REPORT_NS);
+    assert_string_equal(report_text(world_ask_report(w, node), REPORT_readers_outdated),
+                        REPORT_NONE);
+    client_world_close(c);
+}
+
+static void lower_level_refuses_at_once_and_an_upgrade_counts_at_once(void **state)
+{
+    (void)state;
+    const uint32_t levels[WORLD_NODES] = {LEVEL_BATCHES, LEVEL_BATCHES, LEVEL_BATCHES};
+    struct client_world *c = client_world_open_watching(world_open_levels(levels), 2);
+    struct linked_client *linked = &c->clients[0];
+    client_world_append(c, 1, 100);
+    memset(c->w->levels, 0, sizeof c->w->levels);
+    world_restart(c->w, 0);
+    client_world_append(c, 2, 100);
+    linked->may_fail = true;
+    c->client_count = 1; /* The second client sleeps through the upgrade. */
+    client_world_offer(c, 3, 100);
+    client_world_offer(c, 4, BYTES);
+    run(c, 30);
+    assert_int_equal(linked->committed, 3);
+    assert_int_equal(linked->failure.result, WRITER_UNSENT);
+    assert_int_equal(writer_state(linked->writer), WRITER_UNSUPPORTED);
+
+    while (world_ask_upgrade(c->w, world_leader(c->w), LEVEL_LARGE).outcome != WIRE_UPGRADE_DONE) {
+        world_run(c->w, 10);
+    }
+    c->client_count = 2;
+    linked = &c->clients[1];
+    client_world_offer(c, 3, BYTES);
+    run(c, 1000);
+    assert_int_equal(client_level(linked->client), LEVEL_BATCHES);
+    assert_int_equal(linked->next_offset, 6);
+    client_world_close(c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_lost_fragments_are_repeated),
+        cmocka_unit_test(path_may_shrink_during_and_after_an_upload),
+        cmocka_unit_test(batch_that_a_transfer_or_restart_interrupts_is_appended_once),
+        cmocka_unit_test(longest_retention_in_small_segments_keeps_whole_records),
+        cmocka_unit_test(older_reader_is_refused_and_reported_for_a_while),
+        cmocka_unit_test(lower_level_refuses_at_once_and_an_upgrade_counts_at_once),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
