@@ -16,7 +16,7 @@ cluster_files = {}
 foreach folder, names : {
   'client': [
     'batches', 'client_ports', 'forks', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers',
-    'reads', 'records', 'sessions', 'times', 'causes', 'languages',
+    'reads', 'records', 'sessions', 'times', 'causes', 'languages', 'large',
   ],
   'health': ['alerts', 'facts', 'findings', 'lag', 'metrics'],
   'keys': ['key_cost', 'key_lag', 'keys', 'protection'],
@@ -90,7 +90,7 @@ python_tests += {
   'cluster_key_cost': {'file': cluster_files['key_cost'], 'suite': ['key_cost']},
 }
 python_tests += {'cluster_alerts': {'file': cluster_files['alerts'], 'suite': ['tools']}}
-foreach name : ['backup_checks', 'findings', 'group_count', 'key_lag', 'largest']
+foreach name : ['backup_checks', 'findings', 'group_count', 'key_lag', 'large', 'largest']
   python_tests += {'cluster_' + name: {'file': cluster_files[name], 'suite': ['commands', 'asan']}}
 endforeach
 python_tests += {'cluster_container': {'file': cluster_files['container'], 'suite': ['commands']}}

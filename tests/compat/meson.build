@@ -11,5 +11,6 @@ python_tests += {
   'compat_keys': {'file': files('test_keys.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_results': {'file': files('test_results.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_life': {'file': files('test_life.py'), 'suite': ['compat'], 'timeout': 1200},
+  'compat_large': {'file': files('test_large.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_level': {'file': files('test_level.py'), 'suite': ['compat'], 'timeout': 1200},
 }

@@ -9,6 +9,7 @@ import ctypes
 import errno
 import os
 import pathlib
+import random
 import re
 import resource
 import select
@@ -65,6 +66,14 @@ def features():
         assert error_of(lambda: client(net=other)).errno == errno.EBUSY
     assert descriptor_count() <= descriptors
     asyncio.run(tasks())
+
+
+def large():
+    data = random.Random(1).randbytes(2**20)
+    batches = [[data], [data[at:at + 100] for at in range(10000)]]
+    with client() as log:
+        assert [log.append_batch(batch) for batch in batches] == [0, 1]
+        assert [[one.data for one in batch] for batch in log.read().batches()] == batches
 
 
 async def tasks():

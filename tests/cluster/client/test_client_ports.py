@@ -107,6 +107,9 @@ class Memif(Case):
     def test_a_thousand_tails_get_a_record(self):
         self.assert_exit(self.program(self.linked(), "tails", self.net), 0)
 
+    def test_a_large_record_and_a_large_batch_come_back(self):
+        self.assert_exit(self.program(self.linked(), "large", self.net), 0)
+
     def test_the_application_keeps_its_cpus_signals_output_and_exit_code(self):
         done = self.program(self.linked(), "undisturbed", self.net)
         self.assertEqual((done.returncode, done.stderr), (42, ""))
@@ -272,6 +275,11 @@ class AfPacket(Case):
         made = self.on_segment("udp")
         made.place = self.app
         self.assert_exit(self.program(made, "tails", self.net), 0)
+
+    def test_a_large_record_and_a_large_batch_come_back(self):
+        made = self.on_segment(self.KIND)
+        made.place = self.app
+        self.assert_exit(self.program(made, "large", self.net), 0)
 
     def test_the_benchmark_needs_no_address_of_the_kernel(self):
         made = self.on_segment(self.KIND)

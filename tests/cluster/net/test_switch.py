@@ -175,7 +175,7 @@ class NodeListens(SwitchListens):
                 made.wait_healthy()
                 for group in "0", "1":
                     done = thole("append", "-c", made.path, "--group", group, "--timeout", "60s",
-                                 input="x" * 50000, place=made.place)
+                                 input="x" * 2**20, place=made.place)
                     self.assertEqual(done.stdout, f"{offset}\n", done.stderr)
                 switch.kill()
         self.assertEqual([node.stop() for node in made.nodes], [0] * 7)

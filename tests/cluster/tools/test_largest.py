@@ -10,6 +10,7 @@ from harness import changing, crowded, help_texts, keys, metrics, thole
 
 VOTERS = 7
 MEMBERS = 16
+RECORD_BYTES = 1572840
 # These neither ask a running cluster nor read its files.
 UNRELATED = {"demo", "version", "completion", "key", "net ls", "net show", "floor", "lab", "report",
              "compare"}
@@ -62,9 +63,10 @@ class Largest(changing.Light):
 
     def use_records(self):
         key = ["--group-by", "order-17"]
-        self.run_command("append", *key, "--session", "shop", input="a\nb\n")
-        self.assertEqual(self.run_command("read", *key, "--linearizable"), "a\nb\n")
-        self.assertEqual(self.run_command("tail", *key), "a\nb\n")
+        lines = "a\n" + " ".join(map(str, range(10**6)))[:RECORD_BYTES] + "\n"
+        self.run_command("append", *key, "--session", "shop", input=lines)
+        self.assertTrue(self.run_command("read", *key, "--linearizable") == lines)
+        self.assertTrue(self.run_command("tail", *key) == lines)
         self.assertIn("shop", self.run_command("sessions", *key))
         self.run_command("sessions", *key, "--end", "shop")
         self.run_command("lock", *key, "job", "--", "true")
