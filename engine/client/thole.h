@@ -53,6 +53,8 @@
 extern "C" {
 #endif
 
+/* ---- Limits and special values ---- */
+
 #define THOLE_NODES_MAX        16u
 #define THOLE_SESSION_NAME_MAX 40u
 #define THOLE_ERROR_BYTES      512u
@@ -135,6 +137,7 @@ enum thole_reason {
  * fail on a reason that they do not know. */
 #define THOLE_FORGOTTEN 1u
 
+/* The outcome of one append. */
 struct thole_completion {
     uint64_t tag;      /* The tag of the append. */
     uint64_t sequence; /* The record's number in the session, from 1; 0: it got none. */
@@ -144,6 +147,7 @@ struct thole_completion {
     enum thole_reason reason;
 };
 
+/* The type of settings.on_completion. */
 typedef void (*thole_on_completion)(void *context, const struct thole_completion *completion);
 
 /* ---- Opening ---- */
@@ -203,7 +207,7 @@ struct thole_settings {
      *     memif:PATH, vhost:PATH        shared memory with the process that listens at PATH
      *     af_xdp:IF,address=A.B.C.D     an interface; likewise af_packet:IF
      *     virtio:PATH,address=A.B.C.D   a vhost-user port of a virtual switch
-     *     pci:BDF,address=A.B.C.D       a card
+     *     pci:BDF,address=A.B.C.D       a NIC
      *
      * All but udp are DPDK ports. They need the library libthole-dpdk, and memory beside
      * memory_bytes. The address is the client's own, and no kernel may have it. The clients of a
@@ -217,6 +221,7 @@ struct thole_settings {
     uint64_t group_count;
 };
 
+/* A value of settings.group_count. */
 #define THOLE_GROUPS_OF_FILE 0xffffffffu
 
 struct thole_error {
@@ -257,11 +262,12 @@ void thole_close(struct thole *client);
  */
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag);
 
-/* The same, but the record is refused unless it gets this offset: a compare-and-swap on the end of
- * the log. The client sends no later records before this one is answered. */
+/* Like thole_append(), but the record is refused unless it gets this offset: a compare-and-swap on
+ * the end of the log. The client sends no later records before this one is answered. */
 int thole_append_at(
     struct thole *client, const void *data, size_t bytes, uint64_t offset, uint64_t tag);
 
+/* One record of a batch. */
 struct thole_data {
     const void *data;
     size_t bytes;
@@ -317,25 +323,30 @@ uint32_t thole_next(struct thole *client, struct thole_completion *completions, 
 /* Wait until every append has an outcome. Returns 0 or -EINTR. */
 int thole_flush(struct thole *client);
 
-uint32_t thole_pending(const struct thole *client); /* The number of appends without an outcome. */
+/* The number of appends without an outcome. */
+uint32_t thole_pending(const struct thole *client);
 
 /* Take back the newest `count` records, which then get no outcome. Returns 0, or -EINVAL if that is
  * more than thole_unsent() or divides a batch. */
 int thole_withdraw(struct thole *client, uint32_t count);
+
+/* The number of queued records that the client has not sent yet. */
 uint32_t thole_unsent(const struct thole *client);
 
-/* For an event loop. Call thole_poll(client, 0) when the descriptor is readable, when
- * thole_timeout_ms() has passed (-1: never), and after appends. The loop may be edge-triggered: the
- * timeout is 0 while frames may remain, so get it anew before each sleep.
+/* ---- Event loops ---- */
+
+/* Call thole_poll(client, 0) when thole_fd() is readable, when thole_timeout_ms() has passed (-1:
+ * never), and after appends. The loop may be edge-triggered: the timeout is 0 while frames may
+ * remain, so get it again before each sleep.
  *
- * That holds on every port. A card, memif and vhost raise no interrupt, so there the descriptor
+ * That holds on every port. A NIC, memif and vhost raise no interrupt, so there the descriptor
  * signals a frame up to 2 ms late. While a reply is due, thole_timeout_ms() therefore returns 0 for
  * a millisecond after the client's last frame, and the calls that wait poll for as long. */
 int thole_fd(const struct thole *client);
 int thole_timeout_ms(const struct thole *client);
 
-/* The same time, not rounded up, for ppoll(2) or a timerfd. With it a lost frame costs a few round
- * trips instead of a millisecond. */
+/* Like thole_timeout_ms(), but not rounded up, for ppoll(2) or a timerfd. With it a lost frame
+ * costs a few round trips instead of a millisecond. */
 int64_t thole_timeout_ns(const struct thole *client);
 
 /* thole_poll(client, 0) looks up no host names. If no node answers, a lookup becomes due, and an
@@ -343,13 +354,17 @@ int64_t thole_timeout_ns(const struct thole *client);
 bool thole_lookup_is_due(const struct thole *client);
 bool thole_look_up_hosts(struct thole *client);
 
-/* The same in three steps. Only the second blocks, and another thread may run it while the client
- * is used or closed. The first returns false if no lookup is due. From its first call on,
- * thole_reopen() leaves lookups to the caller. */
+/* The state of a lookup of host names in three steps. Only the library uses its members. */
 struct thole_lookup {
     char hosts[THOLE_NODES_MAX][256];
     uint32_t addresses[THOLE_NODES_MAX][4];
 };
+
+/* Like thole_look_up_hosts(), in three steps. thole_lookup_begin() returns false if no lookup is
+ * due. Only thole_lookup_run() blocks, and another thread may call it while the client is used or
+ * closed. thole_lookup_end() gives the addresses to the client.
+ *
+ * After the first thole_lookup_begin(), thole_reopen() leaves lookups to the caller. */
 bool thole_lookup_begin(struct thole *client, struct thole_lookup *lookup);
 void thole_lookup_run(struct thole_lookup *lookup);
 void thole_lookup_end(struct thole *client, const struct thole_lookup *lookup);
@@ -372,6 +387,7 @@ struct thole_session {
  */
 int thole_connect(struct thole *client, int timeout_ms);
 
+/* Get the client's view of its session. It does not wait. */
 void thole_session(const struct thole *client, struct thole_session *session);
 
 /* Give the next append this sequence number, 1 or more, instead of the one that the session
@@ -538,10 +554,10 @@ bool thole_reader_meets_untimed(const struct thole_reader *reader);
  * 0; -EBUSY after the first thole_reader_next(); -EINVAL or -E2BIG. */
 int thole_reader_narrow(struct thole_reader *reader, const struct thole_range *range);
 
-/* NULL is ignored. thole_close() closes the client's readers too. */
+/* Close a reader. NULL is ignored. thole_close() closes the client's readers too. */
 void thole_reader_close(struct thole_reader *reader);
 
-/* ---- In two steps ---- */
+/* ---- Calls for bindings ---- */
 
 /* For callers that can be interrupted after a call and before they have stored its result, for
  * example by an exception in a binding to another language. These functions keep outcomes and
@@ -558,6 +574,7 @@ uint32_t thole_peek(const struct thole *client,
  * nothing. */
 void thole_release(struct thole *client, uint64_t end);
 
+/* The caller's memory for thole_reader_copy(). */
 struct thole_buffer {
     struct thole_item *items;
     void *data;          /* It gets their bytes, without gaps. */
@@ -578,9 +595,10 @@ int thole_reader_copy(struct thole_reader *reader,
 
 enum thole_role { THOLE_FOLLOWER, THOLE_CANDIDATE, THOLE_LEADER, THOLE_LEARNER };
 
+/* A member of the cluster. Unless it is `reachable`, only `address` and `id` are valid. */
 struct thole_node {
     char address[THOLE_ADDRESS_BYTES];
-    uint64_t term; /* All but `address` and `id` are valid only if `reachable`. */
+    uint64_t term;
     uint64_t commit_index;
     uint64_t durable_index;
     uint64_t start_offset;
@@ -592,6 +610,7 @@ struct thole_node {
     bool degraded; /* Its disk stalls. */
 };
 
+/* The answer to THOLE_GET_STATUS. */
 struct thole_status {
     uint32_t node_count;
     uint8_t leader; /* 0: no node leads. */
@@ -639,7 +658,7 @@ enum thole_verb {
     THOLE_UNLOCK,
 };
 
-/* Both grow like struct thole_settings. The caller sets their sizes. */
+/* What to request. It grows like struct thole_settings, so the caller sets `size`. */
 struct thole_query {
     size_t size;
     const char *name;
@@ -649,6 +668,7 @@ struct thole_query {
     uint32_t reserved;
 };
 
+/* The result of a request. The caller sets `size` here too. */
 struct thole_answer {
     size_t size;
     uint64_t value;
@@ -659,13 +679,16 @@ struct thole_answer {
  * -ETIMEDOUT, -EACCES, -EINVAL, -E2BIG, -EBUSY in a callback, or -EINTR, which cancels it. */
 int thole_ask(struct thole *client, const struct thole_query *query, struct thole_answer *answer);
 
-/* The same without waiting. Any number of requests proceed while the client polls. Each takes some
- * memory, so thole_request_begin() may return -ENOMEM. thole_request_wait() returns -EINPROGRESS
- * after `timeout_ms`; then and after -EINTR the request continues. */
 struct thole_request;
+
+/* Like thole_ask(), but it does not wait. Any number of requests proceed while the client polls.
+ * Each takes some memory, so the call may return -ENOMEM. */
 int thole_request_begin(struct thole *client,
                         const struct thole_query *query,
                         struct thole_request **request);
+
+/* Wait for the end of a request. Returns like thole_ask(), or -EINPROGRESS after `timeout_ms`. The
+ * request continues after -EINPROGRESS and after -EINTR. */
 int thole_request_wait(struct thole_request *request, struct thole_answer *answer, int timeout_ms);
 
 /* Free a request, and cancel it if it has not ended. A frame that has left may still take effect.
@@ -681,9 +704,16 @@ const char *thole_error_text(const struct thole *client);
  * not answered. The result is the new thole_error_text(). */
 const char *thole_explain_wait(struct thole *client, uint64_t waited_ns);
 
+/* The version of the library that the program runs with. */
 const char *thole_version(void);
+
+/* Returns "committed", "refused" or "unknown". */
 const char *thole_outcome_name(enum thole_outcome outcome);
+
+/* A phrase for messages, such as "the time limit has passed". */
 const char *thole_reason_name(enum thole_reason reason);
+
+/* Returns "follower", "candidate", "leader" or "learner". */
 const char *thole_role_name(enum thole_role role);
 
 #include "thole_compat.h"

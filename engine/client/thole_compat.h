@@ -8,7 +8,7 @@
 
 /* ---- Opening ---- */
 
-/* These call thole_client_open() with the settings of the same names. */
+/* The members mean the same as in struct thole_settings. */
 struct thole_options {
     const char *config_path;
     const char *addresses;
@@ -21,6 +21,8 @@ struct thole_options {
     void *context;
 };
 
+/* Like thole_client_open(). thole_open_group() also sets settings.group, and thole_open_with_key()
+ * sets settings.key too. */
 struct thole *thole_open(const struct thole_options *options, struct thole_error *error);
 struct thole *
 thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error);
@@ -98,8 +100,9 @@ struct thole_period {
     uint64_t until_ns; /* Only records with an earlier time; 0: no limit. */
 };
 
-/* Like thole_read_begin() and thole_read(), as if the log had only the records of `period`. With
- * `follow` the read ends when a record behind the period is committed. */
+/* thole_read_period_begin() and thole_read_period() work like thole_read_begin() and thole_read(),
+ * as if the log had only the records of `period`. With `follow` the read ends when a record behind
+ * the period is committed. */
 int thole_read_period_begin(struct thole *client,
                             const struct thole_read *read,
                             const struct thole_period *period);
@@ -160,12 +163,14 @@ struct thole_cursor {
  */
 int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms);
 
-/* The same for the records of a period, and with their times. */
+/* A cursor for the records of a period, with their times. */
 struct thole_timed_cursor {
     struct thole_cursor cursor;
     struct thole_period period;
     uint64_t *times_ns; /* NULL, or an array that gets the time of each of cursor.records. */
 };
+
+/* Like thole_fetch(), for a timed cursor. */
 int thole_fetch_period(struct thole *client,
                        struct thole_timed_cursor *timed,
                        uint64_t taken,

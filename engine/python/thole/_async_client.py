@@ -176,6 +176,7 @@ class AsyncClient:
         return await self.session()
 
     async def session(self) -> Session:
+        """The client's view of its session."""
         connection = await self._opened()
         self._get_driver().appends.offer(connection)  # `next` counts the earlier appends.
         return connection.session()

@@ -66,19 +66,23 @@ class Append(Outcome):
 
     @property
     def reason(self) -> str:
+        """One of REASONS. It is "none" unless the append has failed."""
         return "none" if self._failure is None else self._failure.look().reason
 
     @property
     def detail(self) -> int:
+        """The `detail` of the exception that result() raises, or 0."""
         return 0 if self._failure is None else self._failure.look().detail
 
 
 class Lock:
     """A lock that Client.lock() has acquired. The end of a `with` block releases it."""
 
+    token: int  # It grows with each holder.
+
     def __init__(self, client: Client) -> None:
         self._client = client
-        self.token = client.session.epoch  # It grows with each holder.
+        self.token = client.session.epoch
 
     def __enter__(self) -> Lock:
         return self
@@ -270,6 +274,7 @@ class Client:
 
     @property
     def session(self) -> Session:
+        """The client's view of its session."""
         return self._connection.session()
 
     def set_key(self, key: Key) -> None:

@@ -92,7 +92,7 @@ class Failure:
 class Outcome:
     """Where a connection stores the outcome of an append, or of the first record of a batch."""
 
-    sequence = 0
+    sequence: int = 0  # The record's number in its session; 0: it has none, or no outcome yet.
     _offset: Optional[int] = None
     _failure: Optional[Failure] = None
     _submitter: object = None  # A thread or a task.
@@ -100,6 +100,7 @@ class Outcome:
     _is_awaited = True  # False: the program knows that it will get no outcome.
 
     def done(self) -> bool:
+        """Whether the append has its outcome. It does not wait."""
         return self._is_done
 
     def _fail(self, cause: Cause, tallies: Tallies) -> None:

@@ -5,17 +5,18 @@ import datetime
 import errno
 from typing import Any, List, NamedTuple, Optional, Sequence, Tuple
 
-NO_OFFSET = 2**64 - 1
-START = 2**64 - 1
-END = 2**64 - 2
+NO_OFFSET = 2**64 - 1  # The C library's value for an offset that the cluster no longer knows.
+START = 2**64 - 1  # Read from the start of the log.
+END = 2**64 - 2  # Read from the committed end of the log.
 ANY_OFFSET = 2**64 - 1
-FORGOTTEN = 1
+FORGOTTEN = 1  # A `detail` of the reason `expired`: only this record's outcome has expired.
 NODE_ID_MAX = 63
-OUTCOMES = ("committed", "refused", "unknown")
+OUTCOMES = ("committed", "refused", "unknown")  # The values of Append.outcome.
+# Why an append has failed, as in `enum thole_reason` of the C interface.
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
            "denied")
-ROLES = ("follower", "candidate", "leader", "learner")
-GROUPS_MAX = 64
+ROLES = ("follower", "candidate", "leader", "learner")  # The values of Node.role.
+GROUPS_MAX = 64  # The most Raft groups that a cluster can have.
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 
 
@@ -28,7 +29,7 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """Programs unpack a record into five values, so its properties are no part of the tuple."""
+    """A committed record. It unpacks into its five fields, without the properties."""
 
     # The records of one fetch share one __dict__ with these, which saves an allocation for each.
     _first_offset = 0
@@ -47,7 +48,7 @@ class Record(_RecordFields):
 
     @property
     def time(self) -> Optional[datetime.datetime]:
-        """The same in UTC, rounded down to microseconds."""
+        """`time_ns` as a datetime in UTC, rounded down to microseconds."""
         time_ns = self.time_ns
         return None if time_ns is None else EPOCH + datetime.timedelta(microseconds=time_ns // 1000)
 
@@ -71,13 +72,17 @@ class Bounds(NamedTuple):
 
 
 class Session(NamedTuple):
-    id: int
-    next: int
-    epoch: int
-    stopped: str
+    """The state of a client's session."""
+
+    id: int  # 0: not open yet.
+    next: int  # The sequence number of the next append.
+    epoch: int  # How often the session was opened.
+    stopped: str  # Why it has stopped: one of REASONS.
 
 
 class Node(NamedTuple):
+    """A member of the cluster. Unless it is `reachable`, only `id` and `address` are valid."""
+
     id: int
     address: str
     reachable: bool
@@ -87,13 +92,15 @@ class Node(NamedTuple):
     durable_index: int
     start_offset: int
     end_offset: int
-    durable: bool
-    degraded: bool
+    durable: bool  # It keeps its log on disk, and not only in memory.
+    degraded: bool  # Its disk stalls.
 
 
 class Status(NamedTuple):
-    leader: Optional[int]
-    available: bool
+    """The result of Client.status()."""
+
+    leader: Optional[int]  # None: no node leads.
+    available: bool  # The leader accepts appends.
     nodes: List[Node]
 
 
