@@ -13,8 +13,6 @@ import os
 import re
 import sys
 
-import counters_page
-
 COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 1000
@@ -610,15 +608,6 @@ def check_links(tree):
         tree.find('links', MANUAL_INDEX, 1, f'{path} is not listed')
 
 
-def check_counters(tree):
-    """The manual's page of counters must have the rows of the table of items."""
-    texts = dict(tree.texts)
-    page = texts.get(counters_page.PAGE, '')
-    if page != counters_page.updated(page, texts.get(counters_page.TABLE, '')):
-        tree.find('counters', counters_page.TABLE, 1,
-                  f'{counters_page.PAGE} differs: run tests/counters_page.py')
-
-
 def check_waits(tree):
     """Every fixed time or rate of the engine and the client must have its reason in the manual."""
     manual = ''.join(text for path, text in tree.texts if path == WAITS_MANUAL)
@@ -650,7 +639,7 @@ CHECKS = [check_top_level, check_layers, check_include_gates,
           check_pure_includes, check_pure_calls, check_pure_state, check_allocation,
           check_function_length, check_nesting, check_file_length, check_columns,
           check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,
-          check_words, check_retired_words, check_paths, check_links, check_counters,
+          check_words, check_retired_words, check_paths, check_links,
           check_waits, check_test_imports, check_errors]
 
 

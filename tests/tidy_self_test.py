@@ -4,7 +4,6 @@ import os
 import sys
 import tempfile
 
-import counters_page
 from tidy import CHECKS, run
 
 # A small tree without findings, and per line one fault: which check must find it,
@@ -37,11 +36,6 @@ GOOD_TREE = {
     'net/n.h': '/* n.h: frames. */\n#ifndef NET_N_H\n#define NET_N_H\n'
                '#define N_LIST(X) X(a)\n#define N_NAME(name) N_##name,\n#endif\n',
     'net/nic.h': '/* nic.h: a port. */\n#ifndef NET_NIC_H\n#define NET_NIC_H\n#endif\n',
-    counters_page.TABLE: '/* table.h: items. */\n#ifndef ENGINE_BASE_REPORT_TABLE_H\n'
-                         '#define ENGINE_BASE_REPORT_TABLE_H\n'
-                         '#define PORT(X) \\\n    X(port, lost, DROP, "Lost.")\n#endif\n',
-    counters_page.PAGE: '<!-- PORT -->\n\n| item | type | meaning |\n|---|---|---|\n'
-                        '| `port.lost` | drop | Lost. |\n',
     'storage/s.c': '/* s.c: see storage/s.c. */\n#include "engine/base/a.h"\n',
     'bench/cmd.h': '/* cmd.h: commands. */\n#ifndef BENCH_CMD_H\n#define BENCH_CMD_H\n#endif\n',
     'tests/a.c': '/* a.c: a test. */\n#include <cmocka.h>\n',
@@ -104,7 +98,6 @@ FAULTS = [
                            ('char *', 'strstr(fault->text, "full")')]),
     ('words', 'storage/s.c', '/* ' + 'TO' + 'DO: later */\n'),
     ('retired-words', 'storage/s.c', '/* ' + 'Who' + 'ever asks gets it. */\n'),
-    ('counters', counters_page.TABLE, '#define MORE(X) X(port, late, DROP, "Late.")\n'),
     ('waits', 'engine/client/protocol/client.c', '#define RETRY_NS 1000u\n'),
     ('test-imports', 'tests/cli/test_two.py', 'import os, test_one\n'),
     ('test-imports', 'tests/cli/test_two.py', 'def f():\n    from test_one import Case\n'),

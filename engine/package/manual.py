@@ -6,7 +6,7 @@ Usage: manual.py THOLE VERSION CONFIGURATION MAN1 MAN5
 thole.1 lists the commands by task. Each has a page of its own, and a group shares one: thole-lab.1
 has all of `thole lab`. Their texts are those of `--help`, so a page cannot fall behind the program.
 thole-configuration.5 is the file CONFIGURATION, which is Markdown. The folders MAN1 and MAN5 are
-made anew.
+made anew. reference.py writes the same help texts as Markdown.
 """
 import dataclasses
 import os
@@ -18,7 +18,7 @@ import sys
 # No line of a help text is broken, so every option and every paragraph is one line.
 ENVIRONMENT = {**os.environ, "ARGP_HELP_FMT": "rmargin=9999", "LC_ALL": "C"}
 COMMAND = re.compile(r"^  ([a-z-]+(?: [a-z-]+)?) +(\S.*)$", re.MULTILINE)
-OPTION = re.compile(r"^ {2,6}(-\S.*?)(?: {2,}(\S.*))?$")
+OPTION = re.compile(r"^ {2,6}((?:-\S+, )*-\S+)(?: +(\S.*))?$")
 HEADING = re.compile(r"^ \S.*:$")  # Of a group of options.
 OPTIONS_OF_ARGP = "Mandatory or optional arguments to long options"
 CELL_WIDE = 24  # Columns of a table with longer cells share the width and are broken into lines.
@@ -34,9 +34,28 @@ class Help:
     notes: list[str]  # Paragraphs behind them. Lines with an indent are to be shown as they are.
 
 
+@dataclasses.dataclass
+class Overview:
+    """The paragraphs of `thole --help`."""
+
+    usage: str
+    about: str
+    tasks: dict[str, list[tuple[str, str]]]  # Names and summaries of the commands, by heading.
+    exit_codes: list[tuple[str, str]]
+    example: list[str]
+
+
 def read_help(program: str, *arguments: str) -> str:
     return subprocess.run([program, *arguments, "--help"], env=ENVIRONMENT, check=True, text=True,
                           capture_output=True).stdout
+
+
+def parse_overview(text: str) -> Overview:
+    usage, about, *tasks, codes, example = text.split("\n\n")
+    return Overview(usage.removeprefix("Usage: "), about.replace("\n", " "),
+                    {task.split(":\n")[0]: COMMAND.findall(task) for task in tasks},
+                    re.findall(r"(\d+) ([^;]+)", codes.replace("\n", " ").rstrip(".")),
+                    example.splitlines())
 
 
 def parse_help(text: str) -> Help:
@@ -117,21 +136,17 @@ def page_of_group(program: str, version: str, group: str, commands: dict[str, st
     return page(f"thole-{group}", about, version, body)
 
 
-def page_of_program(text: str, version: str) -> str:
-    """The paragraphs of `thole --help`: usage, about, one for each task, exit codes, example."""
-    usage, about, *tasks, codes, example = text.split("\n\n")
-    body = synopsis([usage.removeprefix("Usage: ")])
-    body += [".SH DESCRIPTION", escape(about.replace("\n", " ")), *paragraphs(example.splitlines()),
+def page_of_program(overview: Overview, version: str) -> str:
+    body = synopsis([overview.usage])
+    body += [".SH DESCRIPTION", escape(overview.about), *paragraphs(overview.example),
              ".SH COMMANDS"]
-    for task in tasks:
-        heading, commands = task.split(":\n", 1)
+    for heading, commands in overview.tasks.items():
         body.append(f'.SS "{escape(heading)}"')
-        for name, summary in COMMAND.findall(commands):
+        for name, summary in commands:
             body += [".TP", rf"\fBthole {escape(name)}\fP",
                      rf"{escape(summary)}: \fBthole\-{escape(name.split()[0])}\fP(1)"]
     body.append(".SH EXIT STATUS")
-    for one in codes.removeprefix("Exit codes: ").replace("\n", " ").rstrip(".").split("; "):
-        code, meaning = one.split(" ", 1)
+    for code, meaning in overview.exit_codes:
         body += [".TP", rf"\fB{code}\fP", escape(meaning)]
     body += [".SH SEE ALSO", r".BR thole\-configuration (5)"]
     return page("thole", "a durable replicated log", version, body)
@@ -183,7 +198,7 @@ def main() -> None:
     groups: dict[str, dict[str, str]] = {}
     for name, summary in COMMAND.findall(text.partition("\nExit codes")[0]):
         groups.setdefault(name.split()[0], {})[name] = summary
-    pages = {"thole.1": page_of_program(text, version)}
+    pages = {"thole.1": page_of_program(parse_overview(text), version)}
     for group, commands in groups.items():
         pages[f"thole-{group}.1"] = page_of_group(program, version, group, commands)
     write(man1, pages)

@@ -11,6 +11,7 @@ foreach name, suite : {
   'package': ['packages'],
   'quickstart': ['commands'],
   'readme': ['default'],
+  'reference': ['default'],
   'sessions': ['default', 'asan'],
   'syscalls': ['default'],
 }

@@ -3,7 +3,7 @@
  * X(layer, name, TYPE, help, options) is the item `layer.name`, and WORD(name, TYPE, help, options)
  * is an item without a layer. engine/wire/report.h explains types and options. The structs of
  * counters, the encoder, the decoder and the metrics come from these rows. So do the tables of
- * docs/reference/counters.md: run tests/counters_page.py after a change.
+ * docs/reference/counters.md: run engine/package/reference.py after a change.
  *
  * Invariant: a released item keeps its name, its type and its metric.
  */

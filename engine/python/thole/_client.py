@@ -105,7 +105,9 @@ class Client:
     With a `group` from group_of_key(), all calls fail if the cluster has another number of groups
     than the file, or than `group_count` if that is given.
 
-    The `timeout` of a call is in seconds. Without one, only that of the client limits its wait."""
+    `session`, `memory_bytes`, `records_max` and `timeout` are as in `struct thole_settings`, and 0
+    selects the default. Every `timeout` is in seconds. If a call gets none, only the client's
+    limits its wait."""
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
@@ -238,9 +240,9 @@ class Client:
 
     def flush(self, timeout: Optional[float] = None, *, check: bool = False) -> int:
         """Wait until every append has an outcome, except those that other threads begin later.
-        Returns how many have failed since the last flush without a look of the program. With
-        `check` it raises the first of these failures instead. The flush of another thread does not
-        hide the failures of this thread's records."""
+        Returns the number of appends that have failed since the last flush, unless the program has
+        already looked at their outcomes. With `check` it raises the first of these failures
+        instead. The flush of another thread does not hide the failures of this thread's records."""
         connection = self._connection
         check = flag_of("check", check)
         with connection.exclusive():

@@ -1,8 +1,6 @@
-#!/usr/bin/env python3
-"""counters_page.py: write the tables of the manual's page of counters from the table of items.
+"""The tables of the page of counters, from the table of items.
 
-A line `<!-- LIST ... -->` of the page names the lists whose rows follow it. tests/tidy.py checks
-that the page is up to date.
+A line `<!-- LIST ... -->` of the page names the lists whose rows follow it.
 """
 import pathlib
 import re
@@ -15,7 +13,7 @@ ROW = re.compile(r'\b(?:X|WORD)\(([a-z0-9_, ]+), ([A-Z]+),((?:\s*"[^"]*")+)')
 SECTION = re.compile(r'^<!-- ([A-Z_ ]+) -->\n(?:\n?\|.*\n)*', re.M)
 
 
-def row_line(name, kind, literals):
+def row_line(name: str, kind: str, literals: str) -> str:
     name = name.replace(', ', '.')
     if kind == 'ADDRESSES':
         name, kind = name + '.N', 'TEXT'
@@ -23,20 +21,18 @@ def row_line(name, kind, literals):
     return f'| `{name}` | {kind.lower()} | {meaning} |\n'
 
 
-def updated(page, table):
+def updated(page: str, table: str) -> str:
     """The page with the rows of the table. A list that the page does not name is appended."""
     lists = {match[1]: ''.join(row_line(*row) for row in ROW.findall(match[0]))
              for match in LIST.finditer(table.replace('\\\n', ''))}
     named = ' '.join(SECTION.findall(page)).split()
     page += ''.join(f'\n<!-- {name} -->\n' for name in lists if lists[name] and name not in named)
 
-    def section(match):
+    def section(match: re.Match[str]) -> str:
         rows = ''.join(lists.get(name, '') for name in match[1].split())
         return f'<!-- {match[1]} -->\n\n| item | type | meaning |\n|---|---|---|\n{rows}'
     return SECTION.sub(section, page)
 
 
-if __name__ == '__main__':
-    root = pathlib.Path(__file__).resolve().parent.parent
-    texts = [(root / path).read_text('utf-8') for path in (PAGE, TABLE)]
-    (root / PAGE).write_text(updated(*texts), 'utf-8')
+def page(root: pathlib.Path) -> str:
+    return updated((root / PAGE).read_text('utf-8'), (root / TABLE).read_text('utf-8'))
