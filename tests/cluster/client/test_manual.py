@@ -22,6 +22,7 @@ asyncio.run(main(thole.Client("cluster.ini")))
 """
 C = """
 #include <err.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,14 +43,17 @@ int main(void) {
 """
 
 
+def blocks(language, text):
+    return re.findall(f"```{language}\n(.*?)```", text, re.S)
+
+
 class Manual(Light):
     def check(self, language, command_of):
         made, _ = self.healthy(count=1)
         self.folder = made.folder
         pages = sorted(pathlib.Path(harness.REPOSITORY, "docs", "coding").glob("*.md"))
         pages.append(pathlib.Path(harness.REPOSITORY, "README.md"))
-        examples = re.findall(f"```{language}\n(.*?)```",
-                              "".join(page.read_text() for page in pages), re.S)
+        examples = blocks(language, "".join(page.read_text() for page in pages))
         self.assertGreaterEqual(len(examples), 3)
         for example in examples:
             command = command_of(example)
@@ -74,6 +78,31 @@ class Manual(Light):
                            check=True)
             return [self.path("example")]
         self.check("c", build)
+
+    def check_first_program(self, page, language, name):
+        """Run a page's commands on its first program. Their comment gives the expected output."""
+        text = pathlib.Path(harness.REPOSITORY, "docs", "coding", page).read_text()
+        pathlib.Path(self.path(name)).write_text(blocks(language, text)[0])
+        os.makedirs(self.path("build", "engine"))
+        os.symlink(harness.THOLE, self.path("build", "thole"))
+        os.symlink(os.path.dirname(os.environ["THOLE_LIBRARY"]),
+                   self.path("build", "engine", "client"))
+        os.symlink(os.path.join(harness.REPOSITORY, "engine"), self.path("engine"))
+        script, = blocks("sh", text)
+        script = script.replace("ninja -C build", "unset THOLE_LIBRARY")
+        script = script.replace("7001", str(harness.free_ports(1)[0]))
+        script = script.replace("[node 1]", r"[storage]\nsize = 8MiB\n[node 1]")
+        done = subprocess.run(["bash", "-ec", "trap 'kill $!' ERR\n" + script], cwd=self.folder,
+                              text=True, capture_output=True)
+        self.assert_exit(done, 0)
+        expected, = re.findall("# (.*)", script)
+        self.assertIn(expected, done.stdout.splitlines())
+
+    def test_the_commands_run_the_first_c_program(self):
+        self.check_first_program("library.md", "c", "hello.c")
+
+    def test_the_commands_run_the_first_python_program(self):
+        self.check_first_program("python.md", "python", "hello.py")
 
 
 if __name__ == "__main__":
