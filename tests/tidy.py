@@ -43,10 +43,10 @@ INCLUDE_GATES = [
 # What the files of each layer may include of the project, apart from their own layer and
 # engine/base/. A layer is a folder with the folders below it that have no entry of their own. It
 # uses only layers that stand above it here, so there are no cycles, and the engine uses no tool.
-REPLICA_PARTS_USE = ['engine/raft', 'engine/log', 'engine/wire', 'engine/context']
-REPLICA_USES = [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replication', 'engine/requests',
-                'engine/repair', 'engine/config/config.h', 'engine/config/settings.h',
-                'engine/seal/seal.h', 'engine/keys', 'net', 'storage']
+REPLICA_PARTS_USE = ['engine/raft', 'engine/log', 'engine/wire', 'engine/replica/context']
+REPLICA_USES = [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replica/replication',
+                'engine/replica/requests', 'engine/replica/repair', 'engine/config/config.h',
+                'engine/config/settings.h', 'engine/seal/seal.h', 'engine/keys', 'net', 'storage']
 # The folders of a replica. Each uses those before it, and the loop in engine/replica uses all.
 REPLICA_FOLDERS = ['engine/replica/shared', 'engine/replica/members', 'engine/replica/space',
                    'engine/replica/status', 'engine/replica/proposals', 'engine/replica/store',
@@ -76,10 +76,10 @@ FOLDER_USES = {
                       'engine/seal', 'engine/keys', 'net/nic.h', 'net/udp/nic_socket.h',
                       'net/client_port.h'],
     'engine/examples': [],
-    'engine/context': ['engine/raft', 'engine/log', 'engine/wire'],
-    'engine/replication': REPLICA_PARTS_USE,
-    'engine/requests': REPLICA_PARTS_USE,
-    'engine/repair': [*REPLICA_PARTS_USE, 'storage'],
+    'engine/replica/context': ['engine/raft', 'engine/log', 'engine/wire'],
+    'engine/replica/replication': REPLICA_PARTS_USE,
+    'engine/replica/requests': REPLICA_PARTS_USE,
+    'engine/replica/repair': [*REPLICA_PARTS_USE, 'storage'],
     **{folder: REPLICA_USES + REPLICA_FOLDERS[:at] for at, folder in enumerate(REPLICA_FOLDERS)},
     'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/keys', 'engine/replica',
                     'engine/replica/members/peer_address.h', 'engine/identity/node_mark.h', 'net',

@@ -18,12 +18,13 @@ GOOD_TREE = {
                           'static int add(int a)\n{\n    static const int one = 1;\n'
                           '    return a + one;\n}\n',
     'engine/tools/main.c': '/* main.c: lists bench\'s commands. */\n#include "bench/cmd.h"\n',
-    'engine/replication/stream.h': '/* stream.h: a peer. */\n'
-                                   '#ifndef ENGINE_REPLICATION_STREAM_H\n'
-                                   '#define ENGINE_REPLICATION_STREAM_H\n'
+    'engine/replica/replication/stream.h': '/* stream.h: a peer. */\n'
+                                   '#ifndef ENGINE_REPLICA_REPLICATION_STREAM_H\n'
+                                   '#define ENGINE_REPLICA_REPLICATION_STREAM_H\n'
                                    '#include "engine/wire/wire.h"\n'
                                    '#include "engine/log/log.h"\n#endif\n',
-    'engine/replica/drain.c': '/* drain.c: out. */\n#include "engine/replication/stream.h"\n',
+    'engine/replica/drain.c': '/* drain.c: out. */\n'
+                              '#include "engine/replica/replication/stream.h"\n',
     'engine/replica/loop.c': '/* loop.c: in. */\nvoid replica_poll(void)\n{\n'
                              '    replica_drain();\n}\n',
     'engine/replica/space/a.c': '/* a.c: a part. */\n#include "engine/replica/replica.h"\n'
@@ -56,8 +57,9 @@ FAULTS = [
     ('layers', 'engine/replica/replica.c', '/* replica.c: x. */\n#include "bench/cmd.h"\n'),
     ('layers', 'engine/base/a.h', '#include "engine/raft/raft.h"\n'),
     ('layers', 'engine/raft/core.c', '#include "engine/log/log.h"\n'),
-    ('layers', 'engine/log/log.c', '/* log.c: x. */\n#include "engine/replication/stream.h"\n'),
-    ('layers', 'engine/replication/stream.h', '#include "engine/replica/replica.h"\n'),
+    ('layers', 'engine/log/log.c',
+     '/* log.c: x. */\n#include "engine/replica/replication/stream.h"\n'),
+    ('layers', 'engine/replica/replication/stream.h', '#include "engine/replica/replica.h"\n'),
     ('layers', 'engine/replica/drain.c', '#include "engine/node/poll_loop.h"\n'),
     ('layers', 'bench/part/a.c', '/* a.c: x. */\n#include "engine/tools/records/job.h"\n'),
     ('layers', 'engine/replica/drain.c', '#include "bench/part/a.h"\n'),

@@ -50,7 +50,7 @@
 #define TERM_RUNS_MAX 4096u        /* Runs of entries of one term; a node forgets the oldest. */
 #define TERM_JUMP_MAX (1ull << 32) /* A message cannot raise the term by more: rule A11. */
 
-/* The commit gate (engine/requests/gate.h), in entries. */
+/* The commit gate (engine/replica/requests/gate.h), in entries. */
 #define UNCOMMITTED_MIN   2u /* So many small ones never wait. */
 #define UNCOMMITTED_USUAL 8u /* The depth until the gate has measured one. */
 /* The gate leaves room for a trim, and for the entry that a transfer seals. */
@@ -167,8 +167,8 @@
     32u /* With a wait of their own. Others wait until all tries have ended.                       \
          */
 
-/* Catch-up (engine/replication/catch_up.c). A stream may save CATCHUP_BURST_BYTES of its rate, or
- * what that allows in CATCHUP_BURST_NS. */
+/* Catch-up (engine/replica/replication/catch_up.c). A stream may save CATCHUP_BURST_BYTES of its
+ * rate, or what that allows in CATCHUP_BURST_NS. */
 #define CATCHUP_BURST_BYTES (2u * ENTRY_BYTES_MAX)
 #define CATCHUP_BURST_NS    1000000u
 /* After so long with nothing to commit, only a rate below the default applies. */
@@ -358,7 +358,7 @@
 #define UPLOADS_MAX     15u
 #define STAGING_LINE_NS (2ull * BACKOFF_MAX_NS)
 
-/* ---- Reads at one replica (engine/requests/reader.h) ---- */
+/* ---- Reads at one replica (engine/replica/requests/reader.h) ---- */
 
 #define ACTIVE_READS_MAX  4096u /* Streams, and READs that wait for the disk or for a commit. */
 #define SINGLE_READS_MAX  2048u /* The READs among them, whose senders have proved no address. */

@@ -20,8 +20,8 @@
  *
  * Replication: messages of the core carry no entries. The core finds the index up to which a peer's
  * log matches the leader's, and raft_replication() returns it. From there the caller streams the
- * entries (engine/replication/stream.h) and handles loss. The follower's core receives them whole
- * and in order, and acknowledges them in APPEND_REPLY.
+ * entries (engine/replica/replication/stream.h) and handles loss. The follower's core receives them
+ * whole and in order, and acknowledges them in APPEND_REPLY.
  *
  * "Section 3.10" is a section of Ongaro's thesis, "Consensus: Bridging Theory and Practice" (2014).
  * docs/internals/rules.md has the rules that the core keeps, and docs/internals/protocol.md the

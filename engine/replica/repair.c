@@ -1,9 +1,9 @@
 /* repair.c: a replica while its log is damaged.
  *
  * It has no Raft core, so it neither votes nor appends nor serves reads. It requests the missing
- * entries from its peers (engine/repair/repair.h), answers their requests, and reports its state in
- * STATUS. If no peer can supply an entry, the log is truncated there, and the node gets a vote
- * threshold. Then the log is opened, and replica_poll() comes here no more.
+ * entries from its peers (engine/replica/repair/repair.h), answers their requests, and reports its
+ * state in STATUS. If no peer can supply an entry, the log is truncated there, and the node gets a
+ * vote threshold. Then the log is opened, and replica_poll() comes here no more.
  */
 #include "engine/replica/internal.h"
 

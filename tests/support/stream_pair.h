@@ -7,7 +7,7 @@
 #ifndef TESTS_SUPPORT_STREAM_PAIR_H
 #define TESTS_SUPPORT_STREAM_PAIR_H
 
-#include "engine/replication/stream.h"
+#include "engine/replica/replication/stream.h"
 #include "tests/support/loop_nic.h"
 
 #include <stdbool.h>

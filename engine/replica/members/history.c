@@ -1,9 +1,9 @@
 /* history.c: whether this node's log and the leader's have the same history (rule M8).
  *
  * Before a follower appends the first entry of a leader, it asks that leader to compare the entry
- * before it (engine/repair/comparison.h). The request leaves with the ACK that begins the stream,
- * so the answer arrives with the first entries. No log continues a foreign entry, so one equal
- * entry shows that all earlier ones are equal.
+ * before it (engine/replica/repair/comparison.h). The request leaves with the ACK that begins the
+ * stream, so the answer arrives with the first entries. No log continues a foreign entry, so one
+ * equal entry shows that all earlier ones are equal.
  *
  * If the leader lacks the entry, this node is *diverged*, and may have the only copy of committed
  * records. Its superblock keeps that state. It follows only a leader that has the entry, and the

@@ -1,5 +1,5 @@
 /* background_scrub.c: carry out the reads and writes that the scrubber wants
- * (engine/repair/scrub.h).
+ * (engine/replica/repair/scrub.h).
  *
  * Invariant: the scrubber has at most one request in flight, for entries above the durable start
  * that are committed and durable on this node.

@@ -62,7 +62,7 @@ static uint8_t leader_hint(const struct cluster_model *model, uint8_t node)
     return model->leader_hints[node] != 0 ? model->leader_hints[node] : model->leader;
 }
 
-/* Fill a reply with records like engine/requests/reader.c. */
+/* Fill a reply with records like engine/replica/requests/reader.c. */
 static void fill_reply(struct cluster_model *model, struct wire_frame *frame, uint8_t *payload)
 {
     struct wire_read_reply *reply = &frame->read_reply;

@@ -3,7 +3,7 @@
 #ifndef TESTS_SUPPORT_REQUESTS_BATCHER_FIXTURE_H
 #define TESTS_SUPPORT_REQUESTS_BATCHER_FIXTURE_H
 
-#include "engine/requests/batcher.h"
+#include "engine/replica/requests/batcher.h"
 #include "tests/support/loop_nic.h"
 
 #define BATCHER_CLUSTER 5u

@@ -4,7 +4,7 @@
 #define TESTS_SUPPORT_REQUESTS_READER_FIXTURE_H
 
 #include "engine/raft/terms.h"
-#include "engine/requests/reader.h"
+#include "engine/replica/requests/reader.h"
 #include "tests/support/loop_nic.h"
 
 #define CLUSTER    77u

@@ -1,7 +1,7 @@
 /* test_scrub.c: damaged ranges, and replicas whose disks are damaged while they run.
  * tests/sim/faults/rot.c has random damage. */
 #include "engine/log/damaged_ranges.h"
-#include "engine/repair/scrub.h"
+#include "engine/replica/repair/scrub.h"
 #include "storage/layout/snapshot.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"

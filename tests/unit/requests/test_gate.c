@@ -1,5 +1,5 @@
 /* test_gate.c: the depth of the commit gate, against models of a path and a disk. */
-#include "engine/requests/gate.h"
+#include "engine/replica/requests/gate.h"
 
 #include "tests/support/cmocka.h"
 

@@ -1,6 +1,6 @@
 /* test_pending_reads.c: reads that wait for a confirmation of leadership or for their record (rules
  * G1 to G3). The test answers for the other nodes. */
-#include "engine/requests/pending_reads.h"
+#include "engine/replica/requests/pending_reads.h"
 #include "tests/support/loop_nic.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* test_staging.c: which requests of a crowd a leader holds, and in which order. */
-#include "engine/requests/staging.h"
+#include "engine/replica/requests/staging.h"
 
 #include "tests/support/cmocka.h"
 

@@ -1,0 +1,89 @@
+/* replica_context.h: what all parts of one replica share.
+ *
+ * The replica owns it and keeps it up to date. The parts read it, and change only what it points
+ * to.
+ */
+#ifndef ENGINE_REPLICA_CONTEXT_REPLICA_CONTEXT_H
+#define ENGINE_REPLICA_CONTEXT_REPLICA_CONTEXT_H
+
+#include "engine/log/damaged_ranges.h"
+#include "engine/log/log_time.h"
+#include "engine/log/session.h"
+#include "engine/raft/raft.h"
+#include "engine/replica/context/replica_counters.h"
+#include "engine/wire/outbox.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica_peer {
+    uint8_t id;
+    struct nic_address address;
+    bool is_learner;
+};
+
+struct replica_context {
+    struct raft *raft;
+    const struct terms *terms; /* The core's. */
+    struct log *log;
+    struct sessions *sessions;
+    struct outbox *outbox;
+    struct replica_counters *counters;
+    struct damaged_ranges *damaged_ranges; /* Readers of the disk add the bad pages they find. */
+    struct wire_header header;             /* The start of every frame; its term is 0. */
+    struct replica_peer peers[PEERS_MAX];  /* The other members, in no order. */
+    uint32_t peer_count;
+    uint64_t catchup_bytes_per_s; /* The limit for reading entries that other nodes need. */
+    uint64_t now_ns;
+    struct log_time time;
+    uint8_t leader;         /* RAFT_NO_NODE: unknown. */
+    bool repairing;         /* The log is being repaired, so the core does not run yet. */
+    uint64_t repair_term;   /* The term of this node meanwhile. */
+    bool stopping;          /* The replica accepts nothing new. */
+    bool refuses_appends;   /* It is diverged, or it is disputed that it is the only voter. */
+    bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
+    bool has_spare_disk;    /* Catch-up has no limit, because commits leave the disk idle. */
+    struct log_start start; /* Of the log on disk. */
+    uint64_t durable_position;
+    uint64_t reusable_position; /* The memory of entries below this position may be reused. */
+    uint64_t space_position;    /* The log on disk is full here. */
+    uint64_t commit_position;
+    uint64_t committed_offset;
+    uint64_t applied_index;
+    /* The core accepted an entry, whose bytes are complete in the log: append it. `runs` is as in
+     * entry_run_next(). */
+    void (*append)(void *replica, const uint8_t *entry, const struct entry_runs *runs);
+    void *replica;
+};
+
+/* Entries below the returned position are both committed and durable on this node. */
+static inline uint64_t replica_context_settled_position(const struct replica_context *context)
+{
+    return context->commit_position < context->durable_position ? context->commit_position
+                                                                : context->durable_position;
+}
+
+/* Whether this node, if it leads, knows the time for new entries. */
+static inline bool replica_context_has_time(const struct replica_context *context)
+{
+    return context->time.term == raft_term(context->raft);
+}
+
+/* The term that this node names to other nodes. */
+static inline uint64_t replica_context_term(const struct replica_context *context)
+{
+    return context->repairing ? context->repair_term : raft_term(context->raft);
+}
+
+/* The header of a frame to another node. */
+static inline struct wire_header
+replica_context_header(const struct replica_context *context, enum wire_kind kind, uint8_t to)
+{
+    struct wire_header header = context->header;
+    header.kind = (uint8_t)kind;
+    header.to = to;
+    header.term = replica_context_term(context);
+    return header;
+}
+
+#endif

@@ -1,0 +1,155 @@
+/* catch_up.c: finds the entries that a follower needs, and paces those that are committed already.
+ *
+ * A follower that has fallen behind gets as many bytes as the log grows by, and catchup_bytes_per_s
+ * more. So it always gains, and commits lose only a known share of the leader's link and disk.
+ * Entries that the leader no longer has in memory are read from its disk, and checked like entries
+ * from the network.
+ */
+#include "engine/replica/replication/stream_out_internal.h"
+
+#define NS_PER_S 1000000000ull
+
+/* The log grows by up to a pipeline at once. */
+#define GROWTH_BYTES_MAX (UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX)
+
+/* Whether the rate does not apply to the next entry: appends wait for this follower, or the leader
+ * has nothing to commit. Then the next record may come at any time, so it must find no long queue
+ * on the link. */
+static bool is_unlimited(const struct stream_out *out, const struct replica_context *context)
+{
+    uint64_t in_flight = out->next_index - 1 - out->received_index;
+    return (context->commits_wait && !out->is_learner) ||
+           raft_transfer_target(context->raft) == out->peer ||
+           (context->has_spare_disk && in_flight * out->pace.entry_bytes < STREAM_FETCH_BYTES);
+}
+
+bool catch_up_allows(struct stream_out *out, const struct replica_context *context)
+{
+    struct catch_up_pace *pace = &out->pace;
+    ASSERT(pace->log_position <= context->log->end_position);
+    uint64_t bytes = pace->growth_bytes + context->log->end_position - pace->log_position;
+    pace->growth_bytes = bytes < GROWTH_BYTES_MAX ? bytes : GROWTH_BYTES_MAX;
+    pace->log_position = context->log->end_position;
+    pace->is_waiting = pace->growth_bytes < pace->entry_bytes && context->now_ns < pace->due_ns &&
+                       !is_unlimited(out, context);
+    out->fetch.has_waited = out->fetch.has_waited || pace->is_waiting;
+    return !pace->is_waiting;
+}
+
+void catch_up_charge(struct stream_out *out, const struct replica_context *context, uint32_t bytes)
+{
+    struct catch_up_pace *pace = &out->pace;
+    uint64_t grown_bytes = bytes < pace->growth_bytes ? bytes : pace->growth_bytes;
+    pace->growth_bytes -= grown_bytes;
+    if (!is_unlimited(out, context)) {
+        uint64_t burst_ns = CATCHUP_BURST_BYTES * NS_PER_S / context->catchup_bytes_per_s;
+        burst_ns = burst_ns > CATCHUP_BURST_NS ? burst_ns : CATCHUP_BURST_NS;
+        uint64_t from_ns = context->now_ns > burst_ns ? context->now_ns - burst_ns : 0;
+        from_ns = pace->due_ns > from_ns ? pace->due_ns : from_ns;
+        pace->due_ns = from_ns + (bytes - grown_bytes) * NS_PER_S / context->catchup_bytes_per_s;
+    }
+    pace->entry_bytes = bytes;
+}
+
+/* The leader's own writes may wait behind a read. So reads are short, unless they are what limits
+ * the stream. */
+uint32_t stream_out_fetch_bytes(const struct stream_out *out)
+{
+    ASSERT(out->fetch.state == FETCH_WANTED);
+    return out->fetch.has_waited ? STREAM_FETCH_BYTES / 2 : STREAM_FETCH_BYTES;
+}
+
+void stream_out_fetch_started(struct stream_out *out, const struct replica_context *context)
+{
+    struct stream_fetch *fetch = &out->fetch;
+    ASSERT(fetch->state == FETCH_WANTED);
+    ASSERT(fetch->bytes > 0);
+    ASSERT(fetch->bytes <= STREAM_FETCH_BYTES);
+    fetch->state = FETCH_READING;
+    fetch->has_waited = false;
+    context->counters->disk_fetches++;
+}
+
+/* End a fetch because the bytes at `offset` of the buffer are not the expected entry. Returns NULL.
+ *
+ * Either the log was truncated or trimmed during the read, or the disk is damaged. The scrubber
+ * checks the page to find out. */
+static const uint8_t *
+fail_fetch(struct stream_fetch *fetch, const struct replica_context *context, uint32_t offset)
+{
+    damaged_ranges_note(context->damaged_ranges, fetch->position + offset);
+    fetch->state = FETCH_NONE;
+    fetch->retry_ns = context->now_ns + STREAM_POLL_MAX_NS;
+    context->counters->fetches_failed++;
+    return NULL;
+}
+
+/* Find the wanted entry in the buffer. If it is not complete there, return NULL and request a read
+ * that begins where the last complete entry in the buffer ends, or later: the buffer may be left
+ * over from an earlier catch-up, far below the wanted entry. */
+static const uint8_t *find_fetched(struct stream_fetch *fetch,
+                                   const struct replica_context *context)
+{
+    uint32_t offset = 0;
+    while (offset + PAGE_BYTES <= fetch->bytes) {
+        const struct entry_header *header = entry_header_of(fetch->buffer + offset);
+        uint64_t term = raft_entry_term(context->raft, header->index);
+        bool is_valid = entry_header_check(header, context->header.cluster) == NULL &&
+                        header->position == fetch->position + offset &&
+                        (term == 0 || term == header->term);
+        if (!is_valid || header->index > fetch->want_index) {
+            return fail_fetch(fetch, context, offset);
+        }
+        uint32_t entry_bytes = (uint32_t)header->pages * PAGE_BYTES;
+        if (offset + entry_bytes > fetch->bytes) {
+            break;
+        }
+        if (header->index == fetch->want_index) {
+            bool is_intact = entry_check(fetch->buffer + offset, context->header.cluster) == NULL;
+            return is_intact ? fetch->buffer + offset : fail_fetch(fetch, context, offset);
+        }
+        offset += entry_bytes;
+    }
+    uint64_t indexed = log_find_index(context->log, fetch->want_index).position;
+    fetch->position += offset;
+    fetch->position = indexed > fetch->position ? indexed : fetch->position;
+    fetch->state = FETCH_WANTED;
+    return NULL;
+}
+
+/* Whether the buffer begins with a valid entry header. It does not if the disk could not read the
+ * first page. */
+static bool begins_with_entry(const struct stream_fetch *fetch,
+                              const struct replica_context *context)
+{
+    const struct entry_header *header = entry_header_of(fetch->buffer);
+    return entry_header_check(header, context->header.cluster) == NULL &&
+           header->position == fetch->position;
+}
+
+const uint8_t *
+catch_up_entry(struct stream_out *out, const struct replica_context *context, uint64_t index)
+{
+    const uint8_t *bytes = log_bytes(context->log, index);
+    if (bytes != NULL) {
+        return bytes;
+    }
+    struct stream_fetch *fetch = &out->fetch;
+    bool is_waiting = fetch->state == FETCH_NONE && context->now_ns < fetch->retry_ns;
+    if (index <= context->log->start.last.index || fetch->state == FETCH_READING || is_waiting) {
+        return NULL;
+    }
+    if (fetch->state == FETCH_READY && !begins_with_entry(fetch, context)) {
+        return fail_fetch(fetch, context, 0);
+    }
+    /* If the buffer begins at or before the entry, find_fetched() searches from there on. If a read
+     * for the entry is wanted already, its position stays. Otherwise look up where to read. */
+    bool can_continue =
+        fetch->state == FETCH_READY && index >= entry_header_of(fetch->buffer)->index;
+    if (!can_continue && (fetch->state != FETCH_WANTED || fetch->want_index != index)) {
+        fetch->position = log_find_index(context->log, index).position;
+        fetch->state = FETCH_WANTED;
+    }
+    fetch->want_index = index;
+    return fetch->state == FETCH_READY ? find_fetched(fetch, context) : NULL;
+}

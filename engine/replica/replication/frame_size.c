@@ -1,0 +1,144 @@
+/* frame_size.c: the size of the frames that the leader sends to one follower.
+ *
+ * A session begins with frames for an MTU of 1500, or smaller ones if the leader's port requires
+ * it. The follower reports what its port accepts. After a probe of a larger size has arrived
+ * (path_size.h), the leader uses that size from the next entry on. It falls back to the base size
+ * when retransmissions fail repeatedly. The fragments of an entry in flight may shrink, but never
+ * grow.
+ */
+#include "engine/replica/replication/stream_out_internal.h"
+
+#include <string.h>
+
+static uint32_t smaller_of(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+void frame_size_begin(struct stream_out *out, const struct replica_context *context)
+{
+    out->frame_size = (struct frame_size){.probe_number = out->frame_size.probe_number};
+    path_size_begin(&out->frame_size.path,
+                    smaller_of(context->outbox->nic->frame_bytes_max, FRAME_BYTES_USUAL),
+                    context->now_ns);
+    out->path_test = (struct path_test){.is_running = false};
+    memset(out->fragmentations, 0, STREAM_ENTRIES_MAX * sizeof *out->fragmentations);
+}
+
+static struct stream_fragmentation *fragmentation_at(const struct stream_out *out, uint64_t index)
+{
+    return &out->fragmentations[index & (STREAM_ENTRIES_MAX - 1)];
+}
+
+void frame_size_begin_entry(struct stream_out *out, uint64_t index)
+{
+    *fragmentation_at(out, index) = (struct stream_fragmentation){
+        .index = index, .fragment_bytes = wire_fragment_bytes(out->frame_size.path.current_bytes)};
+}
+
+/* If the fragment size of an entry is no longer known, use the smallest: the follower discards
+ * larger fragments when a smaller one arrives. */
+uint32_t frame_size_fragment_bytes(const struct stream_out *out, uint64_t index)
+{
+    const struct stream_fragmentation *fragmentation = fragmentation_at(out, index);
+    return fragmentation->index == index ? fragmentation->fragment_bytes : FRAGMENT_BYTES_MIN;
+}
+
+/* Use smaller frames from now on, also for the entries in flight. */
+static void
+shrink(struct stream_out *out, const struct replica_context *context, uint32_t frame_bytes)
+{
+    struct frame_size *size = &out->frame_size;
+    ASSERT(frame_bytes >= ENTRY_FRAME_BYTES_MIN);
+    ASSERT(frame_bytes < size->path.current_bytes);
+    path_size_begin(&size->path, frame_bytes, context->now_ns + PATH_PROBE_MIN_NS);
+    size->losses = 0;
+    size->probes_failed = 0;
+    uint32_t fragment_bytes = wire_fragment_bytes(frame_bytes);
+    for (uint32_t i = 0; i < STREAM_ENTRIES_MAX; i++) {
+        struct stream_fragmentation *fragmentation = &out->fragmentations[i];
+        fragmentation->fragment_bytes = smaller_of(fragmentation->fragment_bytes, fragment_bytes);
+    }
+    out->next_offset = 0;
+    out->missing_bitmap = ~0ull; /* The reported bits are of larger fragments: send all again. */
+    context->counters->frames_shrunk++;
+}
+
+/* If the follower reports the same gap again and again, its ACKs arrive, but frames of this size do
+ * not. Smaller ones may arrive. */
+void frame_size_check_loss(struct stream_out *out, const struct replica_context *context)
+{
+    struct frame_size *size = &out->frame_size;
+    bool is_same =
+        out->missing_index == size->lost_index && out->missing_bitmap == size->lost_bitmap;
+    size->losses = is_same ? size->losses + 1 : 0;
+    size->lost_index = out->missing_index;
+    size->lost_bitmap = out->missing_bitmap;
+    if (size->losses >= PATH_LOSSES_MAX &&
+        frame_size_fragment_bytes(out, out->missing_index) > FRAGMENT_BYTES_MIN) {
+        shrink(out, context, ENTRY_FRAME_BYTES_MIN);
+    }
+}
+
+static uint8_t number_after(uint8_t number)
+{
+    return (uint8_t)(number % UINT8_MAX + 1);
+}
+
+void frame_size_send_probe(struct stream_out *out,
+                           const struct replica_context *context,
+                           uint32_t frame_bytes)
+{
+    struct frame_size *size = &out->frame_size;
+    size->probe_number = number_after(size->probe_number);
+    struct wire_frame frame = {
+        .header = replica_context_header(context, WIRE_PROBE, out->peer),
+        .probe = {.session = out->session, .number = size->probe_number},
+    };
+    frame.header.to_incarnation = out->incarnation;
+    wire_pad(&frame, frame_bytes);
+    outbox_put(context->outbox, out->address, &frame);
+    context->counters->probes_sent++;
+}
+
+uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *context)
+{
+    struct frame_size *size = &out->frame_size;
+    struct path_size *path = &size->path;
+    if (LIKELY(!path_size_probe_is_due(path, context->now_ns))) {
+        return 0;
+    }
+    /* Count the last probe as failed only if an ACK arrived well after it. Without an
+     * ACK the peer may be slow or down. */
+    size->probes_failed +=
+        path_size_is_settled(path) && out->heard_ns > path->probe_sent_ns + path->wait_ns / 4;
+    if (number_after(size->probe_number) == size->acked_number) {
+        size->probe_number = size->acked_number; /* Any ACK would seem to confirm that number. */
+    }
+    frame_size_send_probe(out, context, path_size_next_probe(path, context->now_ns));
+    return 1;
+}
+
+void frame_size_ack(struct stream_out *out,
+                    const struct replica_context *context,
+                    const struct wire_ack *ack)
+{
+    struct frame_size *size = &out->frame_size;
+    if (ack->frame_bytes == 0) {
+        return;
+    }
+    struct path_size *path = &size->path;
+    path->target_bytes = smaller_of(ack->frame_bytes, context->outbox->nic->frame_bytes_max);
+    if (LIKELY(path->target_bytes == path->current_bytes)) {
+        return;
+    }
+    size->acked_number = ack->probe;
+    if (path->target_bytes < path->current_bytes) {
+        shrink(out, context, path->target_bytes);
+    } else if (ack->probe == size->probe_number &&
+               path_size_confirm(path, path->probed_bytes, context->now_ns)) {
+        size->probes_failed = 0;
+        size->losses = 0;
+        context->counters->frames_grown++;
+    }
+}

@@ -1,0 +1,223 @@
+/* stream.h: the transport of log entries from the leader to one follower. A stream handles loss, so
+ * that the Raft core receives whole entries in order (design D7, docs/internals/protocol.md,
+ * section 6).
+ *
+ * The leader's half fragments entries to the frame size, keeps within a window of entries and the
+ * follower's credit, and retransmits what the follower reports as missing, from memory or disk. The
+ * follower's half copies each fragment once, into a free log slot above the last entry, checks an
+ * entry when it is complete, and passes complete entries to the core in order. An entry that
+ * conflicts with the end of the log waits in one staging slot until the core has truncated the log.
+ *
+ * Must not know votes, client sessions, or devices. The caller passes the time.
+ */
+#ifndef ENGINE_REPLICA_REPLICATION_STREAM_H
+#define ENGINE_REPLICA_REPLICATION_STREAM_H
+
+#include "engine/base/time/round_trip.h"
+#include "engine/log/damaged_ranges.h"
+#include "engine/log/log.h"
+#include "engine/raft/raft.h"
+#include "engine/replica/context/replica_context.h"
+#include "engine/wire/outbox.h"
+#include "engine/wire/path_size.h"
+#include "engine/wire/reassembly.h"
+#include "engine/wire/wire.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum stream_fetch_state { FETCH_NONE, FETCH_WANTED, FETCH_READING, FETCH_READY };
+
+/* Entries that the leader reads back from its disk for one follower. */
+struct stream_fetch {
+    enum stream_fetch_state state;
+    uint64_t want_index;
+    uint64_t position; /* Of the buffer's first byte. */
+    uint32_t bytes;
+    bool has_waited;   /* The pace has held the stream back since the last read. */
+    uint64_t retry_ns; /* When to try again after a failed fetch. */
+    uint8_t *buffer;   /* STREAM_FETCH_BYTES. */
+};
+
+/* What the leader may send of committed entries (catch_up.c). */
+struct catch_up_pace {
+    uint64_t log_position; /* The end of the log, as far as `growth_bytes` has counted it. */
+    uint64_t growth_bytes; /* What the log has grown by, and the stream has not sent yet. */
+    uint64_t due_ns;       /* When the rate allows more than that. */
+    uint32_t entry_bytes;  /* Of the last entry. The next one is expected to be as large. */
+    bool is_waiting;       /* The next entry waits for one of them. */
+};
+
+/* The fragment size of an entry in flight. */
+struct stream_fragmentation {
+    uint64_t index;
+    uint32_t fragment_bytes;
+};
+
+/* The size of the frames to the follower, and the search for a larger one. */
+struct frame_size {
+    struct path_size path;
+    uint8_t probe_number;   /* The number of the last probe. */
+    uint8_t acked_number;   /* The one that the follower's ACKs repeat. */
+    uint32_t probes_failed; /* Since the search has settled. */
+    uint32_t losses;        /* How often in a row the same gap was filled in vain. */
+    uint64_t lost_index;    /* The gap: an entry, and its missing fragments. */
+    uint64_t lost_bitmap;
+};
+
+/* Whether full frames reach the follower (path_test.c). */
+struct path_test {
+    bool is_running;
+    bool is_lossy;        /* The result of the last test. */
+    uint8_t first_number; /* Of its probes. */
+    uint32_t pair_count;  /* Sent. */
+    uint32_t small_pairs; /* Bit N: the small probe of pair N has arrived. */
+    uint64_t next_ns;     /* When the next pair is due. */
+};
+
+/* The leader's half. */
+struct stream_out {
+    uint8_t peer;
+    struct nic_address address;
+    bool is_learner; /* No commit waits for it. */
+    bool active;
+    bool wants_commits; /* As of the last ACK. */
+    uint32_t session;
+    uint64_t incarnation;
+    uint64_t sent_commit_index; /* The highest that the follower was sent. */
+    uint64_t next_index;        /* The next entry to send for the first time. */
+    uint32_t next_offset;       /* How many of its bytes after the node header were sent. */
+    uint64_t received_index;    /* The highest in the ACKs of this session. */
+    uint64_t durable_index;     /* As of the last ACK. */
+    uint64_t credit_position;   /* The highest in the ACKs of this session. */
+    uint64_t space_position;    /* Where the follower's log is full; 0: not reported yet. */
+    uint64_t heard_ns;          /* When the last ACK of the session arrived. */
+    uint64_t progress_ns;       /* When the follower's disk last made progress or was idle. */
+    uint64_t missing_index;     /* The entry to retransmit; 0: none. */
+    uint64_t missing_bitmap;
+    uint64_t retransmitted_ns; /* Limits the retransmissions of one gap to one a round trip. */
+    uint64_t retransmitted_index;
+    uint64_t poll_ns; /* When to request an ACK; UINT64_MAX: everything is acknowledged. */
+    uint64_t poll_interval_ns;
+    struct round_trip trip; /* From the last fragment of an entry until it is acknowledged. */
+    uint64_t timed_index;   /* The entry whose round trip is being measured; 0: none. */
+    uint64_t timed_ns;
+    uint64_t snapshot_sent_ns; /* When the peer last got pieces of a snapshot; 0: never. */
+    struct catch_up_pace pace;
+    struct stream_fetch fetch;
+    struct frame_size frame_size;
+    struct path_test path_test;
+    struct stream_fragmentation *fragmentations; /* STREAM_ENTRIES_MAX, by index. */
+};
+
+/* The follower's half. */
+struct stream_in {
+    uint8_t leader;
+    uint64_t term;
+    uint32_t session;
+    bool staging_used;
+    bool ack_requested;
+    bool wants_commits;    /* For the ACKs. The caller sets it. */
+    bool polled;           /* The leader requested an ACK, which reports gaps of any age. */
+    uint64_t seen_index;   /* The highest entry of which a fragment or a poll arrived. */
+    uint64_t seen_bitmap;  /* The fragments of that entry that the leader must have sent. */
+    uint8_t probe_number;  /* The number of the last probe that arrived. */
+    uint64_t gap_since_ns; /* When the gap at gap_index was noticed; 0: no gap. */
+    uint64_t gap_index;
+    uint64_t reported_index; /* The last reported gap, and when it was reported. */
+    uint64_t reported_ns;
+    uint64_t credit_position;        /* The highest credit granted in this session. */
+    uint64_t commit_index;           /* The highest in the leader's frames. */
+    uint64_t allowed_index;          /* Later entries wait. The caller sets it. */
+    uint8_t *staging;                /* ENTRY_BYTES_MAX. */
+    struct reassembly *reassemblies; /* By index & (REASSEMBLY_MAX - 1). */
+    /* The runs of the entry that was checked last, and its index; 0: it was invalid. Only after a
+     * loss does another entry complete before the log has appended that one. */
+    struct entry_runs *runs;
+    uint64_t runs_index;
+};
+
+/* The memory of all streams of one replica: the leader's half for each of `peers`, and one
+ * follower's half. */
+uint64_t stream_memory_bytes(uint32_t peers);
+void stream_out_init(struct stream_out *outs, uint32_t count, struct mem *mem);
+/* Use the stream and its buffers for another peer. */
+void stream_out_reuse(struct stream_out *out, uint8_t peer);
+void stream_in_init(struct stream_in *in, struct mem *mem);
+
+/* Leader: send what is due: a probe, a retransmission, a poll and new entries. Returns the number
+ * of frames. */
+uint32_t stream_out_send(struct stream_out *out, const struct replica_context *context);
+
+/* Leader: process the stream's part of the peer's ACK. */
+void stream_out_ack(struct stream_out *out,
+                    const struct replica_context *context,
+                    const struct wire_ack *ack);
+
+/* Leader: the position where the peer's log is full.
+ *
+ * Returns UINT64_MAX if the peer has not reported it in this session, has sent no ACK since the
+ * time `since_ns`, or is further behind `last_index` than the window. A voter that is down or has
+ * not received the latest trims yet must not make the log full for the others.
+ */
+uint64_t stream_out_space(const struct stream_out *out, uint64_t since_ns, uint64_t last_index);
+
+/* Leader: whether the peer waits for a commit index that it was not sent. If so, the caller must
+ * send it an APPEND. */
+static inline bool stream_out_commit_is_due(struct stream_out *out, uint64_t commit_index)
+{
+    if (LIKELY(!out->wants_commits) || commit_index <= out->sent_commit_index ||
+        commit_index >= out->next_index || !out->active) {
+        return false;
+    }
+    out->sent_commit_index = commit_index;
+    return true;
+}
+
+/* Leader: how much to read from disk for the stream. fetch.state must be FETCH_WANTED. */
+uint32_t stream_out_fetch_bytes(const struct stream_out *out);
+
+/* Leader: the caller has started to read fetch.bytes from fetch.position on into fetch.buffer. It
+ * sets fetch.state to FETCH_READY when the read completes. */
+void stream_out_fetch_started(struct stream_out *out, const struct replica_context *context);
+
+/* Leader: whether the path seems to lose frames of a size that both ports accept: at least
+ * STREAM_PROBES_REPORTED probes of the next larger size were lost. */
+bool stream_out_has_low_mtu(const struct stream_out *out);
+
+/* Leader: begin to test whether full frames reach the follower, unless a test is running. */
+void stream_out_test_path(struct stream_out *out, const struct replica_context *context);
+
+/* Leader: when to call stream_out_send() even if no frame arrives. */
+uint64_t stream_out_deadline_ns(const struct stream_out *out);
+
+/* Follower: process a frame of kind ENTRY and its successors. Returns how many were new. */
+uint32_t stream_in_entry(struct stream_in *in,
+                         const struct replica_context *context,
+                         const struct wire_frame *frame);
+
+/* Follower: process a frame of kind PROBE. The next ACK confirms it. */
+void stream_in_probe(struct stream_in *in,
+                     const struct replica_context *context,
+                     const struct wire_frame *frame);
+
+/* Follower: pass the complete entries that are next to the core. Call it after fragments and after
+ * a truncation. Returns how many the core accepted or had already. */
+uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *context);
+
+/* Follower: discard all fragments, and the entries that the core has not accepted. */
+void stream_in_discard(struct stream_in *in);
+
+/* Follower: fill in the stream's part of an ACK, which the caller must send. */
+void stream_in_fill_ack(struct stream_in *in,
+                        const struct replica_context *context,
+                        struct wire_ack *ack);
+
+/* Follower: whether a poll, a probe or a gap makes an ACK due now. */
+bool stream_in_ack_due(const struct stream_in *in, const struct replica_context *context);
+
+/* Follower: when the next such ACK is due. Returns 0 if the leader has requested one, or UINT64_MAX
+ * if there is no gap either. */
+uint64_t stream_in_deadline_ns(const struct stream_in *in);
+
+#endif

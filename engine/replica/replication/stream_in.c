@@ -1,0 +1,493 @@
+/* stream_in.c: the follower's half of a stream, which receives log entries from the leader.
+ *
+ * stream_in_entry() copies the fragments of an entry into the log's memory. When an entry is
+ * complete, stream_in_deliver() passes it to the Raft core (below: the core), in order, and appends
+ * it if the core accepts it. stream_in_fill_ack() tells the leader what has arrived, what is
+ * missing, and how far it may send.
+ *
+ * A gap is the first incomplete entry, if the leader has sent fragments of it that have not
+ * arrived. The next ACK reports them, and the leader sends them again. So the follower may drop a
+ * fragment that it cannot use yet.
+ */
+#include "engine/log/replicated_state.h"
+#include "engine/replica/replication/stream.h"
+
+#include <string.h>
+
+uint64_t stream_memory_bytes(uint32_t peers)
+{
+    /* The added pages are for the alignment of the allocations. */
+    uint64_t peer_bytes = STREAM_FETCH_BYTES +
+                          STREAM_ENTRIES_MAX * sizeof(struct stream_fragmentation) +
+                          2ull * PAGE_BYTES;
+    return peers * peer_bytes + ENTRY_BYTES_MAX + REASSEMBLY_MAX * sizeof(struct reassembly) +
+           sizeof(struct entry_runs) + 3ull * PAGE_BYTES;
+}
+
+void stream_in_init(struct stream_in *in, struct mem *mem)
+{
+    *in = (struct stream_in){.allowed_index = UINT64_MAX};
+    in->staging = mem_alloc(mem, "staging slot", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
+    in->reassemblies =
+        mem_alloc(mem, "reassemblies", REASSEMBLY_MAX, sizeof(struct reassembly), 64);
+    in->runs = mem_alloc(mem, "runs of an entry", 1, sizeof *in->runs, 64);
+}
+
+static struct reassembly *reassembly_at(const struct stream_in *in, uint64_t index)
+{
+    return &in->reassemblies[index & (REASSEMBLY_MAX - 1)];
+}
+
+static void release_reassembly(struct stream_in *in, struct reassembly *reassembly)
+{
+    if (reassembly->staged) {
+        in->staging_used = false;
+    }
+    *reassembly = (struct reassembly){0};
+}
+
+void stream_in_discard(struct stream_in *in)
+{
+    memset(in->reassemblies, 0, REASSEMBLY_MAX * sizeof *in->reassemblies);
+    in->staging_used = false;
+}
+
+/* Accept frames only from the leader that the core follows, of the core's term and of that leader's
+ * newest replication session. On the first frame of another leader, term or later session, discard
+ * what the earlier one left: fragments, and complete entries that the core has not accepted.
+ * Returns false if the frame must be ignored. */
+static bool accept_sender(struct stream_in *in,
+                          const struct replica_context *context,
+                          const struct wire_header *header,
+                          uint32_t session)
+{
+    uint64_t term = raft_term(context->raft);
+    if (header->term != term || raft_leader(context->raft) != header->from ||
+        raft_is_leader(context->raft)) {
+        return false;
+    }
+    bool is_same = in->term == term && in->leader == header->from;
+    if (is_same && session < in->session) {
+        return false;
+    }
+    if (!is_same || session > in->session) {
+        stream_in_discard(in);
+        in->leader = header->from;
+        in->term = term;
+        in->session = session;
+        in->probe_number = 0;
+        in->seen_index = 0;
+        in->seen_bitmap = 0;
+        in->gap_since_ns = 0;
+        in->credit_position = 0;
+        in->commit_index = 0;
+    }
+    return true;
+}
+
+/* Entries below the returned position are durable on this node and match the leader's log, so later
+ * entries may overwrite them in the ring of the log's memory.
+ *
+ * Entries above it may still be truncated. The leader's entries that replace them need their place
+ * in the ring, so the follower must not put later entries there, and grants no credit for them. */
+static uint64_t stable_position(const struct replica_context *context)
+{
+    uint64_t verified = raft_verified_index(context->raft);
+    uint64_t position = context->reusable_position;
+    struct log_end end;
+    if (verified >= context->log->last.index) {
+        return position;
+    }
+    if (!log_end_at(context->log, verified, &end)) {
+        /* The log in memory no longer has this entry's position. It has that of every entry that
+         * may be truncated, so what lies below the oldest of these is stable. */
+        const struct log_entry *oldest = log_entry(context->log, context->log->known_index);
+        end.position = oldest == NULL ? context->log->start.position : oldest->position;
+    }
+    return end.position < position ? end.position : position;
+}
+
+/* The last entry before the first one that is incomplete. Verified entries, which are known to
+ * equal the leader's, count as complete. */
+static uint64_t received_index(const struct stream_in *in, const struct replica_context *context)
+{
+    uint64_t index = raft_verified_index(context->raft);
+    for (uint32_t i = 0; i < REASSEMBLY_MAX; i++) {
+        const struct reassembly *next = reassembly_at(in, index + 1);
+        if (next->index != index + 1 || !next->complete) {
+            break;
+        }
+        index++;
+    }
+    return index;
+}
+
+/* A bitmap of the fragments of an incomplete entry that are missing, although later frames show
+ * that the leader has sent them. Of an entry without any fragment all bits are set. */
+static uint64_t missing_fragments(const struct stream_in *in, uint64_t index)
+{
+    if (index > in->seen_index) {
+        return 0;
+    }
+    const struct reassembly *reassembly = reassembly_at(in, index);
+    uint64_t expected = index < in->seen_index ? ~0ull : in->seen_bitmap;
+    if (reassembly->index != index) {
+        return expected;
+    }
+    return expected & reassembly_all(reassembly) & ~reassembly->bitmap;
+}
+
+/* Note since when the first incomplete entry has missed fragments. */
+static void update_gap(struct stream_in *in, const struct replica_context *context)
+{
+    uint64_t index = received_index(in, context) + 1;
+    if (missing_fragments(in, index) == 0) {
+        in->gap_since_ns = 0;
+    } else if (in->gap_since_ns == 0 || in->gap_index != index) {
+        in->gap_since_ns = context->now_ns;
+        in->gap_index = index;
+    }
+}
+
+/* Note how far the leader has sent. It sends fragments in order, so each one shows that those
+ * before it were sent, too. `bitmap` has that fragment and those before it in the entry. */
+static void note_seen(struct stream_in *in, uint64_t index, uint64_t bitmap)
+{
+    if (index > in->seen_index) {
+        in->seen_index = index;
+        in->seen_bitmap = bitmap;
+    } else if (index == in->seen_index) {
+        in->seen_bitmap |= bitmap;
+    }
+}
+
+/* Where to copy the fragments of an entry: its slot in the log, or the staging slot. Returns NULL
+ * if neither is possible now: the fragment is dropped, and the next ACK requests it again. */
+static uint8_t *find_destination(struct stream_in *in,
+                                 const struct replica_context *context,
+                                 const struct reassembly *reassembly)
+{
+    if (reassembly->staged) {
+        return in->staging;
+    }
+    if (raft_truncate_pending(context->raft)) {
+        return NULL; /* A disk write in flight may still use the memory of truncated entries. */
+    }
+    uint32_t bytes = (uint32_t)reassembly->pages * PAGE_BYTES;
+    if (reassembly->position < context->log->end_position ||
+        reassembly->position + bytes > context->space_position) {
+        return NULL;
+    }
+    return log_reserve(context->log, reassembly->position, bytes, stable_position(context));
+}
+
+/* Find the reassembly of the entry that a fragment belongs to, or begin one. Returns NULL if the
+ * fragment cannot be used now. */
+static struct reassembly *find_or_begin(struct stream_in *in,
+                                        const struct replica_context *context,
+                                        const struct wire_entry *entry)
+{
+    struct reassembly *reassembly = reassembly_at(in, entry->id.index);
+    if (reassembly->index == entry->id.index) {
+        bool is_same = reassembly->term == entry->id.term &&
+                       reassembly->position == entry->position &&
+                       reassembly->used_bytes == entry->used_bytes;
+        if (is_same && !reassembly->complete &&
+            entry->fragment_bytes < reassembly->fragment_bytes) {
+            reassembly->fragment_bytes = entry->fragment_bytes;
+            reassembly->bitmap = 0; /* The leader has changed to smaller fragments: start again. */
+        }
+        is_same = is_same &&
+                  (reassembly->complete || reassembly->fragment_bytes == entry->fragment_bytes);
+        return is_same ? reassembly : NULL;
+    }
+    if (raft_truncate_pending(context->raft)) {
+        return NULL; /* The entry cannot be compared with a log that is being truncated. */
+    }
+    /* The slot belonged to an entry that is verified by now. The caller admits only REASSEMBLY_MAX
+     * entries above the verified one, and each of these has a slot of its own. */
+    ASSERT(reassembly->index == 0 || reassembly->index <= raft_verified_index(context->raft));
+    struct reassembly begun = reassembly_begin(entry);
+    if (entry->id.index <= context->log->last.index) {
+        if (raft_entry_term(context->raft, entry->id.index) == entry->id.term) {
+            begun.complete = true; /* The log has this entry, so no fragment is copied. */
+        } else if (!in->staging_used && entry->id.index == raft_verified_index(context->raft) + 1) {
+            /* The log has a conflicting entry in this place. The new one waits in the staging slot
+             * until the core has truncated the log. */
+            begun.staged = true;
+            in->staging_used = true;
+            context->counters->staged++;
+        } else {
+            return NULL; /* Another conflicting entry. There is one staging slot, for the first. */
+        }
+    } else if (UNLIKELY(entry->position != context->log->end_position) &&
+               entry->id.index == context->log->last.index + 1 &&
+               entry->previous_term == context->log->last.term) {
+        context->counters->entries_unfit++; /* It continues an entry of another size. */
+        return NULL;
+    }
+    release_reassembly(in, reassembly);
+    *reassembly = begun;
+    return reassembly;
+}
+
+uint32_t stream_in_entry(struct stream_in *in,
+                         const struct replica_context *context,
+                         const struct wire_frame *frame)
+{
+    const struct wire_entry *entry = &frame->entry;
+    const uint32_t count = 1 + frame->successor_count;
+    if (!accept_sender(in, context, &frame->header, entry->session)) {
+        context->counters->fragments_refused += count;
+        return 0;
+    }
+    if (entry->commit_index > in->commit_index) {
+        in->commit_index = entry->commit_index;
+    }
+    if (frame->payload_bytes == 0) {           /* A poll: the leader requests an ACK. */
+        note_seen(in, entry->id.index, ~0ull); /* It names the last entry that was sent whole. */
+        in->ack_requested = true;
+        in->polled = true;
+        return 0;
+    }
+    uint64_t verified = raft_verified_index(context->raft);
+    if (entry->id.index <= verified) {
+        context->counters->fragments_known += count;
+        return 0;
+    }
+    uint32_t number = entry->offset / entry->fragment_bytes;
+    note_seen(in, entry->id.index, reassembly_bits(number + count));
+    if (entry->id.index > verified + REASSEMBLY_MAX) {
+        context->counters->fragments_refused += count;
+        return 0;
+    }
+    struct reassembly *reassembly = find_or_begin(in, context, entry);
+    if (reassembly == NULL) {
+        context->counters->fragments_refused += count;
+        return 0;
+    }
+    uint64_t added = reassembly->complete ? 0 : reassembly_new(reassembly, frame);
+    uint32_t new_count = (uint32_t)__builtin_popcountll(added);
+    context->counters->fragments_known += count - new_count;
+    if (new_count == 0) {
+        return 0;
+    }
+    uint8_t *bytes = find_destination(in, context, reassembly);
+    if (bytes == NULL) {
+        context->counters->fragments_refused += new_count;
+    } else {
+        context->counters->fragments_received += new_count;
+        if (reassembly_put(reassembly, bytes, frame)) {
+            bool is_valid = reassembly_finish(reassembly, bytes, context->header.cluster, in->runs);
+            in->runs_index = is_valid ? reassembly->index : 0;
+            context->counters->pages_bad += !is_valid;
+        }
+    }
+    if (reassembly->bitmap == 0) {
+        /* No fragment was kept: there was no memory, or the entry's header was invalid. */
+        release_reassembly(in, reassembly);
+    }
+    return bytes == NULL ? 0 : new_count;
+}
+
+/* A probe of the frame size has arrived: the next ACK confirms it. */
+void stream_in_probe(struct stream_in *in,
+                     const struct replica_context *context,
+                     const struct wire_frame *frame)
+{
+    if (accept_sender(in, context, &frame->header, frame->probe.session)) {
+        in->probe_number = frame->probe.number;
+        in->ack_requested = true;
+    }
+}
+
+/* The memory at the end of the log, with the bytes of the complete entry that belongs there. A
+ * staged entry is copied to it. Returns NULL if the entry has to wait, or has to arrive again. */
+static const uint8_t *slot_of_complete(struct stream_in *in,
+                                       const struct replica_context *context,
+                                       struct reassembly *reassembly)
+{
+    if (raft_truncate_pending(context->raft)) {
+        return NULL; /* A disk write in flight may still use the memory of truncated entries. */
+    }
+    if (reassembly->bitmap == 0 || reassembly->position != context->log->end_position) {
+        /* The log was truncated after the entry had arrived. Before that the log had the entry, so
+         * that no bytes were copied, or another end. The next ACK requests the entry again. */
+        release_reassembly(in, reassembly);
+        return NULL;
+    }
+    uint32_t bytes = (uint32_t)reassembly->pages * PAGE_BYTES;
+    uint8_t *slot =
+        log_reserve(context->log, reassembly->position, bytes, stable_position(context));
+    if (slot == NULL) {
+        return NULL;
+    }
+    if (reassembly->staged) {
+        memcpy(slot, in->staging, bytes);
+    }
+    const struct entry_header *header = entry_header_of(slot);
+    ASSERT(header->index == reassembly->index);
+    ASSERT(header->term == reassembly->term);
+    ASSERT(header->position == reassembly->position);
+    return slot;
+}
+
+/* The configuration that an entry contains, or NULL. */
+static const struct raft_configuration *
+decode_configuration(const uint8_t *entry, struct raft_configuration *configuration)
+{
+    const struct entry_header *header = entry_header_of(entry);
+    if (header->kind != ENTRY_CONFIGURATION) {
+        return NULL;
+    }
+    struct configuration decoded;
+    bool is_valid = configuration_read(entry, &decoded);
+    ASSERT(is_valid); /* reassembly_finish() has checked it. */
+    *configuration = decoded.core;
+    return configuration;
+}
+
+/* Pass one complete entry to the core. Returns true if the next one may follow.
+ *
+ * If the log already extends to the entry's index, the core only compares ids: it knows the
+ * entry, or truncates a conflicting one. So `bytes` is needed only above the end of the log. */
+static bool deliver_entry(struct stream_in *in,
+                          const struct replica_context *context,
+                          struct reassembly *reassembly)
+{
+    const uint8_t *bytes = NULL;
+    struct raft_configuration configuration;
+    struct raft_event event = {
+        .kind = RAFT_EVENT_ENTRY,
+        .now_ns = context->now_ns,
+        .entry = {.from = in->leader,
+                  .term = in->term,
+                  .commit_index = in->commit_index,
+                  .id = {.term = reassembly->term, .index = reassembly->index},
+                  .previous_term = reassembly->previous_term},
+    };
+    if (reassembly->index > context->log->last.index) {
+        bytes = slot_of_complete(in, context, reassembly);
+        if (bytes == NULL) {
+            return false;
+        }
+        if (entry_header_of(bytes)->first_offset != context->log->next_offset) {
+            /* Its records do not continue this log. No correct leader sends such an entry, so
+             * health reports it (`diverged`). */
+            context->counters->entries_unfit++;
+            release_reassembly(in, reassembly);
+            return false;
+        }
+        event.entry.configuration = decode_configuration(bytes, &configuration);
+        /* The entry has the commit index that the leader of its term knew. The present leader may
+         * not know that much yet. */
+        uint64_t committed = entry_header_of(bytes)->commit_index;
+        if (committed > event.entry.commit_index) {
+            event.entry.commit_index = committed;
+        }
+    }
+    switch (raft_step(context->raft, &event)) {
+    case RAFT_ACCEPTED:
+        ASSERT(bytes != NULL);
+        context->append(context->replica, bytes,
+                        in->runs_index == reassembly->index ? in->runs : NULL);
+        release_reassembly(in, reassembly);
+        return true;
+    case RAFT_KNOWN:
+        release_reassembly(in, reassembly);
+        return true;
+    case RAFT_WAIT:
+        return false;
+    case RAFT_REFUSED:
+        release_reassembly(in, reassembly);
+        return false;
+    }
+    return false;
+}
+
+uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *context)
+{
+    uint32_t delivered = 0;
+    bool is_current_leader =
+        in->term == raft_term(context->raft) && in->leader == raft_leader(context->raft);
+    while (is_current_leader && delivered < REASSEMBLY_MAX) {
+        uint64_t index = raft_verified_index(context->raft) + 1;
+        struct reassembly *next = reassembly_at(in, index);
+        if (next->index != index || !next->complete || index > in->allowed_index ||
+            !deliver_entry(in, context, next)) {
+            break;
+        }
+        delivered++;
+    }
+    if (is_current_leader) {
+        update_gap(in, context);
+    } else {
+        in->gap_since_ns = 0;
+    }
+    return delivered;
+}
+
+/* Credit never falls within a session, because the leader may have used it already. */
+void stream_in_fill_ack(struct stream_in *in,
+                        const struct replica_context *context,
+                        struct wire_ack *ack)
+{
+    uint64_t credit = stable_position(context) + context->log->ring_bytes;
+    if (credit > context->space_position) {
+        credit = context->space_position;
+    }
+    bool is_current_session = in->term == raft_term(context->raft) &&
+                              in->leader == raft_leader(context->raft) &&
+                              in->session == ack->session;
+    if (is_current_session) {
+        credit = credit > in->credit_position ? credit : in->credit_position;
+        in->credit_position = credit;
+    }
+    ack->credit_position = credit;
+    ack->space_position = context->space_position;
+    ack->wants_commits = in->wants_commits;
+    ack->frame_bytes = (uint16_t)context->outbox->nic->frame_bytes_max;
+    ack->probe = is_current_session ? in->probe_number : 0;
+    ack->received_index = raft_verified_index(context->raft);
+    ack->has_missing = false;
+    ack->missing_index = 0;
+    ack->missing_bitmap = 0;
+    bool may_report = in->polled || (in->gap_since_ns != 0 &&
+                                     context->now_ns - in->gap_since_ns >= STREAM_GAP_NS);
+    if (may_report) {
+        /* Also if this ACK cannot name the gap, because the core knows a newer session whose first
+         * frame has not arrived. Otherwise an ACK would be due in every poll. */
+        in->reported_ns = context->now_ns;
+        in->reported_index = in->gap_index;
+    }
+    if (is_current_session) {
+        ack->received_index = received_index(in, context);
+        uint64_t missing = missing_fragments(in, ack->received_index + 1);
+        if (missing != 0 && may_report) {
+            ack->has_missing = true;
+            ack->missing_index = ack->received_index + 1;
+            ack->missing_bitmap = missing;
+        }
+    }
+    in->ack_requested = false;
+    in->polled = false;
+}
+
+uint64_t stream_in_deadline_ns(const struct stream_in *in)
+{
+    if (in->ack_requested) {
+        return 0;
+    }
+    if (in->gap_since_ns == 0) {
+        return UINT64_MAX;
+    }
+    uint64_t first_ns = in->gap_since_ns + STREAM_GAP_NS;
+    uint64_t repeat_ns = in->reported_ns + STREAM_GAP_REPEAT_NS;
+    bool is_reported = in->reported_index == in->gap_index && in->reported_ns > in->gap_since_ns;
+    return is_reported && repeat_ns > first_ns ? repeat_ns : first_ns;
+}
+
+bool stream_in_ack_due(const struct stream_in *in, const struct replica_context *context)
+{
+    return context->now_ns >= stream_in_deadline_ns(in);
+}

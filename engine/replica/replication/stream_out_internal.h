@@ -1,0 +1,57 @@
+/* stream_out_internal.h: what stream_out.c uses of its neighbours. No other file includes it. */
+#ifndef ENGINE_REPLICA_REPLICATION_STREAM_OUT_INTERNAL_H
+#define ENGINE_REPLICA_REPLICATION_STREAM_OUT_INTERNAL_H
+
+#include "engine/replica/replication/stream.h"
+
+/* catch_up.c: the bytes of entry `index`, from memory or as read from disk. Returns NULL if they
+ * are not available yet. Then the stream wants a fetch, or has one under way, or waits to try again
+ * after a failed one. */
+const uint8_t *
+catch_up_entry(struct stream_out *out, const struct replica_context *context, uint64_t index);
+
+/* Whether the stream may begin its next entry, which is committed. If it does, it calls
+ * catch_up_charge() with the entry's bytes in the log. */
+bool catch_up_allows(struct stream_out *out, const struct replica_context *context);
+void catch_up_charge(struct stream_out *out, const struct replica_context *context, uint32_t bytes);
+
+/* The follower has been sent every entry, or all that it has room for. So it saves up nothing. */
+static inline void catch_up_rest(struct stream_out *out, const struct replica_context *context)
+{
+    out->pace.log_position = context->log->end_position;
+    out->pace.growth_bytes = 0;
+}
+
+/* frame_size.c: begin a new session, in which it is not known yet what the path carries. */
+void frame_size_begin(struct stream_out *out, const struct replica_context *context);
+
+/* Begin to send an entry for the first time: record the current fragment size for it. */
+void frame_size_begin_entry(struct stream_out *out, uint64_t index);
+
+/* The fragment size recorded for an entry. */
+uint32_t frame_size_fragment_bytes(const struct stream_out *out, uint64_t index);
+
+/* Send a probe of this size with the next number. */
+void frame_size_send_probe(struct stream_out *out,
+                           const struct replica_context *context,
+                           uint32_t frame_bytes);
+
+/* Send a probe of a larger size if one is due. Returns the number of frames. */
+uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *context);
+
+/* Process what an ACK of this session says about frame sizes. */
+void frame_size_ack(struct stream_out *out,
+                    const struct replica_context *context,
+                    const struct wire_ack *ack);
+
+/* Call this before the leader fills the reported gap. Shrinks the frames if it has filled the same
+ * gap too often in vain. */
+void frame_size_check_loss(struct stream_out *out, const struct replica_context *context);
+
+/* path_test.c: send a pair of probes if one is due. Returns the number of frames. */
+uint32_t path_test_send(struct stream_out *out, const struct replica_context *context);
+
+/* Process the probe that an ACK of this session confirms. */
+void path_test_ack(struct stream_out *out, const struct wire_ack *ack);
+
+#endif

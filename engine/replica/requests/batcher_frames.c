@@ -1,0 +1,384 @@
+/* batcher_frames.c: makes complete requests of the frames of kind REQUEST. See batcher.h.
+ *
+ * A pipelined request is held while its session lacks earlier requests or the open entry has no
+ * room, so its client sends each frame once unless the network loses it. A request of an older
+ * client is held only behind others, which would otherwise take all the room. An OPEN or END is
+ * held while the open entry has no room. To the session a held request is like a late datagram.
+ *
+ * A request of several frames that would begin the next entry is placed in that entry's slot of the
+ * log (staging.h). Invariant: a request is placed only while no entry is open, and every other use
+ * of the log's end by this leader evicts it first. A node that does not lead adds nothing to it.
+ */
+#include "engine/replica/requests/batcher_internal.h"
+
+#include <string.h>
+
+/* A request of this size fits beside each piece of a large batch. */
+#define PASSING_BYTES_MAX (REQUEST_BYTES_MAX - PIECE_BODY_BYTES_MAX)
+
+enum order {
+    ORDER_NEXT,    /* It has the next record of its session, or no session. */
+    ORDER_AHEAD,   /* Earlier records are missing. */
+    ORDER_DECIDED, /* No record is new, so the head of the request suffices for the reply. */
+};
+
+struct standing {
+    enum order order;
+    uint64_t next_sequence; /* Of the session. */
+};
+
+static struct standing standing_of(const struct replica_context *context,
+                                   const struct client_request *request)
+{
+    const struct wire_request *head = &request->head;
+    if (head->session == 0) {
+        return (struct standing){.order = ORDER_NEXT};
+    }
+    const struct session *session = sessions_find(context->sessions, head->session);
+    if (session == NULL || session->epoch != head->epoch || session->owner != request->client ||
+        head->first_sequence + head->record_count <= session->next_sequence) {
+        return (struct standing){.order = ORDER_DECIDED};
+    }
+    bool is_ahead = head->first_sequence > session->next_sequence;
+    return (struct standing){is_ahead ? ORDER_AHEAD : ORDER_NEXT, session->next_sequence};
+}
+
+static void send_receipt(const struct replica_context *context,
+                         const struct client_request *request,
+                         struct wire_receipt receipt)
+{
+    struct wire_frame frame = {.header = context->header, .receipt = receipt};
+    frame.header.kind = WIRE_RECEIPT;
+    frame.header.to_incarnation = request->client_incarnation;
+    frame.header.token = request->token;
+    outbox_put(context->outbox, request->address, &frame);
+    context->counters->receipts++;
+}
+
+/* Tell the client what has arrived, if its request or an earlier one lacks frames. */
+static void report_missing(const struct batcher *batcher,
+                           const struct replica_context *context,
+                           const struct staging_request *staged,
+                           uint64_t next_sequence)
+{
+    const struct client_request *request = &staged->request;
+    uint64_t received = staging_received_end(&batcher->staging, request, next_sequence);
+    if (received < request->head.first_sequence + request->head.record_count) {
+        send_receipt(context, request,
+                     (struct wire_receipt){.session = request->head.session,
+                                           .received_sequence = received,
+                                           .arrived = staged->arrived,
+                                           .has_last = staged->last_bytes > 0});
+    }
+}
+
+/* The same for a large request, whose receipts also move the window of its client. */
+static void report_upload(const struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct staging_request *staged,
+                          uint32_t asked_end)
+{
+    const struct client_request *request = &staged->request;
+    const struct standing standing = standing_of(context, request);
+    struct wire_receipt receipt = staging_describe_upload(staged);
+    receipt.asked_end = asked_end;
+    receipt.received_sequence =
+        standing.order == ORDER_DECIDED
+            ? request->head.first_sequence
+            : staging_received_end(&batcher->staging, request, standing.next_sequence);
+    send_receipt(context, request, receipt);
+}
+
+/* `sender` needs no invitation, because its frames are arriving. */
+static void grant_buffers(struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct staging_request *sender)
+{
+    const struct staging_request *granted;
+    while ((granted = staging_grant(&batcher->staging, context->now_ns)) != NULL) {
+        if (granted != sender) {
+            report_upload(batcher, context, granted, 0);
+        }
+    }
+}
+
+void batcher_invite(struct batcher *batcher, const struct replica_context *context)
+{
+    grant_buffers(batcher, context, NULL);
+}
+
+/* Whether the frame begins a request that an entry can take whole, once its other frames are there.
+ */
+static bool is_placeable(const struct batcher *batcher,
+                         const struct wire_frame *frame,
+                         struct standing standing)
+{
+    const struct wire_request *head = &frame->request;
+    return head->offset == 0 && frame->payload_bytes < head->request_bytes && head->pipelined &&
+           !head->conditional && head->first_sequence == standing.next_sequence &&
+           batcher->staging.placed == NULL && !batcher_holds_requests(batcher);
+}
+
+/* Whether a request of an older client must wait behind others. */
+static bool is_behind(const struct batcher *batcher, const struct wire_request *head)
+{
+    return batcher_holds_requests(batcher) &&
+           !batcher_has_room(batcher, batcher_request_need(head));
+}
+
+/* The slot of the request, which may be new. NULL: there is none, or it has other records. */
+static struct staging_request *slot_of(struct batcher *batcher,
+                                       const struct replica_context *context,
+                                       const struct client_request *request,
+                                       struct standing standing)
+{
+    struct staging *staging = &batcher->staging;
+    const struct wire_request *head = &request->head;
+    struct staging_request *staged = staging_find(staging, request);
+    if (staged == NULL) {
+        staged = staging_begin(staging, request, standing.order == ORDER_AHEAD, context->now_ns);
+    }
+    if (staged == NULL) {
+        if (head->pipelined ? head->asks : head->offset == 0) { /* One reply for all frames. */
+            context->counters->requests_shed++;
+            batcher_refuse_request(context, request, WIRE_BUSY);
+        }
+        return NULL;
+    }
+    if (!staging_has_head(staged, head)) {
+        return NULL;
+    }
+    staged->request.address = request->address; /* An answer goes to the last sender. */
+    return staged;
+}
+
+/* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
+ * frame contradicts earlier ones, or if the complete request is invalid or decided. */
+static struct staging_request *stage(struct batcher *batcher,
+                                     const struct replica_context *context,
+                                     const struct client_request *request,
+                                     const struct wire_frame *frame,
+                                     struct standing standing)
+{
+    struct staging *staging = &batcher->staging;
+    const struct wire_request *head = &request->head;
+    struct staging_request *staged = slot_of(batcher, context, request, standing);
+    if (staged == NULL) {
+        return NULL;
+    }
+    if (staged->received_bytes == 0 && !batcher_is_open(batcher) &&
+        is_placeable(batcher, frame, standing)) {
+        uint8_t *entry = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
+        if (entry != NULL) {
+            staging_place(staging, staged, entry);
+        }
+    }
+    if (!staging_put(staging, staged, frame, context->now_ns)) {
+        return staged;
+    }
+    if (!staging_check(staging, staged)) {
+        staging_remove(staging, staged);
+        return NULL;
+    }
+    if (head->pipelined || is_behind(batcher, head)) {
+        staging_make_ready(staging, staged);
+        return staged;
+    }
+    staging_remove(staging, staged);
+    batcher_decide(batcher, context, request, staged->bytes);
+    return NULL;
+}
+
+/* The records are checked when they are cut, because all at once would take too long. */
+__attribute__((noinline)) static void receive_large(struct batcher *batcher,
+                                                    const struct replica_context *context,
+                                                    const struct client_request *request,
+                                                    const struct wire_frame *frame,
+                                                    struct standing standing)
+{
+    struct staging_request *staged = slot_of(batcher, context, request, standing);
+    if (staged == NULL) {
+        return;
+    }
+    staged->request.admission = request->admission;
+    staging_touch(staged, context->now_ns);
+    grant_buffers(batcher, context, staged);
+    if (staging_upload(staged, frame)) {
+        staging_make_ready(&batcher->staging, staged);
+    }
+    if (request->head.asks) {
+        report_upload(batcher, context, staged, request->head.offset + frame->payload_bytes);
+    }
+}
+
+static void receive_plain(struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct client_request *request,
+                          const struct wire_frame *frame)
+{
+    if (frame->payload_bytes == request->head.request_bytes &&
+        !is_behind(batcher, &request->head)) {
+        batcher_decide(batcher, context, request, frame->payload);
+        return;
+    }
+    staging_evict(&batcher->staging); /* The frame may belong to the placed request. */
+    (void)stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
+}
+
+/* Returns false if the open entry must be sealed first. */
+static bool receive_pipelined(struct batcher *batcher,
+                              const struct replica_context *context,
+                              const struct client_request *request,
+                              const struct wire_frame *frame)
+{
+    const struct wire_request *head = &request->head;
+    struct standing standing = standing_of(context, request);
+    if (standing.order == ORDER_DECIDED ||
+        batcher_may_accept(batcher, context, (struct batcher_need){0}) != WIRE_OK) {
+        if (head->asks) {
+            batcher_decide(batcher, context, request, NULL);
+        }
+        return true;
+    }
+    if (frame->payload_bytes == head->request_bytes && standing.order == ORDER_NEXT &&
+        batcher_has_room(batcher, batcher_request_need(head))) {
+        batcher_decide(batcher, context, request, frame->payload);
+        return true;
+    }
+    if (UNLIKELY(head->large)) {
+        receive_large(batcher, context, request, frame, standing);
+        return true;
+    }
+    if (is_placeable(batcher, frame, standing) && batcher_is_ripe(batcher, context) &&
+        !batcher_has_room(batcher, batcher_request_need(head))) {
+        return false; /* The end of this burst would seal the entry anyway. */
+    }
+    const struct staging_request *staged = stage(batcher, context, request, frame, standing);
+    if (staged != NULL && head->asks) {
+        report_missing(batcher, context, staged, standing.next_sequence);
+    }
+    return true;
+}
+
+/* Returns false if the open entry must be sealed first. */
+static bool decide_frame(struct batcher *batcher,
+                         const struct replica_context *context,
+                         const struct wire_frame *frame,
+                         struct nic_address from)
+{
+    return frame->header.kind == WIRE_OPEN ? batcher_open(batcher, context, frame, from)
+                                           : batcher_end(batcher, context, frame, from);
+}
+
+/* Whether a leader has no room for this, and may not seal the open entry yet. */
+static bool must_wait(const struct batcher *batcher,
+                      const struct replica_context *context,
+                      struct batcher_need need)
+{
+    return !batcher_has_room(batcher, need) && raft_accepts_proposals(context->raft) &&
+           !batcher_must_seal_first(batcher, context, need);
+}
+
+bool batcher_request(struct batcher *batcher,
+                     const struct replica_context *context,
+                     const struct wire_frame *frame,
+                     struct nic_address from)
+{
+    if (UNLIKELY(frame->header.kind != WIRE_REQUEST)) {
+        bool is_held = must_wait(batcher, context, batcher_open_need()) &&
+                       staging_hold_frame(&batcher->staging, frame, from, context->now_ns);
+        return is_held || decide_frame(batcher, context, frame, from);
+    }
+    const struct client_request request = {
+        .head = frame->request,
+        .client = frame->header.from_store,
+        .client_incarnation = frame->header.from_incarnation,
+        .token = frame->header.token,
+        .admission = frame->header.term,
+        .address = from,
+    };
+    if (request.head.pipelined) {
+        if (!receive_pipelined(batcher, context, &request, frame)) {
+            return false;
+        }
+    } else if (batcher_must_seal_first(batcher, context, batcher_request_need(&request.head))) {
+        return false;
+    } else {
+        receive_plain(batcher, context, &request, frame);
+    }
+    context->counters->requests += 1 + frame->successor_count;
+    sessions_use(context->sessions,
+                 (struct session_user){frame->request.session, frame->header.from_store},
+                 context->now_ns);
+    return true;
+}
+
+/* The records of a complete request, for batcher_decide(). Only batcher_cut() appends large ones.
+ */
+static const uint8_t *records_of(const struct staging *staging,
+                                 const struct replica_context *context,
+                                 const struct staging_request *staged)
+{
+    if (staged != staging->placed) {
+        return staged->request.head.large ? NULL : staged->bytes;
+    }
+    if (!raft_accepts_proposals(context->raft)) {
+        return NULL; /* Entries of another leader may have overwritten them. */
+    }
+    ASSERT(staging->placed_entry == log_slot(context->log, context->log->end_position));
+    ASSERT(staged->request.head.first_sequence ==
+           standing_of(context, &staged->request).next_sequence);
+    return staging->placed_entry;
+}
+
+/* Decide about a held request whose turn has come. */
+static void release(struct batcher *batcher,
+                    const struct replica_context *context,
+                    struct staging_request *staged,
+                    enum order order)
+{
+    struct staging *staging = &batcher->staging;
+    const uint8_t *records = records_of(staging, context, staged);
+    staging_serve_next(staging);
+    if (staged->request.is_frame) {
+        struct wire_frame frame;
+        memcpy(&frame, records, sizeof frame);
+        bool is_decided = decide_frame(batcher, context, &frame, staged->request.address);
+        ASSERT(is_decided);
+    } else {
+        batcher_decide(batcher, context, &staged->request, order == ORDER_NEXT ? records : NULL);
+    }
+}
+
+bool batcher_release(struct batcher *batcher, const struct replica_context *context)
+{
+    struct staging *staging = &batcher->staging;
+    while (batcher_holds_requests(batcher)) {
+        if (UNLIKELY(batcher_is_cutting(batcher)) && !batcher_is_open(batcher)) {
+            batcher_cut(batcher, context);
+        }
+        struct staging_request *staged = staging_next(staging);
+        if (staged == NULL) {
+            break;
+        }
+        const struct client_request *request = &staged->request;
+        enum order order = standing_of(context, request).order;
+        if (order == ORDER_AHEAD) {
+            staging_defer_next(staging);
+            continue;
+        }
+        struct batcher_need need =
+            request->is_frame ? batcher_open_need() : batcher_request_need(&request->head);
+        bool appends = order == ORDER_NEXT && raft_accepts_proposals(context->raft);
+        if (appends && batcher_is_cutting(batcher) && need.bytes > PASSING_BYTES_MAX) {
+            staging_park_next(staging);
+        } else if (appends && !batcher_has_room(batcher, need)) {
+            return !batcher_must_seal_first(batcher, context, need);
+        } else if (appends && request->head.large) {
+            batcher_begin_cutting(batcher);
+        } else {
+            release(batcher, context, staged, order);
+        }
+    }
+    return true;
+}

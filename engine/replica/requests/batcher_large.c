@@ -1,0 +1,90 @@
+/* batcher_large.c: cuts one large request at a time into pieces. docs/internals/large-batches.md
+ * has the rules.
+ *
+ * Each piece passes batcher_decide() like a whole request, and only the last one is the append. So
+ * a refusal at any piece abandons the batch, and leaves nothing to undo.
+ */
+#include "engine/replica/requests/batcher_internal.h"
+
+void batcher_begin_cutting(struct batcher *batcher)
+{
+    ASSERT(!batcher->cutting.is_joined);
+    const struct staging_request *staged = staging_cut_next(&batcher->staging);
+    const struct wire_request *head = &staged->request.head;
+    batcher->cutting.cutter = (struct piece_cutter){.records = staged->upload->bytes,
+                                                    .bytes = head->request_bytes,
+                                                    .count = head->record_count,
+                                                    .session = head->session,
+                                                    .first_sequence = head->first_sequence};
+}
+
+/* No trim can remove a part of the batch, and one may leave a segment before it. */
+bool batcher_fits_batch(const struct batcher *batcher, const struct replica_context *context)
+{
+    const struct batcher_limits *limits = &batcher->limits;
+    const struct piece_cutter *cutter = &batcher->cutting.cutter;
+    uint64_t end = context->log->end_position + piece_rest_bytes(cutter) + limits->reserve_bytes;
+    if (end <= limits->space_position && (!limits->trims || limits->trims_once)) {
+        return true;
+    }
+    return limits->trims && end - cutter->piece.first_position <= limits->ring_bytes / 2;
+}
+
+__attribute__((noinline)) bool batcher_put_piece(struct batcher *batcher)
+{
+    struct batcher_cutting *cutting = &batcher->cutting;
+    ASSERT(batcher->body_bytes == 0);
+    cutting->has_cut = true;
+    batcher->body_bytes = piece_cut(&cutting->cutter, batcher->slot);
+    if (batcher->body_bytes == 0) { /* An invalid request gets no reply. */
+        batcher->slot = NULL;
+        return false;
+    }
+    batcher->session_record_count = 1;
+    cutting->is_joined = cutting->cutter.piece.count == 0;
+    return !cutting->is_joined;
+}
+
+/* A refusal for lack of memory, or while a trim is under way, would cost the whole upload. */
+static bool must_wait(struct batcher *batcher, const struct replica_context *context)
+{
+    return (batcher->cutting.has_cut || batcher_has_abandoned(batcher) ||
+            batcher_check_entry(batcher, context) == WIRE_BUSY) &&
+           batcher_fits_batch(batcher, context) &&
+           batcher_may_accept(batcher, context, (struct batcher_need){0}) == WIRE_OK;
+}
+
+/* Whether the session has used some numbers of the request. The rest is no batch. */
+static bool is_partly_used(const struct replica_context *context, const struct wire_request *head)
+{
+    const struct session *session = sessions_find(context->sessions, head->session);
+    return session != NULL && session->epoch == head->epoch &&
+           head->first_sequence < session->next_sequence &&
+           session->next_sequence < head->first_sequence + head->record_count;
+}
+
+__attribute__((noinline)) void batcher_cut(struct batcher *batcher,
+                                           const struct replica_context *context)
+{
+    struct batcher_cutting *cutting = &batcher->cutting;
+    const struct client_request *request = &batcher->staging.cut->request;
+    ASSERT(!batcher_is_open(batcher));
+    if (!cutting->is_joined) {
+        cutting->cutter.piece.first_position = context->log->end_position;
+        cutting->cutter.piece.first_offset = context->log->next_offset;
+    }
+    if (must_wait(batcher, context)) {
+        return;
+    }
+    cutting->is_joined = false; /* Unless the decision adds a piece that is not the last. */
+    if (batcher->limits.level < LEVEL_LARGE || is_partly_used(context, &request->head)) {
+        batcher_refuse_request(context, request, WIRE_BUSY);
+    } else {
+        batcher_decide(batcher, context, request, cutting->cutter.records);
+    }
+    if (!cutting->is_joined) {
+        context->counters->large_batches += cutting->cutter.piece.count > 0;
+        staging_end_cut(&batcher->staging);
+        batcher_invite(batcher, context);
+    }
+}

@@ -1,0 +1,248 @@
+/* batcher_session.c: opens and ends client sessions. See batcher.h. */
+#include "engine/replica/requests/batcher_internal.h"
+
+#include <string.h>
+
+/* Append a record that ends the session. */
+static void end_session(struct batcher *batcher,
+                        const struct replica_context *context,
+                        const struct session *session)
+{
+    struct record_header header = {.kind = RECORD_ENDED, .session = session->id};
+    batcher_put_record(batcher, &header, NULL);
+    struct session_note note = {
+        .index = raft_last(context->raft).index + 1,
+        .session = session->id,
+        .kind = NOTE_ENDED,
+    };
+    sessions_accept(context->sessions, &note);
+    context->counters->sessions_ended++;
+}
+
+/* Append a registration. `session` is the existing session of that name, or NULL. */
+static struct wire_open_reply register_session(struct batcher *batcher,
+                                               const struct replica_context *context,
+                                               const struct wire_frame *frame,
+                                               const struct session *session)
+{
+    struct session_register body = {
+        .session = session != NULL ? session->id : context->log->end_position + batcher->body_bytes,
+        .owner = frame->header.from_store,
+        .epoch = session != NULL ? session->epoch + 1 : 1,
+        .name_bytes = frame->open.name_bytes,
+    };
+    memcpy(body.name, frame->open.name, sizeof body.name);
+    struct record_header header = {.bytes = sizeof body, .kind = RECORD_REGISTER};
+    batcher_put_record(batcher, &header, &body);
+    struct session_note note = {
+        .index = raft_last(context->raft).index + 1,
+        .session = body.session,
+        .owner = body.owner,
+        .epoch = body.epoch,
+        .kind = NOTE_REGISTERED,
+        .name_bytes = body.name_bytes,
+    };
+    memcpy(note.name, body.name, sizeof note.name);
+    struct wire_open_reply reply = {
+        .session = body.session,
+        .next_sequence = session != NULL ? session->next_sequence : 1,
+        .epoch = body.epoch,
+        .status = WIRE_OK,
+    };
+    sessions_accept(context->sessions, &note);
+    sessions_use(context->sessions, (struct session_user){body.session, body.owner},
+                 context->now_ns);
+    context->counters->sessions_registered++;
+    return reply;
+}
+
+/* Returns WIRE_OK if the table of sessions has room for one more name, or else WIRE_FULL. The size
+ * of the smallest log is certain only after all voters have followed the last trim. Until then the
+ * status for a name that may not fit is WIRE_BUSY. */
+static enum wire_status check_name_limit(const struct batcher *batcher,
+                                         const struct replica_context *context)
+{
+    uint64_t reported_bytes = batcher->limits.space_position - context->log->start.position;
+    if (!sessions_accept_name(context->sessions, batcher->limits.ring_bytes)) {
+        return WIRE_FULL;
+    }
+    return sessions_accept_name(context->sessions, reported_bytes) ? WIRE_OK : WIRE_BUSY;
+}
+
+static uint32_t unnamed_max(const struct batcher_limits *limits)
+{
+    uint64_t ring_bytes = limits->member_ring_bytes < limits->ring_bytes ? limits->member_ring_bytes
+                                                                         : limits->ring_bytes;
+    return sessions_unnamed_max(limits->level, ring_bytes);
+}
+
+/* The idle session that a new unnamed one replaces, or NULL.
+ *
+ * A new leader knows of no idle session, so new clients could not join a full table at first. Hence
+ * replacing begins while a quarter of the table is free. Sessions whose owners have left do not
+ * even fill the smallest table further, because each one enlarges the reserve. */
+static const struct session *next_replaced(const struct batcher *batcher,
+                                           const struct replica_context *context)
+{
+    uint32_t count = context->sessions->tail->unnamed;
+    if (batcher->limits.level < LEVEL_SESSIONS || count < SESSIONS_UNNAMED_MIN / 4 * 3) {
+        return NULL;
+    }
+    bool is_crowded = count >= unnamed_max(&batcher->limits) / 4 * 3;
+    return sessions_longest_idle(context->sessions, is_crowded ? context->now_ns : 0);
+}
+
+/* Every replica removes the sessions that an entry ends in one iteration of its loop. So beyond its
+ * share an entry replaces a session only if the new one has no room otherwise. */
+static void end_idle_sessions(struct batcher *batcher, const struct replica_context *context)
+{
+    uint64_t index = raft_last(context->raft).index + 1;
+    bool needs_room = context->sessions->tail->unnamed >= unnamed_max(&batcher->limits);
+    const struct session *idle = next_replaced(batcher, context);
+    while (idle != NULL && (sessions_take_share(context->sessions, index) || needs_room)) {
+        end_session(batcher, context, idle);
+        needs_room = false;
+        idle = next_replaced(batcher, context);
+    }
+}
+
+/* At the first level a registration removes an unnamed session if the table is full. Names never
+ * leave room for unnamed sessions there, so a client waits only if these have half of the table.
+ * Otherwise a single writer beside old names would keep all others out. */
+static bool must_wait_for_eviction(const struct replica_context *context)
+{
+    const struct sessions *sessions = context->sessions;
+    const struct session *evicted = sessions_to_evict(sessions);
+    return evicted != NULL && sessions->tail->unnamed >= SESSIONS_FIRST_MAX / 2 &&
+           !sessions_is_idle(sessions, evicted, context->now_ns);
+}
+
+/* Returns WIRE_OK if a client may open a new session, or else the status of the refusal. */
+static enum wire_status check_registration(const struct batcher *batcher,
+                                           const struct replica_context *context,
+                                           bool has_name)
+{
+    /* Each session enlarges the reserve. */
+    enum wire_status status = batcher_check_space(batcher, context);
+    if (status != WIRE_OK) {
+        return status;
+    }
+    const struct sessions *sessions = context->sessions;
+    if (sessions->last_evicting_index == SESSIONS_ALWAYS_EVICT) {
+        return !has_name && must_wait_for_eviction(context) ? WIRE_BUSY : WIRE_OK;
+    }
+    if (has_name) {
+        return check_name_limit(batcher, context);
+    }
+    /* Until the entry that raises the level to LEVEL_SESSIONS commits, none can be replaced. */
+    bool has_room = sessions->tail->unnamed < unnamed_max(&batcher->limits) ||
+                    next_replaced(batcher, context) != NULL;
+    return has_room ? WIRE_OK : WIRE_BUSY;
+}
+
+/* Register a new session, or a new epoch of an existing one. */
+static enum wire_status open_session(struct batcher *batcher,
+                                     const struct replica_context *context,
+                                     const struct wire_frame *frame,
+                                     const struct session *session,
+                                     struct wire_open_reply *reply)
+{
+    bool has_name = frame->open.name_bytes > 0;
+    enum wire_status status =
+        session == NULL ? check_registration(batcher, context, has_name) : WIRE_OK;
+    if (status == WIRE_OK && batcher->slot == NULL) {
+        status = batcher_open_entry(batcher, context);
+    }
+    if (status != WIRE_OK) {
+        return status;
+    }
+    if (session == NULL && !has_name) {
+        end_idle_sessions(batcher, context);
+    }
+    *reply = register_session(batcher, context, frame, session);
+    return WIRE_OK;
+}
+
+bool batcher_open(struct batcher *batcher,
+                  const struct replica_context *context,
+                  const struct wire_frame *frame,
+                  struct nic_address from)
+{
+    struct batcher_need need = batcher_open_need();
+    if (batcher_must_seal_first(batcher, context, need)) {
+        return false;
+    }
+    struct batcher_run run = {
+        .client_incarnation = frame->header.from_incarnation,
+        .token = frame->header.token,
+        .address = from,
+        .is_open = true,
+    };
+    const struct session *session = sessions_named(
+        context->sessions, frame->open.name, frame->open.name_bytes, frame->header.from_store);
+    if (session != NULL) {
+        sessions_use(context->sessions,
+                     (struct session_user){session->id, frame->header.from_store}, context->now_ns);
+    }
+    enum wire_status status = batcher_may_accept(batcher, context, need);
+    if (status != WIRE_OK) {
+        batcher_refuse(context, run, status);
+        return true;
+    }
+    uint32_t epoch = session != NULL ? session->epoch : 0;
+    if (session != NULL && session->owner == frame->header.from_store) {
+        run.open = (struct wire_open_reply){.session = session->id,
+                                            .next_sequence = session->next_sequence,
+                                            .epoch = epoch,
+                                            .status = WIRE_OK};
+    } else if (epoch != frame->open.epoch || epoch == UINT32_MAX) { /* An epoch is never reused. */
+        run.open = (struct wire_open_reply){.epoch = epoch, .status = WIRE_FENCED};
+    } else {
+        status = open_session(batcher, context, frame, session, &run.open);
+        if (status != WIRE_OK) {
+            batcher_refuse(context, run, status);
+            return true;
+        }
+    }
+    batcher_answer_when_committed(batcher, context, &run);
+    return true;
+}
+
+bool batcher_end(struct batcher *batcher,
+                 const struct replica_context *context,
+                 const struct wire_frame *frame,
+                 struct nic_address from)
+{
+    struct batcher_need need = {.bytes = record_body_bytes(0), .session_records = 1};
+    if (batcher_must_seal_first(batcher, context, need)) {
+        return false;
+    }
+    struct batcher_run run = {
+        .client_incarnation = frame->header.from_incarnation,
+        .token = frame->header.token,
+        .address = from,
+        .is_open = true,
+        .open = {.status = WIRE_FENCED}, /* Epoch 0 means that there is no such session. */
+    };
+    enum wire_status status = batcher_may_accept(batcher, context, need);
+    if (status == WIRE_OK && batcher->limits.level < LEVEL_SESSIONS) {
+        status = WIRE_BUSY;
+    }
+    const struct session *session = sessions_find(context->sessions, frame->end.session);
+    if (status == WIRE_OK && session != NULL && batcher->slot == NULL) {
+        status = batcher_open_entry(batcher, context);
+    }
+    if (status != WIRE_OK) {
+        batcher_refuse(context, run, status);
+        return true;
+    }
+    if (session != NULL) {
+        run.open = (struct wire_open_reply){.session = session->id,
+                                            .next_sequence = session->next_sequence,
+                                            .epoch = session->epoch,
+                                            .status = WIRE_OK};
+        end_session(batcher, context, session);
+    }
+    batcher_answer_when_committed(batcher, context, &run);
+    return true;
+}

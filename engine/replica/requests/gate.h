@@ -1,0 +1,78 @@
+/* gate.h: the commit gate, which decides when the leader may seal its open entry (design D2).
+ *
+ * A *large* entry is more than half full, or lacks room for the next request. It is sealed while
+ * the uncommitted entries have fewer bytes than the *depth*. The gate measures the commit time of a
+ * large entry that meets no queue, and the rate of commits. As in BBR (Cardwell and others, 2016)
+ * the depth is a small multiple of their product. So a long path gets many entries, and a small
+ * request finds only a short queue before a busy link or disk.
+ *
+ * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN are uncommitted. Beyond that
+ * it grows while the disks work. If they are idle, the earlier entries only travel, and such
+ * entries leave at a steady pace.
+ *
+ * Must not know requests or peers.
+ */
+#ifndef ENGINE_REPLICA_REQUESTS_GATE_H
+#define ENGINE_REPLICA_REQUESTS_GATE_H
+
+#include "engine/base/level.h"
+#include "engine/base/limits.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define GATE_TIMED_MAX 32u /* A power of two. */
+_Static_assert(GATE_TIMED_MAX >= UNCOMMITTED_CLIENT_MAX, "the gate times each client entry");
+
+/* The uncommitted entries, and their limits. */
+struct pipeline {
+    uint64_t count;
+    uint64_t bytes;
+    uint32_t level;           /* The feature level in force. */
+    uint64_t memory_bytes;    /* Of the log in memory. */
+    uint64_t unwritten_bytes; /* Of the entries that the leader's disk lacks, committed or not. */
+};
+
+struct gate_entry {
+    uint64_t index;
+    uint64_t sealed_ns;
+    uint32_t flight_bytes; /* With the uncommitted entries before it; 0: it is not large. */
+    bool is_alone;         /* There were none. */
+};
+
+struct gate {
+    uint64_t depth_bytes;
+    uint64_t needed_bytes; /* The highest depth that the commits of this period have called for. */
+    uint64_t base_ns;      /* The commit time of a large entry without a queue; 0: not known. */
+    uint64_t period_ns;    /* When this period began. */
+    bool was_full;         /* A large entry has closed the gate in this period. */
+    bool drains;           /* The next large entry travels alone, to measure base_ns anew. */
+    uint64_t commit_ns;    /* The time that the latest commit took; 0: not known. */
+    uint64_t sealed_ns;    /* Of the latest entry. */
+    uint32_t head;         /* The uncommitted client entries are [head, tail). */
+    uint32_t tail;
+    struct gate_entry entries[GATE_TIMED_MAX];
+};
+
+/* How far a client entry may be above the commit index. */
+static inline uint32_t uncommitted_client_max(uint32_t level)
+{
+    return level >= LEVEL_PIPELINE ? UNCOMMITTED_CLIENT_MAX : UNCOMMITTED_CLIENT_FIRST_MAX;
+}
+
+/* Forget all entries and measurements. */
+void gate_reset(struct gate *gate);
+
+bool gate_allows_large(const struct gate *gate, struct pipeline pipeline);
+
+/* When the pace allows a further entry that is not large; UINT64_MAX: only a commit can. */
+uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline);
+
+/* A client entry was sealed. For a large one, also call gate_note_large(). */
+void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns);
+void gate_note_large(struct gate *gate, uint32_t bytes, struct pipeline ahead);
+
+/* The entries up to `index` have committed. */
+void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,562 @@
+/* read_cursor.c: see read_cursor.h. */
+#include "engine/replica/requests/read_cursor.h"
+
+#include "engine/base/piece.h"
+
+#include <string.h>
+
+/* A header, a time and the shortest part of a record. */
+#define PART_BYTES_MIN (RECORD_HEADER_BYTES + 16u)
+_Static_assert(PART_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
+
+/* One call of read_cursor_pack(). */
+struct walk {
+    struct read_cursor *cursor;
+    struct read_cache *cache;
+    const struct replica_context *context;
+    bool may_load;
+    const uint8_t *entry;     /* The bytes of cursor->entry; NULL: its header is damaged. */
+    struct read_block *block; /* Where they are; NULL: in the log's memory. */
+    enum read_stop stop;      /* Why a function has returned false. */
+};
+
+struct read_cursor read_cursor_at(uint64_t offset, uint32_t skip, uint64_t end_offset)
+{
+    return (struct read_cursor){
+        .offset = offset, .end_offset = end_offset, .skip = skip, .damaged_position = UINT64_MAX};
+}
+
+void read_cursor_release(struct read_cursor *cursor)
+{
+    if (cursor->awaited != NULL) {
+        ASSERT(cursor->awaited->waiter_count > 0);
+        cursor->awaited->waiter_count--;
+        cursor->awaited = NULL;
+    }
+}
+
+/* ---- Finding the entry ---- */
+
+static bool stop(struct walk *walk, enum read_stop reason)
+{
+    walk->stop = reason;
+    return false;
+}
+
+static bool await(struct walk *walk, struct read_io *io)
+{
+    ASSERT(walk->cursor->awaited == NULL);
+    walk->cursor->awaited = io;
+    io->waiter_count++;
+    return stop(walk, READ_STOP_DISK);
+}
+
+static bool seek_to(struct read_cursor *cursor, struct log_point entry)
+{
+    cursor->is_near = true;
+    cursor->entry = entry;
+    cursor->body_offset = 0;
+    cursor->walked_bytes = 0;
+    return true;
+}
+
+/* A search between the closest entries that the log in memory and the cursor know. */
+static struct offset_search bounded_search(const struct read_cursor *cursor,
+                                           const struct replica_context *context)
+{
+    const struct log *log = context->log;
+    struct log_cursor indexed = log_find_offset(log, cursor->offset);
+    struct offset_search search = {
+        .offset = cursor->offset,
+        .low = {indexed.position, indexed.first_offset},
+        .high = {replica_context_settled_position(context), context->committed_offset},
+        .may_estimate = cursor->walked_bytes <= READ_BLOCK_BYTES,
+    };
+    search.low = cursor->entry.position > search.low.position ? cursor->entry : search.low;
+    if (log_next_cursor(log, search.low.position, &indexed) &&
+        indexed.first_offset > cursor->offset && indexed.position < search.high.position) {
+        search.high = (struct log_point){indexed.position, indexed.first_offset};
+    }
+    const struct log_entry *known = log_entry(log, log->known_index);
+    if (known != NULL && known->position < search.high.position) {
+        search.high = (struct log_point){known->position, known->first_offset};
+    }
+    return search;
+}
+
+/* The same for a time. Entries in memory need no search. */
+static struct offset_search time_search(const struct read_cursor *cursor,
+                                        const struct replica_context *context)
+{
+    const struct log *log = context->log;
+    struct log_cursor indexed = log_find_time(log, cursor->time_ns - 1);
+    uint64_t settled = replica_context_settled_position(context);
+    struct offset_search search = {
+        .time_ns = cursor->time_ns,
+        .low = {indexed.position, indexed.first_offset},
+        .low_time_ns = indexed.time_ns,
+        .high.position = settled < log->resident_position ? settled : log->resident_position,
+    };
+    if (log_next_cursor(log, indexed.position, &indexed) &&
+        indexed.position < search.high.position) {
+        search.high.position = indexed.position;
+        search.high_time_ns = indexed.time_ns;
+    }
+    search.low = cursor->entry.position > search.low.position ? cursor->entry : search.low;
+    return search;
+}
+
+static bool run_search(struct walk *walk, struct offset_search *search)
+{
+    if (search->low.position == walk->cursor->damaged_position) {
+        offset_search_skip_low(search);
+    }
+    if (!offset_search_next(search)) {
+        return seek_to(walk->cursor, search->low);
+    }
+    struct read_search *started = walk->may_load ? read_cache_search(walk->cache, search) : NULL;
+    return started == NULL ? stop(walk, READ_STOP_CACHE) : await(walk, &started->io);
+}
+
+/* Move the cursor near its record. */
+static bool seek(struct walk *walk)
+{
+    struct read_cursor *cursor = walk->cursor;
+    const struct log *log = walk->context->log;
+    if (UNLIKELY(cursor->time_ns != 0)) {
+        struct offset_search search = time_search(cursor, walk->context);
+        return run_search(walk, &search);
+    }
+    uint64_t index = log_index_of_offset(log, cursor->offset);
+    if (index != 0) {
+        const struct log_entry *entry = log_entry(log, index);
+        return seek_to(cursor, (struct log_point){entry->position, entry->first_offset});
+    }
+    struct offset_search search = bounded_search(cursor, walk->context);
+    if (read_cache_narrow(walk->cache, log, &search)) {
+        return seek_to(cursor, search.low);
+    }
+    return run_search(walk, &search);
+}
+
+/* Get the bytes of the cursor's entry. */
+static bool fetch(struct walk *walk)
+{
+    const struct read_cursor *cursor = walk->cursor;
+    const struct replica_context *context = walk->context;
+    uint64_t position = cursor->entry.position;
+    walk->block = NULL;
+    if (position >= context->log->resident_position) {
+        /* Only a wrong entry from the disk can lead beyond the committed ones. */
+        walk->entry = position < context->commit_position ? log_slot(context->log, position) : NULL;
+        return true;
+    }
+    if (position >= replica_context_settled_position(context)) {
+        walk->entry = NULL;
+        return true;
+    }
+    struct read_block *block = read_cache_find(walk->cache, position);
+    if (block == NULL && walk->may_load) {
+        const struct read_load load = {
+            .begin = cursor->entry,
+            .end_offset = cursor->end_offset,
+            .bytes_max = cursor->has_passed_block ? READ_BLOCK_BYTES : READ_FIRST_BYTES,
+        };
+        block = read_cache_load(walk->cache, context, &load);
+    }
+    if (block == NULL) {
+        return stop(walk, READ_STOP_CACHE);
+    }
+    if (read_io_is_pending(&block->io)) {
+        return await(walk, &block->io);
+    }
+    block->used_ns = context->now_ns;
+    walk->block = block;
+    walk->entry = read_block_entry(block, position);
+    return true;
+}
+
+/* Whether the entry is the one that the cursor expects. A disk that lost a write may have an intact
+ * entry of an older term in its place. */
+static bool is_expected(const struct read_cursor *cursor, const uint8_t *entry)
+{
+    if (entry == NULL) {
+        return false;
+    }
+    const struct entry_header *header = entry_header_of(entry);
+    return header->position == cursor->entry.position &&
+           header->first_offset == cursor->entry.offset &&
+           (cursor->body_offset == 0 || header->crc == cursor->entry_crc);
+}
+
+static void note_damage(struct walk *walk)
+{
+    damaged_ranges_note(walk->context->damaged_ranges, walk->cursor->entry.position);
+    if (walk->block != NULL) {
+        read_block_drop(walk->block);
+    }
+}
+
+static bool stop_at_damage(struct walk *walk)
+{
+    note_damage(walk);
+    return stop(walk, READ_STOP_DAMAGED);
+}
+
+static bool is_intact(const struct walk *walk)
+{
+    return walk->block == NULL || read_block_check(walk->block, walk->cursor->entry.position,
+                                                   walk->context->header.cluster);
+}
+
+static void pass_entry(struct walk *walk)
+{
+    struct read_cursor *cursor = walk->cursor;
+    const struct entry_header *header = entry_header_of(walk->entry);
+    cursor->entry.position += (uint64_t)header->pages * PAGE_BYTES;
+    cursor->entry.offset += header->record_count;
+    cursor->body_offset = 0;
+    if (walk->block != NULL && cursor->entry.position == walk->block->end.position) {
+        walk->block->is_needed = false;
+        cursor->has_passed_block = true;
+    }
+    /* A cursor that has met a large batch may meet more, and their searches leave blocks that
+     * overlap. */
+    if (UNLIKELY(cursor->batch.last_position != 0)) {
+        read_cache_pass(walk->cache, cursor->entry.position);
+    }
+}
+
+/* Find the intact entry with the cursor's record. Each round passes an entry that is in memory or
+ * in the cache, or meets a damaged header for the first time. */
+static bool find_entry(struct walk *walk)
+{
+    struct read_cursor *cursor = walk->cursor;
+    while ((cursor->is_near || seek(walk)) && fetch(walk)) {
+        bool by_time = cursor->time_ns != 0;
+        if (by_time && cursor->entry.position >= walk->context->commit_position) {
+            return true;
+        }
+        if (!is_expected(cursor, walk->entry)) {
+            note_damage(walk);
+            if (cursor->damaged_position == cursor->entry.position) {
+                return stop(walk, READ_STOP_DAMAGED);
+            }
+            cursor->damaged_position = cursor->entry.position;
+            cursor->is_near = false; /* The record may be in a later entry. */
+            continue;
+        }
+        const struct entry_header *header = entry_header_of(walk->entry);
+        if (by_time ? header->time_ns < cursor->time_ns
+                    : cursor->offset >= header->first_offset + header->record_count) {
+            cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
+            cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
+            pass_entry(walk);
+            continue;
+        }
+        if (!is_intact(walk)) {
+            return stop_at_damage(walk);
+        }
+        cursor->walked_bytes = 0;
+        return true;
+    }
+    return false;
+}
+
+static struct piece_point point_in_batch(const struct read_cursor *cursor)
+{
+    return (struct piece_point){(uint32_t)(cursor->offset - cursor->batch.offset), cursor->skip};
+}
+
+/* Whether the entry can be trusted to say which slices it has. A seek checks only this page of the
+ * entries that it passes, because all their pages would make the iteration long. */
+static bool has_valid_head(const struct walk *walk)
+{
+    return is_expected(walk->cursor, walk->entry) &&
+           (walk->block == NULL ||
+            read_block_check_head(walk->block, walk->cursor->entry.position));
+}
+
+/* Find the intact piece with the cursor's place in its batch. */
+static bool find_piece(struct walk *walk)
+{
+    const struct read_cursor *cursor = walk->cursor;
+    const struct piece_point point = point_in_batch(cursor);
+    for (; fetch(walk); pass_entry(walk)) {
+        if (cursor->entry.position > cursor->batch.last_position || !has_valid_head(walk)) {
+            return stop_at_damage(walk);
+        }
+        const struct piece *piece = piece_of(walk->entry);
+        if (piece != NULL && piece_point_is_before(point, piece->end)) {
+            bool belongs = piece->first_position == cursor->batch.first_position &&
+                           !piece_point_is_before(point, piece->begin);
+            return (belongs && is_intact(walk)) || stop_at_damage(walk);
+        }
+    }
+    return false;
+}
+
+/* The entry that was found ends a large batch with the cursor's record. Return to its first piece.
+ */
+static bool enter_batch(struct walk *walk, const struct piece *last)
+{
+    const struct entry_header *header = entry_header_of(walk->entry);
+    if (last->first_position < walk->context->log->start.position) {
+        return stop_at_damage(walk); /* No correct log begins within a batch. */
+    }
+    walk->cursor->batch = (struct read_batch){.offset = header->first_offset,
+                                              .time_ns = header->time_ns,
+                                              .first_position = last->first_position,
+                                              .last_position = header->position,
+                                              .count = last->count};
+    return seek_to(walk->cursor, (struct log_point){last->first_position, last->first_offset});
+}
+
+/* Take the result of a search, and follow a trim. */
+static void
+resume(struct read_cursor *cursor, const struct read_cache *cache, const struct log *log)
+{
+    const struct read_io *io = cursor->awaited;
+    if (io != NULL && io->number >= READ_BLOCKS && !read_io_is_pending(io)) {
+        (void)seek_to(cursor, cache->searches[io->number - READ_BLOCKS].search.low);
+    }
+    read_cursor_release(cursor);
+    if (cursor->entry.position < log->start.position) {
+        cursor->is_near = false;
+        cursor->batch.count = 0;
+    }
+}
+
+enum read_stop read_cursor_find_time(struct read_cursor *cursor,
+                                     struct read_cache *cache,
+                                     const struct replica_context *context,
+                                     bool may_load)
+{
+    ASSERT(cursor->time_ns != 0);
+    resume(cursor, cache, context->log);
+    struct walk walk = {.cursor = cursor, .cache = cache, .context = context, .may_load = may_load};
+    uint64_t end_offset = context->committed_offset;
+    if (cursor->time_ns > context->log->last_wall_ns) {
+        cursor->offset = end_offset;
+    } else if (find_entry(&walk)) {
+        cursor->offset = cursor->entry.offset < end_offset ? cursor->entry.offset : end_offset;
+    } else {
+        return walk.stop;
+    }
+    cursor->time_ns = 0;
+    return READ_STOP_FRAME;
+}
+
+/* ---- Packing ---- */
+
+/* Pass the records of a new entry from this offset up to the cursor's. */
+static void enter_body(struct read_cursor *cursor, const uint8_t *entry, uint64_t offset)
+{
+    cursor->entry_crc = entry_header_of(entry)->crc;
+    cursor->body_offset =
+        entry_skip_appends(entry, cursor->body_offset, (uint32_t)(cursor->offset - offset));
+}
+
+/* What the header of a record or slice does not say. */
+struct surroundings {
+    uint64_t time_ns;
+    uint64_t batch_end;     /* No batch goes on beyond this offset, whatever its client has sent. */
+    bool is_large;          /* All records up to there are one batch. */
+    uint32_t earlier_bytes; /* Of this record, in earlier pieces. */
+    bool has_later_bytes;
+};
+
+/* Pack the rest of the cursor's record. Returns false if it does not fit or the entry lacks its
+ * end: then a part of it may have been packed. */
+__attribute__((always_inline)) static inline bool pack_record(struct read_cursor *cursor,
+                                                              const uint8_t *entry,
+                                                              struct surroundings around,
+                                                              struct read_packing *packing)
+{
+    struct record_header record;
+    uint32_t payload_offset;
+    uint32_t body_offset = cursor->body_offset;
+    bool found = entry_append_next(entry, &body_offset, &record, &payload_offset);
+    ASSERT(found);
+    uint32_t skip = cursor->skip - around.earlier_bytes;
+    skip = skip < record.bytes ? skip : record.bytes;
+    uint32_t room = packing->bytes_max - packing->bytes;
+    record.bytes -= skip;
+    if (record.continues != 0 || around.is_large) {
+        record.continues = packing->marks_batches && cursor->offset + 1 < around.batch_end;
+    }
+    uint64_t time_ns = packing->is_streamed ? around.time_ns : 0;
+    record.reserved[0] = time_ns != packing->time_ns;
+    uint32_t time_bytes = wire_time_bytes(&record);
+    if (time_bytes + record_body_bytes(record.bytes) > room) {
+        if (packing->is_streamed ? room <= RECORD_HEADER_BYTES + time_bytes
+                                 : packing->record_count > 0) {
+            return false;
+        }
+        record.bytes = room - RECORD_HEADER_BYTES - time_bytes;
+        packing->partial = true;
+    }
+    uint8_t *to = packing->payload + packing->bytes;
+    uint32_t bytes = time_bytes + record_body_bytes(record.bytes);
+    memset(to + bytes - sizeof(uint64_t), 0, sizeof(uint64_t)); /* The padding. */
+    memcpy(to, &record, sizeof record);
+    if (time_bytes != 0) {
+        memcpy(to + sizeof record, &time_ns, sizeof time_ns);
+        packing->time_ns = time_ns;
+    }
+    entry_body_read(entry, payload_offset + skip, to + sizeof record + time_bytes, record.bytes);
+    packing->bytes += bytes;
+    packing->record_count++;
+    if (packing->partial || around.has_later_bytes) {
+        packing->partial = true;
+        cursor->skip = around.earlier_bytes + skip + record.bytes;
+        return false;
+    }
+    cursor->offset++;
+    cursor->skip = 0;
+    cursor->body_offset = body_offset;
+    return true;
+}
+
+/* Like pack_entry(), for the slices of the piece that was found. */
+static bool pack_piece(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
+{
+    struct read_cursor *cursor = walk->cursor;
+    struct read_batch *batch = &cursor->batch;
+    const struct piece *piece = piece_of(walk->entry);
+    packing->term = entry_header_of(walk->entry)->term;
+    if (cursor->body_offset == 0) {
+        cursor->body_offset = PIECE_SLICES_OFFSET;
+        enter_body(cursor, walk->entry, batch->offset + piece->begin.number);
+    }
+    while (cursor->offset < end_offset &&
+           piece_point_is_before(point_in_batch(cursor), piece->end)) {
+        uint32_t number = point_in_batch(cursor).number;
+        const struct surroundings around = {
+            .time_ns = batch->time_ns,
+            .batch_end = batch->offset + batch->count,
+            .is_large = true,
+            .earlier_bytes = number == piece->begin.number ? piece->begin.skip : 0,
+            .has_later_bytes = number == piece->end.number,
+        };
+        if (!pack_record(cursor, walk->entry, around, packing)) {
+            return false;
+        }
+    }
+    if (cursor->offset >= batch->offset + batch->count) {
+        batch->count = 0;
+        cursor->body_offset = 0;
+    }
+    return cursor->offset < end_offset;
+}
+
+/* Pack records of the entry that was found, below `end_offset`. Returns false if the frame is
+ * complete. */
+static bool pack_entry(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
+{
+    struct read_cursor *cursor = walk->cursor;
+    const struct entry_header *header = entry_header_of(walk->entry);
+    if (packing->record_count > 0 && header->term != packing->term) {
+        return false;
+    }
+    if (cursor->body_offset == 0) {
+        const struct piece *piece = piece_of(walk->entry);
+        uint64_t offset = header->first_offset + (piece != NULL ? piece->count : 0);
+        if (piece != NULL && cursor->offset < offset) {
+            return packing->takes_large ? enter_batch(walk, piece) : stop(walk, READ_STOP_LARGE);
+        }
+        enter_body(cursor, walk->entry, offset);
+    }
+    packing->term = header->term;
+    const struct surroundings around = {.time_ns = header->time_ns,
+                                        .batch_end = header->first_offset + header->record_count};
+    while (pack_record(cursor, walk->entry, around, packing)) {
+        bool is_last = cursor->offset == around.batch_end;
+        if (is_last) {
+            pass_entry(walk);
+        }
+        if (is_last || cursor->offset == end_offset) {
+            return cursor->offset < end_offset;
+        }
+    }
+    return false;
+}
+
+enum read_stop read_cursor_pack(struct read_cursor *cursor,
+                                struct read_cache *cache,
+                                const struct replica_context *context,
+                                struct read_packing *packing)
+{
+    uint64_t end_offset = cursor->end_offset < context->committed_offset
+                              ? cursor->end_offset
+                              : context->committed_offset;
+    ASSERT(cursor->offset >= context->log->start.offset);
+    ASSERT(cursor->offset < end_offset);
+    packing->bytes_max &= ~7u;
+    ASSERT(packing->bytes_max >= PART_BYTES_MIN);
+    resume(cursor, cache, context->log);
+    struct walk walk = {.cursor = cursor,
+                        .cache = cache,
+                        .context = context,
+                        .may_load = packing->may_load,
+                        .stop = READ_STOP_FRAME};
+    while (LIKELY(cursor->batch.count == 0)
+               ? find_entry(&walk) && pack_entry(&walk, end_offset, packing)
+               : find_piece(&walk) && pack_piece(&walk, end_offset, packing)) {
+        walk.may_load &= packing->record_count == 0; /* A frame does not wait for more records. */
+    }
+    uint32_t room = packing->bytes_max - packing->bytes;
+    if (packing->is_streamed && room < PART_BYTES_MIN && cursor->offset < end_offset) {
+        /* A port can send frames of equal size as one. */
+        memset(packing->payload + packing->bytes, 0, room);
+        packing->bytes += room;
+    }
+    return walk.stop;
+}
+
+/* ---- Reading ahead ---- */
+
+void read_cursor_look_ahead(const struct read_cursor *cursor,
+                            struct read_cache *cache,
+                            const struct replica_context *context,
+                            bool may_load)
+{
+    struct read_load load = {.begin = cursor->entry,
+                             .end_offset = cursor->end_offset,
+                             .bytes_max = READ_BLOCK_BYTES,
+                             .is_ahead = true};
+    uint32_t ahead_count = cursor->has_passed_block ? READ_AHEAD_BLOCKS : 1;
+    for (uint32_t i = 0; cursor->is_near && i <= ahead_count; i++) {
+        if (load.begin.position >= context->log->resident_position ||
+            load.begin.position >= replica_context_settled_position(context) ||
+            load.begin.offset >= cursor->end_offset) {
+            return;
+        }
+        struct read_block *block = read_cache_find(cache, load.begin.position);
+        if (block == NULL && may_load) {
+            block = read_cache_load(cache, context, &load);
+        }
+        if (block == NULL) {
+            return;
+        }
+        block->is_needed = true;
+        block->used_ns = context->now_ns;
+        if (block->end.position == block->begin.position) {
+            return; /* Where the next block begins is not known yet. */
+        }
+        load.begin = block->end;
+    }
+}
+
+void read_cursor_leave(const struct read_cursor *cursor, struct read_cache *cache)
+{
+    uint64_t position = cursor->entry.position;
+    for (uint32_t i = 0; cursor->is_near && i <= READ_AHEAD_BLOCKS; i++) {
+        struct read_block *block = read_cache_find(cache, position);
+        if (block == NULL) {
+            return;
+        }
+        block->is_needed = false;
+        position = block->end.position;
+    }
+}

@@ -1,0 +1,102 @@
+/* staging_uploads.c: the buffers of large requests, and their fragments. See staging.h. */
+#include "engine/replica/requests/staging.h"
+
+#include "engine/wire/successors.h"
+
+#include <string.h>
+
+/* Bounds one call, because hundreds of senders may have died together. */
+#define DEPARTURES_MAX 64u
+
+static struct staging_request *first_in_line(struct staging *staging, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < DEPARTURES_MAX; i++) {
+        struct staging_request *first = TAILQ_FIRST(&staging->line);
+        if (first == NULL || now_ns - first->updated_ns < STAGING_LINE_NS) {
+            return first;
+        }
+        staging_remove(staging, first);
+    }
+    return NULL;
+}
+
+/* A request that is ready needs its sender no more. */
+static struct upload *find_buffer(struct staging *staging, uint64_t now_ns)
+{
+    struct upload *silent = NULL;
+    for (uint32_t i = 0; i < UPLOADS_MAX; i++) {
+        struct upload *upload = &staging->uploads[i];
+        if (upload->owner == NULL) {
+            return upload;
+        }
+        if (upload->owner->state != STAGED_READY &&
+            now_ns - upload->owner->updated_ns >= STAGING_IDLE_NS) {
+            silent = upload;
+        }
+    }
+    if (silent != NULL) {
+        staging_remove(staging, silent->owner);
+    }
+    return silent;
+}
+
+const struct staging_request *staging_grant(struct staging *staging, uint64_t now_ns)
+{
+    struct staging_request *staged = first_in_line(staging, now_ns);
+    struct upload *upload = staged != NULL ? find_buffer(staging, now_ns) : NULL;
+    if (upload == NULL) {
+        return NULL;
+    }
+    TAILQ_REMOVE(&staging->line, staged, in_line);
+    *upload = (struct upload){.owner = staged, .bytes = upload->bytes};
+    staged->upload = upload;
+    staging_touch(staged, now_ns);
+    return staged;
+}
+
+static bool has_fragment(const struct upload *upload, uint32_t number)
+{
+    return (upload->arrived[number / 64] >> number % 64 & 1) != 0;
+}
+
+bool staging_upload(struct staging_request *staged, const struct wire_frame *frame)
+{
+    const struct wire_request *head = &frame->request;
+    const uint32_t bytes = frame->payload_bytes;
+    struct upload *upload = staged->upload;
+    ASSERT(head->offset + (1 + frame->successor_count) * bytes <= LARGE_BATCH_BYTES_MAX);
+    if (upload == NULL || staged->state != STAGED_PARTIAL) {
+        return false;
+    }
+    if (head->offset + bytes == head->request_bytes) {
+        memcpy(upload->bytes + head->offset, frame->payload, bytes);
+        staged->last_bytes = bytes;
+    } else if (staged->fragment_bytes == 0 || staged->fragment_bytes == bytes) {
+        staged->fragment_bytes = bytes;
+        for (uint32_t i = 0; i <= frame->successor_count; i++) {
+            uint32_t number = head->offset / bytes + i;
+            memcpy(upload->bytes + (size_t)number * bytes, successor_payload(frame, i), bytes);
+            upload->arrived[number / 64] |= 1ull << number % 64;
+        }
+    }
+    while (has_fragment(upload, upload->first_missing)) {
+        upload->first_missing++;
+    }
+    return upload->first_missing * staged->fragment_bytes + staged->last_bytes ==
+           head->request_bytes;
+}
+
+struct wire_receipt staging_describe_upload(const struct staging_request *staged)
+{
+    const struct upload *upload = staged->upload;
+    struct wire_receipt receipt = {.session = staged->request.head.session,
+                                   .has_last = staged->last_bytes > 0,
+                                   .is_in_line = upload == NULL};
+    if (upload != NULL) {
+        const uint64_t *words = &upload->arrived[upload->first_missing / 64];
+        uint32_t shift = upload->first_missing % 64;
+        receipt.first_missing = (uint16_t)upload->first_missing;
+        receipt.arrived = words[0] >> shift | words[1] << 1 << (63 - shift);
+    }
+    return receipt;
+}
