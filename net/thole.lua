@@ -105,7 +105,7 @@ local HEADER = {
 -- Under a key (engine/wire/seal_frames.h) a header has other fields, and three kinds have only
 -- its start.
 local SEALED_MEMBERS = {
-    crc = {"sealed.session", 4, {hex = true}}, counter = {"counter", 4}, tag = {"tag", 16},
+    crc = {"sealed.channel", 4, {hex = true}}, counter = {"counter", 4}, tag = {"tag", 16},
 }
 local SEALED_HEADER, PREFIX = {}, {}
 for number, member in ipairs(HEADER) do
@@ -129,7 +129,7 @@ local VOTE = {{"last_term", 8}, {"last_index", 8}, {"transfer", 1}, zero(7)}
 local VOTE_REPLY = {{"granted", 1}, {"clock_us", 7}, {"rolled_back", 8, {set = true}},
     {"rolled_back_term", 8}, {"rolled_back_token", 8, {hex = true}}}
 local ENTRY = {
-    {"session", 4}, {"fragment_bytes", 2}, {"pages", 1}, zero(1), {"used_bytes", 4},
+    {"stream_number", 4}, {"fragment_bytes", 2}, {"pages", 1}, zero(1), {"used_bytes", 4},
     {"offset", 4}, {"term", 8}, {"index", 8}, {"previous_term", 8}, {"position", 8},
     {"commit_index", 8}, {"last_mark.position", 8}, {"last_mark.term_low", 4},
     {"last_mark.crc", 4, {hex = true}},
@@ -145,13 +145,13 @@ local KINDS = {
     [3] = {"VOTE", "vote", VOTE, summary = {"last_term", "last_index"}},
     [4] = {"VOTE_REPLY", "vote_reply", VOTE_REPLY, summary = {"granted"}},
     [5] = {"APPEND", "append", {
-        {"session", 4}, {"heard_incarnation", 4}, {"prev_term", 8}, {"prev_index", 8},
+        {"stream_number", 4}, {"heard_incarnation", 4}, {"prev_term", 8}, {"prev_index", 8},
         {"commit_index", 8}, {"rolled_back", 8, {set = true}},
     }, summary = {"prev_index", "commit_index"}},
     [6] = {"ENTRY", "entry", ENTRY, payload = "fragment",
         summary = {"index", "offset", "commit_index"}},
     [7] = {"ACK", "ack", {
-        {"session", 4},
+        {"stream_number", 4},
         {"flags", 1, {flags = {{"matched", 1}, {"bootstrapped", 2}, {"missing", 4}, {"clock", 8},
                                {"wants_commits", 16}}}},
         {"probe", 1},
@@ -162,7 +162,7 @@ local KINDS = {
         {"threshold_term", 8}, {"threshold_index", 8},
     }, summary = {"verified_index", "durable_index"}},
     [8] = {"TIMEOUT_NOW", "timeout_now", {{"last_term", 8}, {"last_index", 8}}, summary = {}},
-    [9] = {"PROBE", "probe", {{"session", 4}, {"number", 1}, zero(3)}, payload = "padding",
+    [9] = {"PROBE", "probe", {{"stream_number", 4}, {"number", 1}, zero(3)}, payload = "padding",
         summary = {"number"}},
     [10] = {"REPAIR_REQUEST", "repair_request", {{"term", 8}, {"index", 8}, {"end_position", 8}},
         summary = {"term", "index"}},
@@ -284,11 +284,12 @@ local KINDS = {
 local fields = {} -- By their full name.
 local list = {}
 
--- Fields that had another name in version 0.1.0 keep it for filters, too, as hidden fields.
+-- Fields that had another name in an earlier version keep it for filters, too, as hidden fields.
 local RENAMED = {
     {"^thole%.repair_request%.", "thole.mend_ask."}, {"^thole%.repair_reply%.", "thole.mend_say."},
     {"incarnation$", "boot"}, {"%.rolled_back", ".regressed"}, {"%.threshold_", ".bound_"},
     {"%.accepts$", ".takes"}, {"%.has_threshold$", ".bounded"}, {"%.unrepaired$", ".unmended"},
+    {"%.stream_number$", ".session"}, {"%.sealed%.channel$", ".sealed.session"},
 }
 local former = {} -- The former name of a field, by its full name.
 

@@ -81,20 +81,19 @@
 #define KEY_NAME_MAX 40u
 
 #define SEAL_DESTINATIONS (2u * NODES_MAX) /* Addresses to which a port begins handshakes. */
-#define SEAL_CLIENTS      16384u           /* Sessions of a node for its clients. */
-#define SEAL_ADDRESS_SESSIONS                                                                      \
-    4u                            /* Proven sessions with one address, and as many unproven ones.  \
-                                   */
-#define SEAL_EVICTION_STEPS   64u /* Slots among which a new session finds its own. */
-#define SEAL_IDLE_NS          5000000000ull /* A session that is silent so long may be evicted. */
-#define SEAL_SWEEP_NS         100000000u /* Between two searches for expired sessions, to wipe. */
+#define SEAL_CLIENTS      16384u           /* Channels of a node for its clients. */
+/* Proven channels with one address, and as many unproven ones. */
+#define SEAL_ADDRESS_CHANNELS 4u
+#define SEAL_EVICTION_STEPS   64u           /* Slots among which a new channel finds its own. */
+#define SEAL_IDLE_NS          5000000000ull /* A channel that is silent so long may be evicted. */
+#define SEAL_SWEEP_NS         100000000u /* Between two searches for expired channels, to wipe. */
 #define SEAL_SWEEP_STEPS      64u
 #define SEAL_RENEW_FRAMES     (1u << 25)
-#define SEAL_END_FACTOR       4u /* A session that is not renewed ends after so many times that. */
+#define SEAL_END_FACTOR       4u /* A channel that is not renewed ends after so many times that. */
 #define SEAL_RENEW_NS         600000000000ull
 #define SEAL_WINDOW_FRAMES    1024u /* A frame that so many others have overtaken is dropped. */
-#define SEAL_CIPHERS          64u   /* Sessions whose expanded keys are cached. */
-#define SEAL_HELD_FRAMES      4u    /* That wait for the session with one address. */
+#define SEAL_CIPHERS          64u   /* Channels whose expanded keys are cached. */
+#define SEAL_HELD_FRAMES      4u    /* That wait for the channel with one address. */
 #define SEAL_HELD_BYTES       512u  /* Of each. */
 #define SEAL_HELD_NS          200000000u
 #define SEAL_HELLO_REPEAT_NS  10000000u      /* The first wait for a WELCOME. */

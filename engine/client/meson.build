@@ -1,7 +1,7 @@
 # The client, its configuration and the frame codec, for the engine and for the public library. They
 # need neither DPDK nor liburing.
 seal_sources = files(
-  '../seal/crypto.c', '../seal/initiator.c', '../seal/jobs.c', '../seal/links.c', '../seal/noise.c',
+  '../seal/crypto.c', '../seal/initiator.c', '../seal/jobs.c', '../seal/channels.c', '../seal/noise.c',
   '../seal/receive.c', '../seal/responder.c', '../seal/seal.c', '../seal/send.c',
   has_libsodium ? '../seal/libsodium.c' : '../seal/no_libsodium.c',
   has_ipsec_mb ? '../seal/bulk_aes.c' : '../seal/no_bulk_aes.c',

@@ -1,7 +1,7 @@
 /* key_text.h: the text of a key file.
  *
  *     NAME ROLE SECRET      a key; the secret has 64 hexadecimal digits
- *     encrypt               encrypt all sessions of these keys
+ *     encrypt               encrypt all channels of these keys
  *     send plain            while keys are turned on: do not seal frames yet
  *     accept plain ROLE     a node gives this role to frames that are not sealed
  *

@@ -151,7 +151,7 @@ static void drain_replies(struct raft *r, struct drain *drain)
         uint8_t to = set_first(r->stale_reply_due);
         struct raft_message *send = drain_add_send(r, drain, RAFT_APPEND_REPLY, to);
         send->token = r->peers[to].stale_reply.token;
-        send->append_reply.session = r->peers[to].stale_reply.session;
+        send->append_reply.stream_number = r->peers[to].stale_reply.stream_number;
     }
 }
 

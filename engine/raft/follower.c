@@ -20,7 +20,7 @@ void follower_new_term(struct raft *r)
     r->verified_index = r->commit_index;
     r->leader_commit = r->commit_index; /* The last leader may have run on an old disk. */
     r->append_token = 0;
-    r->append_session = 0;
+    r->append_stream_number = 0;
     r->append_prev = (struct entry_id){0, 0};
     r->ack_sent_index = 0;
     r->threshold_target_index = 0;
@@ -146,7 +146,7 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
     election_leader_heard(r);
     rolled_back_adopt_report(r, m);
     r->append_token = m->token;
-    r->append_session = m->append.session;
+    r->append_stream_number = m->append.stream_number;
     r->append_prev = m->append.prev;
     r->append_reply_due = true;
     if (follower_has(r, m->append.prev)) {
@@ -283,7 +283,7 @@ void follower_build_reply(const struct raft *r, struct raft_message *reply)
 
     ASSERT(follower_may_reply(r));
     reply->token = r->append_token;
-    reply->append_reply.session = r->append_session;
+    reply->append_reply.stream_number = r->append_stream_number;
     reply->append_reply.matched = follower_has(r, prev);
     reply->append_reply.bootstrapped = r->state.bootstrapped;
     /* Report a threshold that was met in this term, too. Otherwise the leader would see only that

@@ -30,7 +30,7 @@ enum progress { PROGRESS_PROBE, PROGRESS_REPLICATE };
 struct reply_due {
     uint64_t token;
     uint64_t term;
-    uint32_t session;
+    uint32_t stream_number;
     bool granted; /* Of a pre-vote. Whether a vote is granted follows from the hard state. */
 };
 
@@ -45,8 +45,8 @@ struct peer {
 
     /* On a leader: replication (progress.c). */
     enum progress progress;
-    uint32_t session;
-    uint64_t next_index;  /* REPLICATE: the first entry that the session streams. */
+    uint32_t stream_number;
+    uint64_t next_index;  /* REPLICATE: the first entry of the stream. */
     uint64_t probe_index; /* PROBE: does the peer have this entry? */
     uint64_t probe_token; /* Of the first APPEND that probes probe_index; 0: none was sent. */
     uint64_t sent_token;  /* Of the newest APPEND. */
@@ -61,7 +61,7 @@ struct peer {
     bool round_was_short; /* The last one took less than the shortest election timeout. */
 
     /* On a leader: detecting and readmitting a peer that rolled back (rolled_back.c). */
-    struct entry_id acked;  /* The last entry acknowledged to this leader, in any session. */
+    struct entry_id acked;  /* The last entry acknowledged to this leader, in any stream. */
     bool heard_rolled_back; /* This leader has heard it, so a newer incarnation is a restart. */
     uint64_t readmit_index; /* The peer must have this entry first; UINT64_MAX: it must restart. */
     uint64_t readmit_token; /* The newest token made before its readmission was reported. */
@@ -124,7 +124,7 @@ struct raft {
     uint64_t leader_heard_ns;
     uint64_t leader_commit;
     uint64_t append_token; /* Of the newest APPEND; 0: none has come. */
-    uint32_t append_session;
+    uint32_t append_stream_number;
     struct entry_id append_prev;
     uint64_t ack_sent_index; /* The durable_index of the last APPEND_REPLY. */
 
@@ -136,7 +136,7 @@ struct raft {
     /* A leader. */
     uint64_t heartbeat_due_ns;
     uint64_t term_first_index; /* Of its first entry of this term; UINT64_MAX: not proposed yet. */
-    uint64_t match[NODE_ID_MAX + 1];    /* Acknowledged in this session; own: durable_index. */
+    uint64_t match[NODE_ID_MAX + 1];    /* Acknowledged in this stream; own: durable_index. */
     uint64_t heard_ns[NODE_ID_MAX + 1]; /* Own: UINT64_MAX. */
     raft_set new_logs; /* Voters whose logs were never opened, before the first entry commits. */
 

@@ -156,8 +156,8 @@ void leader_update_commit(struct raft *r)
     }
 }
 
-/* A newer reply than all before shows that the peer is alive, whatever its session. Only a reply of
- * the current session says what the peer's log has (rules B6, C6). */
+/* A newer reply than all before shows that the peer is alive, whatever its stream. Only a reply of
+ * the current stream says what the peer's log has (rules B6, C6). */
 void leader_on_append_reply(struct raft *r, const struct raft_message *m)
 {
     struct peer *peer = &r->peers[m->from];
@@ -172,7 +172,7 @@ void leader_on_append_reply(struct raft *r, const struct raft_message *m)
         r->heard_ns[m->from] = r->now_ns;
         read_on_answer(r, m->from, m->token);
     }
-    if (m->append_reply.session != peer->session) {
+    if (m->append_reply.stream_number != peer->stream_number) {
         r->counters.stale_session++;
         return;
     }

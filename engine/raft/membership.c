@@ -34,7 +34,7 @@ static void membership_check(const struct raft_configuration *configuration)
     ASSERT(set_count(configuration->outgoing) <= VOTERS_MAX);
 }
 
-/* Forget what a leader knows of a node: its id may come back with another log. The session and the
+/* Forget what a leader knows of a node: its id may come back with another log. The stream and the
  * tokens continue, so that no reply from before counts (rule C6). */
 void membership_forget(struct raft *r, uint8_t id)
 {

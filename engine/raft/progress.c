@@ -2,12 +2,12 @@
  *
  * In PROBE the leader looks for the last entry that both logs have: one APPEND per heartbeat, and
  * the next one at once after a reply that names a lower entry. In REPLICATE the caller's stream
- * sends entries. progress_probe() always begins a new replication session: replies to earlier
+ * sends entries. progress_probe() always begins a new replication stream: replies to earlier
  * APPENDs then no longer say what the peer's log has (rules C6, C9, N6).
  */
 #include "engine/raft/internal.h"
 
-/* Begin a new session, in which the first APPEND probes `index`. */
+/* Begin a new stream, in which the first APPEND probes `index`. */
 void progress_probe(struct raft *r, uint8_t id, uint64_t index)
 {
     struct peer *peer = &r->peers[id];
@@ -15,7 +15,7 @@ void progress_probe(struct raft *r, uint8_t id, uint64_t index)
     ASSERT(id != r->config.self);
     ASSERT(index <= r->terms.last_index);
     peer->progress = PROGRESS_PROBE;
-    peer->session++;
+    peer->stream_number++;
     peer->next_index = 0;
     peer->probe_index = index;
     peer->probe_token = 0;
@@ -73,7 +73,7 @@ bool progress_finds_violation(const struct raft *r, const struct raft_message *m
 {
     ASSERT(m->kind == RAFT_APPEND_REPLY);
     return r->role == RAFT_LEADER && m->term == r->state.term && set_has(r->members, m->from) &&
-           m->append_reply.session == r->peers[m->from].session &&
+           m->append_reply.stream_number == r->peers[m->from].stream_number &&
            m->append_reply.verified_index > r->terms.last_index;
 }
 
@@ -91,7 +91,7 @@ static bool progress_reports_loss(const struct raft *r, const struct raft_messag
 
 /* The last entry that a reply acknowledges. If this leader has trimmed it, its term is not known.
  *
- * In a matching session it was then committed without this peer. So the term of the peer's last
+ * In a matching stream it was then committed without this peer. So the term of the peer's last
  * acknowledgement suffices, and a higher one could take a reported loss for a rollback. Otherwise
  * the term is an upper bound: that of a later entry in the peer's log, or else in this one. */
 static struct entry_id progress_acked(const struct raft *r, const struct raft_message *m)
@@ -109,7 +109,7 @@ static struct entry_id progress_acked(const struct raft *r, const struct raft_me
 }
 
 /* Whether the peer lacks an entry that it had acknowledged to this leader. It does if the APPEND
- * named that entry or a later one, or one acknowledged in this session, and the peer answers with a
+ * named that entry or a later one, or one acknowledged in this stream, and the peer answers with a
  * mismatch and a hint below the entry. Only the newest reply (`fresh`) proves this: an older one
  * may have left before the acknowledgement. */
 static bool progress_finds_rollback(const struct raft *r, const struct raft_message *m, bool fresh)
@@ -139,7 +139,7 @@ bool progress_has_caught_up(const struct raft *r, uint8_t id)
            r->match[id] >= r->configuration.index;
 }
 
-/* Process a reply of this term and session. `fresh`: it answers a newer APPEND than every earlier
+/* Process a reply of this term and stream. `fresh`: it answers a newer APPEND than every earlier
  * reply did. */
 void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
 {
@@ -173,7 +173,7 @@ void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
 }
 
 /* Fill in the next APPEND. In REPLICATE it names the last entry that the peer has acknowledged in
- * this session. If there is none, or its term is no longer known, it names the last trimmed one. */
+ * this stream. If there is none, or its term is no longer known, it names the last trimmed one. */
 void progress_build_append(struct raft *r, uint8_t id, struct raft_message *append)
 {
     struct peer *peer = &r->peers[id];
@@ -193,7 +193,7 @@ void progress_build_append(struct raft *r, uint8_t id, struct raft_message *appe
         index = r->start.index;
     }
     append->token = peer->sent_token;
-    append->append.session = peer->session;
+    append->append.stream_number = peer->stream_number;
     append->append.prev = (struct entry_id){raft_term_of(r, index), index};
     append->append.commit_index = r->commit_index;
     append->append.heard_incarnation = (uint32_t)peer->incarnation;

@@ -183,7 +183,7 @@ static void raft_on_older_term(struct raft *r, const struct raft_message *m)
         r->vote_reply_due |= set_of(m->from);
         break;
     case RAFT_APPEND:
-        reply.session = m->append.session;
+        reply.stream_number = m->append.stream_number;
         peer->stale_reply = reply;
         r->stale_reply_due |= set_of(m->from);
         break;
@@ -599,7 +599,7 @@ struct raft_replication raft_replication(const struct raft *r, uint8_t peer)
         return replication;
     }
     replication.active = p->progress == PROGRESS_REPLICATE;
-    replication.session = p->session;
+    replication.stream_number = p->stream_number;
     replication.incarnation = p->incarnation;
     replication.next_index = p->next_index;
     replication.match_index = r->match[peer];

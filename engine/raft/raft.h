@@ -146,8 +146,8 @@ struct raft_message {
             uint64_t rolled_back_token;
         } vote_reply;
         struct {
-            uint32_t session;     /* See struct raft_replication. */
-            struct entry_id prev; /* The probe: does the receiver's log have this entry? */
+            uint32_t stream_number; /* See struct raft_replication. */
+            struct entry_id prev;   /* The probe: does the receiver's log have this entry? */
             uint64_t commit_index;
             /* Low half of the newest incarnation of the receiver that the leader has heard; 0:
              * none. The leader counts no acknowledgement of an earlier one. */
@@ -155,9 +155,9 @@ struct raft_message {
             raft_set rolled_back; /* See raft_rolled_back(). */
         } append;
         struct {
-            uint32_t session;  /* Of the APPEND. */
-            bool matched;      /* The follower's log has `prev`. */
-            bool bootstrapped; /* The follower knows that the first entry is committed. */
+            uint32_t stream_number; /* Of the APPEND. */
+            bool matched;           /* The follower's log has `prev`. */
+            bool bootstrapped;      /* The follower knows that the first entry is committed. */
             /* The follower's vote threshold, also if it was met in this term; {0, 0}: none. The
              * follower may have lost entries that it had acknowledged, up to this one. */
             struct entry_id threshold;
@@ -346,7 +346,7 @@ void raft_init(struct raft *r,
 /* Process one event in bounded time, without allocating.
  *
  * A message must come from wire_receive(): a malformed one fails an assertion. The core counts and
- * ignores a message of an unknown node or store, or of an older term, session or token, but answers
+ * ignores a message of an unknown node or store, or of an older term, stream or token, but answers
  * a request of an older term once (rule A6). It does the same with a message that no correct peer
  * sends: of a second leader in a term, with other entries than are committed here, or with an
  * acknowledgement of entries that were never sent. A peer's disk has lost data then, or the sender
@@ -426,11 +426,11 @@ MUST_USE bool raft_ack(const struct raft *r, struct raft_message *reply);
 
 /* How the leader's stream to one peer proceeds. */
 struct raft_replication {
-    bool active;          /* This node leads, and the logs match up to next_index - 1. */
-    uint32_t session;     /* When it changes, everything in flight is void. */
-    uint64_t incarnation; /* The peer's. */
-    uint64_t next_index;  /* The first entry of this session. */
-    uint64_t match_index; /* Acknowledged by the peer. */
+    bool active;            /* This node leads, and the logs match up to next_index - 1. */
+    uint32_t stream_number; /* When it changes, everything in flight is void. */
+    uint64_t incarnation;   /* The peer's. */
+    uint64_t next_index;    /* The first entry of this stream. */
+    uint64_t match_index;   /* Acknowledged by the peer. */
     bool behind; /* The peer lacks entries that this node has trimmed: it needs a snapshot. */
 };
 struct raft_replication raft_replication(const struct raft *r, uint8_t peer);

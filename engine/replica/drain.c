@@ -22,7 +22,7 @@ static void send_ack(struct replica *r, const struct raft_message *message)
     frame.header.term = message->term;
     frame.header.token = message->token;
     frame.ack = (struct wire_ack){
-        .session = message->append_reply.session,
+        .stream_number = message->append_reply.stream_number,
         .matched = message->append_reply.matched,
         .bootstrapped = message->append_reply.bootstrapped,
         .threshold = message->append_reply.threshold,

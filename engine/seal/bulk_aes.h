@@ -2,7 +2,7 @@
  *
  * That library encrypts a frame in half the time of libsodium 1.0.18, and authenticates one
  * in two thirds. It exists only for x86, and is optional: both produce the same bytes. Must not
- * know frames or sessions.
+ * know frames or channels.
  */
 #ifndef ENGINE_SEAL_BULK_AES_H
 #define ENGINE_SEAL_BULK_AES_H

@@ -1,7 +1,7 @@
 /* crypto.h: the functions of libsodium that the layer calls, and Noise's two ciphers on them.
  *
  * The layer loads libsodium when it first has a key. So programs link libthole as they always did,
- * and those without keys need no libsodium. Must not know frames or sessions.
+ * and those without keys need no libsodium. Must not know frames or channels.
  */
 #ifndef ENGINE_SEAL_CRYPTO_H
 #define ENGINE_SEAL_CRYPTO_H

@@ -1,7 +1,7 @@
 /* internal.h: the state of the layer, for the files of this folder.
  *
- * Everything that belongs to a session is in struct seal_state and its arrays. All zeros there
- * means that there are no sessions, which is what the child of a fork() finds.
+ * Everything that belongs to a channel is in struct seal_state and its arrays. All zeros there
+ * means that there are no channels, which is what the child of a fork() finds.
  */
 #ifndef ENGINE_SEAL_INTERNAL_H
 #define ENGINE_SEAL_INTERNAL_H
@@ -16,23 +16,23 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#define LINK_SLOTS_MAX 65536u /* The lower half of a session's number is its slot. */
+#define CHANNEL_SLOTS_MAX 65536u /* The lower half of a channel's number is its slot. */
 
 _Static_assert(offsetof(struct hello_layout, message) == NOISE_PROLOGUE_BYTES,
                "all of a HELLO is authenticated");
 
-enum link_state {
-    LINK_FREE,
-    LINK_PLAIN,     /* No session: the address has sent a plain request, and gets plain replies. */
-    LINK_COMPUTING, /* A job computes this side's HELLO or WELCOME. The session has no keys. */
-    LINK_OPENING,   /* This side has sent HELLO. */
-    LINK_UNPROVEN,  /* This side has sent WELCOME, and sends nothing else. */
-    LINK_PROVEN,
+enum channel_state {
+    CHANNEL_FREE,
+    CHANNEL_PLAIN, /* No channel: the address has sent a plain request, and gets plain replies. */
+    CHANNEL_COMPUTING, /* A job computes this side's HELLO or WELCOME. The channel has no keys. */
+    CHANNEL_OPENING,   /* This side has sent HELLO. */
+    CHANNEL_UNPROVEN,  /* This side has sent WELCOME, and sends nothing else. */
+    CHANNEL_PROVEN,
 };
 
-/* A session of the layer. The engine's other sessions are those of clients, in the log. */
-struct link {
-    enum link_state state;
+/* A channel of the layer. The engine's other channels are those of clients, in the log. */
+struct channel {
+    enum channel_state state;
     enum suite suite;
     struct nic_address address;
     uint32_t next; /* 1 + the next slot with the same hash of the address; 0: none. */
@@ -63,7 +63,7 @@ enum direction { DIRECTION_TX, DIRECTION_RX, DIRECTION_COUNT };
 
 /* Each direction is cached by itself, so that a frame never waits for the key of the other one. */
 struct cached_cipher {
-    const struct link *link; /* NULL: unused. */
+    const struct channel *channel; /* NULL: unused. */
     struct cipher cipher;
 };
 
@@ -82,10 +82,10 @@ struct destination {
     uint64_t repeat_ns;     /* When the next one is due; 0: never. */
     uint64_t refused_ns;    /* When the node last refused the key; 0: it has accepted it since. */
     struct backoff backoff; /* Of its HELLO frames, through all handshakes that have failed. */
-    uint32_t opening;       /* The number of the session of the handshake, if that still exists. */
+    uint32_t opening;       /* The number of the channel of the handshake, if that still exists. */
     uint32_t held_next;
     uint16_t group;
-    bool has_lost_frames; /* The node has refused a frame, because it lacks the session. */
+    bool has_lost_frames; /* The node has refused a frame, because it lacks the channel. */
     struct noise noise;
     struct held_frame held[SEAL_HELD_FRAMES];
 };
@@ -108,12 +108,12 @@ struct hello_queue {
 enum job_kind { JOB_WRITE_HELLO, JOB_WRITE_WELCOME, JOB_READ_WELCOME };
 
 /* The expensive part of a handshake. It has copies of all that it needs, so another thread may
- * compute it while the sessions change. */
+ * compute it while the channels change. */
 struct job {
     enum job_kind kind;
     bool is_valid;
-    /* Only the layer's thread uses these. The session may have ended: see job_link(). */
-    struct link *link;
+    /* Only the layer's thread uses these. The channel may have ended: see job_channel(). */
+    struct channel *channel;
     uint64_t made_order;
     struct noise noise;
     uint8_t psk[CRYPTO_KEY_BYTES]; /* This and `secret` begin the `noise` of a HELLO. */
@@ -123,7 +123,7 @@ struct job {
     struct grant_layout grant;
     uint8_t initiator_key[CRYPTO_KEY_BYTES];
     uint8_t responder_key[CRYPTO_KEY_BYTES];
-    uint16_t reply_port; /* For the link. */
+    uint16_t reply_port; /* For the channel. */
 };
 
 #define JOBS_MAX 64u
@@ -167,11 +167,11 @@ struct seal {
     struct instance_id instance;
     uint64_t now_ns; /* Of the current burst. */
     uint64_t hash_factor;
-    uint32_t peer_slots; /* The first slots of `links`. The others are for clients. */
+    uint32_t peer_slots; /* The first slots of `channels`. The others are for clients. */
     uint32_t slot_count;
     pid_t process; /* Only where the kernel cannot wipe state_mem for a child; otherwise 0. */
     struct seal_state *state;
-    struct link *links;
+    struct channel *channels;
     uint32_t *buckets; /* slot_count chains, by the hash of the address. */
     struct destination *destinations;
     uint8_t *rx_buffers; /* A burst of FRAME_BYTES_MAX each. */
@@ -237,44 +237,46 @@ static inline void seal_wipe_traces(const struct seal *seal)
 
 /* ---- seal.c ---- */
 
-/* Read the clock, before a burst uses any session. */
+/* Read the clock, before a burst uses any channel. */
 void seal_begin_burst(struct seal *seal);
 void seal_note_refusal(struct seal *seal, enum seal_cause cause, struct nic_address node);
 
-/* ---- links.c: the table of sessions. ---- */
+/* ---- channels.c: the table of channels. ---- */
 
-/* A new session, or NULL if all slots near the hand are in use. */
-struct link *link_add(struct seal *seal, struct nic_address address, bool is_peer);
-/* Change the state. The oldest session in that state ends if its address then has too many. */
-void link_enter(struct seal *seal, struct link *link, enum link_state state);
-void link_end(struct seal *seal, struct link *link);
-/* The session with this number and address, or NULL. */
-struct link *link_find(struct seal *seal, uint32_t number, struct nic_address address);
-/* The session with this number at another address of the node at `address`, or NULL. */
-struct link *link_find_elsewhere(struct seal *seal, uint32_t number, struct nic_address address);
-/* Whether both sessions exist, and are with the same running node. */
-bool links_share_node(const struct link *one, const struct link *other);
-/* The next session with an address, or NULL. `after` is NULL for the first. */
-struct link *link_next(struct seal *seal, struct nic_address address, const struct link *after);
-/* The session in which a frame goes to an address, or NULL. Only a reply may go to a client. */
-struct link *link_choose(struct seal *seal, struct nic_address address, bool is_reply);
-bool link_is_old(const struct seal *seal, const struct link *link);
-void link_note_heard(struct seal *seal, struct link *link);
-/* Returns a cipher of the session. It is valid until the next call. */
+/* A new channel, or NULL if all slots near the hand are in use. */
+struct channel *channel_add(struct seal *seal, struct nic_address address, bool is_peer);
+/* Change the state. The oldest channel in that state ends if its address then has too many. */
+void channel_enter(struct seal *seal, struct channel *channel, enum channel_state state);
+void channel_end(struct seal *seal, struct channel *channel);
+/* The channel with this number and address, or NULL. */
+struct channel *channel_find(struct seal *seal, uint32_t number, struct nic_address address);
+/* The channel with this number at another address of the node at `address`, or NULL. */
+struct channel *
+channel_find_elsewhere(struct seal *seal, uint32_t number, struct nic_address address);
+/* Whether both channels exist, and are with the same running node. */
+bool channels_share_node(const struct channel *one, const struct channel *other);
+/* The next channel with an address, or NULL. `after` is NULL for the first. */
+struct channel *
+channel_next(struct seal *seal, struct nic_address address, const struct channel *after);
+/* The channel in which a frame goes to an address, or NULL. Only a reply may go to a client. */
+struct channel *channel_choose(struct seal *seal, struct nic_address address, bool is_reply);
+bool channel_is_old(const struct seal *seal, const struct channel *channel);
+void channel_note_heard(struct seal *seal, struct channel *channel);
+/* Returns a cipher of the channel. It is valid until the next call. */
 const struct cipher *
-link_cipher(struct seal *seal, const struct link *link, enum direction direction);
-void links_sweep(struct seal *seal);
+channel_cipher(struct seal *seal, const struct channel *channel, enum direction direction);
+void channels_sweep(struct seal *seal);
 
 /* ---- jobs.c: computes handshakes, at once or by the worker. ---- */
 
 /* How many jobs are under way. */
 uint32_t jobs_count(const struct seal *seal);
 /* The next job, of which the caller fills in the rest. There must be room. */
-struct job *job_add(struct seal *seal, enum job_kind kind, struct link *link);
+struct job *job_add(struct seal *seal, enum job_kind kind, struct channel *channel);
 /* Let it be computed. Without a worker it is finished when this returns. */
 void job_submit(struct seal *seal);
-/* The job's session, or NULL if it has ended or entered another state. */
-struct link *job_link(const struct job *job);
+/* The job's channel, or NULL if it has ended or entered another state. */
+struct channel *job_channel(const struct job *job);
 /* Finish at most one job. Returns whether it has done so. */
 bool jobs_finish(struct seal *seal);
 /* When to look for a computed job, or UINT64_MAX. */
@@ -282,11 +284,13 @@ uint64_t jobs_due_ns(const struct seal *seal);
 
 /* ---- initiator.c ---- */
 
-/* Keep a short frame for a node, and begin a handshake if `link` is missing or old. Returns whether
- * the frame is kept. */
-bool initiator_prepare(struct seal *seal, const struct nic_send *send, const struct link *link);
-/* A NAT may give replies another source port. Returns the address of the session that a frame
- * names, if only its port differs from `source`. This side must have begun the session, unless the
+/* Keep a short frame for a node, and begin a handshake if `channel` is missing or old. Returns
+ * whether the frame is kept. */
+bool initiator_prepare(struct seal *seal,
+                       const struct nic_send *send,
+                       const struct channel *channel);
+/* A NAT may give replies another source port. Returns the address of the channel that a frame
+ * names, if only its port differs from `source`. This side must have begun the channel, unless the
  * frame refuses it. Otherwise returns `source`. */
 struct nic_address
 initiator_origin(struct seal *seal, struct prefix_layout prefix, struct nic_address source);
@@ -294,11 +298,11 @@ void initiator_welcome(struct seal *seal, const struct nic_frame *frame);
 void initiator_hello_written(struct seal *seal, const struct job *job);
 void initiator_welcome_read(struct seal *seal, const struct job *job);
 void initiator_refused(struct seal *seal, const struct nic_frame *frame);
-/* Send the frames that wait for a session with this node, which has just been proven. */
-void initiator_release(struct seal *seal, struct link *link);
-/* A peer has begun and proven this session. If a NAT hides this node's address, the peer has
+/* Send the frames that wait for a channel with this node, which has just been proven. */
+void initiator_release(struct seal *seal, struct channel *channel);
+/* A peer has begun and proven this channel. If a NAT hides this node's address, the peer has
  * dropped its frames until now. So repeat those that went to the peer's other addresses. */
-void initiator_repeat_elsewhere(struct seal *seal, const struct link *link);
+void initiator_repeat_elsewhere(struct seal *seal, const struct channel *channel);
 /* Repeat the HELLO frames that are due. Returns when the next one is, or UINT64_MAX. */
 uint64_t initiator_poll(struct seal *seal);
 
@@ -314,8 +318,10 @@ uint64_t responder_poll(struct seal *seal);
 /* ---- send.c and receive.c ---- */
 
 /* Seal a frame into buffer `number` of the burst. Returns what to pass to the port. */
-struct nic_send
-seal_frame(struct seal *seal, struct link *link, const struct nic_send *send, uint32_t number);
+struct nic_send seal_frame(struct seal *seal,
+                           struct channel *channel,
+                           const struct nic_send *send,
+                           uint32_t number);
 /* Send a frame of the layer itself. */
 void seal_send_own(struct seal *seal, struct nic_address to, const void *frame, uint32_t bytes);
 struct prefix_layout seal_prefix(const struct seal *seal, enum wire_seal_kind kind, uint32_t bytes);

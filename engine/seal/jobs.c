@@ -58,12 +58,12 @@ uint32_t jobs_count(const struct seal *seal)
     return atomic_load_explicit(&jobs->submitted, memory_order_relaxed) - jobs->finished;
 }
 
-struct job *job_add(struct seal *seal, enum job_kind kind, struct link *link)
+struct job *job_add(struct seal *seal, enum job_kind kind, struct channel *channel)
 {
     struct jobs *jobs = &seal->state->jobs;
     ASSERT(jobs_count(seal) < JOBS_MAX);
     struct job *job = &jobs->ring[(jobs->finished + jobs_count(seal)) % JOBS_MAX];
-    *job = (struct job){.kind = kind, .link = link, .made_order = link->made_order};
+    *job = (struct job){.kind = kind, .channel = channel, .made_order = channel->made_order};
     return job;
 }
 
@@ -80,11 +80,11 @@ void job_submit(struct seal *seal)
     seal_plan_work(seal, seal->now_ns + JOB_POLL_NS);
 }
 
-/* A session gets a new made_order with each state before LINK_PROVEN, and with that one if this
- * side has begun the handshake. A session that has ended has 0. */
-struct link *job_link(const struct job *job)
+/* A channel gets a new made_order with each state before CHANNEL_PROVEN, and with that one if this
+ * side has begun the handshake. A channel that has ended has 0. */
+struct channel *job_channel(const struct job *job)
 {
-    return job->link->made_order == job->made_order ? job->link : NULL;
+    return job->channel->made_order == job->made_order ? job->channel : NULL;
 }
 
 static bool has_computed(const struct seal *seal)

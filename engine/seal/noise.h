@@ -4,7 +4,7 @@
  *     <- e, ee
  *
  * Source: Perrin, "The Noise Protocol Framework", revision 34, whose names the code keeps. The
- * caller passes in the random bytes, and wipes the state. Must not know frames or sessions.
+ * caller passes in the random bytes, and wipes the state. Must not know frames or channels.
  */
 #ifndef ENGINE_SEAL_NOISE_H
 #define ENGINE_SEAL_NOISE_H

@@ -1,13 +1,13 @@
 /* receive.c: opens incoming frames, and passes those of the layer itself on. See seal.h.
  *
- * Invariant: a sealed frame changes its session only after its tag is verified. Frames are opened
+ * Invariant: a sealed frame changes its channel only after its tag is verified. Frames are opened
  * into buffers of the layer, so those of the port are released at once.
  */
 #include "engine/seal/internal.h"
 
 /* Verify the tag, and write the frame to `out` as its sender encoded it, but for the CRC. */
 static bool unseal(struct seal *seal,
-                   const struct link *link,
+                   const struct channel *channel,
                    const struct nic_frame *frame,
                    struct prefix_layout prefix,
                    uint8_t *out)
@@ -23,10 +23,10 @@ static bool unseal(struct seal *seal,
         .out = out + readable_bytes,
         .in_bytes = frame->bytes - readable_bytes,
     };
-    bool is_authentic = cipher_open(&seal->sodium, link_cipher(seal, link, DIRECTION_RX), &message,
-                                    frame->data + WIRE_TAG_OFFSET);
+    bool is_authentic = cipher_open(&seal->sodium, channel_cipher(seal, channel, DIRECTION_RX),
+                                    &message, frame->data + WIRE_TAG_OFFSET);
     prefix.form = WIRE_PLAIN;
-    prefix.session = 0;
+    prefix.channel = 0;
     prefix.counter = 0;
     memcpy(out, &prefix, sizeof prefix);
     return is_authentic;
@@ -38,38 +38,38 @@ static enum nic_role receive_sealed(struct seal *seal,
                                     struct prefix_layout prefix,
                                     uint8_t *out)
 {
-    struct link *link = link_find(seal, prefix.session, frame->from);
-    if (UNLIKELY(link == NULL)) {
-        link = link_find_elsewhere(seal, prefix.session, frame->from);
+    struct channel *channel = channel_find(seal, prefix.channel, frame->from);
+    if (UNLIKELY(channel == NULL)) {
+        channel = channel_find_elsewhere(seal, prefix.channel, frame->from);
     }
-    bool has_other_port = UNLIKELY(link == NULL);
+    bool has_other_port = UNLIKELY(channel == NULL);
     if (has_other_port) {
-        link = link_find(seal, prefix.session, initiator_origin(seal, prefix, frame->from));
-        link = link != NULL && link->reply_port == frame->from.port ? link : NULL;
+        channel = channel_find(seal, prefix.channel, initiator_origin(seal, prefix, frame->from));
+        channel = channel != NULL && channel->reply_port == frame->from.port ? channel : NULL;
     }
-    if (UNLIKELY(link == NULL || link->state < LINK_UNPROVEN)) {
+    if (UNLIKELY(channel == NULL || channel->state < CHANNEL_UNPROVEN)) {
         seal->counters.rx_unknown_session++;
-        responder_refuse(seal, frame, WIRE_REFUSED_SESSION);
+        responder_refuse(seal, frame, WIRE_REFUSED_CHANNEL);
         return NIC_ROLE_NONE;
     }
-    if (UNLIKELY(!unseal(seal, link, frame, prefix, out))) {
-        /* After a restart another session may have the number by chance. */
+    if (UNLIKELY(!unseal(seal, channel, frame, prefix, out))) {
+        /* After a restart another channel may have the number by chance. */
         seal->counters.rx_wrong_tag++;
-        responder_refuse(seal, frame, WIRE_REFUSED_SESSION);
+        responder_refuse(seal, frame, WIRE_REFUSED_CHANNEL);
         return NIC_ROLE_NONE;
     }
-    if (UNLIKELY(!replay_is_new(&link->window, prefix.counter))) {
+    if (UNLIKELY(!replay_is_new(&channel->window, prefix.counter))) {
         seal->counters.rx_replayed++;
         return NIC_ROLE_NONE;
     }
-    replay_accept(&link->window, prefix.counter);
-    link_note_heard(seal, link);
-    link->encrypts |= prefix.form == WIRE_ENCRYPTED; /* The sender's file has changed. */
-    if (UNLIKELY(link->state == LINK_UNPROVEN)) {
-        link_enter(seal, link, LINK_PROVEN);
-        if (link->is_peer) {
-            initiator_release(seal, link);
-            initiator_repeat_elsewhere(seal, link);
+    replay_accept(&channel->window, prefix.counter);
+    channel_note_heard(seal, channel);
+    channel->encrypts |= prefix.form == WIRE_ENCRYPTED; /* The sender's file has changed. */
+    if (UNLIKELY(channel->state == CHANNEL_UNPROVEN)) {
+        channel_enter(seal, channel, CHANNEL_PROVEN);
+        if (channel->is_peer) {
+            initiator_release(seal, channel);
+            initiator_repeat_elsewhere(seal, channel);
         }
     }
     if (UNLIKELY(seal->refusal.cause != SEAL_NOT_REFUSED) &&
@@ -77,23 +77,23 @@ static enum nic_role receive_sealed(struct seal *seal,
         seal->refusal = (struct seal_refusal){0};
     }
     if (has_other_port) {
-        frame->from = link->address;
+        frame->from = channel->address;
     }
-    seal->key_used_ns[link->key] = seal->now_ns;
+    seal->key_used_ns[channel->key] = seal->now_ns;
     seal->counters.rx_sealed++;
-    return link->role;
+    return channel->role;
 }
 
 static void note_plain_client(struct seal *seal, struct nic_address address)
 {
-    struct link *link = link_next(seal, address, NULL);
-    while (link != NULL && link->state != LINK_PLAIN) {
-        link = link_next(seal, address, link);
+    struct channel *channel = channel_next(seal, address, NULL);
+    while (channel != NULL && channel->state != CHANNEL_PLAIN) {
+        channel = channel_next(seal, address, channel);
     }
-    link = link != NULL ? link : link_add(seal, address, false);
-    if (link != NULL) {
-        link->made_ns = seal->now_ns;
-        link_note_heard(seal, link);
+    channel = channel != NULL ? channel : channel_add(seal, address, false);
+    if (channel != NULL) {
+        channel->made_ns = seal->now_ns;
+        channel_note_heard(seal, channel);
     }
 }
 

@@ -1,4 +1,4 @@
-/* replay_window.h: which counters of a session have been accepted. All zeros is an empty window.
+/* replay_window.h: which counters of a channel have been accepted. All zeros is an empty window.
  *
  * The bits form a ring with one spare word, so the window moves by clearing whole words.
  */

@@ -22,7 +22,7 @@ void responder_refuse(struct seal *seal, const struct nic_frame *frame, enum wir
     memcpy(&prefix, frame->data, sizeof prefix);
     refused.prefix.from = seal->config.node;
     refused.prefix.group = prefix.group;
-    refused.prefix.session = prefix.session;
+    refused.prefix.channel = prefix.channel;
     refused.prefix.counter = prefix.counter;
     seal->counters.tx_refusals++;
     seal_send_own(seal, frame->from, &refused, sizeof refused);
@@ -58,13 +58,14 @@ role_of(const struct seal *seal, const struct hello_layout *hello, uint32_t key)
     return role == NIC_ROLE_NODE && hello->prefix.from == 0 ? NIC_ROLE_ADMIN : role;
 }
 
-/* Whether this HELLO has a session already. It gets the same WELCOME until that is proven. */
+/* Whether this HELLO has a channel already. It gets the same WELCOME until that is proven. */
 static bool repeat_welcome(struct seal *seal, const struct waiting_hello *waiting)
 {
-    for (struct link *link = NULL; (link = link_next(seal, waiting->from, link)) != NULL;) {
-        if (memcmp(&link->hello, &waiting->hello, sizeof link->hello) == 0) {
-            if (link->state == LINK_UNPROVEN) {
-                seal_send_own(seal, link->address, &link->welcome, sizeof link->welcome);
+    for (struct channel *channel = NULL;
+         (channel = channel_next(seal, waiting->from, channel)) != NULL;) {
+        if (memcmp(&channel->hello, &waiting->hello, sizeof channel->hello) == 0) {
+            if (channel->state == CHANNEL_UNPROVEN) {
+                seal_send_own(seal, channel->address, &channel->welcome, sizeof channel->welcome);
             }
             return true;
         }
@@ -117,30 +118,31 @@ void responder_hello(struct seal *seal, const struct nic_frame *frame)
     }
 }
 
-/* Make the session for an authentic HELLO, and let its WELCOME be computed. */
+/* Make the channel for an authentic HELLO, and let its WELCOME be computed. */
 static void welcome(struct seal *seal,
                     const struct waiting_hello *waiting,
                     uint32_t key,
                     const struct noise *noise)
 {
     enum nic_role role = role_of(seal, &waiting->hello, key);
-    struct link *link = link_add(seal, waiting->from, role == NIC_ROLE_NODE);
-    if (link == NULL) {
+    struct channel *channel = channel_add(seal, waiting->from, role == NIC_ROLE_NODE);
+    if (channel == NULL) {
         refuse_hello(seal, waiting, WIRE_REFUSED_BUSY);
         return;
     }
-    link_enter(seal, link, LINK_COMPUTING);
-    link->suite = noise->suite;
-    link->remote_number = waiting->hello.prefix.session;
-    link->key = key;
-    link->role = role;
-    link->granted = NIC_ROLE_NODE;
-    link->encrypts = waiting->hello.encrypts != 0 || seal->keys.encrypts;
-    link->instance = waiting->hello.instance;
-    link->hello = waiting->hello;
-    struct job *job = job_add(seal, JOB_WRITE_WELCOME, link);
-    job->welcome.prefix = seal_welcome_prefix(seal, &link->hello);
-    job->grant = (struct grant_layout){link->number, (uint8_t)role, link->encrypts, seal->instance};
+    channel_enter(seal, channel, CHANNEL_COMPUTING);
+    channel->suite = noise->suite;
+    channel->remote_number = waiting->hello.prefix.channel;
+    channel->key = key;
+    channel->role = role;
+    channel->granted = NIC_ROLE_NODE;
+    channel->encrypts = waiting->hello.encrypts != 0 || seal->keys.encrypts;
+    channel->instance = waiting->hello.instance;
+    channel->hello = waiting->hello;
+    struct job *job = job_add(seal, JOB_WRITE_WELCOME, channel);
+    job->welcome.prefix = seal_welcome_prefix(seal, &channel->hello);
+    job->grant =
+        (struct grant_layout){channel->number, (uint8_t)role, channel->encrypts, seal->instance};
     job->noise = *noise;
     seal_random(seal, job->noise.secret, sizeof job->noise.secret);
     job_submit(seal);
@@ -148,21 +150,21 @@ static void welcome(struct seal *seal,
 
 void responder_welcome_written(struct seal *seal, const struct job *job)
 {
-    struct link *link = job_link(job);
-    if (link == NULL) {
+    struct channel *channel = job_channel(job);
+    if (channel == NULL) {
         return;
     }
     if (!job->is_valid) {
         seal->counters.handshakes_invalid++;
-        link_end(seal, link);
+        channel_end(seal, channel);
         return;
     }
-    link_enter(seal, link, LINK_UNPROVEN);
-    link->welcome = job->welcome;
-    memcpy(link->rx_key, job->initiator_key, sizeof link->rx_key);
-    memcpy(link->tx_key, job->responder_key, sizeof link->tx_key);
+    channel_enter(seal, channel, CHANNEL_UNPROVEN);
+    channel->welcome = job->welcome;
+    memcpy(channel->rx_key, job->initiator_key, sizeof channel->rx_key);
+    memcpy(channel->tx_key, job->responder_key, sizeof channel->tx_key);
     seal->counters.hellos_answered++;
-    seal_send_own(seal, link->address, &link->welcome, sizeof link->welcome);
+    seal_send_own(seal, channel->address, &channel->welcome, sizeof channel->welcome);
 }
 
 /* Returns whether the HELLO was authentic, which makes it expensive. */

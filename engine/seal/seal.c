@@ -31,7 +31,7 @@ void seal_begin_burst(struct seal *seal)
         seal->process = getpid();
     }
     seal->now_ns = seal->config.environment.now_ns(seal->config.environment.context);
-    links_sweep(seal);
+    channels_sweep(seal);
 }
 
 /* ---- Keys ---- */
@@ -46,8 +46,8 @@ static uint32_t place_of(const struct seal_key *key, const struct seal_keys *key
     return at;
 }
 
-/* A secret keeps the time of its last use, and with the same role also its sessions. */
-static void keep_sessions(struct seal *seal, const struct seal_keys *keys)
+/* A secret keeps the time of its last use, and with the same role also its channels. */
+static void keep_channels(struct seal *seal, const struct seal_keys *keys)
 {
     uint32_t places[KEYS_MAX] = {0};
     uint64_t used_ns[KEYS_MAX + 1] = {0};
@@ -59,15 +59,15 @@ static void keep_sessions(struct seal *seal, const struct seal_keys *keys)
     }
     memcpy(seal->key_used_ns, used_ns, sizeof seal->key_used_ns);
     for (uint32_t i = 0; i < seal->slot_count; i++) {
-        struct link *link = &seal->links[i];
-        bool is_plain = link->state == LINK_PLAIN;
-        if (link->state == LINK_FREE || (is_plain && keys->plain_role != NIC_ROLE_NONE)) {
+        struct channel *channel = &seal->channels[i];
+        bool is_plain = channel->state == CHANNEL_PLAIN;
+        if (channel->state == CHANNEL_FREE || (is_plain && keys->plain_role != NIC_ROLE_NONE)) {
             continue;
         }
-        if (is_plain || places[link->key] == keys->count) {
-            link_end(seal, link);
+        if (is_plain || places[channel->key] == keys->count) {
+            channel_end(seal, channel);
         } else {
-            link->key = places[link->key];
+            channel->key = places[channel->key];
         }
     }
 }
@@ -79,7 +79,7 @@ void seal_set_keys(struct nic *nic, const struct seal_keys *keys)
     ASSERT(keys->count <= KEYS_MAX);
     ASSERT(keys->own < keys->count);
     ASSERT(seal->config.node == 0 || keys->keys[keys->own].role == NIC_ROLE_NODE);
-    keep_sessions(seal, keys);
+    keep_channels(seal, keys);
     seal->sodium.wipe(&seal->keys, sizeof seal->keys);
     seal->keys.count = keys->count;
     seal->keys.own = keys->own;
@@ -137,7 +137,7 @@ struct seal_facts seal_facts(const struct nic *nic)
     struct seal_facts facts = {
         .memory_bytes = seal->mem.bytes + seal->state_mem.bytes,
         .key_count = seal->keys.count,
-        .session_count = seal->state->proven_count,
+        .channel_count = seal->state->proven_count,
         .encrypts = seal->keys.encrypts,
         .sends_plain = seal->keys.sends_plain,
         .is_outdated = seal->keys.is_outdated,
@@ -246,12 +246,12 @@ static struct seal_config with_defaults(struct seal_config config)
 /* Returns NULL without memory. */
 static struct seal *allocate(const struct seal_config *config)
 {
-    uint32_t peer_slots = config->destinations_max * (2 * SEAL_ADDRESS_SESSIONS + 1);
+    uint32_t peer_slots = config->destinations_max * (2 * SEAL_ADDRESS_CHANNELS + 1);
     uint32_t slots = peer_slots + config->clients_max;
-    ASSERT(slots <= LINK_SLOTS_MAX);
+    ASSERT(slots <= CHANNEL_SLOTS_MAX);
     uint64_t buffers_bytes = (uint64_t)(RX_BURST_MAX + TX_BURST_MAX) * FRAME_BYTES_MAX;
     uint64_t state_bytes = sizeof(struct seal_state) +
-                           slots * (sizeof(struct link) + sizeof(uint32_t)) +
+                           slots * (sizeof(struct channel) + sizeof(uint32_t)) +
                            config->destinations_max * sizeof(struct destination);
     struct mem mem;
     if (mem_open_secret(&mem, sizeof(struct seal) + buffers_bytes + ALIGNMENT_BYTES) != 0) {
@@ -267,13 +267,13 @@ static struct seal *allocate(const struct seal_config *config)
         return NULL;
     }
     seal->state = mem_alloc(state, "handshakes", 1, sizeof *seal->state, LINE_BYTES);
-    seal->links = mem_alloc(state, "sessions", slots, sizeof *seal->links, LINE_BYTES);
+    seal->channels = mem_alloc(state, "channels", slots, sizeof *seal->channels, LINE_BYTES);
     seal->buckets = mem_alloc(state, "buckets", slots, sizeof *seal->buckets, LINE_BYTES);
     seal->destinations = mem_alloc(state, "destinations", config->destinations_max,
                                    sizeof *seal->destinations, LINE_BYTES);
     seal->peer_slots = peer_slots;
     seal->slot_count = slots;
-    /* A child of fork() that went on in a session would repeat the nonces of its parent. */
+    /* A child of fork() that went on in a channel would repeat the nonces of its parent. */
     seal->process = mem_wipe_on_fork(state) ? 0 : getpid();
     return seal;
 }
@@ -294,7 +294,7 @@ int seal_open(struct nic **nic, const struct seal_config *config, struct fault *
     if (seal == NULL) {
         crypto_unload(&sodium);
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "no memory for the sessions of the keys. Free some, or raise `ulimit -v`");
+                  "no memory for the channels of the keys. Free some, or raise `ulimit -v`");
         return -ENOMEM;
     }
     seal->nic = (struct nic){

@@ -1,10 +1,10 @@
 /* seal.h: a layer around a port that authenticates every frame, and may encrypt it.
  *
- * The layer is a port itself. It makes a session with each remote address, seals the frames that
+ * The layer is a port itself. It makes a channel with each remote address, seals the frames that
  * it sends, and returns only frames that it could open, each with the role of its sender's key.
  * Frames keep their size. docs/internals/protocol.md has the design.
  *
- * Invariant: no key and nonce are used twice. Every session has keys of its own from fresh random
+ * Invariant: no key and nonce are used twice. Every channel has keys of its own from fresh random
  * bytes, and nothing of it is stored or inherited by a child process. One thread uses a layer,
  * apart from seal_compute(), and layers share nothing. Must not know key files, Raft or the log.
  */
@@ -36,9 +36,9 @@ struct seal_config {
     uint8_t node; /* 0: a client, which answers no handshake. */
     /* In the fields below, 0 chooses the default. */
     uint32_t destinations_max; /* The addresses of nodes that it sends to: SEAL_DESTINATIONS. */
-    uint32_t clients_max;      /* The sessions that a node has for clients: SEAL_CLIENTS. */
+    uint32_t clients_max;      /* The channels that a node has for clients: SEAL_CLIENTS. */
     uint32_t renew_frames;     /* At most SEAL_RENEW_FRAMES; see also SEAL_END_FACTOR. */
-    uint64_t renew_ns;         /* SEAL_RENEW_NS. A session ends after 1.5 times as long. */
+    uint64_t renew_ns;         /* SEAL_RENEW_NS. A channel ends after 1.5 times as long. */
     struct seal_environment environment; /* clock_now_ns() and getrandom(). */
 };
 
@@ -56,7 +56,7 @@ static inline bool seal_is_layer(const struct nic *nic)
     return nic->inner != NULL;
 }
 
-/* Replace keys and modes, between two bursts. The sessions of a key end if it is gone or has
+/* Replace keys and modes, between two bursts. The channels of a key end if it is gone or has
  * another role. All others go on. */
 void seal_set_keys(struct nic *nic, const struct seal_keys *keys);
 
@@ -114,7 +114,7 @@ struct seal_facts {
     uint64_t fingerprint;
     uint64_t memory_bytes;
     uint32_t key_count;
-    uint32_t session_count; /* Proven ones. */
+    uint32_t channel_count; /* Proven ones. */
     bool encrypts;
     bool sends_plain;
     bool is_outdated;

@@ -19,7 +19,7 @@ struct prefix_layout seal_welcome_prefix(const struct seal *seal, const struct h
     struct prefix_layout prefix = seal_prefix(seal, WIRE_WELCOME, sizeof(struct welcome_layout));
     prefix.to = hello->prefix.from;
     prefix.group = hello->prefix.group;
-    prefix.session = hello->prefix.session;
+    prefix.channel = hello->prefix.channel;
     return prefix;
 }
 
@@ -29,38 +29,39 @@ void seal_send_own(struct seal *seal, struct nic_address to, const void *frame, 
     (void)nic_tx_burst(seal->nic.inner, &send, 1);
 }
 
-/* The node drops such a frame. It is sent anyway, to find out if the node has ended the session. */
-static void check_role(struct seal *seal, const struct link *link, const struct nic_send *send)
+/* The node drops such a frame. It is sent anyway, to find out if the node has ended the channel. */
+static void
+check_role(struct seal *seal, const struct channel *channel, const struct nic_send *send)
 {
     enum nic_role needed = wire_role_of(send->head, send->head_bytes);
-    if (UNLIKELY(needed > link->granted)) {
-        seal_note_refusal(seal, SEAL_ROLE_TOO_LOW, link->address);
-        seal->refusal.granted = link->granted;
+    if (UNLIKELY(needed > channel->granted)) {
+        seal_note_refusal(seal, SEAL_ROLE_TOO_LOW, channel->address);
+        seal->refusal.granted = channel->granted;
         seal->refusal.needed = needed;
     }
 }
 
 struct nic_send
-seal_frame(struct seal *seal, struct link *link, const struct nic_send *send, uint32_t number)
+seal_frame(struct seal *seal, struct channel *channel, const struct nic_send *send, uint32_t number)
 {
     uint32_t bytes = send->head_bytes + send->body_bytes;
-    ASSERT(link->state == LINK_PROVEN);
-    ASSERT(link->tx_counter < SEAL_END_FACTOR * seal->config.renew_frames);
+    ASSERT(channel->state == CHANNEL_PROVEN);
+    ASSERT(channel->tx_counter < SEAL_END_FACTOR * seal->config.renew_frames);
     ASSERT(bytes <= FRAME_BYTES_MAX);
-    if (link->granted != NIC_ROLE_NODE) {
-        check_role(seal, link, send);
+    if (channel->granted != NIC_ROLE_NODE) {
+        check_role(seal, channel, send);
     }
     uint8_t *frame = seal->tx_buffers + (size_t)number * FRAME_BYTES_MAX;
     memcpy(frame, send->head, send->head_bytes);
     if (send->body_bytes > 0) {
         memcpy(frame + send->head_bytes, send->body, send->body_bytes);
     }
-    bool encrypts = link->encrypts || seal->keys.encrypts;
+    bool encrypts = channel->encrypts || seal->keys.encrypts;
     struct prefix_layout prefix;
     memcpy(&prefix, frame, sizeof prefix);
     prefix.form = encrypts ? WIRE_ENCRYPTED : WIRE_AUTHENTICATED;
-    prefix.session = link->remote_number; /* The CRC would reveal 32 bits about the plaintext. */
-    prefix.counter = link->tx_counter++;
+    prefix.channel = channel->remote_number; /* The CRC would reveal 32 bits about the plaintext. */
+    prefix.counter = channel->tx_counter++;
     memcpy(frame, &prefix, sizeof prefix);
     uint32_t readable_bytes = encrypts ? WIRE_HEADER_BYTES : bytes;
     struct cipher_message message = {
@@ -72,7 +73,7 @@ seal_frame(struct seal *seal, struct link *link, const struct nic_send *send, ui
         .in_bytes = bytes - readable_bytes,
     };
     uint8_t tag[WIRE_TAG_BYTES];
-    cipher_seal(&seal->sodium, link_cipher(seal, link, DIRECTION_TX), &message, tag);
+    cipher_seal(&seal->sodium, channel_cipher(seal, channel, DIRECTION_TX), &message, tag);
     memcpy(frame + WIRE_TAG_OFFSET, tag, sizeof tag);
     seal->counters.tx_sealed++;
     struct nic_send sealed = *send;
@@ -92,25 +93,25 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
         const struct nic_send *send = &sends[i];
         ASSERT(send->head_bytes >= FRAME_BYTES_MIN);
         bool is_reply = wire_claims_client_reply(send->head, send->head_bytes);
-        struct link *link = link_choose(seal, send->to, is_reply);
+        struct channel *channel = channel_choose(seal, send->to, is_reply);
         bool is_plain =
-            is_reply ? link != NULL && link->state == LINK_PLAIN : seal->keys.sends_plain;
+            is_reply ? channel != NULL && channel->state == CHANNEL_PLAIN : seal->keys.sends_plain;
         if (UNLIKELY(is_plain)) {
             seal->counters.tx_plain++;
             out[out_count++] = *send;
             continue;
         }
-        if (link != NULL && UNLIKELY(seal->now_ns < link->paused_until_ns)) {
-            link = NULL;
+        if (channel != NULL && UNLIKELY(seal->now_ns < channel->paused_until_ns)) {
+            channel = NULL;
         }
-        if (LIKELY(link != NULL)) {
-            out[out_count] = seal_frame(seal, link, send, out_count);
+        if (LIKELY(channel != NULL)) {
+            out[out_count] = seal_frame(seal, channel, send, out_count);
             out_count++;
         }
-        /* Last, because a new handshake may evict an idle session. */
-        bool is_held = !is_reply && initiator_prepare(seal, send, link);
-        held_count += link == NULL && is_held;
-        seal->counters.tx_no_session += link == NULL && !is_held;
+        /* Last, because a new handshake may evict an idle channel. */
+        bool is_held = !is_reply && initiator_prepare(seal, send, channel);
+        held_count += channel == NULL && is_held;
+        seal->counters.tx_no_session += channel == NULL && !is_held;
     }
     return held_count + (out_count > 0 ? nic_tx_burst(nic->inner, out, out_count) : 0);
 }

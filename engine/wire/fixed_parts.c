@@ -83,7 +83,7 @@ static enum wire_reason append_decode(const struct head_layout *head, struct wir
         return WIRE_DROP_bad_field;
     }
     struct entry_id prev = {fixed->prev_term, fixed->prev_index};
-    out->message.append.session = fixed->session;
+    out->message.append.stream_number = fixed->stream_number;
     out->message.append.prev = prev;
     out->message.append.commit_index = fixed->commit_index;
     out->message.append.heard_incarnation = fixed->heard_incarnation;
@@ -145,7 +145,7 @@ static enum wire_reason entry_decode(const struct head_layout *head, struct wire
         return WIRE_DROP_bad_field;
     }
     out->entry = (struct wire_entry){
-        .session = fixed->session,
+        .stream_number = fixed->stream_number,
         .fragment_bytes = fixed->fragment_bytes,
         .pages = fixed->pages,
         .used_bytes = fixed->used_bytes,
@@ -159,12 +159,13 @@ static enum wire_reason entry_decode(const struct head_layout *head, struct wire
     return WIRE_DROP_ok;
 }
 
-/* An entry for the repair of a log. It has no session, and cannot be a poll. */
+/* An entry for the repair of a log. It has no stream, and cannot be a poll. */
 static enum wire_reason repair_entry_decode(const struct head_layout *head, struct wire_frame *out)
 {
     const struct entry_layout *fixed = &head->entry;
-    bool has_no_session = fixed->session == 0 && fixed->commit_index == 0 && out->payload_bytes > 0;
-    return has_no_session ? entry_decode(head, out) : WIRE_DROP_bad_field;
+    bool has_no_stream =
+        fixed->stream_number == 0 && fixed->commit_index == 0 && out->payload_bytes > 0;
+    return has_no_stream ? entry_decode(head, out) : WIRE_DROP_bad_field;
 }
 
 /* The term of the requested entry may be newer than this node's. */
@@ -229,7 +230,7 @@ static enum wire_reason ack_decode(const struct head_layout *head, struct wire_f
         return WIRE_DROP_bad_field;
     }
     out->ack = (struct wire_ack){
-        .session = fixed->session,
+        .stream_number = fixed->stream_number,
         .matched = (fixed->flags & ACK_MATCHED) != 0,
         .bootstrapped = (fixed->flags & ACK_BOOTSTRAPPED) != 0,
         .has_missing = has_missing,
@@ -256,7 +257,8 @@ static enum wire_reason probe_decode(const struct head_layout *head, struct wire
         !wire_all_zero(out->payload, out->payload_bytes)) {
         return WIRE_DROP_bad_field;
     }
-    out->probe = (struct wire_probe){.session = fixed->session, .number = fixed->number};
+    out->probe =
+        (struct wire_probe){.stream_number = fixed->stream_number, .number = fixed->number};
     return WIRE_DROP_ok;
 }
 
@@ -322,7 +324,7 @@ static void entry_encode(const struct wire_entry *entry, struct entry_layout *fi
 {
     ASSERT(entry->fragment_bytes % 8 == 0);
     ASSERT(entry->id.index > 0);
-    fixed->session = entry->session;
+    fixed->stream_number = entry->stream_number;
     fixed->fragment_bytes = entry->fragment_bytes;
     fixed->pages = entry->pages;
     fixed->used_bytes = entry->used_bytes;
@@ -339,7 +341,7 @@ static void ack_encode(const struct wire_ack *ack, uint64_t clock_ns, struct ack
 {
     ASSERT(ack->durable_index <= ack->verified_index);
     ASSERT(ack->credit_position % PAGE_BYTES == 0);
-    fixed->session = ack->session;
+    fixed->stream_number = ack->stream_number;
     fixed->flags =
         (uint8_t)((ack->matched ? ACK_MATCHED : 0) | (ack->bootstrapped ? ACK_BOOTSTRAPPED : 0) |
                   (ack->wants_commits ? ACK_WANTS_COMMITS : 0) |
@@ -374,7 +376,7 @@ static void vote_reply_encode(const struct wire_frame *frame, struct vote_reply_
 
 static void append_encode(const struct raft_message *message, struct append_layout *fixed)
 {
-    fixed->session = message->append.session;
+    fixed->stream_number = message->append.stream_number;
     fixed->heard_incarnation = message->append.heard_incarnation;
     fixed->prev_term = message->append.prev.term;
     fixed->prev_index = message->append.prev.index;
@@ -422,7 +424,7 @@ void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
         return;
     case WIRE_PROBE:
         ASSERT(frame->probe.number > 0);
-        head->probe.session = frame->probe.session;
+        head->probe.stream_number = frame->probe.stream_number;
         head->probe.number = frame->probe.number;
         return;
     case WIRE_REPAIR_REQUEST:
@@ -431,7 +433,7 @@ void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
         head->repair_request.end_position = frame->repair_request.end_position;
         return;
     case WIRE_REPAIR_ENTRY:
-        ASSERT(frame->entry.session == 0);
+        ASSERT(frame->entry.stream_number == 0);
         entry_encode(&frame->entry, &head->entry);
         return;
     case WIRE_REPAIR_REPLY:

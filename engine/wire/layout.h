@@ -84,7 +84,7 @@ struct vote_reply_layout {
 };
 
 struct append_layout {
-    uint32_t session;
+    uint32_t stream_number;
     uint32_t heard_incarnation;
     uint64_t prev_term;
     uint64_t prev_index;
@@ -93,7 +93,7 @@ struct append_layout {
 };
 
 struct entry_layout {
-    uint32_t session;
+    uint32_t stream_number;
     uint16_t fragment_bytes;
     uint8_t pages;
     uint8_t reserved;
@@ -108,7 +108,7 @@ struct entry_layout {
 };
 
 struct ack_layout {
-    uint32_t session;
+    uint32_t stream_number;
     uint8_t flags;
     uint8_t probe;
     uint16_t frame_bytes;
@@ -131,7 +131,7 @@ struct timeout_now_layout {
 };
 
 struct probe_layout {
-    uint32_t session;
+    uint32_t stream_number;
     uint8_t number;
     uint8_t reserved[3];
 };

@@ -1,7 +1,7 @@
 /* seal_frames.h: the layout of handshakes, refusals and sealed frames (docs/reference/wire.md).
  *
  * The layer of engine/seal/ sends and consumes these frames. They begin like every other frame, so
- * the filters of the ports let them pass. Must not know keys or sessions.
+ * the filters of the ports let them pass. Must not know keys or channels.
  */
 #ifndef ENGINE_WIRE_SEAL_FRAMES_H
 #define ENGINE_WIRE_SEAL_FRAMES_H
@@ -21,7 +21,7 @@ enum wire_seal_kind { WIRE_HELLO = 16, WIRE_WELCOME, WIRE_REFUSED };
 enum wire_form { WIRE_PLAIN, WIRE_AUTHENTICATED, WIRE_ENCRYPTED };
 
 enum wire_refusal {
-    WIRE_REFUSED_SESSION = 1,
+    WIRE_REFUSED_CHANNEL = 1,
     WIRE_REFUSED_KEY,
     WIRE_REFUSED_PLAIN,
     WIRE_REFUSED_BUSY,
@@ -38,7 +38,7 @@ struct prefix_layout {
     uint8_t to;
     uint16_t group;
     uint32_t frame_bytes;
-    uint32_t session; /* The receiver's number of the session; in a HELLO the sender's. */
+    uint32_t channel; /* The receiver's number of the channel; in a HELLO the sender's. */
     uint32_t counter; /* The nonce of a sealed frame. */
     uint64_t cluster;
 };
@@ -61,8 +61,8 @@ struct hello_layout {
 
 /* The payload of the handshake's second message. */
 struct grant_layout {
-    uint32_t session; /* The responder's number. */
-    uint8_t role;     /* That the initiator has in this session. */
+    uint32_t channel; /* The responder's number. */
+    uint8_t role;     /* That the initiator has in this channel. */
     uint8_t encrypts;
     struct instance_id instance;
     uint8_t reserved[4];
@@ -74,7 +74,7 @@ struct welcome_layout {
     uint8_t message[WIRE_EPHEMERAL_BYTES + sizeof(struct grant_layout) + WIRE_TAG_BYTES];
 };
 
-/* The prefix repeats group, session and counter of the refused frame. */
+/* The prefix repeats group, channel and counter of the refused frame. */
 struct refused_layout {
     struct prefix_layout prefix;
     uint8_t cause; /* An enum wire_refusal. */
@@ -82,7 +82,7 @@ struct refused_layout {
     uint8_t reserved[62];
 };
 
-_Static_assert(offsetof(struct prefix_layout, session) == offsetof(struct header_layout, crc) &&
+_Static_assert(offsetof(struct prefix_layout, channel) == offsetof(struct header_layout, crc) &&
                    sizeof(struct prefix_layout) == offsetof(struct header_layout, from_store),
                "a prefix is the start of a header");
 _Static_assert(sizeof(struct hello_layout) == 104, "no padding");

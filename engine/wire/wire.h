@@ -99,10 +99,10 @@ struct wire_header {
 /* ENTRY: one fragment of an entry. Fragments cover the used part of the entry, which begins behind
  * the node header and ends with the body (entry_used_bytes). Padding is not sent, and every
  * fragment has the mark of the last page. `offset` is a multiple of fragment_bytes, and all
- * fragments but the last are full. Within a session fragment_bytes of an entry never grows: smaller
+ * fragments but the last are full. Within a stream fragment_bytes of an entry never grows: smaller
  * fragments replace larger ones at the receiver. */
 struct wire_entry {
-    uint32_t session;
+    uint32_t stream_number;
     uint16_t fragment_bytes;
     uint8_t pages;
     uint32_t used_bytes; /* entry_used_bytes(), which counts from the start of the entry. */
@@ -116,12 +116,12 @@ struct wire_entry {
 
 /* ACK: the append reply, and the state of the follower's stream. */
 struct wire_ack {
-    uint32_t session;
+    uint32_t stream_number;
     bool matched;
     bool bootstrapped;
     bool has_missing;
     bool wants_commits;   /* Readers wait at the follower, so it needs each commit index at once. */
-    uint8_t probe;        /* The number of the last PROBE of this session; 0: none has arrived. */
+    uint8_t probe;        /* The number of the last PROBE of this stream; 0: none has arrived. */
     uint16_t frame_bytes; /* The largest frame that the follower's port accepts; 0: unknown. */
     struct entry_id hint;
     struct entry_id threshold;
@@ -227,7 +227,7 @@ static inline uint64_t wire_first_admission(uint64_t term)
 
 /* PROBE: padded with zeros to the size to try. The next ACK confirms its number. */
 struct wire_probe {
-    uint32_t session;
+    uint32_t stream_number;
     uint8_t number; /* From 1 on. */
 };
 

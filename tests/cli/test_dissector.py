@@ -170,6 +170,7 @@ class Dissector(Case):
         for old, new in [("thole.from_boot", "thole.from_incarnation"),
                          ("thole.mend_ask.index", "thole.repair_request.index"),
                          ("thole.status_reply.flags.takes", "thole.status_reply.flags.accepts"),
+                         ("thole.ack.session", "thole.ack.stream_number"),
                          ("thole.ack.bound_index", "thole.ack.threshold_index"),
                          ("thole.append.regressed", "thole.append.rolled_back")]:
             found = [self.tshark("-r", pcap, "-Y", name, "-T", "fields", "-e", name)

@@ -61,7 +61,7 @@ static void put_header(const struct wire_frame *frame, uint32_t frame_bytes)
 
 static void put_entry(const struct wire_entry *entry)
 {
-    put("entry.session", entry->session);
+    put("entry.stream_number", entry->stream_number);
     put("entry.fragment_bytes", entry->fragment_bytes);
     put("entry.pages", entry->pages);
     put("entry.used_bytes", entry->used_bytes);
@@ -78,7 +78,7 @@ static void put_entry(const struct wire_entry *entry)
 
 static void put_ack(const struct wire_ack *ack, uint64_t clock_ns)
 {
-    put("ack.session", ack->session);
+    put("ack.stream_number", ack->stream_number);
     put("ack.flags", (ack->matched ? 1u : 0) | (ack->bootstrapped ? 2u : 0) |
                          (ack->has_missing ? 4u : 0) | (clock_ns != 0 ? 8u : 0) |
                          (ack->wants_commits ? 16u : 0));
@@ -121,7 +121,7 @@ static void put_message(const struct wire_frame *frame)
         put("vote_reply.rolled_back_token", message->vote_reply.rolled_back_token);
         return;
     case RAFT_APPEND:
-        put("append.session", message->append.session);
+        put("append.stream_number", message->append.stream_number);
         put("append.heard_incarnation", message->append.heard_incarnation);
         put("append.prev_term", message->append.prev.term);
         put("append.prev_index", message->append.prev.index);
@@ -140,7 +140,7 @@ static void put_message(const struct wire_frame *frame)
 
 static void put_probe(const struct wire_probe *probe)
 {
-    put("probe.session", probe->session);
+    put("probe.stream_number", probe->stream_number);
     put("probe.number", probe->number);
 }
 

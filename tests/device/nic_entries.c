@@ -52,7 +52,7 @@ static struct wire_frame frame_for(const struct entry_header *header, uint32_t f
                    .from_store = 11,
                    .from_incarnation = 1,
                    .term = TERM},
-        .entry = {.session = 1,
+        .entry = {.stream_number = 1,
                   .fragment_bytes = (uint16_t)fragment_bytes,
                   .pages = header->pages,
                   .used_bytes = entry_used_bytes(header->body_bytes),

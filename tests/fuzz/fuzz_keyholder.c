@@ -16,7 +16,7 @@ static struct seal_world world;
 static struct datagram datagram;
 
 /* Node 1 receives. Node 2 has a node's key, and the clients those of a writer and a reader. */
-static void open_sessions(void)
+static void open_channels(void)
 {
     seal_world_open(&world, 1);
     world.hosts[3].keys.keys[0] = seal_world_key(NIC_ROLE_READER);
@@ -38,7 +38,7 @@ static void fill_datagram(const uint8_t *data, uint32_t bytes)
     prefix.version = WIRE_VERSION;
     prefix.form = WIRE_PLAIN;
     prefix.frame_bytes = bytes;
-    prefix.session = prefix.counter = 0;
+    prefix.channel = prefix.counter = 0;
     prefix.cluster = SEAL_WORLD_CLUSTER;
     memcpy(datagram.data, &prefix, sizeof prefix);
     memset(datagram.data + WIRE_TAG_OFFSET, 0, WIRE_TAG_BYTES);
@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     if (world.now_ns == 0) {
-        open_sessions();
+        open_channels();
     }
     struct seal_host *node = &world.hosts[0];
     struct seal_host *sender = &world.hosts[1 + data[0] % 3];

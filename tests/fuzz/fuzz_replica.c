@@ -184,9 +184,9 @@ static void operation_ack(void)
     frame.header.term = tweak(world->status.term);
     frame.header.token = tweak(append->header.token);
     struct wire_ack *ack = &frame.ack;
-    ack->session = (uint32_t)tweak((choice & 8) != 0 && entry->header.kind != 0
-                                       ? entry->entry.session
-                                       : append->message.append.session);
+    ack->stream_number = (uint32_t)tweak((choice & 8) != 0 && entry->header.kind != 0
+                                             ? entry->entry.stream_number
+                                             : append->message.append.stream_number);
     ack->matched = (choice & 1) == 0;
     ack->bootstrapped = (choice & 2) != 0;
     ack->has_missing = (choice & 4) != 0;
@@ -216,10 +216,10 @@ static uint64_t choose_term(void)
     return term == 0 ? 1 : term;
 }
 
-static uint32_t stream_session(uint8_t peer)
+static uint32_t stream_number_of(uint8_t peer)
 {
     const struct wire_frame *ack = &program.world->sent[peer][WIRE_ACK];
-    return ack->header.kind == 0 ? 1 : ack->ack.session;
+    return ack->header.kind == 0 ? 1 : ack->ack.stream_number;
 }
 
 static void operation_append(void)
@@ -229,7 +229,7 @@ static void operation_append(void)
     frame.header.term = choose_term();
     frame.message.kind = RAFT_APPEND;
     frame.header.token = tweak(program.world->sent[peer][WIRE_ACK].header.token + 1);
-    frame.message.append.session = (uint32_t)tweak(stream_session(peer));
+    frame.message.append.stream_number = (uint32_t)tweak(stream_number_of(peer));
     uint64_t index = tweak(program.world->status.last_index);
     uint64_t term = fuzz_world_entry(program.world, index).term;
     frame.message.append.prev.index = index;
@@ -329,7 +329,7 @@ static void entry_deliver(uint8_t peer, uint64_t term, const uint8_t *entry)
     struct wire_frame frame = {.header = header_from(peer, WIRE_ENTRY)};
     frame.header.term = term;
     frame.entry = (struct wire_entry){
-        .session = (uint32_t)tweak(stream_session(peer)),
+        .stream_number = (uint32_t)tweak(stream_number_of(peer)),
         .fragment_bytes = (uint16_t)part,
         .pages = header->pages,
         .used_bytes = used_bytes,

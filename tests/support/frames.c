@@ -74,7 +74,7 @@ static void header_random(struct prng *prng, enum wire_kind kind, struct wire_fr
 static void entry_random(struct prng *prng, struct wire_frame *frame)
 {
     struct wire_entry *entry = &frame->entry;
-    entry->session = (uint32_t)prng_next(prng);
+    entry->stream_number = (uint32_t)prng_next(prng);
     entry->fragment_bytes = (uint16_t)(prng_between(prng, FRAGMENT_BYTES_MIN / 8, 8032 / 8) * 8);
     entry->pages = (uint8_t)prng_between(prng, 1, ENTRY_PAGES_MAX);
     uint32_t least = entry->pages == 1 ? 0 : entry_body_bytes_max(entry->pages - 1u) + 1;
@@ -131,18 +131,18 @@ static void repair_random(struct prng *prng, enum wire_kind kind, struct wire_fr
         memset(&frame->entry, 0, sizeof frame->entry);
         entry_random(prng, frame);
     }
-    frame->entry.session = 0;
+    frame->entry.stream_number = 0;
     frame->entry.commit_index = 0;
 }
 
 static void ack_random(struct prng *prng, struct wire_frame *frame)
 {
     struct wire_ack *ack = &frame->ack;
-    ack->session = (uint32_t)prng_next(prng);
+    ack->stream_number = (uint32_t)prng_next(prng);
     ack->matched = prng_chance(prng, 500000);
     ack->bootstrapped = prng_chance(prng, 500000);
     ack->has_missing = prng_chance(prng, 500000);
-    ack->wants_commits = ack->session % 3 == 0;
+    ack->wants_commits = ack->stream_number % 3 == 0;
     ack->probe = (uint8_t)prng_next(prng);
     ack->frame_bytes = prng_chance(prng, 200000)
                            ? 0
@@ -157,14 +157,14 @@ static void ack_random(struct prng *prng, struct wire_frame *frame)
     if (ack->has_missing) {
         ack->missing_index = number_random(prng, 1, NUMBER_LIMIT - 1);
         ack->missing_bitmap = prng_next(prng) | 1;
-    } else if (ack->session % 2 == 1) {
+    } else if (ack->stream_number % 2 == 1) {
         frame->clock_ns = ack->received_index / 3;
     }
 }
 
 static void probe_random(struct prng *prng, struct wire_frame *frame, uint8_t *payload)
 {
-    frame->probe.session = (uint32_t)prng_next(prng);
+    frame->probe.stream_number = (uint32_t)prng_next(prng);
     frame->probe.number = (uint8_t)prng_between(prng, 1, UINT8_MAX);
     frame->payload_bytes =
         (uint32_t)prng_below(prng, FRAME_BYTES_MAX - wire_head_bytes(WIRE_PROBE) + 1);
@@ -191,7 +191,7 @@ static void vote_reply_random(struct prng *prng, struct raft_message *message)
 
 static void append_random(struct prng *prng, struct raft_message *message, uint64_t term)
 {
-    message->append.session = (uint32_t)prng_next(prng);
+    message->append.stream_number = (uint32_t)prng_next(prng);
     message->append.heard_incarnation = (uint32_t)prng_next(prng);
     message->append.rolled_back = prng_next(prng) & ~1ull;
     message->append.prev = id_random(prng, term, true);
@@ -306,7 +306,7 @@ static bool message_equal(const struct wire_frame *a, const struct wire_frame *b
                x->vote_reply.rolled_back_term == y->vote_reply.rolled_back_term &&
                x->vote_reply.rolled_back_token == y->vote_reply.rolled_back_token;
     case RAFT_APPEND:
-        return x->append.session == y->append.session &&
+        return x->append.stream_number == y->append.stream_number &&
                memcmp(&x->append.prev, &y->append.prev, sizeof x->append.prev) == 0 &&
                x->append.commit_index == y->append.commit_index &&
                x->append.heard_incarnation == y->append.heard_incarnation &&

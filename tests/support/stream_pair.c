@@ -118,7 +118,7 @@ static void deliver(struct pair_side *from, const struct raft_message *sent)
     message.from = from->id;
     message.from_store = store_of(from->id);
     message.from_incarnation = 1;
-    struct wire_ack ack = {.session = message.append_reply.session};
+    struct wire_ack ack = {.stream_number = message.append_reply.stream_number};
     bool is_ack = message.kind == RAFT_APPEND_REPLY && from == &pair->follower;
     if (is_ack) {
         update_context(from);

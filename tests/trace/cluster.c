@@ -426,8 +426,8 @@ static void cluster_stream(struct cluster *c, uint8_t id, uint8_t peer)
     const struct cluster_disk *disk = &c->nodes[peer].disk;
     check(c, disk->rolled_back || replication.match_index <= disk->durable_index, id,
           "the entries up to the match index are durable at the peer");
-    if (stream->session != replication.session) {
-        stream->session = replication.session;
+    if (stream->stream_number != replication.stream_number) {
+        stream->stream_number = replication.stream_number;
         stream->next_index = replication.next_index;
     }
     uint64_t end = replication.match_index + CLUSTER_STREAM_WINDOW;
@@ -643,7 +643,7 @@ void cluster_resend(struct cluster *c, uint8_t id)
         struct raft_replication replication = raft_replication(c->nodes[id].raft, peer);
         if (peer != id && replication.active) {
             struct cluster_stream *stream = &c->nodes[id].streams[peer];
-            stream->session = replication.session;
+            stream->stream_number = replication.stream_number;
             stream->next_index = replication.match_index + 1;
             cluster_stream(c, id, peer);
         }

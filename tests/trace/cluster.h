@@ -2,7 +2,7 @@
  *
  * Every node has a core, a log in memory, and a disk whose writes complete when the test says so.
  * All packets are in one array, in the order in which they were sent, and the test chooses which
- * one to deliver next. A stream sends each entry once in a session. The guarantees of the core are
+ * one to deliver next. A stream sends each entry once in a stream. The guarantees of the core are
  * checked at every effect: a violation is printed and aborts the program. Time and random numbers
  * come from the caller.
  */
@@ -59,7 +59,7 @@ struct cluster_disk {
 };
 
 struct cluster_stream {
-    uint32_t session;
+    uint32_t stream_number;
     uint64_t next_index;
 };
 

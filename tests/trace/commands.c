@@ -86,13 +86,14 @@ static void print_message(const struct raft_message *m)
         trace_print("\n");
         break;
     case RAFT_APPEND:
-        trace_print(" session %u prev (%" PRIu64 ",%" PRIu64 ") commit %" PRIu64, m->append.session,
-                    m->append.prev.term, m->append.prev.index, m->append.commit_index);
+        trace_print(" stream %u prev (%" PRIu64 ",%" PRIu64 ") commit %" PRIu64,
+                    m->append.stream_number, m->append.prev.term, m->append.prev.index,
+                    m->append.commit_index);
         print_rolled_back(m->append.rolled_back);
         trace_print("\n");
         break;
     case RAFT_APPEND_REPLY:
-        trace_print(" session %u", m->append_reply.session);
+        trace_print(" stream %u", m->append_reply.stream_number);
         if (m->append_reply.matched) {
             trace_print(" matched");
         } else {
@@ -440,9 +441,9 @@ static void run_progress(void)
     for (uint8_t peer = 1; peer <= cluster.node_count; peer++) {
         struct raft_replication p = raft_replication(cluster.nodes[id].raft, peer);
         if (peer != id) {
-            trace_print("%u: %s session %u next %" PRIu64 " match %" PRIu64 "%s\n", peer,
-                        p.active ? "replicate" : "probe", p.session, p.next_index, p.match_index,
-                        p.behind ? " behind" : "");
+            trace_print("%u: %s stream %u next %" PRIu64 " match %" PRIu64 "%s\n", peer,
+                        p.active ? "replicate" : "probe", p.stream_number, p.next_index,
+                        p.match_index, p.behind ? " behind" : "");
         }
     }
 }

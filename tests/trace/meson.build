@@ -6,7 +6,7 @@ trace_exe = executable(
   dependencies: raft, link_with: trace_cluster_lib, override_options: unoptimized,
 )
 foreach script : [
-  'acknowledgement_of_an_old_session',
+  'acknowledgement_of_an_old_stream',
   'change_without_a_working_quorum',
   'checkquorum',
   'cluster_grows_and_shrinks',

@@ -1,6 +1,6 @@
 /* frame_size.c: the size of the frames that the leader sends to one follower.
  *
- * A session begins with frames for an MTU of 1500, or smaller ones if the leader's port requires
+ * A stream begins with frames for an MTU of 1500, or smaller ones if the leader's port requires
  * it. The follower reports what its port accepts. After a probe of a larger size has arrived
  * (path_size.h), the leader uses that size from the next entry on. It falls back to the base size
  * when retransmissions fail repeatedly. The fragments of an entry in flight may shrink, but never
@@ -93,7 +93,7 @@ void frame_size_send_probe(struct stream_out *out,
     size->probe_number = number_after(size->probe_number);
     struct wire_frame frame = {
         .header = replica_context_header(context, WIRE_PROBE, out->peer),
-        .probe = {.session = out->session, .number = size->probe_number},
+        .probe = {.stream_number = out->stream_number, .number = size->probe_number},
     };
     frame.header.to_incarnation = out->incarnation;
     wire_pad(&frame, frame_bytes);

@@ -82,16 +82,16 @@ struct stream_out {
     bool is_learner; /* No commit waits for it. */
     bool active;
     bool wants_commits; /* As of the last ACK. */
-    uint32_t session;
+    uint32_t stream_number;
     uint64_t incarnation;
     uint64_t sent_commit_index; /* The highest that the follower was sent. */
     uint64_t next_index;        /* The next entry to send for the first time. */
     uint32_t next_offset;       /* How many of its bytes after the node header were sent. */
-    uint64_t received_index;    /* The highest in the ACKs of this session. */
+    uint64_t received_index;    /* The highest in the ACKs of this stream. */
     uint64_t durable_index;     /* As of the last ACK. */
-    uint64_t credit_position;   /* The highest in the ACKs of this session. */
+    uint64_t credit_position;   /* The highest in the ACKs of this stream. */
     uint64_t space_position;    /* Where the follower's log is full; 0: not reported yet. */
-    uint64_t heard_ns;          /* When the last ACK of the session arrived. */
+    uint64_t heard_ns;          /* When the last ACK of the stream arrived. */
     uint64_t progress_ns;       /* When the follower's disk last made progress or was idle. */
     uint64_t missing_index;     /* The entry to retransmit; 0: none. */
     uint64_t missing_bitmap;
@@ -114,7 +114,7 @@ struct stream_out {
 struct stream_in {
     uint8_t leader;
     uint64_t term;
-    uint32_t session;
+    uint32_t stream_number;
     bool staging_used;
     bool ack_requested;
     bool wants_commits;    /* For the ACKs. The caller sets it. */
@@ -126,7 +126,7 @@ struct stream_in {
     uint64_t gap_index;
     uint64_t reported_index; /* The last reported gap, and when it was reported. */
     uint64_t reported_ns;
-    uint64_t credit_position;        /* The highest credit granted in this session. */
+    uint64_t credit_position;        /* The highest credit granted in this stream. */
     uint64_t commit_index;           /* The highest in the leader's frames. */
     uint64_t allowed_index;          /* Later entries wait. The caller sets it. */
     uint8_t *staging;                /* ENTRY_BYTES_MAX. */
@@ -156,7 +156,7 @@ void stream_out_ack(struct stream_out *out,
 
 /* Leader: the position where the peer's log is full.
  *
- * Returns UINT64_MAX if the peer has not reported it in this session, has sent no ACK since the
+ * Returns UINT64_MAX if the peer has not reported it in this stream, has sent no ACK since the
  * time `since_ns`, or is further behind `last_index` than the window. A voter that is down or has
  * not received the latest trims yet must not make the log full for the others.
  */

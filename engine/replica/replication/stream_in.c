@@ -53,13 +53,13 @@ void stream_in_discard(struct stream_in *in)
 }
 
 /* Accept frames only from the leader that the core follows, of the core's term and of that leader's
- * newest replication session. On the first frame of another leader, term or later session, discard
+ * newest replication stream. On the first frame of another leader, term or later stream, discard
  * what the earlier one left: fragments, and complete entries that the core has not accepted.
  * Returns false if the frame must be ignored. */
 static bool accept_sender(struct stream_in *in,
                           const struct replica_context *context,
                           const struct wire_header *header,
-                          uint32_t session)
+                          uint32_t stream_number)
 {
     uint64_t term = raft_term(context->raft);
     if (header->term != term || raft_leader(context->raft) != header->from ||
@@ -67,14 +67,14 @@ static bool accept_sender(struct stream_in *in,
         return false;
     }
     bool is_same = in->term == term && in->leader == header->from;
-    if (is_same && session < in->session) {
+    if (is_same && stream_number < in->stream_number) {
         return false;
     }
-    if (!is_same || session > in->session) {
+    if (!is_same || stream_number > in->stream_number) {
         stream_in_discard(in);
         in->leader = header->from;
         in->term = term;
-        in->session = session;
+        in->stream_number = stream_number;
         in->probe_number = 0;
         in->seen_index = 0;
         in->seen_bitmap = 0;
@@ -237,7 +237,7 @@ uint32_t stream_in_entry(struct stream_in *in,
 {
     const struct wire_entry *entry = &frame->entry;
     const uint32_t count = 1 + frame->successor_count;
-    if (!accept_sender(in, context, &frame->header, entry->session)) {
+    if (!accept_sender(in, context, &frame->header, entry->stream_number)) {
         context->counters->fragments_refused += count;
         return 0;
     }
@@ -295,7 +295,7 @@ void stream_in_probe(struct stream_in *in,
                      const struct replica_context *context,
                      const struct wire_frame *frame)
 {
-    if (accept_sender(in, context, &frame->header, frame->probe.session)) {
+    if (accept_sender(in, context, &frame->header, frame->probe.stream_number)) {
         in->probe_number = frame->probe.number;
         in->ack_requested = true;
     }
@@ -427,7 +427,7 @@ uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *c
     return delivered;
 }
 
-/* Credit never falls within a session, because the leader may have used it already. */
+/* Credit never falls within a stream, because the leader may have used it already. */
 void stream_in_fill_ack(struct stream_in *in,
                         const struct replica_context *context,
                         struct wire_ack *ack)
@@ -436,10 +436,10 @@ void stream_in_fill_ack(struct stream_in *in,
     if (credit > context->space_position) {
         credit = context->space_position;
     }
-    bool is_current_session = in->term == raft_term(context->raft) &&
-                              in->leader == raft_leader(context->raft) &&
-                              in->session == ack->session;
-    if (is_current_session) {
+    bool is_current_stream = in->term == raft_term(context->raft) &&
+                             in->leader == raft_leader(context->raft) &&
+                             in->stream_number == ack->stream_number;
+    if (is_current_stream) {
         credit = credit > in->credit_position ? credit : in->credit_position;
         in->credit_position = credit;
     }
@@ -447,7 +447,7 @@ void stream_in_fill_ack(struct stream_in *in,
     ack->space_position = context->space_position;
     ack->wants_commits = in->wants_commits;
     ack->frame_bytes = (uint16_t)context->outbox->nic->frame_bytes_max;
-    ack->probe = is_current_session ? in->probe_number : 0;
+    ack->probe = is_current_stream ? in->probe_number : 0;
     ack->received_index = raft_verified_index(context->raft);
     ack->has_missing = false;
     ack->missing_index = 0;
@@ -455,12 +455,12 @@ void stream_in_fill_ack(struct stream_in *in,
     bool may_report = in->polled || (in->gap_since_ns != 0 &&
                                      context->now_ns - in->gap_since_ns >= STREAM_GAP_NS);
     if (may_report) {
-        /* Also if this ACK cannot name the gap, because the core knows a newer session whose first
+        /* Also if this ACK cannot name the gap, because the core knows a newer stream whose first
          * frame has not arrived. Otherwise an ACK would be due in every poll. */
         in->reported_ns = context->now_ns;
         in->reported_index = in->gap_index;
     }
-    if (is_current_session) {
+    if (is_current_stream) {
         ack->received_index = received_index(in, context);
         uint64_t missing = missing_fragments(in, ack->received_index + 1);
         if (missing != 0 && may_report) {

@@ -72,12 +72,12 @@ static void restart_poll_timer(struct stream_out *out, uint64_t now_ns)
     out->poll_ns = now_ns + out->poll_interval_ns;
 }
 
-__attribute__((cold, noinline)) static void begin_session(struct stream_out *out,
-                                                          const struct replica_context *context)
+__attribute__((cold, noinline)) static void begin_stream(struct stream_out *out,
+                                                         const struct replica_context *context)
 {
     const struct raft_replication replication = raft_replication(context->raft, out->peer);
     out->active = true;
-    out->session = replication.session;
+    out->stream_number = replication.stream_number;
     out->incarnation = replication.incarnation;
     out->next_index = replication.next_index;
     out->next_offset = 0;
@@ -97,10 +97,10 @@ __attribute__((cold, noinline)) static void begin_session(struct stream_out *out
     restart_poll_timer(out, context->now_ns);
 }
 
-/* Follow the core's replication session with the peer. A new session begins with nothing in
+/* Follow the core's replication stream with the peer. A new stream begins with nothing in
  * flight. */
-static inline struct raft_replication update_session(struct stream_out *out,
-                                                     const struct replica_context *context)
+static inline struct raft_replication update_stream(struct stream_out *out,
+                                                    const struct replica_context *context)
 {
     struct raft_replication replication = raft_replication(context->raft, out->peer);
     if (!replication.active) {
@@ -108,9 +108,9 @@ static inline struct raft_replication update_session(struct stream_out *out,
         out->poll_ns = UINT64_MAX;
         return replication;
     }
-    if (!out->active || out->session != replication.session ||
+    if (!out->active || out->stream_number != replication.stream_number ||
         out->incarnation != replication.incarnation) {
-        begin_session(out, context);
+        begin_stream(out, context);
     }
     return replication;
 }
@@ -123,7 +123,7 @@ static struct wire_frame entry_frame(const struct stream_out *out,
     uint64_t index = entry_header_of(entry)->index;
     frame.header.to_incarnation = out->incarnation;
     frame.entry = reassembly_describe(entry, frame_size_fragment_bytes(out, index));
-    frame.entry.session = out->session;
+    frame.entry.stream_number = out->stream_number;
     frame.entry.commit_index = raft_commit_index(context->raft);
     return frame;
 }
@@ -256,7 +256,7 @@ static uint32_t poll_peer(struct stream_out *out, const struct replica_context *
 
 uint32_t stream_out_send(struct stream_out *out, const struct replica_context *context)
 {
-    struct raft_replication replication = update_session(out, context);
+    struct raft_replication replication = update_stream(out, context);
     if (!replication.active) {
         return 0;
     }
@@ -311,8 +311,8 @@ void stream_out_ack(struct stream_out *out,
                     const struct replica_context *context,
                     const struct wire_ack *ack)
 {
-    struct raft_replication replication = update_session(out, context);
-    if (!replication.active || ack->session != out->session) {
+    struct raft_replication replication = update_stream(out, context);
+    if (!replication.active || ack->stream_number != out->stream_number) {
         return;
     }
     frame_size_ack(out, context, ack);
@@ -347,7 +347,7 @@ void stream_out_ack(struct stream_out *out,
     out->space_position = ack->space_position;
     out->wants_commits = ack->wants_commits;
     out->heard_ns = context->now_ns;
-    /* The gap may lie at or below out->received_index, which never falls within a session: when the
+    /* The gap may lie at or below out->received_index, which never falls within a stream: when the
      * follower truncates its log, it also discards complete entries above the end of the log. */
     bool is_lost = ack->has_missing && ack->missing_index > replication.match_index &&
                    ack->missing_index < out->next_index + (out->next_offset > 0 ? 1 : 0);

@@ -22,7 +22,7 @@ static inline void catch_up_rest(struct stream_out *out, const struct replica_co
     out->pace.growth_bytes = 0;
 }
 
-/* frame_size.c: begin a new session, in which it is not known yet what the path carries. */
+/* frame_size.c: begin a new stream, in which it is not known yet what the path carries. */
 void frame_size_begin(struct stream_out *out, const struct replica_context *context);
 
 /* Begin to send an entry for the first time: record the current fragment size for it. */
@@ -39,7 +39,7 @@ void frame_size_send_probe(struct stream_out *out,
 /* Send a probe of a larger size if one is due. Returns the number of frames. */
 uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *context);
 
-/* Process what an ACK of this session says about frame sizes. */
+/* Process what an ACK of this stream says about frame sizes. */
 void frame_size_ack(struct stream_out *out,
                     const struct replica_context *context,
                     const struct wire_ack *ack);
@@ -51,7 +51,7 @@ void frame_size_check_loss(struct stream_out *out, const struct replica_context 
 /* path_test.c: send a pair of probes if one is due. Returns the number of frames. */
 uint32_t path_test_send(struct stream_out *out, const struct replica_context *context);
 
-/* Process the probe that an ACK of this session confirms. */
+/* Process the probe that an ACK of this stream confirms. */
 void path_test_ack(struct stream_out *out, const struct wire_ack *ack);
 
 #endif

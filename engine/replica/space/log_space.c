@@ -179,7 +179,8 @@ uint64_t replica_quorum_space(const struct replica *r)
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         const struct stream_out *out = &r->outs[i];
         struct raft_replication replication = raft_replication(r->raft, out->peer);
-        bool reported = out->active && replication.active && out->session == replication.session;
+        bool reported =
+            out->active && replication.active && out->stream_number == replication.stream_number;
         spaces[out->peer] = reported ? out->space_position : 0;
     }
     return quorum_value(raft_configuration(r->raft), spaces);

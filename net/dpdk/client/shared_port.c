@@ -6,7 +6,7 @@
 #include "net/dpdk/client/shared_port.h"
 
 #include "engine/base/clock.h"
-#include "net/dpdk/client/channel.h"
+#include "net/dpdk/client/endpoint.h"
 #include "net/dpdk/nic_dpdk_watch.h"
 #include "net/kernel/link_socket.h"
 
@@ -25,7 +25,7 @@ struct shared_port {
     struct client_port_config config;
     struct link_end link; /* The application may change its working directory. */
     uint32_t number;      /* In the table. */
-    uint32_t channel_count;
+    uint32_t endpoint_count;
     uint32_t mtu;
     pthread_t thread;
     sem_t done; /* With the first open. */
@@ -74,7 +74,7 @@ static int device_open(struct shared_port *port, struct fault *fault)
     for (uint32_t i = 0; i < port->queue_count; i++) {
         queues[i] = (struct nic_queue_config){.udp_port = port->queues[i].udp_port, .cpu = -1};
     }
-    /* The channels keep the size of their frames, so a later open needs at least the same. */
+    /* The endpoints keep the size of their frames, so a later open needs at least the same. */
     uint32_t frame_bytes = port->queues[0].frame_bytes_max;
     const struct nic_port_config config = {
         .spec = &client->spec,
@@ -139,7 +139,7 @@ static void take_turn(struct shared_port *port)
 {
     const struct nic *device = port->queues[0].device;
     if (device == NULL) {
-        struct fault ignored; /* The channels report that the link is down. */
+        struct fault ignored; /* The endpoints report that the link is down. */
         (void)device_open(port, &ignored);
     } else if (nic_dpdk_port_failure(device) != NIC_PORT_WORKS && !is_card(port)) {
         device_close(port);
@@ -273,27 +273,27 @@ static int port_find(const struct client_port_config *config, struct fault *faul
 
 static void port_free_if_unused(struct shared_port *port)
 {
-    if (port->channel_count == 0 && !is_card(port)) {
+    if (port->endpoint_count == 0 && !is_card(port)) {
         port_free(port);
     }
 }
 
-/* ---- Channels ---- */
+/* ---- Endpoints ---- */
 
 static bool is_inherited(void)
 {
     return owner != 0 && owner != getpid();
 }
 
-static void close_channel(struct nic *nic)
+static void close_endpoint(struct nic *nic)
 {
     if (is_inherited()) {
         return;
     }
-    struct shared_port *port = channel_context(nic);
+    struct shared_port *port = endpoint_context(nic);
     (void)pthread_mutex_lock(&table_mutex);
-    channel_free(nic);
-    port->channel_count--;
+    endpoint_free(nic);
+    port->endpoint_count--;
     port_free_if_unused(port);
     (void)pthread_mutex_unlock(&table_mutex);
 }
@@ -312,12 +312,12 @@ int shared_port_open(struct nic **nic, const struct client_port_config *config, 
     if (result >= 0) {
         struct shared_port *port = table[result];
         ASSERT(config->queue < port->queue_count);
-        const struct channel_config channel = {.queue = &port->queues[config->queue],
-                                               .owns_queue = config->owns_queue,
-                                               .close = close_channel,
-                                               .context = port};
-        result = channel_open(nic, &channel, fault);
-        port->channel_count += result == 0;
+        const struct endpoint_config endpoint = {.queue = &port->queues[config->queue],
+                                                 .owns_queue = config->owns_queue,
+                                                 .close = close_endpoint,
+                                                 .context = port};
+        result = endpoint_open(nic, &endpoint, fault);
+        port->endpoint_count += result == 0;
         port_free_if_unused(port);
     }
     (void)pthread_mutex_unlock(&table_mutex);
@@ -326,7 +326,7 @@ int shared_port_open(struct nic **nic, const struct client_port_config *config, 
 
 struct shared_port_facts shared_port_facts(const struct nic *nic)
 {
-    ASSERT(nic->ops->close == close_channel);
-    const struct shared_port *port = channel_context(nic);
+    ASSERT(nic->ops->close == close_endpoint);
+    const struct shared_port *port = endpoint_context(nic);
     return (struct shared_port_facts){port->config.spec, port->mtu};
 }

@@ -12,13 +12,13 @@
 
 #include "net/client_port.h"
 
-/* Open a channel (channel.h) on the port, and the port itself if necessary. That blocks like
+/* Open an endpoint (endpoint.h) on the port, and the port itself if necessary. That blocks like
  * nic_dpdk_port_open(). `config->spec` is neither udp nor ring. Returns 0, or -errno with `fault`
  * set. In a child of fork(), nic_close() leaves the port to the parent. */
 MUST_USE int
 shared_port_open(struct nic **nic, const struct client_port_config *config, struct fault *fault);
 
-/* Of the port behind such a channel. */
+/* Of the port behind such an endpoint. */
 struct shared_port_facts {
     struct nic_spec spec;
     uint32_t mtu;

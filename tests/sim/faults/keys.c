@@ -2,7 +2,7 @@
  *
  * The shipped layer stands between the checks of link.c, which read plain frames, and the network.
  * The nodes have workers for their handshakes, and clients have none.
- * Sessions are short, and hosts differ in encryption and AES instructions. A forger
+ * Channels are short, and hosts differ in encryption and AES instructions. A forger
  * without a key repeats, changes and invents frames, also from the addresses of other hosts.
  *
  * Invariants: no key and nonce are used twice. A layer accepts only what the layer at the sender's
@@ -156,7 +156,7 @@ static void forge(struct sim *sim, const struct sim_frame *frame)
         covers->forged_changes++;
         bytes[draw(frame->bytes)] ^= (uint8_t)(1u << draw(8));
         link_inject(sim, from, frame->to, bytes, frame->bytes);
-    } else if (choice == 2) { /* The right session and any counter, or a plain frame. */
+    } else if (choice == 2) { /* The right channel and any counter, or a plain frame. */
         covers->forged_inventions++;
         uint32_t kept_bytes = draw(2) == 0 ? offsetof(struct prefix_layout, counter) : frame->bytes;
         fill_random(NULL, bytes + kept_bytes, frame->bytes - kept_bytes);
@@ -292,7 +292,7 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
         .cluster = SIM_CLUSTER,
         .node = is_node ? (uint8_t)(endpoint + 1) : 0,
         .destinations_max = SIM_NODES_MAX + 1,
-        .clients_max = 2 * SIM_PROGRAMS_MAX * (2 * SEAL_ADDRESS_SESSIONS + 1),
+        .clients_max = 2 * SIM_PROGRAMS_MAX * (2 * SEAL_ADDRESS_CHANNELS + 1),
         .renew_frames = world.renew_frames,
         .renew_ns = world.renew_ns,
         .environment = {now_ns, fill_random, sim, &host->sodium},

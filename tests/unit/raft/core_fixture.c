@@ -311,7 +311,7 @@ struct raft_message core_append(uint8_t from, struct entry_id prev)
 {
     struct raft_message m = core_message(RAFT_APPEND, from, raft_term(core.raft));
 
-    m.append.session = 1;
+    m.append.stream_number = 1;
     m.append.prev = prev;
     return m;
 }
@@ -337,7 +337,7 @@ core_ack(const struct raft_message *append, bool matched, uint64_t durable_index
     struct raft_message m = core_reply(append, false);
 
     m.kind = RAFT_APPEND_REPLY;
-    m.append_reply.session = append->append.session;
+    m.append_reply.stream_number = append->append.stream_number;
     m.append_reply.matched = matched;
     m.append_reply.durable_index = durable_index;
     m.append_reply.verified_index = durable_index;

@@ -18,7 +18,7 @@ static void first_entry_waits_for_the_store_ids_of_all_voters(void **state)
     core_drain();
     struct raft_message ack = core_ack(core_sent(RAFT_APPEND, 3), true, 0);
     ack.from_store = 333;
-    core_receive(&ack); /* The pre-vote came from another store, so a new session begins. */
+    core_receive(&ack); /* The pre-vote came from another store, so a new stream begins. */
     core_drain();
     ack = core_ack(core_sent(RAFT_APPEND, 3), true, 0);
     ack.from_store = 333;

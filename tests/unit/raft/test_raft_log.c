@@ -467,14 +467,14 @@ static void acknowledgement_names_the_newest_append(void **state)
     (void)state;
     struct raft_message append = core_append(2, id(2, 5));
     append.token = 40;
-    append.append.session = 7;
+    append.append.stream_number = 7;
     core_receive(&append);
     core_drain();
     assert_int_equal(entry(id(4, 6), 2), RAFT_ACCEPTED);
     core_settle();
     const struct raft_message *reply = core_sent(RAFT_APPEND_REPLY, 2);
     assert_int_equal(reply->token, 40);
-    assert_int_equal(reply->append_reply.session, 7);
+    assert_int_equal(reply->append_reply.stream_number, 7);
     assert_int_equal(reply->append_reply.durable_index, 6);
 }
 

@@ -516,7 +516,7 @@ static void cluster_stays_safe_and_recovers_from_random_faults(void **state)
         run_seed(seed, sizes[seed % (sizeof sizes / sizeof sizes[0])]);
     }
     printf("commits %" PRIu64 ", elections %" PRIu64 ", cuts %" PRIu64 ", stale durable %" PRIu64
-           ", crashes %" PRIu64 ", step downs %" PRIu64 ", stale sessions %" PRIu64
+           ", crashes %" PRIu64 ", step downs %" PRIu64 ", stale streams %" PRIu64
            ", transfers %" PRIu64 ", aborted %" PRIu64 ", campaigns of them %" PRIu64
            ", reads confirmed %" PRIu64 ", lost %" PRIu64 ", refused %" PRIu64 "\n",
            seen.commits, seen.elections, seen.cuts, seen.stale_durable, seen.crashes,

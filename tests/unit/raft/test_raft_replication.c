@@ -160,13 +160,13 @@ static void commit_and_match_index_never_fall(void **state)
 }
 
 /* C6, N6 */
-static void acknowledgement_of_an_older_session_is_dropped(void **state)
+static void acknowledgement_of_an_older_stream_is_dropped(void **state)
 {
     (void)state;
     core_lead();
     struct raft_message append = core_heartbeat(2);
     struct raft_message old = core_ack(&append, true, 4);
-    old.append_reply.session--;
+    old.append_reply.stream_number--;
     core_receive(&old);
     assert_int_equal(raft_replication(core.raft, 2).match_index, 0);
     assert_false(raft_replication(core.raft, 2).active);
@@ -174,7 +174,7 @@ static void acknowledgement_of_an_older_session_is_dropped(void **state)
 }
 
 /* N6 */
-static void restarted_peer_gets_a_new_session(void **state)
+static void restarted_peer_gets_a_new_stream(void **state)
 {
     (void)state;
     core_lead_and_commit();
@@ -186,7 +186,7 @@ static void restarted_peer_gets_a_new_session(void **state)
     core_receive(&ack);
     struct raft_replication after = raft_replication(core.raft, 2);
     assert_false(after.active);
-    assert_true(after.session > before.session);
+    assert_true(after.stream_number > before.stream_number);
     assert_int_equal(after.match_index, 0);
     assert_int_equal(after.incarnation, 2);
     core_drain();
@@ -278,7 +278,7 @@ static void probe_ends_at_the_empty_log(void **state)
 }
 
 /* Q1: the peer lost entries that it had. */
-static void mismatch_while_replicating_begins_a_new_session(void **state)
+static void mismatch_while_replicating_begins_a_new_stream(void **state)
 {
     (void)state;
     core_lead_and_commit();
@@ -287,7 +287,7 @@ static void mismatch_while_replicating_begins_a_new_session(void **state)
     assert_id(append.append.prev, 3, 4);
     reply_mismatch_and_loss(&append, id(1, 2));
     assert_false(raft_replication(core.raft, 2).active);
-    assert_int_equal(raft_replication(core.raft, 2).session, before.session + 1);
+    assert_int_equal(raft_replication(core.raft, 2).stream_number, before.stream_number + 1);
     core_drain();
     assert_id(core_sent(RAFT_APPEND, 2)->append.prev, 1, 2);
 }
@@ -420,7 +420,7 @@ static void peer_without_the_last_trimmed_entry_is_behind(void **state)
     assert_true(raft_replication(core.raft, 2).active);
 }
 
-/* Design D10: the new session must probe again. */
+/* Design D10: the new stream must probe again. */
 static void restarted_peer_is_behind_only_after_a_new_mismatch(void **state)
 {
     (void)state;
@@ -464,14 +464,14 @@ int main(void)
         CORE_TEST(leader_of_a_joint_configuration_commits_by_both_halves, core_joint_nodes),
         CORE_TEST(learner_does_not_count_for_a_commit, core_three_nodes),
         CORE_TEST(commit_and_match_index_never_fall, core_three_nodes),
-        CORE_TEST(acknowledgement_of_an_older_session_is_dropped, core_three_nodes),
-        CORE_TEST(restarted_peer_gets_a_new_session, core_three_nodes),
+        CORE_TEST(acknowledgement_of_an_older_stream_is_dropped, core_three_nodes),
+        CORE_TEST(restarted_peer_gets_a_new_stream, core_three_nodes),
         CORE_TEST(matched_probe_begins_the_stream_after_it, core_three_nodes),
         CORE_TEST(mismatch_causes_a_probe_of_the_hint_at_once, core_three_nodes),
         CORE_TEST(mismatch_of_an_earlier_probe_changes_nothing, core_three_nodes),
         CORE_TEST(probe_is_repeated_with_every_heartbeat, core_three_nodes),
         CORE_TEST(probe_ends_at_the_empty_log, core_three_nodes),
-        CORE_TEST(mismatch_while_replicating_begins_a_new_session, core_three_nodes),
+        CORE_TEST(mismatch_while_replicating_begins_a_new_stream, core_three_nodes),
         CORE_TEST(stream_never_begins_at_or_below_the_match_index, core_three_nodes),
         CORE_TEST(leader_neither_truncates_nor_overwrites_its_log, core_three_nodes),
         CORE_TEST(heartbeat_carries_the_commit_index, core_three_nodes),

@@ -35,7 +35,7 @@ static void reply_without_entry_4(uint64_t incarnation, struct entry_id threshol
 static void restart_without_entry_4(struct entry_id threshold)
 {
     core_lead_and_commit();
-    reply_without_entry_4(2, threshold); /* The restart begins a new session. */
+    reply_without_entry_4(2, threshold); /* The restart begins a new stream. */
     reply_without_entry_4(2, threshold);
 }
 
@@ -107,7 +107,7 @@ static void peer_that_reported_its_loss_may_restart_before_it_catches_up(void **
     (void)state;
     restart_without_entry_4(id(3, 4));
     acknowledge(2, 2, 3); /* The threshold is met. */
-    acknowledge(2, 3, 3); /* The restart begins a new session, which probes entry 4. */
+    acknowledge(2, 3, 3); /* The restart begins a new stream, which probes entry 4. */
     reply_without_entry_4(3, id(0, 0));
     assert_int_equal(raft_rolled_back(core.raft), 0);
 }
@@ -478,7 +478,7 @@ static struct raft_message trim_ahead_of_node_2(uint64_t acknowledged_index)
 
 static void restart_without_entry_2(struct entry_id threshold)
 {
-    for (uint32_t i = 0; i < 2; i++) { /* The restart begins a new session. */
+    for (uint32_t i = 0; i < 2; i++) { /* The restart begins a new stream. */
         reply_with_log_end(2, id(1, 1), threshold);
     }
 }

@@ -382,7 +382,7 @@ static void configuration_send(struct world *w,
                                           .from_incarnation = status.incarnation,
                                           .term = header.term}};
     frame.entry = reassembly_describe(entry, wire_fragment_bytes(FRAME_BYTES));
-    frame.entry.session = raft_replication(raft, (uint8_t)(node + 1)).session;
+    frame.entry.stream_number = raft_replication(raft, (uint8_t)(node + 1)).stream_number;
     frame.entry.commit_index = last.index;
     (void)reassembly_fragment(&frame, entry, 0);
     uint8_t bytes[FRAME_BYTES_MAX];

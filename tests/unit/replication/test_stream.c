@@ -161,11 +161,11 @@ static void leader_polls_a_silent_follower_less_and_less_often(void **state)
 }
 
 /* Design D7 */
-static void credit_never_falls_within_a_session(void **state)
+static void credit_never_falls_within_a_stream(void **state)
 {
     (void)state;
     settle();
-    struct wire_ack ack = {.session = pair.in.session};
+    struct wire_ack ack = {.stream_number = pair.in.stream_number};
     stream_in_fill_ack(&pair.in, &pair.follower.context, &ack);
     uint64_t credit = ack.credit_position;
     struct replica_context lower = pair.follower.context;
@@ -178,21 +178,22 @@ static void credit_never_falls_within_a_session(void **state)
     assert_int_equal(ack.credit_position, credit);
     /* The leader ignores a lower credit in an old ACK. */
     struct raft_replication replication = raft_replication(pair.leader.raft, 2);
-    struct wire_ack old_ack = {.session = replication.session, .credit_position = PAGE_BYTES};
+    struct wire_ack old_ack = {.stream_number = replication.stream_number,
+                               .credit_position = PAGE_BYTES};
     stream_out_ack(&pair.out, &pair.leader.context, &old_ack);
     assert_int_equal(pair.out.credit_position, credit);
 }
 
-/* The first ACK of a session may precede its first ENTRY. */
-static void credit_of_a_session_does_not_count_in_the_next_one(void **state)
+/* The first ACK of a stream may precede its first ENTRY. */
+static void credit_of_a_stream_does_not_count_in_the_next_one(void **state)
 {
     (void)state;
     settle();
-    struct wire_ack ack = {.session = pair.in.session};
+    struct wire_ack ack = {.stream_number = pair.in.stream_number};
     stream_in_fill_ack(&pair.in, &pair.follower.context, &ack);
     struct replica_context lower = pair.follower.context;
     lower.reusable_position = 0;
-    ack.session++;
+    ack.stream_number++;
     stream_in_fill_ack(&pair.in, &lower, &ack);
     assert_int_equal(ack.credit_position, LOG_MEMORY_MIN);
 }
@@ -227,7 +228,7 @@ static void leader_never_sends_entries_that_the_follower_has_acknowledged(void *
     propose(30, 100);
     pair_run(&pair, 20, MS);
     pair_assert_same(&pair);
-    /* The leader's half loses its state, but the core's replication session continues. */
+    /* The leader's half loses its state, but the core's replication stream continues. */
     struct stream_fetch fetch = pair.out.fetch;
     struct nic_address address = pair.out.address;
     struct stream_fragmentation *fragmentations = pair.out.fragmentations;
@@ -409,7 +410,7 @@ static void leader_never_sends_an_entry_that_is_damaged_on_its_disk(void **state
     pair_assert_same(&pair);
 }
 
-static void repeated_frames_and_those_of_an_older_session_change_nothing(void **state)
+static void repeated_frames_and_those_of_an_older_stream_change_nothing(void **state)
 {
     (void)state;
     settle();
@@ -425,7 +426,7 @@ static void repeated_frames_and_those_of_an_older_session_change_nothing(void **
     pair_receive(&pair);
     assert_int_equal(pair.follower.counters.fragments_received, received);
     assert_int_equal(pair.follower.counters.fragments_known, count);
-    pair.in.session++;
+    pair.in.stream_number++;
     port->tail = tail;
     pair_receive(&pair);
     assert_int_equal(pair.follower.counters.fragments_refused, count);
@@ -468,8 +469,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(leader_polls_a_silent_follower_less_and_less_often, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(credit_never_falls_within_a_session, setup, teardown),
-        cmocka_unit_test_setup_teardown(credit_of_a_session_does_not_count_in_the_next_one, setup,
+        cmocka_unit_test_setup_teardown(credit_never_falls_within_a_stream, setup, teardown),
+        cmocka_unit_test_setup_teardown(credit_of_a_stream_does_not_count_in_the_next_one, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(credit_never_exceeds_the_space_on_the_followers_disk, setup,
                                         teardown),
@@ -489,8 +490,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(leader_never_sends_an_entry_that_is_damaged_on_its_disk,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            repeated_frames_and_those_of_an_older_session_change_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(repeated_frames_and_those_of_an_older_stream_change_nothing,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(
             leader_reports_an_unreadable_page_and_waits_before_it_reads_again, setup, teardown),
     };

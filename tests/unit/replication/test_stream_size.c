@@ -44,7 +44,7 @@ static uint32_t replicate(uint32_t count)
     return pair.largest_frame_bytes;
 }
 
-static void session_begins_with_usual_frames_and_grows_them_after_a_probe_arrived(void **state)
+static void stream_begins_with_usual_frames_and_grows_them_after_a_probe_arrived(void **state)
 {
     (void)state;
     propose(2, LARGE_BYTES);
@@ -167,7 +167,7 @@ static void partly_sent_entry_keeps_its_fragment_size_when_frames_grow(void **st
     assert_int_equal(sent, STREAM_FRAGMENTS_PER_DRAIN);
     assert_true(pair.out.next_offset > 0);
     (void)outbox_flush(&pair.leader.outbox);
-    struct wire_ack ack = {.session = pair.out.session,
+    struct wire_ack ack = {.stream_number = pair.out.stream_number,
                            .received_index = pair.out.received_index,
                            .credit_position = pair.out.credit_position,
                            .frame_bytes = OWN_BYTES};
@@ -185,21 +185,21 @@ static void partly_sent_entry_keeps_its_fragment_size_when_frames_grow(void **st
     assert_int_equal(replicate(1), OWN_BYTES / 8 * 8);
 }
 
-static void follower_ignores_a_probe_of_another_session_or_term(void **state)
+static void follower_ignores_a_probe_of_another_stream_or_term(void **state)
 {
     (void)state;
     (void)replicate(1);
     struct wire_frame frame = {
         .header = pair.leader.context.header,
-        .probe = {.session = pair.out.session - 1, .number = 77},
+        .probe = {.stream_number = pair.out.stream_number - 1, .number = 77},
     };
-    struct wire_ack ack = {.session = pair.out.session};
+    struct wire_ack ack = {.stream_number = pair.out.stream_number};
     frame.header.term = raft_term(pair.follower.raft);
     stream_in_probe(&pair.in, &pair.follower.context, &frame);
     stream_in_fill_ack(&pair.in, &pair.follower.context, &ack);
     assert_int_not_equal(ack.probe, 77);
     assert_int_equal(ack.frame_bytes, OWN_BYTES);
-    frame.probe.session = pair.out.session;
+    frame.probe.stream_number = pair.out.stream_number;
     frame.header.term--;
     stream_in_probe(&pair.in, &pair.follower.context, &frame);
     stream_in_fill_ack(&pair.in, &pair.follower.context, &ack);
@@ -243,7 +243,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
-            session_begins_with_usual_frames_and_grows_them_after_a_probe_arrived, setup, teardown),
+            stream_begins_with_usual_frames_and_grows_them_after_a_probe_arrived, setup, teardown),
         cmocka_unit_test_setup_teardown(frames_stay_within_the_limit_of_the_followers_port, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(frames_stay_within_the_limit_of_the_leaders_port, setup,
@@ -260,7 +260,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(partly_sent_entry_keeps_its_fragment_size_when_frames_grow,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(follower_ignores_a_probe_of_another_session_or_term, setup,
+        cmocka_unit_test_setup_teardown(follower_ignores_a_probe_of_another_stream_or_term, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(idle_stream_finds_a_path_that_carries_only_small_frames,
                                         setup, teardown),

@@ -25,12 +25,12 @@ KEY_ID = hmac.digest(SECRET, b"thole key id", "sha256")[:16]
 HELLO, WELCOME, STATUS, STATUS_REPLY = 16, 17, 36, 37
 SUITES = {"aes": (1, "AESGCM"), "chacha": (2, "ChaChaPoly")}
 FORMS = {"authenticated": 1, "encrypted": 2}
-OWN_SESSION = 0x12345678
+OWN_CHANNEL = 0x12345678
 FRAMES = 300  # The nonce needs a second byte, whose place differs between the suites.
 
 
-def prefix(kind, length, form=0, session=0, counter=0):
-    return struct.pack("<4sHBBBBHIIIQ", b"THOF", 1, kind, form, 0, 0, 0, length, session, counter,
+def prefix(kind, length, form=0, channel=0, counter=0):
+    return struct.pack("<4sHBBBBHIIIQ", b"THOF", 1, kind, form, 0, 0, 0, length, channel, counter,
                        CLUSTER)
 
 
@@ -39,8 +39,8 @@ def plain(kind, number):
     return prefix(kind, length) + bytes([number % 251]) * 40 + bytes(16) + bytes(length - 88)
 
 
-def seal(cipher, frame, form, session, counter):
-    frame = prefix(frame[6], len(frame), form, session, counter) + frame[32:]
+def seal(cipher, frame, form, channel, counter):
+    frame = prefix(frame[6], len(frame), form, channel, counter) + frame[32:]
     readable = 88 if form == FORMS["encrypted"] else len(frame)
     sealed = cipher.encrypt_with_ad(frame[:readable], frame[readable:])
     return frame[:72] + sealed[-16:] + frame[88:readable] + sealed[:-16]
@@ -68,17 +68,17 @@ class Case(unittest.TestCase):
         return [[bytes.fromhex(word[1:]) for word in words if word[0] == mark] for mark in "at"]
 
     def greet(self, suite, form):
-        """Returns HELLO, WELCOME, the node's number of the session, and both ciphers."""
-        prologue = prefix(HELLO, 104, session=OWN_SESSION) + KEY_ID + struct.pack(
+        """Returns HELLO, WELCOME, the node's number of the channel, and both ciphers."""
+        prologue = prefix(HELLO, 104, channel=OWN_CHANNEL) + KEY_ID + struct.pack(
             "<B7x", SUITES[suite][0])
         state, message, grant = handshake(suite, True, prologue), bytearray(), bytearray()
         state.write_message(b"", message)
         _, (welcome,) = self.ask("r", prologue + message)
-        self.assertEqual(welcome[:32], prefix(WELCOME, 96, session=OWN_SESSION))
+        self.assertEqual(welcome[:32], prefix(WELCOME, 96, channel=OWN_CHANNEL))
         ciphers = state.read_message(welcome[32:], grant)
-        session, role, encrypts = struct.unpack("<IBB10x", grant)
+        channel, role, encrypts = struct.unpack("<IBB10x", grant)
         self.assertEqual((role, encrypts), (WRITER, form == "encrypted"))
-        return prologue + message, welcome, session, *ciphers
+        return prologue + message, welcome, channel, *ciphers
 
 
 class Noise(Case):
@@ -86,13 +86,13 @@ class Noise(Case):
         for suite, form in itertools.product(SUITES, FORMS):
             with self.subTest(suite=suite, form=form):
                 self.start("node", suite, form)
-                _, _, session, ours, theirs = self.greet(suite, form)
+                _, _, channel, ours, theirs = self.greet(suite, form)
                 for i in range(FRAMES):
                     request, reply = plain(STATUS, i), plain(STATUS_REPLY, i)
-                    self.assertEqual(self.ask("r", seal(ours, request, FORMS[form], session, i)),
+                    self.assertEqual(self.ask("r", seal(ours, request, FORMS[form], channel, i)),
                                      [[request], []])
                     self.assertEqual(self.ask("s", reply),
-                                     [[], [seal(theirs, reply, FORMS[form], OWN_SESSION, i)]])
+                                     [[], [seal(theirs, reply, FORMS[form], OWN_CHANNEL, i)]])
 
     def test_a_client_greets_an_independent_node(self):
         for suite, form in itertools.product(SUITES, FORMS):
@@ -100,16 +100,16 @@ class Noise(Case):
                 self.start("client", suite, form)
                 request, reply = plain(STATUS, 7), plain(STATUS_REPLY, 9)
                 _, (hello,) = self.ask("s", request)
-                session, = struct.unpack_from("<I", hello, 16)
-                self.assertEqual(hello[:56], prefix(HELLO, 104, session=session) + KEY_ID +
+                channel, = struct.unpack_from("<I", hello, 16)
+                self.assertEqual(hello[:56], prefix(HELLO, 104, channel=channel) + KEY_ID +
                                  struct.pack("<BB6x", SUITES[suite][0], form == "encrypted"))
                 state, message = handshake(suite, False, hello[:56]), bytearray()
                 state.read_message(hello[56:], bytearray())
-                theirs, ours = state.write_message(struct.pack("<IB11x", OWN_SESSION, WRITER),
+                theirs, ours = state.write_message(struct.pack("<IB11x", OWN_CHANNEL, WRITER),
                                                    message)
-                self.assertEqual(self.ask("r", prefix(WELCOME, 96, session=session) + message),
-                                 [[], [seal(theirs, request, FORMS[form], OWN_SESSION, 0)]])
-                self.assertEqual(self.ask("r", seal(ours, reply, FORMS[form], session, 0)),
+                self.assertEqual(self.ask("r", prefix(WELCOME, 96, channel=channel) + message),
+                                 [[], [seal(theirs, request, FORMS[form], OWN_CHANNEL, 0)]])
+                self.assertEqual(self.ask("r", seal(ours, reply, FORMS[form], channel, 0)),
                                  [[reply], []])
 
 
@@ -130,13 +130,13 @@ class Dissector(Case):
 
     def test_handshakes_refusals_and_both_forms_are_shown_without_errors(self):
         self.start("node", "chacha", "authenticated")
-        hello, welcome, session, ours, _ = self.greet("chacha", "authenticated")
+        hello, welcome, channel, ours, _ = self.greet("chacha", "authenticated")
         _, (refused,) = self.ask("r", plain(STATUS, 0))
-        sealed = [seal(ours, plain(STATUS, 0), form, session, form - 1) for form in (1, 2)]
-        number, own = f"0x{session:08x}", f"0x{OWN_SESSION:08x}"
+        sealed = [seal(ours, plain(STATUS, 0), form, channel, form - 1) for form in (1, 2)]
+        number, own = f"0x{channel:08x}", f"0x{OWN_CHANNEL:08x}"
         self.assertEqual(
             self.shown([hello, welcome, refused, *sealed], "thole.kind", "thole.form",
-                       "thole.sealed.session", "thole.counter", "thole.hello.suite",
+                       "thole.sealed.channel", "thole.counter", "thole.hello.suite",
                        "thole.refused.cause", "thole.status.reserved", "_ws.expert"),
             [["16", "0", own, "0", "2", "", "", ""], ["17", "0", own, "0", "", "", "", ""],
              ["18", "0", "0x00000000", "0", "", "3", "", ""],

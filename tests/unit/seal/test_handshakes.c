@@ -1,4 +1,4 @@
-/* test_handshakes.c: how the sessions of sealed frames begin, are renewed and end, also on workers.
+/* test_handshakes.c: how the channels of sealed frames begin, are renewed and end, also on workers.
  * */
 #define _DEFAULT_SOURCE
 #include "engine/seal/internal.h"
@@ -90,17 +90,17 @@ static void a_client_spares_a_restarted_node_and_awaits_its_late_welcome(void **
     assert_true(exchange(client, node, WIRE_STATUS) >= 1);
 }
 
-static void forged_refusals_and_old_hellos_end_no_session(void **state)
+static void forged_refusals_and_old_hellos_end_no_channel(void **state)
 {
     (void)state;
-    static struct datagram hellos[3 * SEAL_ADDRESS_SESSIONS];
-    for (uint32_t i = 0; i < 3 * SEAL_ADDRESS_SESSIONS; i++) {
+    static struct datagram hellos[3 * SEAL_ADDRESS_CHANNELS];
+    for (uint32_t i = 0; i < 3 * SEAL_ADDRESS_CHANNELS; i++) {
         send_frame(client, node, WIRE_STATUS);
         hellos[i] = take(WIRE_HELLO);
         seal_host_restart(client);
     }
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
-    for (uint32_t i = 0; i < 3 * SEAL_ADDRESS_SESSIONS; i++) {
+    for (uint32_t i = 0; i < 3 * SEAL_ADDRESS_CHANNELS; i++) {
         (void)seal_host_receive(node, &hellos[i]);
         world.tail = world.head;
         send_frame(client, node, WIRE_STATUS);
@@ -120,7 +120,7 @@ static void forged_refusals_and_old_hellos_end_no_session(void **state)
     assert_int_equal(seal_counters(client->layer)->sessions_made, 1);
 }
 
-static void sessions_are_renewed_without_loss_and_end_when_they_are_not(void **state)
+static void channels_are_renewed_without_loss_and_end_when_they_are_not(void **state)
 {
     (void)state;
     client->config.renew_frames = node->config.renew_frames = 8;
@@ -142,10 +142,10 @@ static void sessions_are_renewed_without_loss_and_end_when_they_are_not(void **s
     struct datagram late = take(WIRE_STATUS);
     world.now_ns += SEAL_RENEW_NS * 3 / 2;
     assert_int_equal(seal_host_receive(node, &late), 0);
-    assert_int_equal(seal_facts(node->layer).session_count, 0);
+    assert_int_equal(seal_facts(node->layer).channel_count, 0);
 }
 
-static void rotation_keeps_sessions_until_their_key_is_deleted(void **state)
+static void rotation_keeps_channels_until_their_key_is_deleted(void **state)
 {
     (void)state;
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
@@ -182,7 +182,7 @@ static void the_last_use_of_a_key_follows_its_secret(void **state)
     assert_false(seal_key_use(node->layer, 2).was_used);
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
     world.now_ns += 5000;
-    send_frame(client, node, WIRE_STATUS); /* In the same session. */
+    send_frame(client, node, WIRE_STATUS); /* In the same channel. */
     struct datagram frame = take(WIRE_STATUS);
     assert_int_equal(seal_host_receive(node, &frame), 1);
     world.now_ns += 700;
@@ -307,25 +307,25 @@ static void workers_compute_both_sides_of_a_handshake(void **state)
     assert_int_equal(exchange(node, peer, WIRE_PRE_VOTE_REPLY), 1);
 }
 
-static void a_session_accepts_nothing_before_its_worker_has_made_its_keys(void **state)
+static void a_channel_accepts_nothing_before_its_worker_has_made_its_keys(void **state)
 {
     (void)state;
     give_worker(node);
     assert_int_equal(exchange(client, peer, WIRE_STATUS), 1);
     assert_int_equal(exchange(client, node, WIRE_STATUS), 0);
-    const struct link *waiting = link_next(to_seal(node->layer), client->port.self, NULL);
-    struct link *proven = link_next(to_seal(client->layer), peer->port.self, NULL);
+    const struct channel *waiting = channel_next(to_seal(node->layer), client->port.self, NULL);
+    struct channel *proven = channel_next(to_seal(client->layer), peer->port.self, NULL);
     proven->remote_number = waiting->number;
     memcpy(proven->tx_key, waiting->rx_key, sizeof proven->tx_key);
-    struct seal_state *sessions = to_seal(client->layer)->state;
-    memset(sessions->ciphers, 0, sizeof sessions->ciphers);
+    struct seal_state *channels = to_seal(client->layer)->state;
+    memset(channels->ciphers, 0, sizeof channels->ciphers);
     send_frame(client, peer, WIRE_STATUS);
     struct datagram early = take(WIRE_STATUS);
     assert_int_equal(seal_host_receive(node, &early), 0);
     assert_int_equal(seal_counters(node->layer)->rx_unknown_session, 1);
 }
 
-static void a_key_that_is_deleted_while_the_worker_computes_gets_no_session(void **state)
+static void a_key_that_is_deleted_while_the_worker_computes_gets_no_channel(void **state)
 {
     (void)state;
     give_worker(node);
@@ -334,7 +334,7 @@ static void a_key_that_is_deleted_while_the_worker_computes_gets_no_session(void
     seal_set_keys(node->layer, &node->keys);
     run_worker(node);
     assert_int_equal(under_way(), 0);
-    assert_null(link_next(to_seal(node->layer), client->port.self, NULL));
+    assert_null(channel_next(to_seal(node->layer), client->port.self, NULL));
 }
 
 static void hellos_wait_for_a_stalled_worker_and_leave_room_for_own_handshakes(void **state)
@@ -392,16 +392,16 @@ int main(void)
                                reopen_world),
         cmocka_unit_test_setup(a_client_spares_a_restarted_node_and_awaits_its_late_welcome,
                                reopen_world),
-        cmocka_unit_test_setup(forged_refusals_and_old_hellos_end_no_session, reopen_world),
-        cmocka_unit_test_setup(sessions_are_renewed_without_loss_and_end_when_they_are_not,
+        cmocka_unit_test_setup(forged_refusals_and_old_hellos_end_no_channel, reopen_world),
+        cmocka_unit_test_setup(channels_are_renewed_without_loss_and_end_when_they_are_not,
                                reopen_world),
-        cmocka_unit_test_setup(rotation_keeps_sessions_until_their_key_is_deleted, reopen_world),
+        cmocka_unit_test_setup(rotation_keeps_channels_until_their_key_is_deleted, reopen_world),
         cmocka_unit_test_setup(the_last_use_of_a_key_follows_its_secret, reopen_world),
         cmocka_unit_test_setup(a_flood_of_hellos_is_limited_and_delays_no_peer, reopen_world),
         cmocka_unit_test_setup(workers_compute_both_sides_of_a_handshake, reopen_world),
-        cmocka_unit_test_setup(a_session_accepts_nothing_before_its_worker_has_made_its_keys,
+        cmocka_unit_test_setup(a_channel_accepts_nothing_before_its_worker_has_made_its_keys,
                                reopen_world),
-        cmocka_unit_test_setup(a_key_that_is_deleted_while_the_worker_computes_gets_no_session,
+        cmocka_unit_test_setup(a_key_that_is_deleted_while_the_worker_computes_gets_no_channel,
                                reopen_world),
         cmocka_unit_test_setup(hellos_wait_for_a_stalled_worker_and_leave_room_for_own_handshakes,
                                reopen_world),

@@ -51,7 +51,7 @@ static void a_peer_is_the_same_from_another_port_until_it_restarts(void **state)
     assert_false(seal_is_same_node(node->layer, home, peer->port.self));
 }
 
-/* The peer has begun the session that it now refuses. */
+/* The peer has begun the channel that it now refuses. */
 static void a_restarted_peer_is_reached_although_it_answers_from_another_port(void **state)
 {
     (void)state;

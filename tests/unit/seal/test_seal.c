@@ -55,14 +55,14 @@ static void frames_of_every_kind_arrive_unchanged_and_keep_their_size(void **sta
 /* Deliver the datagram with each bit flipped. Only REFUSED may come back. */
 static void flip_each_bit(struct seal_host *host, struct datagram *datagram)
 {
-    uint64_t sessions = seal_counters(host->layer)->sessions_made;
+    uint64_t channels = seal_counters(host->layer)->sessions_made;
     for (uint32_t bit = 0; bit < 8 * datagram->bytes; bit++) {
         datagram->data[bit / 8] ^= (uint8_t)(1u << bit % 8);
         assert_int_equal(seal_host_receive(host, datagram), 0);
         datagram->data[bit / 8] ^= (uint8_t)(1u << bit % 8);
         assert_true(under_way() == 0 || take(WIRE_REFUSED).bytes <= datagram->bytes);
         assert_int_equal(under_way(), 0);
-        assert_int_equal(seal_counters(host->layer)->sessions_made, sessions);
+        assert_int_equal(seal_counters(host->layer)->sessions_made, channels);
     }
 }
 
@@ -130,10 +130,10 @@ static void each_flipped_bit_is_dropped(void **state)
             welcome.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
             (void)seal_host_receive(client, &welcome);
             welcome.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
-            assert_int_equal(seal_facts(client->layer).session_count, 0);
+            assert_int_equal(seal_facts(client->layer).channel_count, 0);
         }
         (void)seal_host_receive(client, &welcome);
-        assert_int_equal(seal_facts(client->layer).session_count, 1);
+        assert_int_equal(seal_facts(client->layer).channel_count, 1);
         world.tail = world.head;
         do {
             seal_world_frame(client, node, WIRE_REQUEST, &plain);
@@ -274,7 +274,7 @@ static void a_reply_has_the_form_of_the_latest_request(void **state)
     assert_int_equal(seal_refusal(node->layer).cause, SEAL_KEY_REQUIRED);
 }
 
-static void the_child_of_a_fork_makes_a_session_of_its_own(void **state)
+static void the_child_of_a_fork_makes_a_channel_of_its_own(void **state)
 {
     (void)state;
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
@@ -290,17 +290,17 @@ static void the_child_of_a_fork_makes_a_session_of_its_own(void **state)
 }
 
 /* Whether the kernel leaves the mapping with this address out of core dumps. */
-static struct link *add_session(struct seal *seal, uint16_t port, enum suite suite)
+static struct channel *add_channel(struct seal *seal, uint16_t port, enum suite suite)
 {
-    struct link *link = link_add(seal, (struct nic_address){0x0a000100u, port}, false);
-    link->suite = suite;
-    seal_random(seal, link->tx_key, sizeof link->tx_key);
-    seal_random(seal, link->rx_key, sizeof link->rx_key);
-    link_enter(seal, link, LINK_PROVEN);
-    return link;
+    struct channel *channel = channel_add(seal, (struct nic_address){0x0a000100u, port}, false);
+    channel->suite = suite;
+    seal_random(seal, channel->tx_key, sizeof channel->tx_key);
+    seal_random(seal, channel->rx_key, sizeof channel->rx_key);
+    channel_enter(seal, channel, CHANNEL_PROVEN);
+    return channel;
 }
 
-static void a_session_leaves_no_key_in_the_ciphers_that_another_takes_over(void **state)
+static void a_channel_leaves_no_key_in_the_ciphers_that_another_takes_over(void **state)
 {
     (void)state;
     const enum suite suites[] = {node->sodium.has_aes ? SUITE_AESGCM : SUITE_CHACHAPOLY,
@@ -312,18 +312,18 @@ static void a_session_leaves_no_key_in_the_ciphers_that_another_takes_over(void 
         }
         seal_host_restart(node);
         struct seal *seal = to_seal(node->layer);
-        struct link *first = add_session(seal, 0, suites[0]);
-        struct link *second = NULL;
+        struct channel *first = add_channel(seal, 0, suites[0]);
+        struct channel *second = NULL;
         for (uint32_t port = 1; port <= SEAL_CIPHERS; port++) {
-            second = add_session(seal, (uint16_t)port, suites[variant % 2]);
+            second = add_channel(seal, (uint16_t)port, suites[variant % 2]);
         }
         static const struct cipher wiped;
         struct cipher fresh;
-        memcpy(&fresh, link_cipher(seal, second, DIRECTION_TX), sizeof fresh);
-        const struct cipher *shared = link_cipher(seal, first, DIRECTION_TX);
-        const struct cipher *kept = link_cipher(seal, first, DIRECTION_RX);
-        assert_ptr_equal(link_cipher(seal, second, DIRECTION_TX), shared);
-        link_end(seal, first);
+        memcpy(&fresh, channel_cipher(seal, second, DIRECTION_TX), sizeof fresh);
+        const struct cipher *shared = channel_cipher(seal, first, DIRECTION_TX);
+        const struct cipher *kept = channel_cipher(seal, first, DIRECTION_RX);
+        assert_ptr_equal(channel_cipher(seal, second, DIRECTION_TX), shared);
+        channel_end(seal, first);
         assert_memory_equal(shared, &fresh, sizeof fresh);
         assert_memory_equal(kept, &wiped, sizeof wiped);
     }
@@ -349,7 +349,7 @@ static bool is_not_dumped(const void *address)
     return is_marked;
 }
 
-static void keys_and_sessions_are_left_out_of_core_dumps(void **state)
+static void keys_and_channels_are_left_out_of_core_dumps(void **state)
 {
     (void)state;
     if (madvise(NULL, 0, -1) == 0) {
@@ -357,7 +357,7 @@ static void keys_and_sessions_are_left_out_of_core_dumps(void **state)
         skip();
     }
     assert_true(is_not_dumped(&to_seal(node->layer)->keys));
-    assert_true(is_not_dumped(to_seal(node->layer)->links));
+    assert_true(is_not_dumped(to_seal(node->layer)->channels));
     assert_false(is_not_dumped(&world));
 }
 
@@ -374,10 +374,10 @@ int main(void)
         cmocka_unit_test_setup(every_kind_needs_its_role_and_no_client_speaks_raft, reopen_world),
         cmocka_unit_test_setup(plain_frames_have_the_role_of_the_mode, reopen_world),
         cmocka_unit_test_setup(a_reply_has_the_form_of_the_latest_request, reopen_world),
-        cmocka_unit_test_setup(the_child_of_a_fork_makes_a_session_of_its_own, reopen_world),
-        cmocka_unit_test_setup(a_session_leaves_no_key_in_the_ciphers_that_another_takes_over,
+        cmocka_unit_test_setup(the_child_of_a_fork_makes_a_channel_of_its_own, reopen_world),
+        cmocka_unit_test_setup(a_channel_leaves_no_key_in_the_ciphers_that_another_takes_over,
                                reopen_world),
-        cmocka_unit_test_setup(keys_and_sessions_are_left_out_of_core_dumps, reopen_world),
+        cmocka_unit_test_setup(keys_and_channels_are_left_out_of_core_dumps, reopen_world),
     };
     return cmocka_run_group_tests(tests, open_world, NULL);
 }

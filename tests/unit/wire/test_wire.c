@@ -430,7 +430,7 @@ static void ack_becomes_the_append_reply_of_the_core(void **state)
                    .from_incarnation = 4,
                    .term = 9,
                    .token = 6},
-        .ack = {.session = 5,
+        .ack = {.stream_number = 5,
                 .matched = true,
                 .hint = {1, 2},
                 .verified_index = 8,
@@ -445,7 +445,7 @@ static void ack_becomes_the_append_reply_of_the_core(void **state)
     assert_int_equal(message.from_incarnation, 4);
     assert_int_equal(message.term, 9);
     assert_int_equal(message.token, 6);
-    assert_int_equal(message.append_reply.session, 5);
+    assert_int_equal(message.append_reply.stream_number, 5);
     assert_true(message.append_reply.matched);
     assert_false(message.append_reply.bootstrapped);
     assert_int_equal(message.append_reply.hint.term, 1);

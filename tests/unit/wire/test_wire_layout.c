@@ -53,7 +53,7 @@ static void entry_has_the_documented_layout(void **state)
     (void)state;
     struct wire_frame frame = {
         .header = {.kind = WIRE_ENTRY, .from = 1, .to = 2, .term = 9},
-        .entry = {.session = 0x01020304,
+        .entry = {.stream_number = 0x01020304,
                   .fragment_bytes = 0x0500,
                   .pages = 2,
                   .used_bytes = 0x1234,
@@ -88,7 +88,7 @@ static void ack_has_the_documented_layout(void **state)
     (void)state;
     struct wire_frame frame = {
         .header = {.kind = WIRE_ACK, .from = 1, .to = 2, .term = 9},
-        .ack = {.session = 0x01020304,
+        .ack = {.stream_number = 0x01020304,
                 .bootstrapped = true,
                 .has_missing = true,
                 .probe = 0x0c,
@@ -121,7 +121,7 @@ static void probe_has_the_documented_layout(void **state)
     static const uint8_t padding[1000];
     struct wire_frame frame = {
         .header = {.kind = WIRE_PROBE, .from = 1, .to = 2, .term = 9},
-        .probe = {.session = 0x01020304, .number = 5},
+        .probe = {.stream_number = 0x01020304, .number = 5},
         .payload = padding,
         .payload_bytes = sizeof padding,
     };
@@ -148,7 +148,7 @@ static void messages_have_the_documented_layout(void **state)
             .from_incarnation = 0xbb,
             .term = 5,
             .token = 6,
-            .append = {.session = 7, .prev = {4, 9}, .commit_index = 8, .rolled_back = 10}}};
+            .append = {.stream_number = 7, .prev = {4, 9}, .commit_index = 8, .rolled_back = 10}}};
     assert_int_equal(wire_encode(&append, head), 88 + 40);
     assert_int_equal(head[6], WIRE_APPEND);
     assert_int_equal(bytes_le(head + 32, 8), 0xaa);

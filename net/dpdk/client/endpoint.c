@@ -1,5 +1,5 @@
-/* channel.c: see channel.h. A slot of an inbox holds the sender's address, and then the frame. */
-#include "net/dpdk/client/channel.h"
+/* endpoint.c: see endpoint.h. A slot of an inbox holds the sender's address, and then the frame. */
+#include "net/dpdk/client/endpoint.h"
 
 #include "engine/base/clock.h"
 #include "engine/base/mem.h"
@@ -14,11 +14,11 @@
 
 #define INBOX_SLOTS   1024u
 #define SENDER_BYTES  ((uint32_t)sizeof(struct nic_address))
-#define OWNER_PLACE   CHANNELS_MAX /* Of the channel with the queue's own UDP port. */
-#define UDP_PORT_ONLY 7000u        /* Of a port's only queue, if the configuration names none. */
+#define OWNER_PLACE   ENDPOINTS_MAX /* Of the endpoint with the queue's own UDP port. */
+#define UDP_PORT_ONLY 7000u         /* Of a port's only queue, if the configuration names none. */
 
-struct channel {
-    struct nic nic; /* First, for to_channel(). */
+struct endpoint {
+    struct nic nic; /* First, for to_endpoint(). */
     struct nic_ops ops;
     struct shared_queue *queue;
     struct inbox *inbox;
@@ -28,29 +28,29 @@ struct channel {
     struct mem mem;
 };
 
-static struct channel *to_channel(struct nic *nic)
+static struct endpoint *to_endpoint(struct nic *nic)
 {
-    return (struct channel *)(void *)nic;
+    return (struct endpoint *)(void *)nic;
 }
 
-static struct channel **place_of(struct shared_queue *queue, uint16_t udp_port)
+static struct endpoint **place_of(struct shared_queue *queue, uint16_t udp_port)
 {
     if (udp_port == queue->udp_port) {
-        return &queue->channels[OWNER_PLACE];
+        return &queue->endpoints[OWNER_PLACE];
     }
-    return &queue->channels[(udp_port - NIC_EPHEMERAL_FIRST) / queue->queue_count % CHANNELS_MAX];
+    return &queue->endpoints[(udp_port - NIC_EPHEMERAL_FIRST) / queue->queue_count % ENDPOINTS_MAX];
 }
 
 /* ---- The queue. The helpers need its mutex. ---- */
 
 /* Move one burst into the inboxes, and return whether more may wait. `awake` needs no signal. */
-static bool sort_burst(struct shared_queue *queue, const struct channel *awake)
+static bool sort_burst(struct shared_queue *queue, const struct endpoint *awake)
 {
     struct nic_frame frames[RX_BURST_MAX];
     uint32_t count = queue->device == NULL ? 0 : nic_rx_burst(queue->device, frames, RX_BURST_MAX);
     for (uint32_t i = 0; i < count; i++) {
         uint16_t udp_port = nic_dpdk_port_destination(&frames[i]);
-        const struct channel *to = *place_of(queue, udp_port);
+        const struct endpoint *to = *place_of(queue, udp_port);
         struct inbox_slot *slot = to == NULL || to->nic.self.port != udp_port
                                       ? NULL
                                       : inbox_reserve(to->inbox, SENDER_BYTES + frames[i].bytes);
@@ -70,20 +70,20 @@ static bool sort_burst(struct shared_queue *queue, const struct channel *awake)
     return count == RX_BURST_MAX || (queue->device != NULL && queue->device->was_cut_short);
 }
 
-static int watch_device(const struct channel *channel, int operation)
+static int watch_device(const struct endpoint *endpoint, int operation)
 {
-    const struct nic *device = channel->queue->device;
+    const struct nic *device = endpoint->queue->device;
     struct epoll_event readable = {.events = EPOLLIN};
     int fd = device == NULL ? -1 : nic_wait_fd(device);
-    return fd < 0 || epoll_ctl(channel->epoll_fd, operation, fd, &readable) == 0 ? 0 : -errno;
+    return fd < 0 || epoll_ctl(endpoint->epoll_fd, operation, fd, &readable) == 0 ? 0 : -errno;
 }
 
-/* If that fails, the stand-in still wakes the channel. */
+/* If that fails, the stand-in still wakes the endpoint. */
 static void watch_device_for_all(const struct shared_queue *queue, int operation)
 {
-    for (uint32_t i = 0; i <= CHANNELS_MAX; i++) {
-        if (queue->channels[i] != NULL) {
-            (void)watch_device(queue->channels[i], operation);
+    for (uint32_t i = 0; i <= ENDPOINTS_MAX; i++) {
+        if (queue->endpoints[i] != NULL) {
+            (void)watch_device(queue->endpoints[i], operation);
         }
     }
 }
@@ -139,66 +139,66 @@ void shared_queue_stand_in(struct shared_queue *queue)
 
 /* ---- Sending and receiving ---- */
 
-static void fill_inbox(struct channel *channel)
+static void fill_inbox(struct endpoint *endpoint)
 {
-    struct shared_queue *queue = channel->queue;
+    struct shared_queue *queue = endpoint->queue;
     if (pthread_mutex_trylock(&queue->mutex) != 0) {
         (void)sched_yield(); /* The holder may be waiting for this CPU. */
-        channel->nic.was_cut_short = true;
+        endpoint->nic.was_cut_short = true;
         return;
     }
     bool wants_more = true;
     for (uint32_t i = 0; wants_more && i < RX_BURSTS_MAX; i++) {
-        wants_more = sort_burst(queue, channel) && inbox_peek(channel->inbox) == NULL;
+        wants_more = sort_burst(queue, endpoint) && inbox_peek(endpoint->inbox) == NULL;
     }
-    channel->nic.was_cut_short = wants_more;
-    channel->nic.link_is_down = queue->device == NULL || queue->device->link_is_down;
+    endpoint->nic.was_cut_short = wants_more;
+    endpoint->nic.link_is_down = queue->device == NULL || queue->device->link_is_down;
     atomic_store_explicit(&queue->was_polled, true, memory_order_relaxed);
     (void)pthread_mutex_unlock(&queue->mutex);
 }
 
-static bool channel_has_frame(struct nic *nic)
+static bool endpoint_has_frame(struct nic *nic)
 {
-    struct channel *channel = to_channel(nic);
-    if (inbox_peek(channel->inbox) == NULL) {
-        fill_inbox(channel);
+    struct endpoint *endpoint = to_endpoint(nic);
+    if (inbox_peek(endpoint->inbox) == NULL) {
+        fill_inbox(endpoint);
     }
-    return inbox_peek(channel->inbox) != NULL;
+    return inbox_peek(endpoint->inbox) != NULL;
 }
 
-static uint32_t channel_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
+static uint32_t endpoint_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
-    struct channel *channel = to_channel(nic);
+    struct endpoint *endpoint = to_endpoint(nic);
     uint32_t count = 0;
-    const struct inbox_slot *slot = channel_has_frame(nic) ? inbox_peek(channel->inbox) : NULL;
-    for (; slot != NULL && count < frames_max; slot = inbox_peek_at(channel->inbox, ++count)) {
+    const struct inbox_slot *slot = endpoint_has_frame(nic) ? inbox_peek(endpoint->inbox) : NULL;
+    for (; slot != NULL && count < frames_max; slot = inbox_peek_at(endpoint->inbox, ++count)) {
         frames[count] = (struct nic_frame){.data = slot->packet + SENDER_BYTES,
                                            .bytes = slot->bytes - SENDER_BYTES};
         memcpy(&frames[count].from, slot->packet, SENDER_BYTES);
         nic->counters.rx_bytes += frames[count].bytes;
     }
     if (slot != NULL) {
-        inbox_wake(channel->inbox);
+        inbox_wake(endpoint->inbox);
     } else if (count == 0) {
-        inbox_rest(channel->inbox);
+        inbox_rest(endpoint->inbox);
     }
     nic->counters.rx_frames += count;
     nic->counters.rx_no_buffer =
-        atomic_load_explicit(&channel->inbox->drop_count, memory_order_relaxed);
+        atomic_load_explicit(&endpoint->inbox->drop_count, memory_order_relaxed);
     return count;
 }
 
-static void channel_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
+static void endpoint_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
 {
     (void)frames;
     for (uint32_t i = 0; i < count; i++) {
-        inbox_pop(to_channel(nic)->inbox);
+        inbox_pop(to_endpoint(nic)->inbox);
     }
 }
 
-static uint32_t channel_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
+static uint32_t endpoint_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
-    struct shared_queue *queue = to_channel(nic)->queue;
+    struct shared_queue *queue = to_endpoint(nic)->queue;
     uint32_t sent = 0;
     (void)pthread_mutex_lock(&queue->mutex);
     if (queue->device != NULL) {
@@ -213,14 +213,14 @@ static uint32_t channel_tx_burst(struct nic *nic, const struct nic_send *sends, 
     return sent;
 }
 
-static int channel_wait_fd(const struct nic *nic)
+static int endpoint_wait_fd(const struct nic *nic)
 {
-    return ((const struct channel *)(const void *)nic)->epoll_fd;
+    return ((const struct endpoint *)(const void *)nic)->epoll_fd;
 }
 
 /* ---- Open and close ---- */
 
-/* The ephemeral ports are used in turn, so that late frames reach no later channel. 0: all are in
+/* The ephemeral ports are used in turn, so that late frames reach no later endpoint. 0: all are in
  * use. */
 static uint16_t find_udp_port(struct shared_queue *queue)
 {
@@ -234,88 +234,88 @@ static uint16_t find_udp_port(struct shared_queue *queue)
     return 0;
 }
 
-static int join_queue(struct channel *channel, bool owns_queue)
+static int join_queue(struct endpoint *endpoint, bool owns_queue)
 {
-    struct shared_queue *queue = channel->queue;
+    struct shared_queue *queue = endpoint->queue;
     (void)pthread_mutex_lock(&queue->mutex);
     uint16_t udp_port = owns_queue ? queue->udp_port : find_udp_port(queue);
-    int result = udp_port == 0 ? -EADDRNOTAVAIL : watch_device(channel, EPOLL_CTL_ADD);
+    int result = udp_port == 0 ? -EADDRNOTAVAIL : watch_device(endpoint, EPOLL_CTL_ADD);
     if (result == 0) {
         ASSERT(*place_of(queue, udp_port) == NULL);
-        channel->nic.self = (struct nic_address){queue->ipv4, udp_port};
-        *place_of(queue, udp_port) = channel;
+        endpoint->nic.self = (struct nic_address){queue->ipv4, udp_port};
+        *place_of(queue, udp_port) = endpoint;
     }
     (void)pthread_mutex_unlock(&queue->mutex);
     return result;
 }
 
-static int open_descriptors(struct channel *channel)
+static int open_descriptors(struct endpoint *endpoint)
 {
     struct epoll_event readable = {.events = EPOLLIN};
-    channel->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    channel->epoll_fd = channel->event_fd < 0 ? -1 : epoll_create1(EPOLL_CLOEXEC);
-    bool is_open = channel->epoll_fd >= 0 &&
-                   epoll_ctl(channel->epoll_fd, EPOLL_CTL_ADD, channel->event_fd, &readable) == 0;
+    endpoint->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    endpoint->epoll_fd = endpoint->event_fd < 0 ? -1 : epoll_create1(EPOLL_CLOEXEC);
+    bool is_open = endpoint->epoll_fd >= 0 &&
+                   epoll_ctl(endpoint->epoll_fd, EPOLL_CTL_ADD, endpoint->event_fd, &readable) == 0;
     return is_open ? 0 : -errno;
 }
 
-int channel_open(struct nic **nic, const struct channel_config *config, struct fault *fault)
+int endpoint_open(struct nic **nic, const struct endpoint_config *config, struct fault *fault)
 {
     struct shared_queue *queue = config->queue;
     uint32_t slot_bytes = SENDER_BYTES + queue->frame_bytes_max;
     uint64_t inbox_bytes = inbox_memory_bytes(INBOX_SLOTS, slot_bytes);
     struct mem mem;
-    if (mem_open(&mem, sizeof(struct channel) + inbox_bytes + PAGE_BYTES) != 0) {
+    if (mem_open(&mem, sizeof(struct endpoint) + inbox_bytes + PAGE_BYTES) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for the received frames of a client");
         return -ENOMEM;
     }
-    struct channel *channel = mem_alloc(&mem, "channel", 1, sizeof *channel, INBOX_ALIGN);
+    struct endpoint *endpoint = mem_alloc(&mem, "endpoint", 1, sizeof *endpoint, INBOX_ALIGN);
     struct inbox *inbox = mem_alloc(&mem, "inbox", 1, inbox_bytes, INBOX_ALIGN);
-    *channel = (struct channel){
-        .nic = {.ops = &channel->ops,
+    *endpoint = (struct endpoint){
+        .nic = {.ops = &endpoint->ops,
                 .frame_bytes_max = queue->frame_bytes_max,
                 .rx_buffer_bytes = INBOX_SLOTS / 2 * queue->frame_bytes_max},
-        .ops = {channel_rx_burst, channel_rx_release, channel_tx_burst, channel_wait_fd,
-                config->close, queue->has_descriptor ? NULL : channel_has_frame},
+        .ops = {endpoint_rx_burst, endpoint_rx_release, endpoint_tx_burst, endpoint_wait_fd,
+                config->close, queue->has_descriptor ? NULL : endpoint_has_frame},
         .queue = queue,
         .inbox = inbox,
         .context = config->context,
         .mem = mem,
     };
-    int result = open_descriptors(channel);
-    inbox_init(inbox, INBOX_SLOTS, slot_bytes, channel->event_fd);
-    result = result != 0 ? result : join_queue(channel, config->owns_queue);
+    int result = open_descriptors(endpoint);
+    inbox_init(inbox, INBOX_SLOTS, slot_bytes, endpoint->event_fd);
+    result = result != 0 ? result : join_queue(endpoint, config->owns_queue);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot add a client to the port: %s. A port has at most %u clients, and each "
                   "needs two descriptors: see `ulimit -n`",
-                  strerror(-result), CHANNELS_MAX);
-        channel_free(&channel->nic);
+                  strerror(-result), ENDPOINTS_MAX);
+        endpoint_free(&endpoint->nic);
         return result;
     }
-    *nic = &channel->nic;
+    *nic = &endpoint->nic;
     return 0;
 }
 
-void channel_free(struct nic *nic)
+void endpoint_free(struct nic *nic)
 {
-    struct channel *channel = to_channel(nic);
+    struct endpoint *endpoint = to_endpoint(nic);
     if (nic->self.port != 0) {
-        (void)pthread_mutex_lock(&channel->queue->mutex);
-        *place_of(channel->queue, nic->self.port) = NULL;
-        (void)pthread_mutex_unlock(&channel->queue->mutex);
+        (void)pthread_mutex_lock(&endpoint->queue->mutex);
+        *place_of(endpoint->queue, nic->self.port) = NULL;
+        (void)pthread_mutex_unlock(&endpoint->queue->mutex);
     }
-    if (channel->epoll_fd >= 0) {
-        (void)close(channel->epoll_fd);
+    if (endpoint->epoll_fd >= 0) {
+        (void)close(endpoint->epoll_fd);
     }
-    if (channel->event_fd >= 0) {
-        (void)close(channel->event_fd);
+    if (endpoint->event_fd >= 0) {
+        (void)close(endpoint->event_fd);
     }
-    struct mem mem = channel->mem; /* `channel` is in this memory. */
+    struct mem mem = endpoint->mem; /* `endpoint` is in this memory. */
     mem_close(&mem);
 }
 
-void *channel_context(const struct nic *nic)
+void *endpoint_context(const struct nic *nic)
 {
-    return ((const struct channel *)(const void *)nic)->context;
+    return ((const struct endpoint *)(const void *)nic)->context;
 }
