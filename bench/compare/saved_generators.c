@@ -71,6 +71,9 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
         const char *reason = json_string_value(json_array_get(reasons, i));
         result_invalid(&part->result, "%s", reason != NULL ? reason : "?");
     }
+    if (json_is_true(input_at(file->object, "overloaded"))) {
+        part->result.overload_reason_count = part->result.reason_count;
+    }
     const json_t *lacks = input_at(file->object, "lacks");
     for (size_t i = 0; i < json_array_size(lacks); i++) {
         const char *lack = json_string_value(json_array_get(lacks, i));
@@ -155,27 +158,14 @@ static void judge_starts(const struct generators *set, struct result *result)
 static json_t *run_json(const struct generators *set, struct result_sum *sum)
 {
     static const char *const keys[] = {
-        "valid",
-        "invalid_reasons",
-        "offered_per_s",
-        "achieved_per_s",
-        "latency_ns",
-        "refused_share",
-        "backlog_grows",
-        "latency_trusted",
-        "latency_why",
-        "pauses",
-        "floors_ns",
-        "floors_why",
-        "ratio_to_floor",
-        "counts",
-        "cost_per_record",
-        "ratio_to_floor_outside_pauses",
-        "lacks",
-        "floor_valid",
-        "elections",
-        "ended_early",
-        "generator_limited",
+        "valid",           "invalid_reasons",   "offered_per_s",
+        "achieved_per_s",  "latency_ns",        "refused_share",
+        "backlog_grows",   "overloaded",        "starved",
+        "latency_trusted", "latency_why",       "pauses",
+        "floors_ns",       "floors_why",        "ratio_to_floor",
+        "counts",          "cost_per_record",   "ratio_to_floor_outside_pauses",
+        "lacks",           "floor_valid",       "elections",
+        "ended_early",     "generator_limited",
     };
     static const char *const verify_keys[] = {"acked",        "lost",    "duplicated",
                                               "out_of_order", "damaged", "unread"};

@@ -15,7 +15,8 @@
 #define YELLOW "\033[1;33m"
 #define PLAIN  "\033[0m"
 
-#define LATE_SHARE_MIN 0.01 /* A few answers come after the end of every load. */
+#define LATE_SHARE_MIN  0.01  /* A few answers come after the end of every load. */
+#define SECONDS_FROM_NS 999e6 /* More microseconds do not fit into a column. */
 
 typedef const char *cost_format(uint64_t value, char *text);
 
@@ -39,13 +40,21 @@ static const char *color(bool colors, const char *escape)
     return colors ? escape : "";
 }
 
+void result_print_us(FILE *out, int columns, double ns)
+{
+    if (isnan(ns)) {
+        fprintf(out, " %*s", columns, "-");
+    } else if (ns >= SECONDS_FROM_NS) {
+        fprintf(out, " %*.2fs", columns - 1, ns / 1e9);
+    } else {
+        fprintf(out, " %*.1f", columns, ns / 1e3);
+    }
+}
+
 static void print_us(FILE *out, const struct histogram *h, double at)
 {
-    if (h == NULL || !histogram_supports(h, at)) {
-        fprintf(out, " %8s", "-");
-    } else {
-        fprintf(out, " %8.1f", (double)histogram_percentile(h, at) / 1e3);
-    }
+    bool is_known = h != NULL && histogram_supports(h, at);
+    result_print_us(out, 8, is_known ? (double)histogram_percentile(h, at) : (double)NAN);
 }
 
 static void print_row(FILE *out, const char *title, const struct histogram *h)
@@ -55,7 +64,7 @@ static void print_row(FILE *out, const char *title, const struct histogram *h)
         print_us(out, h, result_percentiles[i].at);
     }
     if (h != NULL && h->count > 0) {
-        fprintf(out, " %8.1f", (double)h->max / 1e3);
+        result_print_us(out, 8, (double)h->max);
     }
     fputc('\n', out);
 }
@@ -105,8 +114,8 @@ static void print_headline(const struct result *result, FILE *out, bool colors)
     if (result_refused_share(result) > 0) {
         fprintf(out, ", %.3g %% refused", 100 * result_refused_share(result));
     }
-    fprintf(out, "%s%s\n\n", result->reason_count > 0 ? " (invalid run)" : doubt,
-            color(colors, PLAIN));
+    const char *verdict = result_is_overloaded(result) ? " (overloaded)" : " (invalid run)";
+    fprintf(out, "%s%s\n\n", result->reason_count > 0 ? verdict : doubt, color(colors, PLAIN));
 }
 
 static void print_writers(const struct result_config *config, FILE *out)
@@ -589,7 +598,9 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
                 result_code(result) == 0 ? "" : ", but --strict requires trusted latencies", plain);
         return result_code(result);
     }
-    fprintf(out, "%sRESULT: INVALID: ", color(colors, RED));
+    bool is_overloaded = result_is_overloaded(result);
+    fprintf(out, "%sRESULT: %s: ", color(colors, is_overloaded ? YELLOW : RED),
+            is_overloaded ? "OVERLOADED" : "INVALID");
     for (uint32_t i = 0; i < result->reason_count; i++) {
         result_print_text(out, i > 0 ? "; " : "", result->reasons[i], "");
     }

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 
@@ -21,6 +22,11 @@
     1.0 /* A node that pauses for so long, and for half of the load, is absent.                    \
          */
 #define RATE_LOAD_MIN_S 0.5 /* A shorter load can fall into one pause of the machine. */
+
+#define STARVED_SHARE_MIN 0.1 /* Of the time. */
+#define STARVED_RATIO_MIN                                                                          \
+    0.8 /* The paused share of the time, to the missing share of the rate.                         \
+         */
 
 /* A percentile includes pauses if it is higher than the same percentile without them by this ratio.
  */
@@ -54,6 +60,7 @@ double result_refused_share(const struct result *result)
 void result_invalid(struct result *result, const char *format, ...)
 {
     if (result->reason_count == RESULT_REASONS_MAX) {
+        result->dropped_reason_count++;
         return;
     }
     va_list arguments;
@@ -86,11 +93,27 @@ void result_lacks(struct result *result, const char *format, ...)
     result->lack_count += first == result->lack_count;
 }
 
+bool result_is_overloaded(const struct result *result)
+{
+    return result->backlog_grows && result->reason_count > 0 &&
+           result->reason_count + result->dropped_reason_count == result->overload_reason_count;
+}
+
+bool result_is_starved(const struct result *result)
+{
+    double share = pauses_share(&result->pauses);
+    double scheduled = (double)result->counts.scheduled;
+    double missing = scheduled - (double)result->counts.acked_in_run;
+    return result->backlog_grows && share >= STARVED_SHARE_MIN &&
+           share * scheduled >= STARVED_RATIO_MIN * missing;
+}
+
 /* A system at its capacity has a queue, so most of its records take far longer than the fastest. */
 bool result_is_generator_limited(const struct result *result)
 {
     const struct result_config *config = &result->config;
-    bool is_held_back = result->backlog_grows && result->window_was_full;
+    bool is_held_back =
+        result->backlog_grows && result->window_was_full && !result_is_starved(result);
     return (config->closed ? config->rate_max : is_held_back) &&
            histogram_supports(result->service, 50) &&
            (double)histogram_percentile(result->service, 0) >
@@ -100,7 +123,13 @@ bool result_is_generator_limited(const struct result *result)
 static void judge_schedule(struct result *result)
 {
     const struct load_counts *counts = &result->counts;
-    if (result->backlog_grows) {
+    if (result_is_starved(result)) {
+        result_invalid(result,
+                       "the backlog grows because the machine paused for %.0f %% of the time: %.0f "
+                       "records/s were due, and %.0f acknowledged",
+                       100 * pauses_share(&result->pauses), result_per_s(result, counts->scheduled),
+                       result_achieved_per_s(result));
+    } else if (result->backlog_grows) {
         char window[RESULT_TEXT_BYTES] = "";
         if (result->window_was_full) {
             (void)snprintf(window, sizeof(window),
@@ -132,8 +161,12 @@ static void judge_load(struct result *result)
     }
     if (counts->acked == 0) {
         result_invalid(result, "no record was acknowledged");
-        return;
     }
+}
+
+static void judge_pace(struct result *result)
+{
+    const struct load_counts *counts = &result->counts;
     if (counts->acked_in_run == 0 && result->load_s >= RATE_LOAD_MIN_S) {
         result_invalid(result, "no record was acknowledged before the load ended: give a "
                                "--duration far above the latency");
@@ -177,13 +210,6 @@ static void judge_records(struct result *result)
                        result->verify_by, verify->lost, verify->duplicated, verify->out_of_order,
                        verify->damaged);
     }
-    if ((double)verify->unread > UNREAD_MAX * (double)verify->acked) {
-        result_invalid(
-            result,
-            "%" PRIu64 " of %" PRIu64
-            " records left the log before they were verified: give it a larger size and retention",
-            verify->unread, verify->acked);
-    }
     if (verify->why != NULL) {
         result_invalid(result, "the %s: %s", result->verify_by, verify->why);
     }
@@ -201,6 +227,20 @@ static void judge_readers(struct result *result)
     if (readers->misplaced > 0) {
         result_invalid(result, "%u readers got records at other offsets than were acknowledged",
                        readers->misplaced);
+    }
+}
+
+/* The verifier and the readers must keep up with the load. */
+static void judge_lag(struct result *result)
+{
+    const struct verify_result *verify = &result->verify;
+    const struct result_readers *readers = &result->readers;
+    if (result->verified && (double)verify->unread > UNREAD_MAX * (double)verify->acked) {
+        result_invalid(
+            result,
+            "%" PRIu64 " of %" PRIu64
+            " records left the log before they were verified: give it a larger size and retention",
+            verify->unread, verify->acked);
     }
     if (readers->trimmed > 0) {
         result_invalid(result,
@@ -244,7 +284,8 @@ bool result_includes_pauses(const struct result *result, double at)
     if (!histogram_supports(result->response, at)) {
         return false;
     }
-    return !histogram_supports(result->outside, at) ||
+    /* `outside` still has the backlog that the pauses of a starved run have caused. */
+    return result_is_starved(result) || !histogram_supports(result->outside, at) ||
            (double)histogram_percentile(result->response, at) >
                PAUSED_RATIO * (double)histogram_percentile(result->outside, at);
 }
@@ -253,7 +294,8 @@ void result_judge_latencies(struct result *result)
 {
     result->latency_why[0] = '\0';
     if (result->reason_count > 0) {
-        (void)snprintf(result->latency_why, sizeof(result->latency_why), "the run is invalid");
+        (void)snprintf(result->latency_why, sizeof(result->latency_why), "the run is %s",
+                       result_is_overloaded(result) ? "overloaded" : "invalid");
         return;
     }
     uint32_t number = 0;
@@ -283,6 +325,12 @@ void result_judge_latencies(struct result *result)
 void result_judge(struct result *result)
 {
     judge_load(result);
+    uint32_t other_count = result->reason_count;
+    if (result->counts.acked > 0) {
+        judge_pace(result);
+    }
+    judge_lag(result);
+    result->overload_reason_count = result->reason_count - other_count;
     judge_records(result);
     judge_readers(result);
     judge_nodes(result);
@@ -346,6 +394,31 @@ void result_machine(struct result_machine *machine, const char *folder)
     disk_device_read(&machine->device, folder);
     bool limited = getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
     machine->memlock_bytes = limited ? limit.rlim_cur : UINT64_MAX;
+}
+
+static void
+append_count(char text[RESULT_TEXT_BYTES], const char *before, uint32_t count, const char *noun)
+{
+    size_t bytes = strlen(text);
+    if (count == 1) {
+        (void)snprintf(text + bytes, RESULT_TEXT_BYTES - bytes, "%s one %s", before, noun);
+    } else if (count > 1) {
+        (void)snprintf(text + bytes, RESULT_TEXT_BYTES - bytes, "%s %u %ss", before, count, noun);
+    }
+}
+
+const char *result_placement_text(const struct result *result, char text[RESULT_TEXT_BYTES])
+{
+    bool in_process = result->in_process;
+    struct result_places places = in_process || result->config.is_local
+                                      ? (struct result_places){1, 1}
+                                      : result_nodes_places(&result->nodes);
+    text[0] = '\0';
+    append_count(text, in_process ? "in" : "on", places.machine_count,
+                 in_process ? "process" : "machine");
+    append_count(text, in_process ? " on" : " and", result->config.durable ? places.disk_count : 0,
+                 "disk");
+    return text;
 }
 
 const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES])

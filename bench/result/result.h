@@ -73,6 +73,7 @@ struct result_config {
     int replicas_cpu; /* -1: not pinned. */
     int client_cpu;
     bool shares_cpu;        /* CPU time is limited, so replicas and client share a CPU. */
+    bool is_local;          /* Another system, whose servers the run has started in one folder. */
     bool registered;        /* The disks' buffers are registered with the kernel. */
     uint64_t slow_delay_ns; /* Of this run's --slow-disk; 0: none. */
     uint64_t slow_share;    /* Of the writes, in millionths. */
@@ -185,6 +186,8 @@ struct result {
     bool ended_early;                    /* By `failure`, or by an interrupt. */
     struct fault failure;                /* Its code is 0 if there was none. */
     uint32_t reason_count;
+    uint32_t dropped_reason_count;  /* They found no room in `reasons`. */
+    uint32_t overload_reason_count; /* Of both kinds, those that an overload causes too. */
     char reasons[RESULT_REASONS_MAX][FAULT_TEXT_BYTES]; /* Why the run is invalid. */
     uint32_t lack_count;
     char lacks[RESULT_LACKS_MAX][RESULT_TEXT_BYTES]; /* What it could not measure, and why. */
@@ -212,6 +215,16 @@ bool result_beats_floor(const struct result *result);
 
 /* Whether the generator's limit of records under way bounds the rate, and not the system. */
 bool result_is_generator_limited(const struct result *result);
+
+/* Whether the backlog grows, and that explains every reason for which the run is not valid. */
+bool result_is_overloaded(const struct result *result);
+
+/* Whether the backlog grows, and pauses of the machine explain the records that are missing. */
+bool result_is_starved(const struct result *result);
+
+/* Write where the replicas ran, such as "in one process on one disk"; "": unknown. Returns `text`.
+ */
+const char *result_placement_text(const struct result *result, char text[RESULT_TEXT_BYTES]);
 
 /* Add "WHAT: WHY" to what the result lacks, unless it is there. The run stays valid. */
 void result_lacks(struct result *result, const char *format, ...)
@@ -271,6 +284,9 @@ const char *result_disk_text(const struct disk_device *device, char text[RESULT_
 /* "CPU 1", or "any CPU" for -1. */
 #define RESULT_CPU_BYTES 16u
 const char *result_cpu_text(int cpu, char text[RESULT_CPU_BYTES]);
+
+/* Print a space and a cell of a table: microseconds, seconds with their unit, or "-" for NAN. */
+void result_print_us(FILE *out, int columns, double ns);
 
 /* Print text that a user or another program chose, if there is any, between two fixed ones. */
 void result_print_text(FILE *out, const char *before, const char *text, const char *after);

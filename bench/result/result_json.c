@@ -384,6 +384,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "cluster", cluster_json(&result->cluster));
     json_object_set_new(object, "refused_share", json_real(result_refused_share(result)));
     json_object_set_new(object, "backlog_grows", json_boolean(result->backlog_grows));
+    json_object_set_new(object, "overloaded", json_boolean(result_is_overloaded(result)));
+    json_object_set_new(object, "starved", json_boolean(result_is_starved(result)));
     json_object_set_new(object, "generator_limited",
                         json_boolean(result_is_generator_limited(result)));
     json_object_set_new(object, "ended_early", json_boolean(result->ended_early));
@@ -404,6 +406,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "counts", counts_json(&result->counts));
     json_object_set_new(object, "writes", writes_json(result));
     json_object_set_new(object, "env", result_env_json(&result->machine));
+    char placement[RESULT_TEXT_BYTES];
+    json_object_set_new(object, "placement", text(result_placement_text(result, placement)));
     json_object_set_new(object, "nodes", nodes);
     json_object_set_new(object, "lacks", lacks);
     json_object_set_new(object, "name", text(result->config.name));

@@ -35,6 +35,28 @@ static bool have_one_device(const struct result_node *a, const struct result_nod
            strcmp(a->facts[NODE_DEVICE], b->facts[NODE_DEVICE]) == 0;
 }
 
+struct result_places result_nodes_places(const struct result_nodes *nodes)
+{
+    struct result_places places = {0};
+    bool knows_disks = true;
+    for (const struct result_node *node = nodes->list; node < nodes->list + nodes->count; node++) {
+        if (node->host_id == 0) {
+            return (struct result_places){0};
+        }
+        bool is_new_machine = true;
+        bool is_new_disk = true;
+        for (const struct result_node *earlier = nodes->list; earlier < node; earlier++) {
+            is_new_machine &= earlier->host_id != node->host_id;
+            is_new_disk &= !have_one_device(earlier, node);
+        }
+        places.machine_count += is_new_machine;
+        places.disk_count += is_new_disk;
+        knows_disks &= node->facts[NODE_DEVICE][0] != '\0';
+    }
+    places.disk_count = knows_disks ? places.disk_count : 0;
+    return places;
+}
+
 struct cost_count
 result_nodes_flushes(const struct result_nodes *const *groups, uint32_t group_count, uint8_t node)
 {

@@ -61,6 +61,13 @@ struct result_nodes {
     struct result_node list[VOTERS_MAX];
 };
 
+/* What the nodes run on; 0: a node did not say. */
+struct result_places {
+    uint32_t machine_count;
+    uint32_t disk_count;
+};
+struct result_places result_nodes_places(const struct result_nodes *nodes);
+
 /* The flushes of the devices on which `node` has its logs, or all nodes if that is 0. `groups` has
  * the nodes as each group has seen them. A device with several logs counts once. */
 struct cost_count

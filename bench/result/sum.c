@@ -245,7 +245,7 @@ void result_sum_add(struct result_sum *sum,
     struct result *result = &sum->result;
     if (sum->part_count == 0) {
         *result = *part;
-        result->reason_count = 0;
+        result->reason_count = result->overload_reason_count = 0;
     } else if (part->writes > 0) {
         double share = (double)part->writes / (double)(result->writes + part->writes);
         result->writes_in_flight += share * (part->writes_in_flight - result->writes_in_flight);
@@ -260,6 +260,7 @@ void result_sum_add(struct result_sum *sum,
     if (result->floors_why[0] == '\0') {
         memcpy(result->floors_why, part->floors_why, sizeof(result->floors_why));
     }
+    result->overload_reason_count += part->overload_reason_count;
     for (uint32_t i = 0; i < part->reason_count; i++) {
         result_invalid(result, "%s %u: %s", kind, number, part->reasons[i]);
     }

@@ -244,7 +244,8 @@ static void fill_config(const struct run *run, struct result_config *config)
     config->target_version = facts->version[0] != '\0' ? facts->version : NULL;
     config->target_settings = facts->settings[0] != '\0' ? facts->settings : NULL;
     config->nodes = facts->server_count;
-    config->net = own->kind->open == target_open_exec ? NULL : "tcp";
+    config->is_local = own->kind->open != target_open_exec;
+    config->net = config->is_local ? "tcp" : NULL;
     config->mtu = config->net != NULL ? ports_loopback_mtu() : 0;
     config->client = own->kind->client;
 }

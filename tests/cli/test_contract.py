@@ -377,7 +377,7 @@ class Result(CommandCase):
         self.assertIn(process.returncode, [0, 1])
         self.assertEqual(process.stderr, "")
         # A slow host adds the reasons why the run is invalid.
-        report = re.sub(r"(?m)^(RESULT: INVALID): .*", r"\1", process.stdout)
+        report = re.sub(r"(?m)^(RESULT: \w+): .*", r"\1", process.stdout)
         lines = sum(max(1, -(-len(line) // SCREEN_COLUMNS)) for line in report.splitlines())
         self.assertLessEqual(lines, SCREEN_LINES - QUICKSTART_LINES, process.stdout)
 
@@ -453,7 +453,7 @@ class Result(CommandCase):
         self.assertEqual(process.returncode, 1, process.stderr)
         latency, result = process.stdout.splitlines()[-2:]
         self.assertRegex(latency, r"^LATENCY: NOT TRUSTED: ")
-        self.assertRegex(result, r"^RESULT: (VALID, but --strict |INVALID: )")
+        self.assertRegex(result, r"^RESULT: (VALID, but --strict |INVALID: |OVERLOADED: )")
 
     @harness.part("commands")
     def test_idle_says_what_it_comes_to(self):
@@ -467,7 +467,7 @@ class Result(CommandCase):
         process = thole("demo", *QUICK, "--rate", "2k", cwd=self.folder)
         last = process.stdout.rstrip().splitlines()[-1]
         self.assertTrue(last.startswith("RESULT: VALID" if process.returncode == 0 else
-                                        "RESULT: INVALID: "), last)
+                                        ("RESULT: INVALID: ", "RESULT: OVERLOADED: ")), last)
         self.assertIn(process.returncode, [0, 1])
 
     def test_a_closed_loop_has_no_offered_rate(self):

@@ -29,7 +29,7 @@ class Figures(Case):
         found = self.result(*system("delay=0.4"), "--rate", "400", "--outstanding", "40",
                             "--duration", "1s")
         reasons = "; ".join(found["invalid_reasons"])
-        self.assertIn("--outstanding", reasons)
+        self.assertIn("paused" if found["starved"] else "--outstanding", reasons)
         self.assertIs(found["generator_limited"], "not in the system" in reasons)
 
     def test_cpu_time_includes_the_children_of_a_server(self) -> None:

@@ -63,8 +63,9 @@ class Kind(Case):
             self.assert_exit(done, 0 if valid else code)
             self.assertGreater(result["counts"]["acked"], 0)
             if command == ["run"]:
+                word = "OVERLOADED" if result["overloaded"] else "INVALID"
                 self.assertEqual(done.stdout.splitlines()[-1],
-                                 "RESULT: VALID" if valid else f"RESULT: INVALID: {reasons}")
+                                 "RESULT: VALID" if valid else f"RESULT: {word}: {reasons}")
             else:
                 self.assertIs(self.object_of(done)["points"][0]["valid"], valid)
             self.assert_exit(thole("report", out, cwd=self.folder), 0)

@@ -236,7 +236,7 @@ class Bench(Roomy):
         self.assertIn(done.returncode, [0, 1], done.stderr)
         last = done.stdout.rstrip().splitlines()[-1]
         self.assertTrue(last.startswith("RESULT: VALID" if done.returncode == 0
-                                        else "RESULT: INVALID: "), last)
+                                        else ("RESULT: INVALID: ", "RESULT: OVERLOADED: ")), last)
         self.assertIn("processes of their own", done.stdout)
 
 

@@ -497,6 +497,61 @@ static void each_error_of_a_reader_makes_a_run_invalid(void **state)
                   "INVALID");
 }
 
+static bool is_set(const char *key)
+{
+    (void)reasons();
+    json_t *object = result_json(&result);
+    assert_true(json_is_boolean(json_object_get(object, key)));
+    bool value = json_is_true(json_object_get(object, key));
+    json_decref(object);
+    return value;
+}
+
+static void overload_has_its_own_verdict_unless_the_run_has_another_fault(void **state)
+{
+    (void)state;
+    result.counts.acked = result.counts.acked_in_run = 5000;
+    assert_false(is_set("overloaded"));
+    result.backlog_grows = true;
+    assert_true(is_set("overloaded") && !is_set("valid"));
+    assert_report((const char *[]){"RESULT: OVERLOADED", NULL}, "invalid");
+    result.verify.lost = 1;
+    assert_false(is_set("overloaded"));
+    assert_report((const char *[]){"RESULT: INVALID", NULL}, "OVERLOADED");
+}
+
+static void starved_run_blames_the_pauses_and_not_its_window(void **state)
+{
+    (void)state;
+    result.backlog_grows = result.window_was_full = true;
+    result.counts.acked_in_run = 1000;
+    result.pauses = (struct pauses_sum){.count = 40, .total_ns = 90, .measured_ns = 100};
+    assert_report((const char *[]){"paused for 90 %", "in p50 and up", NULL}, "--outstanding");
+    assert_true(is_set("starved") && !is_set("generator_limited"));
+    result.pauses.total_ns = 20; /* Too little to explain the missing records. */
+    assert_false(is_set("starved"));
+}
+
+static void placement_counts_the_machines_and_disks_of_the_nodes(void **state)
+{
+    (void)state;
+    static const char *const expected[] = {
+        "on one machine and one disk", "on 2 machines and 2 disks", "on 3 machines and 3 disks"};
+    result.in_process = false;
+    result.nodes.count = 3;
+    for (uint32_t machines = 1; machines <= 3; machines++) {
+        for (uint8_t i = 0; i < 3; i++) {
+            result.nodes.list[i] = (struct result_node){
+                .id = (uint8_t)(i + 1), .host_id = 1 + i % machines, .facts[NODE_DEVICE] = "vda"};
+        }
+        json_t *object = result_json(&result);
+        assert_true(json_is_string(json_object_get(object, "placement")));
+        assert_string_equal(json_string_value(json_object_get(object, "placement")),
+                            expected[machines - 1]);
+        json_decref(object);
+    }
+}
+
 static void flushes_are_added_once_for_each_device(void **state)
 {
     (void)state;
@@ -616,6 +671,10 @@ int main(void)
         cmocka_unit_test_setup(count_outside_of_acknowledged_and_sent_makes_a_run_invalid,
                                reset_result),
         cmocka_unit_test_setup(each_error_of_a_reader_makes_a_run_invalid, reset_result),
+        cmocka_unit_test_setup(overload_has_its_own_verdict_unless_the_run_has_another_fault,
+                               reset_result),
+        cmocka_unit_test_setup(starved_run_blames_the_pauses_and_not_its_window, reset_result),
+        cmocka_unit_test_setup(placement_counts_the_machines_and_disks_of_the_nodes, reset_result),
         cmocka_unit_test(flushes_are_added_once_for_each_device),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
