@@ -60,8 +60,7 @@ const struct option_row options_load_table[] = {
      OPTION_SIZE(struct options, log_bytes, 0, UINT64_MAX)},
     {"retention", "BYTES", "How much log to keep (half of --log-size)",
      OPTION_SIZE(struct options, retention_bytes, 0, UINT64_MAX)},
-    {"outstanding", "N",
-     "Most records under way (1024; with --rate max up to 16384, for small records)",
+    {"outstanding", "N", "Most records in flight (1024 or more, by --rate and --size)",
      OPTION_NUMBER(struct options, outstanding, 1, LOAD_OUTSTANDING_MAX)},
     {"arrivals", "KIND", "Open loop: poisson or uniform (poisson)",
      OPTION_CHOICE(struct options, uniform, arrival_names)},
@@ -113,8 +112,7 @@ static uint64_t free_bytes_of_node(const struct options *options)
     return known ? (uint64_t)space.f_bavail * space.f_frsize / log_count : 0;
 }
 
-/* Return enough records for the highest rate: one full window of a writer, and one that waits. */
-static uint32_t saturating_outstanding(const struct options *options)
+uint32_t options_saturating_outstanding(const struct options *options)
 {
     uint32_t count_max = options->target == NULL ? 2 * SESSION_REQUESTS_MAX * REQUEST_RECORDS_MAX
                                                  : CLUSTER_FRAMES_MAX;
@@ -158,7 +156,7 @@ int options_apply(struct options *options, struct fault *fault)
         options->outstanding = LOAD_WRITERS_MAX;
     }
     if (options->rate_per_s == UNITS_RATE_MAX && !options_has(options, "outstanding")) {
-        options->outstanding = saturating_outstanding(options);
+        options->outstanding = options_saturating_outstanding(options);
     }
     if (options->size_bytes > RECORD_BYTES_MAX) {
         scale_to_large(options);

@@ -119,6 +119,10 @@ volatile sig_atomic_t *options_catch_interrupts(void);
 
 struct load_config options_load(const struct options *options);
 
+/* Return enough records for the highest rate: one full window of a writer, and one that waits.
+ * These are at least `options->outstanding`. */
+uint32_t options_saturating_outstanding(const struct options *options);
+
 /* Check that --cpu has whole rows: one CPU for each of `count` groups. Returns 0 or -EINVAL. */
 MUST_USE int
 options_check_cpus(const struct options_cpus *cpus, uint32_t count, struct fault *fault);

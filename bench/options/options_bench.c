@@ -353,6 +353,21 @@ static int check_writers(const struct options *options, struct fault *fault)
     return options_check_writer_count(options, options->groups, fault);
 }
 
+/* Return a window that does not limit an open loop. thole's writers have windows of their own, so
+ * more records would only wait in the library. Nothing like that is known of another system. */
+static uint32_t open_loop_outstanding(const struct options *options)
+{
+    uint32_t count_max = options->target != NULL
+                             ? floor_outstanding_max(LOAD_OUTSTANDING_MAX, options->size_bytes)
+                             : options->writers * options_saturating_outstanding(options);
+    double due_count = (double)options->rate_per_s * (double)options->duration_ns / 1e9;
+    uint32_t count = options->outstanding;
+    while (2 * count <= count_max && 2 * count <= LOAD_OUTSTANDING_MAX && count < due_count) {
+        count *= 2;
+    }
+    return count;
+}
+
 int options_bench_apply(struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
@@ -370,6 +385,10 @@ int options_bench_apply(struct options *options, struct fault *fault)
         return flags_refuse(flags, "local", "nodes", fault,
                             "--local %u and --nodes %u mean the same: give one of them",
                             options->local, options->nodes);
+    }
+    if (!options_load(options).closed && !options_has(options, "outstanding") &&
+        options->size_bytes <= RECORD_BYTES_MAX) {
+        options->outstanding = open_loop_outstanding(options);
     }
     options->nodes = options->local != 0 ? options->local : options->nodes;
     return 0;

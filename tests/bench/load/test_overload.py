@@ -95,6 +95,16 @@ class OtherSystem(harness.Case):
             self.assertLessEqual(rate, 400)
 
 
+class Window(harness.Case):
+    def test_an_open_loop_can_fill_the_window_of_every_writer(self):
+        for flags, count in [([], 4096), (["--size", "64"], 16384), (["--writers", "2"], 8192),
+                             (["--outstanding", "900"], 900)]:
+            done = thole("bench", "run", *PLAIN, "--rate", "2M", "--duration", "5ms", "--nodes",
+                         "1", "--net", "udp", "--durability", "memory", "--log-size", "32MiB",
+                         "--json", *flags, cwd=self.folder)
+            self.assertEqual(self.object_of(done)["config"]["outstanding"], count, flags)
+
+
 class Cluster(Light):
     def one_node(self, **more):
         made = self.cluster(1, **more)
