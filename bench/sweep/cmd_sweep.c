@@ -37,15 +37,20 @@ static int sweep_run(void *arguments)
 
 const struct command command_bench_sweep = {
     .name = "bench sweep",
-    .summary = "Runs from lists, or the highest rate that meets an objective",
+    .summary = "Find the knee (the highest rate), or make runs from lists",
     .usage = "[-- EAL ARGUMENTS]",
     .help =
-        "Make one `thole bench run` for each value of a list, and print a table. Several lists "
+        "Find the knee: the highest rate that does not overload the system. The search doubles the "
+        "rate, then bisects. It takes a few minutes.\n\n"
+        "With a list, make one `thole bench run` for each value, and print a table. Several lists "
         "multiply. A list has up to 64 values, and a sweep up to 1000 runs.\n\n"
         "With --rates or a closed loop, --objective marks each row as met or missed. Otherwise the "
-        "sweep searches the highest rate that meets it: it doubles the rate, then bisects.\n\n"
-        "The exit code is 1 if nothing meets the objective or, without one, if a run is invalid."
+        "sweep searches the highest rate that meets it.\n\n"
+        "The exit code is 1 if a search finds no rate, or nothing meets the objective. Other "
+        "sweeps exit with 1 if a run is invalid or overloaded."
         "\vExamples:\n"
+        "  thole bench sweep --out knee\n"
+        "  thole bench sweep --knee --sizes 64,1KiB --processes\n"
         "  thole bench sweep --rates 10k,50k,100k --out rates\n"
         "  thole bench sweep --clients 1,16,256 --sizes 64,1KiB --repeat 3\n"
         "  thole bench sweep --groups 1,2,4,8 --rate max --durability memory\n"

@@ -29,6 +29,8 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
         .groups = (uint32_t)fmax(input_number(result, "config.groups"), 1),
         .service_ns = number(result, "latency_ns.service.p50"),
         .has_bad_records = metrics_show_bad_records(result),
+        .is_only_overloaded = json_is_true(input_at(result, "overloaded")),
+        .is_starved = json_is_true(input_at(result, "starved")),
         .is_generator_limited = json_is_true(input_at(result, "generator_limited")),
     };
     if (strict && measurement->invalid == NULL) {
@@ -61,7 +63,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
 void measurement_note_window(const struct measurement *run, struct search *search)
 {
     double *lowest_ns = run->fills_window ? &search->held_service_ns : &search->free_service_ns;
-    if ((!run->fills_window || run->is_overloaded) && run->service_ns > 0 &&
+    if ((!run->fills_window || run->is_overloaded) && !run->is_starved && run->service_ns > 0 &&
         (*lowest_ns == 0 || run->service_ns < *lowest_ns)) {
         *lowest_ns = run->service_ns;
     }

@@ -42,6 +42,8 @@ struct measurement {
     double service_ns;            /* The median; NAN: too few samples. */
     bool fills_window;            /* About --outstanding records were under way. */
     bool is_overloaded;           /* The system did not keep up with an open loop. */
+    bool is_only_overloaded;      /* That alone makes the run invalid. */
+    bool is_starved;              /* Pauses of the machine explain the overload. */
     bool is_generator_limited;    /* Its own window bounded the rate. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
 };

@@ -44,8 +44,12 @@ const struct option_row plan_options[] = {
                        struct plan, lists[AXIS_RATE].item, options_read_rate, 1, LOAD_RATE_MAX)},
     {"repeat", "N",
      "Run each point N times, up to 100, in alternation, and print medians. In a search: the runs "
-     "that must meet the objective at a rate (1)",
+     "that must pass at a rate (1)",
      OPTION_NUMBER(struct plan, repeat, 1, MEASUREMENT_RUNS_MAX)},
+    {"knee", NULL,
+     "Search the highest rate without overload, at each value of the lists (the default without "
+     "lists, --repeat and --objective)",
+     OPTION_SWITCH(struct plan, finds_knee)},
     {"objective", "LIMIT",
      "A limit on p50, p90, p99, p99.9, p99.99 or max, such as 'p99.9<=500us'; may be repeated",
      OPTION_READ(struct plan, objective, read_objective), OPTION_GIVEN(struct plan, has_objective)},
@@ -92,15 +96,10 @@ struct point plan_point(const struct plan *plan, uint32_t number)
 
 const char *plan_value_text(enum axis axis, uint64_t value, char text[UNITS_TEXT_BYTES])
 {
-    if (axis == AXIS_RATE && value == UNITS_RATE_MAX) {
-        (void)snprintf(text, UNITS_TEXT_BYTES, "max");
-    } else if (axis == AXIS_RATE && value >= 1000000 && value % 10000 == 0) {
-        (void)snprintf(text, UNITS_TEXT_BYTES, "%gM", (double)value / 1e6);
-    } else if (axis == AXIS_RATE && value >= 1000 && value < 1000000 && value % 10 == 0) {
-        (void)snprintf(text, UNITS_TEXT_BYTES, "%gk", (double)value / 1e3);
-    } else {
-        (void)snprintf(text, UNITS_TEXT_BYTES, "%" PRIu64, value);
+    if (axis == AXIS_RATE) {
+        return search_rate_text(value, text);
     }
+    (void)snprintf(text, UNITS_TEXT_BYTES, "%" PRIu64, value);
     return text;
 }
 
@@ -206,6 +205,7 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
         {"rates", "rate"},     {"rates", "closed"},        {"rates", "clients"},
         {"clients", "rate"},   {"clients", "outstanding"}, {"sizes", "size"},
         {"replicas", "nodes"}, {"replicas", "local"},      {"replicas", "config"},
+        {"knee", "rates"},     {"knee", "objective"},
     };
     for (uint32_t i = 0; i < sizeof(exclusive) / sizeof(exclusive[0]); i++) {
         const char *const *names = exclusive[i];
@@ -221,10 +221,7 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
         has_list |= plan->lists[axis].count > 0;
         plan->point_count *= plan->lists[axis].count > 0 ? plan->lists[axis].count : 1;
     }
-    if (!has_list && !plan->has_objective && flags_find(flags, "repeat") == NULL) {
-        return option_refuse(fault, "nothing to sweep: give --rates, --sizes, --clients, "
-                                    "--writers, --replicas, --groups, --repeat or --objective");
-    }
+    plan->finds_knee |= !has_list && !plan->has_objective && flags_find(flags, "repeat") == NULL;
     uint64_t run_count = (uint64_t)plan->point_count * plan->repeat;
     if (run_count > PLAN_RUNS_MAX) {
         return flags_refuse(flags, "repeat", NULL, fault,
@@ -237,6 +234,13 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
         return option_refuse(fault, "too many flags: give each once");
     }
     return 0;
+}
+
+static bool has_small_window(struct options options)
+{
+    options.outstanding /= options.writers;
+    return options.target == NULL && options_has(&options, "outstanding") &&
+           options.outstanding < options_saturating_outstanding(&options);
 }
 
 /* Check the flags of each point, and keep the options of the first. */
@@ -253,6 +257,7 @@ static int check_points(struct plan *plan, struct fault *fault)
             return fault_errno(fault);
         }
         plan->options = number == 0 ? options : plan->options;
+        plan->has_small_window |= has_small_window(options);
     }
     return 0;
 }
@@ -261,17 +266,25 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
 {
     const struct options *options = &plan->options;
     struct search_config *search = &plan->search;
-    plan->searches = plan->has_objective && plan->lists[AXIS_RATE].count == 0 && !options->closed &&
-                     options->rate_per_s != UNITS_RATE_MAX;
+    bool is_closed = options_load(options).closed;
+    if (plan->finds_knee && is_closed) {
+        return option_refuse(
+            fault,
+            "a closed loop has no rate to search: for the knee, leave out --closed, --clients and "
+            "`--rate max`; for a table, give a list such as --clients 1,16 without --knee");
+    }
+    plan->searches = (plan->finds_knee || plan->has_objective) &&
+                     plan->lists[AXIS_RATE].count == 0 && !is_closed;
     if (!plan->searches) {
         const struct flag *flag = flags_find(flags, "precision");
         flag = flag != NULL ? flag : flags_find(flags, "up-to");
         return flag == NULL || flag->line != 0
                    ? 0
-                   : option_refuse(fault,
-                                   "--%s is for a search: give --objective with an open loop and "
-                                   "without --rates",
-                                   flag->row->name);
+                   : option_refuse(
+                         fault,
+                         "--%s is for a search: give --knee or --objective, with an open loop and "
+                         "without --rates",
+                         flag->row->name);
     }
     if (plan->point_count > PLAN_SEARCHES_MAX) {
         return option_refuse(fault,
@@ -285,11 +298,12 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
     double max = fmin((double)search->max_per_s, LOAD_RATE_MAX);
     if (min > max) {
         return flags_refuse(flags, "objective", "duration", fault,
-                            "--objective needs %.0f records in a run, and --duration at the "
+                            "%s needs %.0f records in a run, and --duration at the "
                             "highest rate has fewer: give a longer one, or a higher --up-to",
-                            samples);
+                            plan->has_objective ? "--objective" : "a search", samples);
     }
-    double first = options_has(options, "rate") ? (double)options->rate_per_s : SEARCH_FIRST_PER_S;
+    double first = (double)options->rate_per_s; /* Large records have a low default. */
+    first = options_has(options, "rate") ? first : fmin(first, SEARCH_FIRST_PER_S);
     search->min_per_s = (uint64_t)min;
     search->max_per_s = (uint64_t)max;
     search->first_per_s = (uint64_t)fmin(fmax(first, min), max);

@@ -46,7 +46,9 @@ struct plan {
     uint64_t precision_ppm;
     struct objective objective;
     bool has_objective;
-    bool searches; /* At each point, for the highest rate that meets the objective. */
+    bool has_small_window; /* The user's --outstanding cannot keep thole's writers busy. */
+    bool finds_knee;
+    bool searches; /* At each point, for the knee or the highest rate that meets the objective. */
     struct search_config search;
 };
 

@@ -3,7 +3,9 @@
 
 #include "engine/base/assert.h"
 
+#include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 
 #define FAILED_ABOVE_MAX  2u /* Failed rates above a passed one that end the doubling. */
 #define HALVED_RATIO_MAX  8u /* To the first rate, or to a lower one that overloads. */
@@ -135,6 +137,20 @@ void search_record(struct search *search, enum search_outcome outcome, double ac
         overloads_above(search, passed_per_s)) {
         search->capacity_per_s = search->achieved_per_s;
     }
+}
+
+const char *search_rate_text(uint64_t per_s, char text[UNITS_TEXT_BYTES])
+{
+    if (per_s == UNITS_RATE_MAX) {
+        (void)snprintf(text, UNITS_TEXT_BYTES, "max");
+    } else if (per_s >= 1000000 && per_s % 10000 == 0) {
+        (void)snprintf(text, UNITS_TEXT_BYTES, "%gM", (double)per_s / 1e6);
+    } else if (per_s >= 1000 && per_s < 1000000 && per_s % 10 == 0) {
+        (void)snprintf(text, UNITS_TEXT_BYTES, "%gk", (double)per_s / 1e3);
+    } else {
+        (void)snprintf(text, UNITS_TEXT_BYTES, "%" PRIu64, per_s);
+    }
+    return text;
 }
 
 uint32_t search_runs_left(const struct search *search)

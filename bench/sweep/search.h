@@ -1,4 +1,4 @@
-/* search.h: finds the highest rate that meets an objective.
+/* search.h: finds the highest rate that a system keeps, within an objective if there is one.
  *
  * The search doubles the rate, and then bisects between the highest rate that passed and the next
  * one that failed. A rate fails with its second miss, so one noisy run decides nothing. Latency may
@@ -12,6 +12,8 @@
  */
 #ifndef BENCH_SWEEP_SEARCH_H
 #define BENCH_SWEEP_SEARCH_H
+
+#include "engine/base/text/units.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -71,6 +73,9 @@ uint64_t search_next(const struct search *search);
 
 /* Add the outcome of a run at the rate of search_next(), and the rate that it achieved. */
 void search_record(struct search *search, enum search_outcome outcome, double achieved_per_s);
+
+/* Write a rate exactly and as it can be typed, such as 52.5k. Returns `text`. */
+const char *search_rate_text(uint64_t per_s, char text[UNITS_TEXT_BYTES]);
 
 /* Estimate how many runs remain. */
 uint32_t search_runs_left(const struct search *search);

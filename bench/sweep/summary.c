@@ -6,6 +6,7 @@
 #include "bench/sweep/sweep.h"
 
 #include "bench/result/out_folder.h"
+#include "bench/sweep/answer.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
@@ -67,12 +68,13 @@ static json_t *row_json(const struct plan *plan, const struct sweep_row *row)
     }
     json_object_update_new(
         object,
-        json_pack("{s:o, s:o, s:o, s:b, s:o, s:o}", "achieved_per_s",
+        json_pack("{s:o, s:o, s:o, s:b, s:b, s:o, s:o}", "achieved_per_s",
                   figure_json(FIGURE_ACHIEVED, row->figures[FIGURE_ACHIEVED].median), "latency_ns",
                   latencies, "floor_p50_ns",
                   figure_json(FIGURE_FLOOR, row->figures[FIGURE_FLOOR].median), "valid",
-                  row->valid_count == row->run_count, "meets_objective",
-                  plan->has_objective ? json_boolean(row->is_met) : json_null(), "runs", runs));
+                  row->valid_count == row->run_count, "overloaded", row->overloaded_count > 0,
+                  "meets_objective", plan->has_objective ? json_boolean(row->is_met) : json_null(),
+                  "runs", runs));
     return object;
 }
 
@@ -125,11 +127,12 @@ json_t *sweep_json(const struct sweep *sweep)
         json_array_append_new(points, row_json(plan, &row));
     }
     return json_pack(
-        "{s:s, s:{s:s, s:s}, s:o, s:s?, s:i, s:b, s:o, s:o, s:o}", "schema", "thole-sweep-1",
+        "{s:s, s:{s:s, s:s}, s:o, s:s?, s:i, s:b, s:o, s:o, s:o, s:o}", "schema", "thole-sweep-1",
         "tool", "version", build_version, "commit", build_commit, "command_line", words, "name",
         plan->options.name, "repeat", (int)plan->repeat, "complete", sweep->stopped.code == 0,
-        "objective", plan->has_objective ? objective_json(&plan->objective) : json_null(),
-        "searches", plan->searches ? searches_json(sweep) : json_null(), "points", points);
+        "answers", answers_json(sweep), "objective",
+        plan->has_objective ? objective_json(&plan->objective) : json_null(), "searches",
+        plan->searches ? searches_json(sweep) : json_null(), "points", points);
 }
 
 /* ---- The folder. ---- */

@@ -28,7 +28,10 @@ struct sweep_row sweep_row(const struct sweep *sweep, uint32_t number)
         const struct sweep_run *run = &sweep->runs[i];
         row.runs[row.run_count++] = run;
         row.valid_count += run->measurement.invalid == NULL;
-        row.invalid = row.invalid != NULL ? row.invalid : run->measurement.invalid;
+        row.overloaded_count += run->measurement.is_only_overloaded;
+        if (row.invalid == NULL && !run->measurement.is_only_overloaded) {
+            row.invalid = run->measurement.invalid;
+        }
         row.is_untrusted |= run->measurement.invalid == NULL && run->measurement.untrusted != NULL;
         row.met_count += run->is_met;
         row.why = row.why[0] != '\0' ? row.why : run->why;
@@ -126,7 +129,6 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
         enum search_outcome miss = found->is_overloaded ? SEARCH_OVERLOADED : SEARCH_MISSED;
         search_record(&sweep->searches[i], run->is_met ? SEARCH_MET : miss,
                       found->figures[FIGURE_ACHIEVED] / found->groups);
-        sweep_print_rows(sweep, sweep->run_count);
     }
 }
 
@@ -150,15 +152,17 @@ static void warn_of_few_samples(const struct plan *plan)
 
 /* ---- The verdict. ---- */
 
-/* Set `fault` if a complete sweep has failed. With an objective an invalid run only misses it,
- * because a sweep may overload the system on purpose. Bad records always fail the sweep. */
+/* Set `fault` if a complete sweep has failed. In a search or with an objective an invalid run is
+ * only a miss, because they overload the system on purpose. Bad records always fail the sweep. */
 static void judge(const struct sweep *sweep, struct fault *fault)
 {
     const struct plan *plan = sweep->plan;
     char objective[OBJECTIVE_TEXT_BYTES];
     uint32_t invalid_count = 0;
+    uint32_t overloaded_count = 0;
     for (uint32_t i = 0; i < sweep->run_count; i++) {
         invalid_count += sweep->runs[i].measurement.invalid != NULL;
+        overloaded_count += sweep->runs[i].measurement.is_only_overloaded;
         if (sweep->runs[i].measurement.has_bad_records) {
             fault_set(fault, FAULT_FAILED, "run %u lost, doubled, reordered or damaged records",
                       i + 1);
@@ -171,8 +175,16 @@ static void judge(const struct sweep *sweep, struct fault *fault)
                                     : sweep_row(sweep, i).is_met;
     }
     objective_text(&plan->objective, objective);
-    if (!plan->has_objective && invalid_count > 0) {
-        fault_set(fault, FAULT_FAILED, "invalid runs: %u of %u", invalid_count, sweep->run_count);
+    bool needs_all = !plan->has_objective && !plan->searches;
+    if (needs_all && invalid_count > overloaded_count) {
+        fault_set(fault, FAULT_FAILED, "invalid runs: %u of %u", invalid_count - overloaded_count,
+                  sweep->run_count);
+    } else if (needs_all && overloaded_count > 0) {
+        fault_set(fault, FAULT_FAILED, "overloaded runs: %u of %u", overloaded_count,
+                  sweep->run_count);
+    } else if (plan->finds_knee && met_count < plan->point_count) {
+        fault_set(fault, FAULT_FAILED, "searches in which no rate was kept: %u of %u",
+                  plan->point_count - met_count, plan->point_count);
     } else if (plan->has_objective && met_count == 0) {
         fault_set(fault, FAULT_FAILED, "no %s meets %s", plan->searches ? "rate" : "point",
                   objective);
@@ -197,7 +209,6 @@ static int conclude(struct sweep *sweep)
     if (options->json) {
         code = output_print_json(sweep_json(sweep), JSON_INDENT(2) | JSON_REAL_PRECISION(9));
     } else {
-        sweep_print_rows(sweep, sweep_row_count(sweep));
         sweep_print_end(sweep);
     }
     struct fault writing = {0};

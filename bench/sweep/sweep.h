@@ -13,7 +13,7 @@
 struct sweep_run {
     struct point point;
     struct measurement measurement;
-    bool is_met;                     /* The objective. */
+    bool is_met;                     /* The objective; without one, the rate was kept. */
     char why[OBJECTIVE_TEXT_BYTES];  /* Why it is not. */
     char folder[SWEEP_FOLDER_BYTES]; /* Its name below --out. */
 };
@@ -32,10 +32,11 @@ struct sweep_row {
     uint32_t run_count;
     struct spread figures[FIGURE_COUNT];
     uint32_t valid_count;
+    uint32_t overloaded_count;
     uint32_t met_count;
     bool is_met;         /* Most runs meet the objective. */
     const char *why;     /* Why the first run that missed it did so. */
-    const char *invalid; /* Of the first invalid run; NULL: none. */
+    const char *invalid; /* Of the first run with another fault than overload; NULL: none. */
     bool is_untrusted;   /* The latencies of a valid run include pauses. */
 };
 
@@ -47,9 +48,10 @@ uint32_t sweep_row_count(const struct sweep *sweep);
 
 struct sweep_row sweep_row(const struct sweep *sweep, uint32_t number);
 
-/* table.c: print the rows below `end` that are not printed yet; print what follows the rows. */
+/* table.c: print the rows below `end` that are not printed yet; print all that remains. A sweep
+ * over rates begins with its answers, so it prints only at its end. */
 void sweep_print_rows(struct sweep *sweep, uint32_t end);
-void sweep_print_end(const struct sweep *sweep);
+void sweep_print_end(struct sweep *sweep);
 
 /* summary.c: return the JSON object of the sweep, which the caller owns. */
 json_t *sweep_json(const struct sweep *sweep);

@@ -1,8 +1,11 @@
-/* table.c: prints a sweep for people: what its runs share, a line for each row, and the answer. */
+/* table.c: prints a sweep for people: the answers, what its runs share, and the rows. */
 #include "bench/sweep/sweep.h"
+
+#include "bench/sweep/answer.h"
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
 #define CELL_BYTES 32u
 
@@ -85,19 +88,10 @@ static void print_heading(const struct sweep *sweep)
         }
     }
     printf(" %8s%s  durable  valid%s\n", "floor", has_spread(plan) ? "  spread" : "",
-           plan->has_objective ? "  objective" : "");
+           plan->has_objective ? "       objective" : "");
 }
 
 /* ---- Rows. ---- */
-
-static void print_us(int columns, double ns)
-{
-    if (isnan(ns)) {
-        printf(" %*s", columns, "-");
-    } else {
-        printf(" %*.1f", columns, ns / 1e3);
-    }
-}
 
 static void print_verdicts(const struct plan *plan, const struct sweep_row *row)
 {
@@ -107,17 +101,24 @@ static void print_verdicts(const struct plan *plan, const struct sweep_row *row)
     for (uint32_t i = 0; i < row->run_count; i++) {
         is_durable &= json_is_true(json_object_get(row->runs[i]->measurement.result, "durable"));
     }
-    if (has_spread(plan)) {
+    if (row->overloaded_count == row->run_count) {
+        (void)snprintf(valid, sizeof(valid), "overloaded");
+    } else if (has_spread(plan)) {
         (void)snprintf(valid, sizeof(valid), "%u/%u%s", row->valid_count, row->run_count, mark);
     } else {
         (void)snprintf(valid, sizeof(valid), "%s%s", row->valid_count > 0 ? "yes" : "NO", mark);
     }
-    printf("  %-7s  %-*s", is_durable ? "yes" : "NO", plan->has_objective ? 5 : 0, valid);
+    printf("  %-7s  %-*s", is_durable ? "yes" : "NO", plan->has_objective ? 10 : 0, valid);
     if (plan->has_objective) {
-        printf("  %s%s", row->is_met ? "met" : "missed: ", row->is_met ? "" : row->why);
+        bool is_overload = row->invalid == NULL && row->overloaded_count > 0;
+        const char *why = is_overload ? "overload" : row->why;
+        printf("  %s%s", row->is_met ? "met" : "missed: ", row->is_met ? "" : why);
         if (has_spread(plan)) {
             printf(" (%u/%u met)", row->met_count, row->run_count);
         }
+    }
+    if (row->overloaded_count > 0 && row->overloaded_count < row->run_count) {
+        printf(", %u overloaded", row->overloaded_count);
     }
     printf("\n");
 }
@@ -133,10 +134,10 @@ static void print_row(const struct plan *plan, const struct sweep_row *row)
     printf("%10.0f", row->figures[FIGURE_ACHIEVED].median);
     for (enum figure figure = 0; figure < FIGURE_LATENCIES; figure++) {
         if (is_shown(plan, figure)) {
-            print_us(9, row->figures[figure].median);
+            result_print_us(stdout, 9, row->figures[figure].median);
         }
     }
-    print_us(8, row->figures[FIGURE_FLOOR].median);
+    result_print_us(stdout, 8, row->figures[FIGURE_FLOOR].median);
     const struct spread *p50 = &row->figures[FIGURE_P50];
     if (has_spread(plan) && p50->median > 0 && row->run_count > 1) {
         printf(" %5.0f %%", 100 * (p50->max - p50->min) / p50->median);
@@ -148,7 +149,7 @@ static void print_row(const struct plan *plan, const struct sweep_row *row)
 
 void sweep_print_rows(struct sweep *sweep, uint32_t end)
 {
-    if (sweep->plan->options.json) {
+    if (sweep->plan->options.json || answer_curve_count(sweep->plan) > 0) {
         return;
     }
     for (; sweep->rows_printed < end; sweep->rows_printed++) {
@@ -161,7 +162,55 @@ void sweep_print_rows(struct sweep *sweep, uint32_t end)
     (void)fflush(stdout);
 }
 
-/* ---- Below the rows. ---- */
+/* A search tries its rates out of order, and several searches alternate. */
+static void print_search(const struct sweep *sweep, const struct point *first)
+{
+    for (uint64_t per_s = 0; per_s != UINT64_MAX;) {
+        uint64_t next_per_s = UINT64_MAX;
+        for (uint32_t i = 0; i < sweep->run_count; i++) {
+            const uint64_t *values = sweep->runs[i].point.values;
+            if (memcmp(values, first->values, AXIS_RATE * sizeof(values[0])) != 0) {
+                continue;
+            }
+            if (values[AXIS_RATE] == per_s) {
+                struct sweep_row row = sweep_row(sweep, i);
+                print_row(sweep->plan, &row);
+            } else if (values[AXIS_RATE] > per_s && values[AXIS_RATE] < next_per_s) {
+                next_per_s = values[AXIS_RATE];
+            }
+        }
+        per_s = next_per_s;
+    }
+}
+
+/* ---- Around the rows. ---- */
+
+/* Return why a run shows no floor, or "" if it does. */
+static const char *why_no_floor(const struct plan *plan, const struct measurement *run)
+{
+    if (plan->options.no_floor || !isnan(run->figures[FIGURE_FLOOR])) {
+        return plan->options.no_floor ? "--no-floor" : "";
+    }
+    return json_is_false(input_at(run->result, "floor_valid"))
+               ? "the system was faster than the floor, which is then not valid"
+               : input_text(run->result, "floors_why", "it had too few commits");
+}
+
+static void print_floor_notes(const struct sweep *sweep, const char *gap)
+{
+    for (uint32_t i = 0; i < sweep->run_count; i++) {
+        const char *why = why_no_floor(sweep->plan, &sweep->runs[i].measurement);
+        uint32_t first = 0;
+        while (strcmp(why, why_no_floor(sweep->plan, &sweep->runs[first].measurement)) != 0) {
+            first++;
+        }
+        if (first == i && why[0] != '\0') {
+            fputs(gap, stdout);
+            result_print_text(stdout, "- no floor: ", why, "\n");
+            gap = "";
+        }
+    }
+}
 
 static void print_notes(const struct sweep *sweep)
 {
@@ -183,45 +232,36 @@ static void print_notes(const struct sweep *sweep)
                "election, or lack samples\n",
                gap);
     }
+    print_floor_notes(sweep, is_untrusted ? "" : gap);
 }
 
-static void print_answer(const struct sweep *sweep, uint32_t number)
+static void print_curves(const struct sweep *sweep)
 {
     const struct plan *plan = sweep->plan;
-    const struct search *search = &sweep->searches[number];
-    struct search_state state = search_state(search);
-    struct point point = plan_point(plan, number);
-    struct plan_label label = plan_label(plan, &point, AXIS_RATE, false);
-    char objective[OBJECTIVE_TEXT_BYTES];
-    char low[UNITS_TEXT_BYTES];
-    char high[UNITS_TEXT_BYTES];
-    bool is_complete = search_next(search) == 0;
-    printf("%s%shighest rate with %s: ", label.text, label.text[0] != '\0' ? ": " : "",
-           objective_text(&plan->objective, objective));
-    if (state.passed_per_s == 0 && !is_complete) {
-        printf("unknown, the search is incomplete\n");
-    } else if (state.passed_per_s == 0) {
-        printf("none from %s/s to %s/s\n", plan_value_text(AXIS_RATE, state.lowest.per_s, low),
-               plan_value_text(AXIS_RATE, state.highest.per_s, high));
-    } else if (search->is_generator_limited) {
-        printf("at least %s/s, the limit of the generator: give a higher --outstanding\n",
-               plan_value_text(AXIS_RATE, state.passed_per_s, low));
-    } else if (!is_complete || state.failed_per_s == 0) {
-        printf("at least %s/s, %s\n", plan_value_text(AXIS_RATE, state.passed_per_s, low),
-               is_complete ? "the limit of the search" : "the search is incomplete");
-    } else {
-        printf("%s/s (%s/s fails)\n", plan_value_text(AXIS_RATE, state.passed_per_s, low),
-               plan_value_text(AXIS_RATE, state.failed_per_s, high));
+    for (uint32_t curve = 0; curve < answer_curve_count(plan); curve++) {
+        struct answer answer = answer_of(sweep, curve);
+        if (answer.first != NULL) {
+            answer_print(&answer, plan, stdout);
+            printf("\n\n");
+        }
+    }
+    print_heading(sweep);
+    for (uint32_t i = 0; i < plan->point_count && i < sweep->run_count; i++) {
+        if (plan->searches) {
+            print_search(sweep, &sweep->runs[i].point);
+        } else {
+            struct sweep_row row = sweep_row(sweep, i);
+            print_row(plan, &row);
+        }
     }
 }
 
-void sweep_print_end(const struct sweep *sweep)
+void sweep_print_end(struct sweep *sweep)
 {
-    print_notes(sweep);
-    if (sweep->plan->searches) {
-        printf("\n");
-        for (uint32_t i = 0; i < sweep->plan->point_count; i++) {
-            print_answer(sweep, i);
-        }
+    if (answer_curve_count(sweep->plan) > 0) {
+        print_curves(sweep);
+    } else {
+        sweep_print_rows(sweep, sweep_row_count(sweep));
     }
+    print_notes(sweep);
 }

@@ -9,7 +9,7 @@ const struct command command_demo = {"demo",
                                      "Replicas, a durable load and its floor in one process"};
 const struct command command_bench_run = {"bench run", "One measured run, open or closed loop"};
 const struct command command_bench_sweep = {
-    "bench sweep", "Runs from lists, or the highest rate that meets an objective"};
+    "bench sweep", "Find the knee (the highest rate), or make runs from lists"};
 const struct command command_bench_failover = {"bench failover",
                                                "Time without commits when the leader fails"};
 const struct command command_report = {"report",

@@ -51,6 +51,7 @@ unit_tests = {
     'base_units': [base],
   },
   'bench': {
+    'bench_answer': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
     'bench_arithmetic': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
     'bench_cost': [bench],
     'bench_floor': [bench],

@@ -63,7 +63,10 @@ class Refused(Case):
 
     def test_a_list_excludes_the_flags_that_it_replaces(self):
         self.assert_refused("sweep", [
-            ([], "nothing to sweep"), (["--rates", "1k", "--clients", "1"], "--rates", "--clients"),
+            (["--closed"], "closed loop"), (["--knee", "--clients", "1,2"], "closed loop"),
+            (["--knee", "--rates", "1k"], "--knee"), (["--up-to", "1"], "a search", "--duration"),
+            (["--knee", "--objective", "p50<1s"], "--knee"),
+            (["--rates", "1k", "--clients", "1"], "--rates", "--clients"),
             (["--rates", "1k", "--rate", "2k"], "--rates"),
             (["--rates", "1k", "--closed"], "--rates"),
             (["--sizes", "1", "--size", "2"], "--sizes"),

@@ -71,16 +71,40 @@ class Lists(SweepCase):
                          "no progress without a terminal")
         self.assertEqual(os.listdir(self.path("logs")), [])
 
-    def test_an_invalid_run_is_a_row_with_its_reason_and_exits_1(self):
-        process = self.sweep("--rates", "20M", *BRIEF, "--duration", "5ms")
+    def test_a_rate_of_a_list_that_is_not_kept_exits_1(self):
+        process = self.sweep("--rates", "20M", *BRIEF, "--duration", "5ms", "--out", "out")
         self.assert_exit(process, 1)
-        self.assertRegex(process.stdout, r"20M .* NO +NO\n\ninvalid at rate 20M: ")
+        point, = self.read_json("out", "sweep.json")["points"]
+        self.assertIs(point["valid"], False)
+        self.assertRegex(process.stdout, r"20M .* NO +overloaded\n" if point["overloaded"] else
+                         r"20M .* NO +NO\n\ninvalid at rate 20M: ")
 
     def test_a_run_that_cannot_start_ends_the_sweep_with_its_message_and_code(self):
         process = self.sweep("--repeat", "3", "--cpu", "1000", "--out", "out", *BRIEF)
         self.assert_exit(process, 3)
         self.assert_says(process, "--cpu", "stopped in run 1")
         self.assertEqual(os.listdir(self.path("out")), [])
+
+
+class Knee(SweepCase):
+    """test_bench_answer.c has the answers for systems of a known capacity."""
+
+    def test_a_sweep_without_a_list_searches_and_begins_with_its_answer(self):
+        process = self.sweep("--rate", "2k", "--up-to", "4k", "--precision", "100", "--out", "out",
+                             *BRIEF)
+        found = self.read_json("out", "sweep.json")
+        (answer,), (search,) = found["answers"], found["searches"]
+        self.assertIsNone(found["objective"])
+        self.assertEqual(answer["highest_rate_per_s"], search["highest_rate_per_s"])
+        self.assert_exit(process, int(answer["highest_rate_per_s"] is None))
+        self.assertEqual(process.stdout.splitlines()[0], answer["text"])
+        self.assertRegex(answer["text"], "NOT durable.*one process")
+        self.assertIn("no floor: --no-floor", process.stdout)
+
+    def test_each_value_of_a_list_has_its_own_knee(self):
+        process = self.sweep("--knee", "--sizes", "32,64", "--up-to", "2k", "--json", *BRIEF)
+        self.assertEqual([re.findall(r"(\d+) B", answer["text"])
+                          for answer in self.object_of(process)["answers"]], [["32"], ["64"]])
 
 
 class Objective(SweepCase):
@@ -101,7 +125,7 @@ class Objective(SweepCase):
         process = self.sweep("--objective", "p50<1ns", "--up-to", "2k", *BRIEF)
         self.assert_exit(process, 1)
         self.assertEqual(len(re.findall(r"^ +2k .* missed: ", process.stdout, re.M)), 2)
-        self.assertIn("highest rate with p50 < 1ns: none", process.stdout)
+        self.assertRegex(process.stdout, r"\A.*no rate.*p50 < 1ns")
         self.assert_says(process, "no rate meets p50 < 1ns")
 
 

@@ -58,7 +58,7 @@ class Sweeps(CommandCase):
         if all(point["valid"] for point in found["points"]):
             self.assertEqual(found["searches"][0]["highest_rate_per_s"], 1500)
         self.assertLessEqual(max(point["rate_per_s"] for point in found["points"]), 1500)
-        self.assertIs("highest rate with p50 < 50s: at least 1.5k/s, the limit" in process.stdout,
+        self.assertIs("at least 1.5k records/s" in process.stdout,
                       found["searches"][0]["highest_rate_per_s"] == 1500)
 
     def test_nodes_may_be_processes_in_the_folder_of_dir(self):
