@@ -54,9 +54,13 @@ static const struct input_rule result_rules[] = {
     {0},
 };
 static const struct input_rule sweep_rules[] = {
-    {"command_line", INPUT_ARRAY, true}, {"complete", INPUT_BOOLEAN, true},
-    {"objective", INPUT_ARRAY, false},   {"searches", INPUT_ARRAY, false},
-    {"points", INPUT_ARRAY, true},       {0},
+    {"command_line", INPUT_ARRAY, true},
+    {"complete", INPUT_BOOLEAN, true},
+    {"objective", INPUT_ARRAY, false},
+    {"searches", INPUT_ARRAY, false},
+    {"points", INPUT_ARRAY, true},
+    {"answers", INPUT_ARRAY, false},
+    {0},
 };
 static const struct input_rule failover_rules[] = {
     {"config.fault", INPUT_STRING, true},

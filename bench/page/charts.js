@@ -5,6 +5,9 @@
 /** As in a result, a percentile needs this many samples beyond it. */
 const SAMPLES_BEYOND_MIN = 10;
 
+const FLOOR_LINE = "p50 of the floor";
+const FLOOR_COLOR = "#5f6b7a";
+
 /** The percentiles of a result, from 0 to 1. */
 const PERCENTILES = {p50: 0.5, p90: 0.9, p99: 0.99, p99_9: 0.999, p99_99: 0.9999};
 
@@ -15,7 +18,8 @@ const PERCENTILES = {p50: 0.5, p90: 0.9, p99: 0.99, p99_9: 0.999, p99_99: 0.9999
 const DIMENSIONS = [
     {id: "by-rate", title: "Latency by rate", part: "loop",
         x: {title: "achieved records/s", format: formatCount, logarithmic: true},
-        at: (group) => group.metrics.throughput?.median ?? 0},
+        at: (group) => shownResult(group).offered_per_s ?? shownResult(group).config.rate_per_s ??
+            group.metrics.throughput?.median ?? 0},
     {id: "by-size", title: "Latency by record size", part: "size",
         x: {title: "bytes a record", format: formatBytes, logarithmic: true, ticks: powersOfTwo},
         at: (group) => shownResult(group).config.size_bytes},
@@ -53,7 +57,7 @@ function powersOfTwo(min, max) {
 
 /** @param {Group} group */
 function seriesName(group) {
-    return isValid(group) ? group.system : `${group.system} (INVALID)`;
+    return isValid(group) ? group.system : `${group.system} (${stateOf(group)})`;
 }
 
 /** @type {(group: Group, suffix: string, stroke: Series["stroke"], points: Point[]) => Series} */
@@ -195,7 +199,7 @@ function linesFor(limited) {
     const [first = "p99", second] = distinct(limited).filter((metric) => metric !== "p50");
     /** @type {ReturnType<typeof linesFor>} */
     const lines = [{name: first, stroke: "solid"}, {name: "p50", stroke: "dotted"}];
-    return second ? [{name: second, stroke: "dashed"}, ...lines] : lines;
+    return second ? [{name: second, stroke: "thin"}, ...lines] : lines;
 }
 
 /**
@@ -205,6 +209,16 @@ function linesFor(limited) {
 function hasOneRecordPerWriter(group) {
     const config = shownResult(group).config;
     return config.load === "closed" && config.outstanding === (config.writers ?? 1);
+}
+
+/**
+ * The p50 of the floor beside the group's median repetition; null without a valid one.
+ * @param {Group} group
+ * @returns {number | null}
+ */
+function floorOf(group) {
+    const {floor_valid: valid, floors_ns: floor} = shownResult(group);
+    return valid === false ? null : floor?.commit_p50 ?? null;
 }
 
 /**
@@ -226,24 +240,33 @@ function dimensionCard(dimension, chosen) {
     }
     const objectives = objectivesOf(groups);
     const lines = linesFor(objectives.map((objective) => objective.metric));
+    if (groups.some(floorOf)) {
+        lines.push({name: FLOOR_LINE, stroke: "dashed"});
+    }
     /** @type {(name: string, line: typeof lines[0]) => Series} */
     const seriesOf = (name, {name: metric, stroke}) => ({
-        name: `${name}, ${metric}`, color: colorOf(name), stroke,
-        points: groups.filter((group) => group.system === name).map((group) => ({
-            x: dimension.at(group), y: group.metrics[metric]?.median ?? null,
-            invalid: !isValid(group),
-            note: (group.load[dimension.part] ?? "1") + (isValid(group) ? "" : ", INVALID"),
-        })),
+        name: `${name}, ${metric}`, stroke,
+        color: metric === FLOOR_LINE && names.length === 1 ? FLOOR_COLOR : colorOf(name),
+        points: groups.filter((group) => group.system === name).map((group) => {
+            const state = metric === FLOOR_LINE ? "" : stateOf(group);
+            return {
+                x: dimension.at(group),
+                y: metric === FLOOR_LINE ? floorOf(group) : group.metrics[metric]?.median ?? null,
+                invalid: state === "INVALID", hollow: state === "overloaded",
+                note: [group.load[dimension.part] ?? "1", state].filter(Boolean).join(", "),
+            };
+        }),
     });
     /** @type {LegendItem[]} */
     const legend = [...names.map((name) => ({name, color: colorOf(name)})), ...lines];
-    if (!groups.every(isValid)) {
-        legend.push({name: "× invalid"});
-    }
+    legend.push(...distinct(groups.map(stateOf)).filter(Boolean)
+        .map((state) => ({name: state === "INVALID" ? "× invalid" : "○ overloaded"})));
+    const isOffered = dimension.part === "loop" && loop === "open";
+    const x = isOffered ? {...dimension.x, title: "offered records/s"} : dimension.x;
     const caption = [`${loop} loop`, ...fixed.map((part) => chosen.load[part])].filter(Boolean);
     return card(dimension.id, dimension.title, caption.join(", "), plot({
         series: names.flatMap((name) => lines.map((line) => seriesOf(name, line))),
-        legend, x: dimension.x, measured: true,
+        legend, x, measured: true,
         limits: objectives.filter(({metric}) => lines.some((line) => line.name === metric)),
     }, "The runs have too few records for a percentile."));
 }

@@ -93,6 +93,10 @@ static int print_outcome(const struct report_flags *report, const char *path)
                                            (int)unfinished_count),
                                  JSON_INDENT(2));
     }
+    for (uint32_t i = 0; i < saved->run_count; i++) {
+        const struct saved_file *run = &saved->files[i];
+        invalid_count -= !run->is_valid && json_is_true(json_object_get(run->object, "overloaded"));
+    }
     if (invalid_count > 0) {
         fprintf(stderr, "thole: invalid runs: %u of %u; the page marks them\n", invalid_count,
                 saved->run_count);

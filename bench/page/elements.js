@@ -52,6 +52,22 @@ function isValid(group) {
     return group.runs.some((run) => run.content.valid);
 }
 
+/**
+ * Whether a run has another fault than overload.
+ * @param {SavedFile} run
+ */
+function isFaulty({content}) {
+    return !content.valid && !content.overloaded;
+}
+
+/**
+ * What a group without a valid run is; otherwise empty.
+ * @param {Group} group
+ */
+function stateOf(group) {
+    return isValid(group) ? "" : group.runs.some(isFaulty) ? "INVALID" : "overloaded";
+}
+
 /** @param {string} system */
 function colorOf(system) {
     const number = systems.indexOf(system);

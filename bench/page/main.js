@@ -5,11 +5,15 @@
 const loads = distinct(data.groups.map((group) => group.load.name))
     .map((name) => data.groups.filter((group) => group.load.name === name));
 
-/** The load in the address; else the middle one of those with the most valid systems. */
+/** The load in the address; else that of an answer; else a middle one with most valid systems. */
 function chosenLoad() {
     const named = Number(/^#load=(\d+)$/.exec(location.hash)?.[1]) - 1;
     if (named in loads) {
         return named;
+    }
+    const kept = answers.find((answer) => answer.group)?.group;
+    if (kept) {
+        return loads.findIndex((groups) => groups.includes(kept));
     }
     const counts = loads.map((groups) => groups.filter(isValid).length);
     const most = Math.max(...counts);
@@ -45,9 +49,10 @@ function showLoad() {
         byId("summary").querySelectorAll("tbody")
             .forEach((body, index) => body.classList.toggle("selected", index === chosen));
     }
+    const [byRate, ...others] = DIMENSIONS.map((dimension) => dimensionCard(dimension, groups[0]));
+    fill("curve", answers.length > 0 ? [byRate] : []);
     fill("charts", [
-        percentileCard(groups),
-        ...DIMENSIONS.map((dimension) => dimensionCard(dimension, groups[0])),
+        percentileCard(groups), answers.length > 0 ? null : byRate, ...others,
         timeCard(groups), throughputCard(groups), stagesCard(groups), costCard(groups),
         floorCard(groups), setupCard(groups),
     ]);
@@ -69,6 +74,7 @@ function subtitle() {
 
 function showPage() {
     fill("version", [data.version]);
+    fill("answers", answers.map((answer) => element("p.answer", answer.text)));
     if (loads.length > 0) {
         document.title = `thole report: ${systems.join("; ")}`;
         fill("subtitle", [subtitle()]);

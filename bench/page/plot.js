@@ -9,6 +9,7 @@
  * @property {number} x
  * @property {number | null} y nanoseconds, or a rate; null leaves a gap
  * @property {boolean} [invalid] drawn as a cross
+ * @property {boolean} [hollow] drawn as a ring
  * @property {string} [note] for the tooltip
  *
  * @typedef {object} Series
@@ -40,6 +41,7 @@
 
 const STROKES = {
     solid: {width: 2, pattern: /** @type {number[]} */ ([])},
+    thin: {width: 1, pattern: []},
     dashed: {width: 1.25, pattern: [6, 4]},
     dotted: {width: 1.5, pattern: [2, 3]},
 };
@@ -157,7 +159,7 @@ function pixelOf(graph, point) {
  */
 function drawMeasured(series, {drawingContext: context, dygraph: graph}) {
     const points = series.points.filter((point) => point.y !== null);
-    context.strokeStyle = context.fillStyle = series.color;
+    context.strokeStyle = series.color;
     context.lineWidth = STROKES[series.stroke].width;
     context.setLineDash(STROKES[series.stroke].pattern);
     context.beginPath();
@@ -174,7 +176,9 @@ function drawMeasured(series, {drawingContext: context, dygraph: graph}) {
         } else {
             context.beginPath();
             context.arc(x, y, series.stroke === "solid" ? 3.5 : 2.5, 0, 2 * Math.PI);
+            context.fillStyle = point.hollow ? "#fff" : series.color;
             context.fill();
+            context.stroke();
         }
     }
 }

@@ -1,4 +1,4 @@
-// sweep.js: what a sweep.json adds to its runs: the objective, and the highest rate that met it.
+// sweep.js: what a sweep.json adds to its runs: its answers, and its objective.
 "use strict";
 
 /**
@@ -7,10 +7,36 @@
  * @param {Group} group
  */
 function pointOf(sweep, group) {
-    const folder = sweep.path.replace(/[^/]*$/, "");
-    const paths = new Set(group.runs.map((run) => run.path));
     return sweep.content.points.find((/** @type {{runs: {folder: string}[]}} */ point) =>
-        point.runs.some((run) => paths.has(`${folder}${run.folder}/result.json`)));
+        point.runs.some((run) => hasRun(group, sweep, run.folder)));
+}
+
+/**
+ * @param {Group} group
+ * @param {SavedFile} sweep
+ * @param {string} folder of one of the sweep's runs
+ */
+function hasRun(group, sweep, folder) {
+    const path = `${sweep.path.replace(/[^/]*$/, "")}${folder}/result.json`;
+    return group.runs.some((run) => run.path === path);
+}
+
+/**
+ * The answers of all sweeps, each with the group of the highest rate that was kept.
+ * @type {{text: string, group: Group | undefined}[]}
+ */
+const answers = data.sweeps.flatMap((sweep) => (sweep.content.answers ?? [])
+    .map((/** @type {any} */ answer) => ({
+        text: answer.text, group: data.groups.find((group) => hasRun(group, sweep, answer.folder)),
+    })));
+
+/**
+ * The number of loads among these points. A search has a point for each run.
+ * @param {any[]} points
+ */
+function loadCount(points) {
+    return distinct(points.map((point) => [point.groups, point.nodes, point.size_bytes,
+        point.writers, point.outstanding, point.rate_per_s].join())).length;
 }
 
 /**
@@ -89,14 +115,15 @@ function sweepCard(sweep, index) {
     if (complete && !objective && hasRuns) {
         return null;
     }
-    const metCount = points.filter((/** @type {any} */ point) => point.meets_objective).length;
+    const metCount = loadCount(points.filter((/** @type {any} */ point) => point.meets_objective));
     const caption = objective
-        ? `Objective: ${objective}. ${metCount} of ${counted(points.length, "load")} met it`
-        : counted(points.length, "load");
+        ? `Objective: ${objective}. ${metCount} of ${counted(loadCount(points), "load")} met it`
+        : counted(loadCount(points), "load");
     const heads = ["nodes", "record size", "highest rate that met it", "lowest that missed it",
         "search complete"];
     return card(`sweep-${index + 1}`, sweepTitle(sweep), caption,
-        searches ? table(heads, searches.map(searchRow), heads.length) : null,
+        searches && !sweep.content.answers // Older versions wrote no answers.
+            ? table(heads, searches.map(searchRow), heads.length) : null,
         complete ? null : element("p.alert", "The sweep ended before its last run."),
         hasRuns ? null : element("p.alert.mild", "This page has no run of the sweep. For its " +
             "charts, give thole report the folder that the sweep's --out wrote."),

@@ -41,6 +41,11 @@ function tally(count, total, none) {
     return count === total ? "yes" : element("span.warning", `${count} of ${total}`);
 }
 
+/** @param {boolean} faulty otherwise overloaded */
+function stateMark(faulty) {
+    return faulty ? element("span.bad", "INVALID") : element("span.warning", "overloaded");
+}
+
 /** @param {Group} group */
 function verdictCells(group) {
     const valid = group.runs.map((run) => run.content).filter((result) => result.valid);
@@ -48,7 +53,7 @@ function verdictCells(group) {
     const trusted = judged.filter((result) => result.latency_trusted);
     return [
         shownResult(group).durable ? "yes" : element("span.bad", "NOT"),
-        tally(valid.length, group.runs.length, element("span.bad", "INVALID")),
+        tally(valid.length, group.runs.length, stateMark(group.runs.some(isFaulty))),
         judged.length === 0 ? MISSING
             : tally(trusted.length, valid.length, element("span.warning", "no")),
     ].map((content) => element("td", content));
@@ -84,7 +89,8 @@ function countedRuns(group) {
 /** The warning at the top of the page; null if no figure comes from untrusted latencies. */
 function trustBanner() {
     /** @type {(run: SavedFile) => boolean} */
-    const isUntrusted = ({content}) => !content.valid || content.latency_trusted === false;
+    const isUntrusted = (run) =>
+        (run.content.valid ? run.content.latency_trusted === false : isFaulty(run));
     const runs = data.groups.flatMap(countedRuns);
     const untrusted = runs.filter(isUntrusted);
     if (untrusted.length === 0) {
@@ -103,7 +109,7 @@ function trustBanner() {
 /** What the reader must know before the figures: invalid runs, and unequal circumstances. */
 function alerts() {
     const runs = data.groups.flatMap((group) => group.runs);
-    const invalidCount = runs.filter((run) => !run.content.valid).length;
+    const invalidCount = runs.filter(isFaulty).length;
     const machineCount = distinct(runs.map((run) => machineLine(run.content))).length;
     const notes = distinct(data.groups.flatMap((group) => group.notes))
         .map((note) => `${note[0].toUpperCase()}${note.slice(1)}. --name shows such runs apart.`);
@@ -142,7 +148,7 @@ function summaryCard(loads) {
         const load = element("th", shortLoad(groups[0].load));
         load.setAttribute("rowspan", String(groups.length));
         return element("tbody", ...groups.map((group, row) => element(
-            isValid(group) ? "tr" : "tr.invalid", row === 0 ? load : null,
+            stateOf(group) === "INVALID" ? "tr.invalid" : "tr", row === 0 ? load : null,
             element("td.left", systemName(group)),
             ...columns.flatMap((column) => figureCells(group, column)), ...verdictCells(group),
             hasObjective ? objectiveCell(group) : null)));
@@ -152,6 +158,8 @@ function summaryCard(loads) {
         repeated ? "Medians of the repetitions, with their range" : "",
         columns.some((column) => column.head === "CPU")
             ? "CPU and disk: per record, all servers" : "",
+        data.groups.some((group) => stateOf(group) === "overloaded")
+            ? "Overloaded: the backlog grows, so the latency depends on the run's length" : "",
         "Trusted: enough records, one leader, and no pauses of the machine up to p99",
     ];
     return card("side-by-side", "Summary", `${caption.filter(Boolean).join(". ")}.`,
@@ -273,7 +281,7 @@ function setupCard(groups) {
 /** @param {any} result */
 function verdictOf(result) {
     if (!result.valid) {
-        return element("span.wraps", element("span.bad", "INVALID"),
+        return element("span.wraps", stateMark(!result.overloaded),
             ` ${result.invalid_reasons.join("; ")}`);
     }
     return result.latency_trusted === false
@@ -293,6 +301,6 @@ function runsCard() {
     const list = element("details", element("summary", counted(rows.length, "run")),
         table(["load", "system", "file", "verdict", "records/s", "refused", "p50", "p99", "max"],
             rows, 4));
-    list.toggleAttribute("open", data.groups.some((g) => g.runs.some((run) => !run.content.valid)));
+    list.toggleAttribute("open", data.groups.some((g) => g.runs.some(isFaulty)));
     return card("runs", "Runs", "Every repetition, with the reasons for its verdict", list);
 }

@@ -125,7 +125,7 @@ class Systems(PageCase):
 
     def test_latency_by_rate_has_a_point_for_each_load(self):
         chart = self.chart("by-rate")
-        self.assertEqual(len(chart["series"]), 2 * len(SYSTEMS))
+        self.assertEqual(len(chart["series"]), 2 * len(SYSTEMS) + 1)  # Only thole has a floor.
         for system, p50_ns in SYSTEMS.items():
             for outstanding, factor in LOADS.items():
                 per_s = outstanding * 1e9 / (p50_ns * factor)
@@ -167,6 +167,52 @@ class Systems(PageCase):
         self.browser.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
         self.assertEqual(self.text("#by-percentile .tooltip").splitlines()[:3],
                          ["p99", "thole: 800 µs", "etcd: 6.00 ms"])
+
+
+class Knee(PageCase):
+    """A search that tried six rates in eight runs. The system serves 45,000 records a second."""
+
+    def setUp(self):
+        super().setUp()
+        points = []
+        for number, rate in enumerate([5e3, 1e4, 2e4, 4e4, 8e4, 8e4, 6e4, 6e4]):
+            is_kept = rate < 45e3
+            save(self.path("sweep", str(number)), result(
+                rate=rate, per_s=min(rate, 45e3), p50_ns=int(rate * (10 if is_kept else 1e4)),
+                changes={"name": "a name of about thirty letters",
+                         **({} if is_kept else {**INVALID, "overloaded": True})}))
+            points.append({"rate_per_s": rate, "meets_objective": is_kept,
+                           "runs": [{"folder": str(number)}]})
+        self.sweep = {**fixtures.SWEEP, "points": points,
+                      "answers": [{"text": "<b>It kept 40k.", "folder": "3"}]}
+        self.open_with()
+
+    def open_with(self, **more):
+        fixtures.write(self.path("sweep", "sweep.json"), json.dumps({**self.sweep, **more}))
+        self.open("sweep")
+
+    def test_the_page_begins_with_the_answer_and_its_curve_and_shows_that_load(self):
+        self.assertEqual([line for line in self.text("main").splitlines() if line][:2],
+                         ["<b>It kept 40k.", "Latency by rate"])
+        self.assertEqual(self.text("nav [aria-current]"), "40 k/s")
+
+    def test_overload_is_a_result_and_no_fault(self):
+        self.assertEqual([row[-2] for row in self.rows("side-by-side")],
+                         ["yes"] * 4 + ["overloaded"] * 2)
+        self.assertNotRegex(self.text("main"), "(?i)invalid|not trusted")
+        self.assertIsNone(self.browser.evaluate("document.querySelector('tr.invalid')"))
+
+    def test_the_curve_is_over_the_offered_rate_and_has_the_floor(self):
+        series = {name.split()[-1]: one for name, one in self.chart("by-rate")["series"].items()}
+        self.assertEqual([x for x, _ in series["p50"]["points"]], [5e3, 1e4, 2e4, 4e4, 6e4, 8e4])
+        self.assertEqual(value_at(series["floor"], 4e4), 320000)
+
+    def test_a_rate_counts_once_and_the_widest_summary_fits_1280_pixels(self):
+        self.open_with(objective=[{"latency": "p99", "relation": "<", "limit_ns": 1000000}])
+        self.assertIn("4 of 6 loads", self.text("#sweep-1"))
+        self.assertEqual(self.browser.evaluate(
+            "((box) => box.scrollWidth - box.clientWidth)"
+            "(document.querySelector('#side-by-side .scroll'))"), 0)
 
 
 class OtherRuns(PageCase):
