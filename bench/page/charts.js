@@ -120,7 +120,7 @@ function percentileCard(groups) {
     }
     return card("by-percentile", "Latency by percentile", repetitionCaption(groups),
         plot({series: [...responses, ...floors], legend, x: PERCENTILE_AXIS},
-            "The runs have too few records for a percentile."));
+            "The runs have too few records for a percentile."), moveNote(groups));
 }
 
 /** @type {Axis} */
@@ -268,7 +268,7 @@ function dimensionCard(dimension, chosen) {
         series: names.flatMap((name) => lines.map((line) => seriesOf(name, line))),
         legend, x, measured: true,
         limits: objectives.filter(({metric}) => lines.some((line) => line.name === metric)),
-    }, "The runs have too few records for a percentile."));
+    }, "The runs have too few records for a percentile."), moveNote(groups));
 }
 
 /**

@@ -109,6 +109,20 @@ function card(id, title, caption, ...children) {
     return made;
 }
 
+/**
+ * The note for a comparison of these groups' tails; null if their nodes stayed on all CPUs.
+ * @param {Group[]} groups
+ */
+function moveNote(groups) {
+    /** @type {(group: Group) => SavedFile[]} */
+    const movedRuns = (group) => group.runs.filter((run) => run.content.moved_to_one_cpu);
+    const moved = groups.filter((group) => movedRuns(group).length > 0);
+    return moved.length === 0 ? null : element("p.alert.mild",
+        `In ${counted(moved.flatMap(movedRuns).length, "run")}, nodes of ` +
+        `${distinct(moved.map((group) => group.system)).join("; ")} moved to one CPU to avoid ` +
+        "the host's pauses. That can shorten their tail.");
+}
+
 /** @param {string} color */
 function dot(color) {
     const made = element("span.dot");

@@ -126,6 +126,7 @@ function alerts() {
         data.unfinished.length === 0 ? null : element("p.alert",
             `${counted(data.unfinished.length, "run")} without a result (failed, killed or still ` +
             `running): ${data.unfinished.join(", ")}.`),
+        moveNote(data.groups),
         ...notes.map((note) => element("p.alert.mild", note)),
         ...distinct(runs.flatMap((run) => run.content.lacks ?? []))
             .map((lack) => element("p.alert.mild", `A result lacks ${lack}.`)),

@@ -195,7 +195,8 @@ static void print_placement(const struct result *result, FILE *out)
                                    : "replicas are processes of their own");
     } else if (!result->in_process) {
         char cpu[RESULT_CPU_BYTES];
-        fprintf(out, "replicas are processes of their own, client on %s",
+        fprintf(out, "replicas are processes of their own%s, client on %s",
+                result->has_moved ? " that moved to one CPU" : "",
                 result_cpu_text(config->client_cpu, cpu));
     } else if (config->shares_cpu) {
         fprintf(out,

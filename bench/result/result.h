@@ -179,6 +179,9 @@ struct result {
     double writes_in_flight;         /* Mean. */
     struct pauses_sum pauses;        /* During the load. */
     struct pauses_sum floor_pauses;
+    /* Whether `--idle auto` had a replica on the common CPU when the load ended (cpu_sharing.h). */
+    bool knows_move;
+    bool has_moved;
     bool waits_known; /* The kernel counts waits for a CPU. */
     bool strict;      /* Untrusted latencies fail the run. */
     char latency_why[2 *

@@ -408,6 +408,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "env", result_env_json(&result->machine));
     char placement[RESULT_TEXT_BYTES];
     json_object_set_new(object, "placement", text(result_placement_text(result, placement)));
+    json_object_set_new(object, "moved_to_one_cpu",
+                        or_null(result->knows_move, json_boolean(result->has_moved)));
     json_object_set_new(object, "nodes", nodes);
     json_object_set_new(object, "lacks", lacks);
     json_object_set_new(object, "name", text(result->config.name));

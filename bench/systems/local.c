@@ -293,6 +293,8 @@ static void describe(struct run *run)
     result->in_process = true;
     result->stages = local->stages;
     result->config.shares_cpu = idle_is_sharing(idle);
+    result->knows_move = true;
+    result->has_moved = result->config.shares_cpu;
     result->config.client_cpu = result->config.shares_cpu ? idle->common_cpu : run->placement.cpu;
     uint64_t in_flight_sum = local->after.writes.in_flight_sum - local->before.writes.in_flight_sum;
     result->writes = local->after.writes.writes - local->before.writes.writes;

@@ -3,6 +3,7 @@
 #include "bench/systems/systems.h"
 
 #include "bench/processes/node_processes.h"
+#include "engine/os/file.h"
 
 #include <string.h>
 
@@ -74,6 +75,32 @@ void processes_check(struct result *result)
     struct fault fault = {0};
     if (node_processes_check(&nodes, &fault) != 0) {
         result_fail(result, &fault);
+    }
+}
+
+static bool polls_on_one_cpu(long pid)
+{
+    bool found = false;
+    struct folder threads;
+    (void)folder_open(&threads, "/proc/%ld/task", pid);
+    while (!found && folder_next(&threads)) {
+        char text[RESULT_TEXT_BYTES];
+        found = file_read_line(text, sizeof(text), "/proc/%ld/task/%s/comm", pid, threads.name) &&
+                strcmp(text, "thole-core") == 0 &&
+                file_read_value("Cpus_allowed_list", text, sizeof(text), "/proc/%ld/task/%s/status",
+                                pid, threads.name) &&
+                strpbrk(text, ",-") == NULL;
+    }
+    folder_close(&threads);
+    return found;
+}
+
+/* Without a common CPU the nodes cannot move, but they may be pinned. */
+void processes_note_move(struct run *run)
+{
+    run->result.knows_move = nodes.config.node_count > 0;
+    for (uint32_t i = 0; i < nodes.config.node_count && run->placement.common_cpu >= 0; i++) {
+        run->result.has_moved |= polls_on_one_cpu(nodes.children[i].pid);
     }
 }
 

@@ -180,6 +180,7 @@ static int after_load(struct run *run, bool measured, struct fault *fault)
     struct running *own = run->state;
     const struct load_counts *counts = &run->load.counts;
     if (measured) {
+        processes_note_move(run);
         cost_cluster_stop(&own->cost);
     }
     if (measured && counts->acked == 0 && counts->unanswered > 0 && *run->interrupted == 0) {

@@ -17,6 +17,9 @@ MUST_USE int processes_start(struct groups *groups, const char **path, struct fa
 /* Fail the result if one of them has ended. */
 void processes_check(struct result *result);
 
+/* Note in the result whether one of them has moved to one CPU. They return soon after a load. */
+void processes_note_move(struct run *run);
+
 void processes_stop(void);
 
 #endif

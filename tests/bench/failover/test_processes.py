@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`thole bench run --processes`: it starts nodes as the flags say, and leaves nothing behind."""
+import contextlib
 import glob
 import os
 import shutil
@@ -51,6 +52,22 @@ class Processes(NodesCase):
             text = file.read()
         self.assertEqual(text.count("[node "), 2)
         self.assertIn("size = 16MiB\nretention = 5MiB\ndurability = memory\n", text)
+
+    def test_the_result_says_whether_a_node_has_moved_to_one_cpu(self):
+        """With `--idle block` no node moves by itself, so the test moves one."""
+        allowed = sorted(os.sched_getaffinity(0))
+        if len(allowed) < 2:
+            self.skipTest("two CPUs are needed")
+        self.addCleanup(os.sched_setaffinity, 0, allowed)
+        os.sched_setaffinity(0, allowed[:2])
+        for cpus in allowed[:2], allowed[:1]:
+            run = self.start(*ENDLESS, "--json")
+            self.wait_for_records()
+            for thread in os.listdir(f"/proc/{self.nodes()[2]}/task"):
+                with contextlib.suppress(OSError):  # A worker of io_uring may refuse, or end.
+                    os.sched_setaffinity(int(thread), cpus)
+            run.send_signal(signal.SIGINT)
+            self.assertIs(self.object_of(self.finished(run))["moved_to_one_cpu"], len(cpus) == 1)
 
     def test_ctrl_c_stops_the_nodes_and_removes_their_files(self):
         cpu = str(min(os.sched_getaffinity(0)))

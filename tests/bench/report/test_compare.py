@@ -154,6 +154,10 @@ class Matching(Sides):
             "the limit of records under way differs: `1024` in A, `64` in B",
             "the limit of records under way differs between the runs of A: `1024` and `2`"])
 
+    def test_a_note_names_the_side_whose_nodes_moved_to_one_cpu(self):
+        self.sides([200000], [200000], changes={"moved_to_one_cpu": True})
+        self.assertRegex("".join(self.pairs()[0]["notes"]), "B moved to one CPU")
+
     def test_a_note_names_what_only_one_side_has(self):
         self.sides([200000], [200000], changes={"config.slow_disks": [2]})
         self.assertEqual(self.pairs()[0]["notes"],

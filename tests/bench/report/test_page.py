@@ -323,6 +323,13 @@ class OtherRuns(PageCase):
         self.assertRegex(self.text("main").splitlines()[0],
                          r"NOT TRUSTED.*2 of 3 runs \(etcd; redis\).*<b>p99 has pauses")
 
+    def test_table_and_chart_of_tails_say_that_nodes_moved_to_one_cpu(self):
+        save(self.path("runs", "1"), result(changes={"moved_to_one_cpu": True}))
+        save(self.path("runs", "2"), result("etcd"))
+        self.open("runs")
+        for selector in "#side-by-side", "#by-percentile":
+            self.assertIn("thole moved to one CPU", self.text(selector))
+
     def test_a_percentile_that_only_some_repetitions_have_says_so(self):
         save(self.path("runs", "a"), result())
         save(self.path("runs", "b"), result(changes={"latency_ns.response.p99_9": None}))
