@@ -23,6 +23,7 @@ FIGURES = {
 }
 HEADINGS = ["load", "system", "records/s", "p50, us", "p99, us", "floor p50, us", "CPU, us",
             "durable", "valid"]
+PERCENTILES = ["p50", "p90", "p99"]  # A run judges its latencies up to p99.
 TEXT_COLUMNS = 2  # The others are aligned to the right.
 
 
@@ -64,6 +65,20 @@ def spread_of(values: Sequence[float | None]) -> Json | None:
     return {"median": statistics.median(known), "min": min(known), "max": max(known)}
 
 
+def trusted_ns(result: Json, percentile: str) -> Any:
+    """None after an election, or if pauses have raised this percentile or a lower one."""
+    paused = set(value_at(result, "pauses", "included_in") or [])
+    if result.get("elections") or paused & set(PERCENTILES[:PERCENTILES.index(percentile) + 1]):
+        return None
+    return value_at(result, "latency_ns", "response", percentile)
+
+
+def trusted_spread(results: Sequence[Json], percentile: str) -> Json | None:
+    """Of the runs that trust the percentile, if these are the majority."""
+    values = [ns for ns in (trusted_ns(result, percentile) for result in results) if ns is not None]
+    return spread_of(values) if 2 * len(values) > len(results) else None
+
+
 def row_of(runs: Sequence[Run]) -> Json:
     """Summarize the repetitions of one system under one load."""
     results = [run.result for run in runs if run.result is not None]
@@ -84,6 +99,8 @@ def row_of(runs: Sequence[Run]) -> Json:
         "durability_proved": all(proof.get("proved") for proof in proofs) if valid else None,
         "durability_why": next(filter(None, (proof.get("why_not") for proof in proofs)), None),
         "latency_trusted": all(result["latency_trusted"] for result in valid) if valid else None,
+        "trusted_ns": {name: trusted_spread(valid, name) for name in PERCENTILES},
+        "moved_to_one_cpu_count": sum(bool(result.get("moved_to_one_cpu")) for result in valid),
         "runs": [{"round": run.round, "folder": run.folder, "verdict": run.verdict, "why": run.why}
                  for run in runs],
     }
@@ -141,12 +158,19 @@ def cells_of(row: Json) -> list[str]:
             valid + ("*" if row["latency_trusted"] is False else " ")]
 
 
+def notes_on_moves(rows: Sequence[Json]) -> list[str]:
+    return [f"{row['system']}, {row['load']}: in {row['moved_to_one_cpu_count']} of "
+            f"{row['valid_count']} runs, nodes moved to one CPU to avoid the host's pauses. That "
+            "can shorten their tail." for row in rows if row["moved_to_one_cpu_count"]]
+
+
 def notes_of(rows: Sequence[Json]) -> list[str]:
     """What a reader needs beside the figures: their meaning, the systems, and the bad runs."""
     notes = ["Figures are the median (lowest-highest) of the valid runs. CPU: of all servers, "
              "for one record."]
     if any(row["latency_trusted"] is False for row in rows):
         notes.append("*: in at least one run, the latencies are not trusted; the page says why.")
+    notes += notes_on_moves(rows)
     for row in {row["system"]: row for row in rows if row["nodes"] is not None}.values():
         name = " ".join(filter(None, [row["system"], row["version"]]))
         nodes = f"{row['nodes']} node{'' if row['nodes'] == 1 else 's'}"

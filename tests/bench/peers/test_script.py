@@ -3,12 +3,14 @@ import glob
 import json
 import os
 import signal
+from xml.etree import ElementTree
 
 import harness
 from harness import processes_in, wait_for
 from peers_case import SMALL_THOLE, PeersCase
 
 peers_table = harness.import_file("bench", "peers_table.py")
+peers_chart = harness.import_file("bench", "peers_chart.py")
 EXAMPLE = "exec:" + os.path.join(harness.REPOSITORY, "bench", "targets", "example.py")
 
 
@@ -42,6 +44,34 @@ class Table(harness.Case):
         self.assertIn("NOT DURABLE: a|b: no flush", text)
 
 
+class Chart(harness.Case):
+    def runs(self, system, paused, **more):
+        """`paused` has, for each run, the percentiles that include pauses."""
+        latency = {"response": {"p50": 111000, "p90": 222000, "p99": 333000, "p99_9": 444000}}
+        return [peers_table.Run(system, "1 client", 1, "folder", 0, {
+            **run_with(1000).result, "latency_ns": latency, "pauses": {"included_in": included},
+            **more}, "") for included in paused]
+
+    def text(self, runs):
+        chart = peers_chart.as_svg("title", peers_table.rows_of(runs))
+        return " ".join(ElementTree.fromstring(chart).itertext())
+
+    def test_a_tail_is_drawn_only_if_most_runs_of_every_system_trust_it(self):
+        for paused, more, counts in [([[], [], ["p50"]], {}, [2, 2, 2, 0]),
+                                     ([[], ["p99"], ["p99"]], {}, [2, 2, 0, 0]),
+                                     ([["p90"]], {}, [2, 0, 0, 0]), ([["p50"]], {}, [1, 0, 0, 0]),
+                                     ([[]], {"elections": 1}, [1, 0, 0, 0]),
+                                     ([[]], {"valid": False}, [1, 0, 0, 0])]:
+            text = self.text(self.runs("thole", [[]]) + self.runs("<&\x1b", paused, **more))
+            self.assertEqual([text.count(us) for us in ["111", "222", "333", "444"]], counts)
+
+    def test_table_and_chart_say_that_nodes_moved_to_one_cpu(self):
+        for moved in True, False:
+            runs = self.runs("thole", [[]], moved_to_one_cpu=moved)
+            for text in self.text(runs), peers_table.as_text("", peers_table.rows_of(runs)):
+                self.assertIs("one CPU" in text, moved)
+
+
 class Script(PeersCase):
     @harness.part("commands")
     def test_systems_alternate_and_the_table_has_the_figures_of_their_runs(self):
@@ -67,6 +97,7 @@ class Script(PeersCase):
         page = os.path.realpath(self.path("out", "report.html"))
         self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
         self.assertIn("one file", self.read(page))
+        self.assertIn("one file", self.read("out", "peers.svg"))
         self.assertIn("| 4 clients | thole |", self.read("out", "peers.md"))
         self.assert_says(process, "[4/4] round 2, 4 clients, thole: ")
         self.assert_nothing_is_left()

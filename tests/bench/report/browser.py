@@ -2,7 +2,6 @@
 
 It records what a user would not notice at once: errors of scripts, and requests.
 """
-import base64
 import fcntl
 import json
 import os
@@ -86,11 +85,11 @@ class Browser:
     def seen(self, method):
         return [event["params"] for event in self.events if event["method"] == method]
 
-    def open(self, path, width=1280, scale=1):
+    def open(self, path, width=1280):
         """Load the page, and return its address."""
         address = pathlib.Path(path).resolve().as_uri()
         self.call("Emulation.setDeviceMetricsOverride", width=width, height=900,
-                  deviceScaleFactor=scale, mobile=False)
+                  deviceScaleFactor=1, mobile=False)
         self.events = []
         self.call("Page.navigate", url=address)
         while self.evaluate("document.readyState + location.href") != "complete" + address:
@@ -120,12 +119,3 @@ class Browser:
     def requests(self):
         addresses = [event["request"]["url"] for event in self.seen("Network.requestWillBeSent")]
         return [address for address in addresses if not address.startswith("data:")]
-
-    def screenshot(self, selector):
-        """A PNG of the page from its top to the end of an element."""
-        width, height = self.evaluate(
-            f"[innerWidth, document.querySelector({json.dumps(selector)})"
-            ".getBoundingClientRect().bottom + scrollY + 13]")
-        clip = {"x": 0, "y": 0, "width": width, "height": round(height), "scale": 1}
-        picture = self.call("Page.captureScreenshot", clip=clip, captureBeyondViewport=True)
-        return base64.b64decode(picture["data"])
