@@ -8,7 +8,7 @@ from typing import NamedTuple
 from peers_programs import Unavailable, find_server, output_of
 
 from . import (built, catch_up, commands, crowd, engine, failover, floor, keys, library, model,
-               overhead, ports, python, rust, storm, testpmd)
+               overhead, ports, python, rust, start, storm, testpmd)
 from .setup import Setup
 from .table import Table
 
@@ -26,6 +26,8 @@ class Comparison(NamedTuple):
 COMPARISONS = {
     "library": Comparison("writers and readers of libthole, beside fio and TCP", library.measure,
                           [built.LOAD, built.RELAY], ["fio", "ip", "tc"]),
+    "library-xdp": Comparison("a writer and a reader of three nodes on AF_XDP",
+                              library.measure_on_xdp, [built.LOAD], ["ip"]),
     "python": Comparison("appends from Python's tasks and threads", python.measure, [built.LOAD]),
     "rust": Comparison("pipelined appends from Rust and from C", rust.measure, [built.LOAD],
                        ["cargo"]),
@@ -63,6 +65,7 @@ COMPARISONS = {
                               ["thole-libraft", "thole-nats"], servers=["etcd", "redis", "nats"]),
     "fio": Comparison("the floor's writes beside fio's", floor.measure_disk, [built.FLOOR_PROBE],
                       ["fio"]),
+    "start": Comparison("the bytes that a node reads after a crash", start.measure, [built.LOAD]),
 }
 
 

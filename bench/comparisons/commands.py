@@ -5,10 +5,12 @@ import sys
 from typing import Any
 
 from peers_programs import REPOSITORY
+from peers_table import notes_on_moves
 
+from .bypass_rows import ROWS
 from .processes import call_json
 from .setup import FLOOR, P50, RATE, Setup
-from .table import Figure, Goal, Table, numbers
+from .table import Figure, Goal, Table, numbers, ratios
 
 
 def result_of(command: str, *words: object) -> Any:
@@ -17,10 +19,14 @@ def result_of(command: str, *words: object) -> Any:
 
 def measure_bypass(setup: Setup) -> Table:
     table = Table(["row", "a commit, p50", "ratio to `udp`", "records of 1 KiB",
-                   "`af_xdp`, divided by it"])
+                   "ratio to `udp`", "`af_xdp`, divided by it"])
     result = result_of("bypass", "--build", setup.build, "--seconds", 0.1, "--rounds",
                        setup.rounds(7))
-    for row in result["rows"] + result["floor_rows"] + result["cluster_rows"]:
+    rows = result["rows"] + result["floor_rows"] + result["cluster_rows"]
+    rates = {row["name"]: row["figures"]["large_per_s"] for row in rows
+             if not row["failure"] and not row["left_out"]}
+    bases = {row.name: rates[row.baseline] for row in ROWS if row.baseline in rates}
+    for row in rows:
         name, found = row["name"], row["figures"]
         if row["failure"]:
             setup.failures.append(f"{name}: {row['failure']}")
@@ -32,6 +38,7 @@ def measure_bypass(setup: Setup) -> Table:
             table.add(f"`{name}`", Figure(p50_us, "us") if p50_us else "",
                       Figure(found.get("commit_p50_ratio", []), goal=goal) if p50_us else "",
                       Figure([per_s * 1024 / 1e6 for per_s in found["large_per_s"]], "MB/s"),
+                      Figure(ratios(rates[name], bases[name])) if name in bases else "",
                       Figure(found["xdp_ratio"], goal=Goal(low=0.7))
                       if "xdp_ratio" in found else "")
     return table
@@ -43,17 +50,23 @@ def measure_peers(setup: Setup) -> Table:
                       "--duration", f"{setup.seconds(3)}s", "--warmup", f"{setup.seconds(1)}s")
     if not found["complete"]:
         setup.failures.append("bench/peers has not made all runs")
-    table = Table(["load", "system", "thousand records/s", "p50", "floor",
-                   "CPU time of all servers for a record"])
+    table = Table(["load", "system", "thousand records/s", "thole's rate, divided by it", "p50",
+                   "ratio to thole", "floor", "ratio to the floor",
+                   "CPU time of all servers for a record"], notes=notes_on_moves(found["rows"]),
+                  chart=pathlib.Path("runs", "peers.svg").read_text("utf-8"))
+    of_thole: dict[str, list[Any]] = {}  # It has the first row of each load.
     for row in found["rows"]:
         setup.failures += [f"{row['system']}, {row['load']}: {why}" for why in
                            [row["durability_why"], *(run["why"] for run in row["runs"])] if why]
         runs = [json.loads(pathlib.Path("runs", run["folder"], "result.json").read_bytes())
-                for run in row["runs"] if run["verdict"] == "valid"]
+                if run["verdict"] == "valid" else None for run in row["runs"]]
+        bases = of_thole.setdefault(row["load"], runs)
+        rates, p50_us, floor_us = (numbers(runs, path, 1e3) for path in (RATE, P50, FLOOR))
         table.add(row["load"], f"{row['system']} {row['version'] or ''}".strip(),
-                  Figure(numbers(runs, RATE, 1e3)),
-                  *(Figure(numbers(runs, path, 1e3), "us")
-                    for path in (P50, FLOOR, "cost_per_record.servers_cpu_ns")))
+                  Figure(rates), Figure(ratios(numbers(bases, RATE, 1e3), rates)),
+                  Figure(p50_us, "us"), Figure(ratios(p50_us, numbers(bases, P50, 1e3))),
+                  Figure(floor_us, "us"), Figure(ratios(p50_us, floor_us)),
+                  Figure(numbers(runs, "cost_per_record.servers_cpu_ns", 1e3), "us"))
     return table
 
 

@@ -1,5 +1,6 @@
 """The comparisons that need only runs of `thole bench run` on nodes of its own."""
 import concurrent.futures
+import os
 import statistics
 from typing import Any
 
@@ -36,14 +37,22 @@ def measure_one_process(setup: Setup) -> Table:
 
 
 def measure_writers(setup: Setup) -> Table:
+    def turn(writers: str) -> Any:
+        before = os.times()
+        result = setup.bench(0.5, f"{flags} {writers}")
+        after = os.times()
+        kernel_s = after.children_system - before.children_system
+        all_s = kernel_s + after.children_user - before.children_user
+        return {**result, "kernel_percent": 100 * kernel_s / all_s}
     flags = "--processes --closed --clients 64 --durability memory --log-size 32MiB --writers"
     table = Table(["writers", "thousand records/s", "p50", "floor",
-                   "CPU time for a record: all nodes", "the writers"])
-    for count, runs in alternate(setup.rounds(), ["1", "8", "64"],
-                                 lambda count: setup.bench(0.5, f"{flags} {count}")).items():
-        table.add(count, Figure(numbers(runs, RATE, 1e3)), in_us(runs, P50), in_us(runs, FLOOR),
-                  in_us(runs, "cost_per_record.servers_cpu_ns"),
-                  in_us(runs, "cost_per_record.client_cpu_ns"))
+                   "CPU time for a record: all nodes", "the writers",
+                   "the kernel's share of the command's CPU time"])
+    for count, runs in alternate(setup.rounds(), ["1", "8", "64", "64 --idle block"], turn).items():
+        table.add(f"`{count}`", Figure(numbers(runs, RATE, 1e3)), in_us(runs, P50),
+                  in_us(runs, FLOOR), in_us(runs, "cost_per_record.servers_cpu_ns"),
+                  in_us(runs, "cost_per_record.client_cpu_ns"),
+                  Figure(numbers(runs, "kernel_percent"), "%"))
     return table
 
 

@@ -14,7 +14,7 @@ import pathlib
 import secrets
 import statistics
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from .cluster import ENDLESS, PORT_BASE, Cluster, mb_per_s
 from .processes import call
@@ -39,12 +39,13 @@ def with_keys(mode: str) -> list[str]:
 
 
 @contextlib.contextmanager
-def serving(clusters: dict[str, Cluster], flags: str) -> Iterator[contextlib.ExitStack]:
+def serving(clusters: dict[str, Cluster], flags: str,
+            before: Sequence[str] = ()) -> Iterator[contextlib.ExitStack]:
     with contextlib.ExitStack() as stack:
         for mode, cluster in clusters.items():
             for node in cluster.nodes if cluster.durability == "dsync" else []:
                 call(cluster.thole, "key", "forget", "-c", cluster.config, "--node", node)
-            stack.enter_context(cluster.serving(flags, with_keys(mode)))
+            stack.enter_context(cluster.serving(flags, [*before, *with_keys(mode)]))
         yield stack
 
 
@@ -66,20 +67,38 @@ def latency_rounds(clusters: dict[str, Cluster], count: int) -> Rounds:
         return alternate(count, MODES, turn)
 
 
-def throughput_rounds(clusters: dict[str, Cluster], count: int) -> Rounds:
-    with serving(clusters, ""):
-        return alternate(count, MODES, lambda mode: mb_per_s(
-            clusters[mode].load(TURN_S, "write", 1, 1024, ENDLESS, before=with_keys(mode))))
+def throughput_rounds(clusters: dict[str, Cluster], count: int, before_nodes: Sequence[str] = (),
+                      before_client: Sequence[str] = ()) -> Rounds:
+    with serving(clusters, "", before_nodes):
+        return alternate(count, MODES, lambda mode: mb_per_s(clusters[mode].load(
+            TURN_S, "write", 1, 1024, ENDLESS, before=[*before_client, *with_keys(mode)])))
 
 
-LOADS = {"us": ("p50 of one client", latency_rounds),
-         "MB/s": ("one writer, records of 1 KiB", throughput_rounds)}
+def rounds_on_one_cpu(clusters: dict[str, Cluster], count: int) -> Rounds:
+    return throughput_rounds(clusters, count, ["taskset", "-c", str(max(os.sched_getaffinity(0)))])
+
+
+def rounds_without_ipsec_mb(clusters: dict[str, Cluster], count: int) -> Rounds:
+    """The loader gives up at an empty file with the library's name."""
+    for version in 1, 2:
+        pathlib.Path(f"libIPSec_MB.so.{version}").touch()
+    before = ["env", f"LD_LIBRARY_PATH={os.getcwd()}"]
+    return throughput_rounds(clusters, count, before, before)
+
+
+LOADS: dict[str, tuple[str, str, Callable[[dict[str, Cluster], int], Rounds]]] = {
+    "commit": ("p50 of one client", "us", latency_rounds),
+    "writer": ("one writer, records of 1 KiB", "MB/s", throughput_rounds),
+    "one CPU": ("the same with all nodes on one CPU", "MB/s", rounds_on_one_cpu),
+    "libsodium": ("the same on all CPUs, without `libipsec-mb1`", "MB/s", rounds_without_ipsec_mb)}
 # The load, the durability, the starts, the rounds after each, and the goals of the modes with keys.
 ROWS: list[tuple[str, str, int, int, list[Goal | None]]] = [
-    ("us", "dsync", 12, 600, [Goal(high=1.03), None]),
-    ("us", "memory", 3, 300, [None, Goal(high=3)]),
-    ("MB/s", "dsync", 12, 18, [Goal(low=0.8), Goal(low=0.7)]),
-    ("MB/s", "memory", 3, 4, [None, Goal(low=0.33)]),
+    ("commit", "dsync", 12, 600, [Goal(high=1.03), None]),
+    ("commit", "memory", 3, 300, [None, Goal(high=3)]),
+    ("writer", "dsync", 12, 18, [Goal(low=0.8), Goal(low=0.7)]),
+    ("writer", "memory", 3, 4, [None, Goal(low=0.33)]),
+    ("one CPU", "dsync", 3, 8, [None, None]),
+    ("libsodium", "dsync", 3, 8, [None, None]),
 ]
 
 
@@ -90,8 +109,8 @@ def measure(setup: Setup) -> Table:
                                      raft="election = 1s-2s\nheartbeat = 100ms\n")
                              for step in (0, 10, 20)] for durability in ("dsync", "memory")}
     table = Table(["load", "durable", "rounds", "without keys", "with keys", "with `encrypt`"])
-    for unit, durability, starts, count, goals in ROWS:
-        title, run_rounds = LOADS[unit]
+    for load, durability, starts, count, goals in ROWS:
+        title, unit, run_rounds = LOADS[load]
         series = [run_rounds({mode: clusters[durability][(start + place) % len(MODES)]
                               for place, mode in enumerate(MODES)}, setup.rounds(count))
                   for start in range(setup.rounds(starts))]

@@ -12,6 +12,7 @@ from typing import Any
 
 import network_namespace
 
+from . import network
 from .built import RELAY
 from .cluster import ENDLESS, PORT_BASE, Cluster, mb_per_s
 from .processes import PATIENCE_S, Failed, call, call_json, running
@@ -187,6 +188,23 @@ def run_scenarios(setup: Setup, scenarios: Iterable[str], *, rounds: int, second
                     rows.setdefault(f"{scenario}: {name}", []).append(value)
                     print(f"round {number + 1}, {scenario}: {name}: {value:.2f}", file=sys.stderr)
     return rows
+
+
+def measure_on_xdp(setup: Setup) -> Table:
+    table = Table(["three durable nodes on AF_XDP, and a client on `udp`", "figure"])
+    if not setup.permitted(["af_xdp"]):
+        return table
+    network.make_segment(["n1", "n2", "n3"])
+    cluster = Cluster(setup.build, log_mib=64 if setup.is_quick else 256,
+                      host=f"{network.SEGMENT}.{{}}")
+    rounds = range(setup.rounds())
+    with cluster.serving("--net af_xdp:n{}") as pids:
+        loads = Loads(setup, cluster, pids, setup.seconds(2), seed=1)
+        table.add("one writer", Figure([loads.write(loads.near) for _ in rounds], "MB/s"))
+        loads.fill()
+        table.add("one reader of old records",
+                  Figure([mb_per_s(loads.read(loads.near)) for _ in rounds], "MB/s"))
+    return table
 
 
 def measure(setup: Setup) -> Table:

@@ -69,6 +69,8 @@ Row = Sequence[str | Figure]
 class Table:
     headings: Sequence[str]
     rows: list[Row] = dataclasses.field(default_factory=list)
+    notes: list[str] = dataclasses.field(default_factory=list)
+    chart: str = ""  # SVG.
 
     def add(self, *cells: str | Figure) -> None:
         self.rows.append(cells)
@@ -78,13 +80,15 @@ class Table:
 
     def as_markdown(self) -> str:
         head, *body = (f"| {' | '.join(map(str, row))} |" for row in [self.headings, *self.rows])
-        return "\n".join([head, "|---" * len(self.headings) + "|", *body])
+        return "\n".join([head, "|---" * len(self.headings) + "|", *body,
+                          *(f"\n{note}" for note in self.notes)])
 
     def as_text(self) -> str:
         lines = [[str(cell).replace("`", "") for cell in row]
                  for row in [self.headings, *self.rows]]
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-        return "\n".join("  " + "   ".join(map(str.ljust, line, widths)).rstrip() for line in lines)
+        rows = ["   ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
+        return "\n".join(f"  {line}" for line in rows + self.notes)
 
 
 def numbers(results: Iterable[Any], path: str, unit: float = 1) -> list[float]:
