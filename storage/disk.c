@@ -84,7 +84,7 @@ void disk_fault(const struct disk *disk, const char *what, int result, struct fa
         fault_set(fault, FAULT_INTERNAL,
                   "%s: a request to its disk has not ended for %llu s; look at the kernel's log "
                   "(`dmesg`) and at the disk before trying again",
-                  what, DISK_DEAD_NS / CLOCK_NS_PER_S);
+                  what, DISK_DEAD_NS / NS_PER_SEC);
     } else {
         fault_set(fault, FAULT_INTERNAL, "%s: %s", what, strerror(-result));
     }
@@ -108,7 +108,7 @@ bool disk_is_stuck(const struct disk *disk, struct disk_watch *watch, uint64_t n
     uint64_t since_ns = atomic_load_explicit(&disk->submit_since_ns, memory_order_relaxed);
     /* A process that was stopped between two calls has not waited for its disk. */
     uint64_t passed_ns = now_ns - watch->checked_ns;
-    passed_ns = passed_ns < CLOCK_NS_PER_S ? passed_ns : CLOCK_NS_PER_S;
+    passed_ns = passed_ns < NS_PER_SEC ? passed_ns : NS_PER_SEC;
     bool same = since_ns != 0 && since_ns == watch->since_ns;
     watch->waited_ns = same ? watch->waited_ns + passed_ns : 0;
     watch->since_ns = since_ns;

@@ -4,6 +4,7 @@
 #include "bench/bench.h"
 #include "bench/commands/floor_command.h"
 #include "bench/floor/floor_frame.h"
+#include "engine/base/time/units.h"
 #include "engine/config/config.h"
 
 #define FLOOR_DEFAULTS .folder = ".", .idle = IDLE_YIELD, .spec = "udp"
@@ -81,7 +82,7 @@ static int floor_check(void *arguments, struct fault *fault)
         return option_refuse(fault, "--address needs --serve, or --to ADDRESS");
     }
     if (!options->serves && options->duration_ns == 0) {
-        options->duration_ns = CLOCK_NS_PER_S;
+        options->duration_ns = NS_PER_SEC;
     }
     options->first_cpu = options->cpus.count > 0 ? options->cpus.list[0] : -1;
     options->last_cpu = options_client_cpu(&options->cpus);

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NS_PER_MS    1000000u
 #define WAIT_MAX_MS  100                   /* Then the client checks for an interrupt. */
 #define QUEUE_BYTES  (16u * 1024u * 1024u) /* Of records without an answer. */
 #define CLIENT_BYTES (3ull * QUEUE_BYTES)  /* The queue, and the library's state of each record. */

@@ -10,7 +10,7 @@
 #define OUT_NAME        "failover.json"
 #define NODES_MIN       3u
 #define RATE_MIN        100u /* Below it the times between records would look like outages. */
-#define AT_MAX_NS       (3600 * CLOCK_NS_PER_S)
+#define AT_MAX_NS       (3600 * NS_PER_SEC)
 #define ELECTION_MIN_NS 1000000u
 #define ELECTION_MAX_NS (DISK_DEAD_NS / 2) /* As in the configuration. */
 #define HEARTBEATS_MIN  10u                /* In the shortest election timeout; likewise. */
@@ -134,7 +134,7 @@ static int failover_check(void *arguments, struct fault *fault)
     nodes->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);
     nodes->retention_bytes = log_size_retention_default(nodes->log_bytes);
     /* A lower limit: each commit also fills up its last page. */
-    double load_s = (double)(config->at_ns + 3 * nodes->election_max_ns) / (double)CLOCK_NS_PER_S;
+    double load_s = (double)(config->at_ns + 3 * nodes->election_max_ns) / (double)NS_PER_SEC;
     double bytes =
         load_s * (double)config->load.rate_per_s * record_body_bytes(config->load.record_bytes);
     if (bytes > (double)nodes->retention_bytes) {
@@ -217,7 +217,7 @@ const struct command command_bench_failover = {
     .arguments =
         &(struct failover_arguments){
             .config = {.kind = FAILOVER_KILL,
-                       .at_ns = CLOCK_NS_PER_S,
+                       .at_ns = NS_PER_SEC,
                        .repetition_count = 10,
                        .load = {.rate_per_s = 10000, .record_bytes = 256, .seed = 1},
                        .nodes = {.node_count = NODES_MIN, .durable = true, .idle = IDLE_AUTO}}},

@@ -4,12 +4,12 @@
 #include "bench/ports/ports.h"
 #include "bench/result/statistics.h"
 #include "engine/base/text/units.h"
+#include "engine/base/time/units.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 
 #include <inttypes.h>
 
-#define NS_PER_MS         1e6
 #define ERRORS_TEXT_BYTES 192u
 
 /* Of all repetitions together. The times are 0 if there is none. */

@@ -12,7 +12,7 @@
 #define VOTERS_MIN       3u
 #define COMMAND_WAIT_S   120u
 #define COMMAND_AGAIN_NS 1000000u
-#define RETURN_WAIT_NS   (300 * CLOCK_NS_PER_S) /* A machine may have to boot. */
+#define RETURN_WAIT_NS   (300 * NS_PER_SEC) /* A machine may have to boot. */
 #define VARIABLE_BYTES   (CONFIG_HOST_BYTES + 32u)
 
 /* ---- The commands. ---- */
@@ -47,7 +47,7 @@ static int start_command(const struct failover *run,
 static int
 await_command(struct child *child, const char *flag, struct appender *appender, struct fault *fault)
 {
-    uint64_t end_ns = clock_now_ns() + COMMAND_WAIT_S * CLOCK_NS_PER_S;
+    uint64_t end_ns = clock_now_ns() + COMMAND_WAIT_S * NS_PER_SEC;
     int result = 0;
     while (!child_has_ended(child) && clock_now_ns() < end_ns) {
         /* Half of a command may leave a state that the user has not foreseen: let it end. */

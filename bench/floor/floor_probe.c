@@ -29,7 +29,7 @@ int main(int argc, char **argv)
         return FAULT_ENVIRONMENT;
     }
     memset(buffers, 0x5a, (size_t)depth * bytes);
-    uint64_t end_ns = clock_now_ns() + (uint64_t)(strtod(argv[4], NULL) * (double)CLOCK_NS_PER_S);
+    uint64_t end_ns = clock_now_ns() + (uint64_t)(strtod(argv[4], NULL) * (double)NS_PER_SEC);
     uint64_t submitted = 0;
     uint64_t completed = 0;
     uint64_t total_ns = 0;

@@ -18,7 +18,7 @@ static void print_line(const struct ticker_line *line)
         (void)snprintf(p99, sizeof(p99), "%.1f us",
                        (double)histogram_percentile(line->response, 99) / 1e3);
     }
-    fprintf(stderr, "%4llu s: %9.0f records/s, p99 %s", line->since_begin_ns / CLOCK_NS_PER_S,
+    fprintf(stderr, "%4" PRIu64 " s: %9.0f records/s, p99 %s", line->since_begin_ns / NS_PER_SEC,
             (double)line->counts.acked * 1e9 / (double)line->length_ns, p99);
     if (line->counts.refused > 0) {
         fprintf(stderr, ", %" PRIu64 " refused", line->counts.refused);
@@ -76,7 +76,7 @@ void ticker_poll(struct ticker *ticker, uint64_t now_ns)
 {
     struct load *load = ticker->load;
     uint64_t since_begin_ns = now_ns - load->begin_ns;
-    if (since_begin_ns / CLOCK_NS_PER_S == ticker->line_ns / CLOCK_NS_PER_S ||
+    if (since_begin_ns / NS_PER_SEC == ticker->line_ns / NS_PER_SEC ||
         atomic_load(&ticker->is_busy)) {
         return;
     }

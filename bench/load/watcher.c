@@ -25,8 +25,8 @@ void watcher_init(struct watcher *watcher, struct mem *mem)
 
 static void sleep_until(uint64_t due_ns)
 {
-    struct timespec due = {.tv_sec = (time_t)(due_ns / CLOCK_NS_PER_S),
-                           .tv_nsec = (long)(due_ns % CLOCK_NS_PER_S)};
+    struct timespec due = {.tv_sec = (time_t)(due_ns / NS_PER_SEC),
+                           .tv_nsec = (long)(due_ns % NS_PER_SEC)};
     (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due, NULL); /* A signal ends it early. */
 }
 

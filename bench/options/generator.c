@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* strptime(), timegm() */
 #include "bench/options/generator.h"
 
+#include "engine/base/time/units.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +12,7 @@
 
 #define TEXT_BYTES    64u
 #define SECONDS_MAX   1e10
-#define START_WAIT_NS (CLOCK_NS_PER_S * 24 * 3600)
+#define START_WAIT_NS (NS_PER_SEC * 24 * 3600)
 
 int generator_read_number(const struct option_row *row,
                           const char *text,

@@ -74,8 +74,8 @@ struct options {
 
 #define OPTIONS_DEFAULT                                                                            \
     {                                                                                              \
-        .nodes = 3, .rate_per_s = 50000, .size_bytes = 256, .duration_ns = 5 * CLOCK_NS_PER_S,     \
-        .warmup_ns = CLOCK_NS_PER_S, .idle = IDLE_AUTO, .log_bytes = LOG_SIZE_MIN_BYTES,           \
+        .nodes = 3, .rate_per_s = 50000, .size_bytes = 256, .duration_ns = 5 * NS_PER_SEC,         \
+        .warmup_ns = NS_PER_SEC, .idle = IDLE_AUTO, .log_bytes = LOG_SIZE_MIN_BYTES,               \
         .outstanding = 1024, .clients = 1, .writers = 1, .seed = 1                                 \
     }
 

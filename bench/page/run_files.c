@@ -4,6 +4,7 @@
 #include "bench/compare/input.h"
 #include "bench/compare/saved_runs.h"
 #include "bench/result/out_folder.h"
+#include "engine/base/time/units.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -12,8 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-
-#define NS_PER_US 1000.0
 
 enum { HGRM_VALUE, HGRM_PERCENTILE, HGRM_COUNT, HGRM_COLUMNS };
 

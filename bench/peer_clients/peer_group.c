@@ -94,7 +94,7 @@ static int check_running(struct peer_group *group, struct fault *fault)
 void peer_group_expect(struct peer_group *group, const char *awaited)
 {
     group->awaited = awaited;
-    group->deadline_ns = clock_now_ns() + WAIT_LIMIT_S * CLOCK_NS_PER_S;
+    group->deadline_ns = clock_now_ns() + WAIT_LIMIT_S * NS_PER_SEC;
 }
 
 int peer_group_wait(struct peer_group *group, struct fault *fault)
@@ -152,7 +152,7 @@ int peer_group_poll(struct peer_group *group, peer_group_ready ready, struct fau
 int peer_group_explain(struct peer_group *group, struct fault *fault)
 {
     for (uint32_t ms = 0; ms < EXIT_WAIT_MS && check_running(group, fault) == 0; ms++) {
-        clock_sleep_ns(CLOCK_NS_PER_S / 1000);
+        clock_sleep_ns(NS_PER_SEC / 1000);
     }
     return fault_errno(fault);
 }

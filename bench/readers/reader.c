@@ -8,7 +8,6 @@
 
 #include <string.h>
 
-#define MS_NS       1000000u
 #define WAIT_MAX_NS 50000000u /* Then the thread looks at feed->stop again. */
 
 static void receive_record(void *context, const struct fetch_record *record)
@@ -110,7 +109,7 @@ static bool step_catching_up(struct reader *reader)
     uint64_t begin_ns = base_ns + feed->catch_up_ns;
     uint64_t now_ns = clock_now_ns();
     if (base_ns == 0 || now_ns < begin_ns) {
-        uint64_t wait_ns = base_ns == 0 ? MS_NS : begin_ns - now_ns;
+        uint64_t wait_ns = base_ns == 0 ? NS_PER_MS : begin_ns - now_ns;
         clock_sleep_ns(wait_ns < WAIT_MAX_NS ? wait_ns : WAIT_MAX_NS);
         return true;
     }

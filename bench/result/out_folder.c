@@ -3,6 +3,7 @@
 
 #include "bench/result/intervals.h"
 #include "bench/result/sum.h"
+#include "engine/base/time/units.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/json_output.h"
 
@@ -16,7 +17,6 @@
 
 #define NAME_BYTES_MAX 64u /* Of a file in the folder, with its slash and its terminator. */
 #define FILE_COUNT     8u
-#define US_NS          1000.0
 #define RESULT_NAME    "result.json"
 
 /* One file of the folder. */
@@ -101,7 +101,7 @@ static bool write_and_close(struct out_file file, const struct result *result, F
     }
     errno = ENOMEM; /* Unless a write fails. */
     if (file.write == NULL) {
-        histogram_write_hgrm(file.histogram, out, US_NS);
+        histogram_write_hgrm(file.histogram, out, NS_PER_US);
     }
     bool is_written = file.write == NULL || file.write(result, out);
     return file_close_written(out) == 0 && is_written;

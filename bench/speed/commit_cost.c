@@ -31,8 +31,8 @@
 #define NODE_COUNT       3u
 #define LOG_BYTES        (256u << 20)
 #define LOG_MEMORY_BYTES (4u << 20)
-#define WALL_OFFSET_NS   (1800000000 * CLOCK_NS_PER_S)
-#define ELECTION_NS      (2 * CLOCK_NS_PER_S) /* The cluster has a leader after this time. */
+#define WALL_OFFSET_NS   (1800000000 * NS_PER_SEC)
+#define ELECTION_NS      (2 * NS_PER_SEC) /* The cluster has a leader after this time. */
 #define ELECTION_STEP_NS 500000u
 #define ROUND_NS         10000u /* Of one round with records, and of an empty one. */
 #define EMPTY_ROUND_NS   100u
@@ -78,7 +78,7 @@ struct rig {
 static const struct nic_address addresses[NODE_COUNT + 1] = {
     {0x0a000001, 7001}, {0x0a000002, 7001}, {0x0a000003, 7001}, {0x0a000009, 7009}};
 
-static uint64_t virtual_ns = CLOCK_NS_PER_S;
+static uint64_t virtual_ns = NS_PER_SEC;
 static const struct disk_ops *memory_ops;
 static bool is_timed;
 
@@ -87,7 +87,7 @@ int virtual_clock(clockid_t clock, struct timespec *now) __asm__("__wrap_clock_g
 int virtual_clock(clockid_t clock, struct timespec *now)
 {
     uint64_t now_ns = virtual_ns + (clock == CLOCK_REALTIME ? WALL_OFFSET_NS : 0);
-    *now = (struct timespec){(time_t)(now_ns / CLOCK_NS_PER_S), (long)(now_ns % CLOCK_NS_PER_S)};
+    *now = (struct timespec){(time_t)(now_ns / NS_PER_SEC), (long)(now_ns % NS_PER_SEC)};
     return 0;
 }
 
@@ -210,7 +210,7 @@ static uint64_t real_ns(void)
 {
     struct timespec now;
     require(real_clock(CLOCK_MONOTONIC, &now) == 0, "the clock has failed");
-    return (uint64_t)now.tv_sec * CLOCK_NS_PER_S + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * NS_PER_SEC + (uint64_t)now.tv_nsec;
 }
 
 /* A real disk takes neither the thread's time nor its caches, so this one copies no entries. */

@@ -17,7 +17,6 @@
 #include <time.h>
 
 #define CLIENTS_MAX   1024u
-#define NS_PER_MS     1000000u
 #define CONNECT_MS    10000
 #define WAIT_MS       100
 #define WARM_UP_SHARE 4u /* The warm-up takes this part of a load's length. */
@@ -216,12 +215,12 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
             check(reader, thole_reading(reader->client));
         }
     }
-    uint64_t total = 1 + rate_per_s * length_ns / CLOCK_NS_PER_S;
+    uint64_t total = 1 + rate_per_s * length_ns / NS_PER_SEC;
     uint64_t begin_ns = clock_now_ns();
     uint64_t late_ns = 0;
     while (late_ns < GRACE_NS && readers_with(total) < readers) {
         uint64_t elapsed_ns = clock_now_ns() - begin_ns;
-        uint64_t due = 1 + rate_per_s * elapsed_ns / CLOCK_NS_PER_S;
+        uint64_t due = 1 + rate_per_s * elapsed_ns / NS_PER_SEC;
         append_until(writer, due < total ? due : total, TAIL_BYTES);
         poll_members();
         sleep_until(begin_ns + elapsed_ns + TAIL_ROUND_NS);
@@ -253,7 +252,7 @@ static uint64_t cpu_time_ns(clockid_t clock)
     if (clock_gettime(clock, &time) != 0) {
         fail("the node has ended");
     }
-    return (uint64_t)time.tv_sec * CLOCK_NS_PER_S + (uint64_t)time.tv_nsec;
+    return (uint64_t)time.tv_sec * NS_PER_SEC + (uint64_t)time.tv_nsec;
 }
 
 static uint64_t nodes_cpu_time_ns(const struct closed_loop *loop)

@@ -74,13 +74,13 @@ static uint64_t send_due_packets(void)
         }
         (void)!write(relay.fd, packet->data, packet->bytes); /* A failure is one more loss. */
     }
-    return CLOCK_NS_PER_S - 1;
+    return NS_PER_SEC - 1;
 }
 
 int main(int argc, char **argv)
 {
     relay.delay_ns = argc == 5 ? strtoull(argv[2], NULL, 10) : UINT64_MAX;
-    if (relay.delay_ns >= CLOCK_NS_PER_S) {
+    if (relay.delay_ns >= NS_PER_SEC) {
         fprintf(stderr, "usage: tun-relay DEVICE DELAY_NS LOSS_PERCENT SEED\n");
         return 2;
     }

@@ -19,7 +19,7 @@
 #define BURST         32u /* The kernel sends so many in one call. */
 #define PAYLOAD_BYTES (PORT_MTU_DEFAULT - IPV4_BYTES - UDP_BYTES)
 #define IPV4          0xc6120001u
-#define PATIENCE_NS   (60ull * CLOCK_NS_PER_S)
+#define PATIENCE_NS   (60ull * NS_PER_SEC)
 
 struct end {
     uint8_t *buffers;

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #define DRAW_MS       1000
-#define STOP_NS       (30 * CLOCK_NS_PER_S) /* An interrupted run verifies and stops its servers. */
+#define STOP_NS       (30 * NS_PER_SEC) /* An interrupted run verifies and stops its servers. */
 #define MESSAGE_BYTES 4096u
 
 /* The folders of one run; a path is "" if the run needs none. */

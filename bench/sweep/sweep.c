@@ -239,7 +239,7 @@ int sweep_execute(const struct plan *plan)
     /* The floor takes about half as long as the load, and start and end take about a second. */
     uint64_t floor_ns = options->no_floor ? 0 : options->duration_ns / 2;
     struct progress progress = {
-        .run_ns = options->warmup_ns + options->duration_ns + floor_ns + CLOCK_NS_PER_S,
+        .run_ns = options->warmup_ns + options->duration_ns + floor_ns + NS_PER_SEC,
         .is_guess = plan->searches,
     };
     struct runner runner = {options, options_catch_interrupts(), &progress};

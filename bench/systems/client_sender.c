@@ -185,7 +185,7 @@ static int report(struct client_sender *sender,
             fault, FAULT_UNAVAILABLE,
             "no node takes appends: no leader has committed a record within %llu s; `thole "
             "status` shows why",
-            SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
+            SENDER_PATIENCE_NS / NS_PER_SEC);
     }
     load_unanswered(&sender->run->load, first->tag, count, now_ns);
     return 0;

@@ -21,7 +21,7 @@
 
 #define STREAM          "log"
 #define NAME_BYTES      64u
-#define START_NS        (25 * CLOCK_NS_PER_S) /* The run waits for 30 s. */
+#define START_NS        (25 * NS_PER_SEC) /* The run waits for 30 s. */
 #define AGAIN_NS        50000000u
 #define REQUEST_WAIT_MS 2000
 

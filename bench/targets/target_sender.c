@@ -89,8 +89,7 @@ static int check_silence(struct target_sender *sender, uint64_t now_ns, struct f
     char messages[CHILD_TEXT_BYTES];
     return fault_set(fault, FAULT_UNAVAILABLE,
                      "%.64s has not answered for %llu s; records under way: %u; its leader: %s",
-                     sender->servers.system, SENDER_PATIENCE_NS / CLOCK_NS_PER_S,
-                     sender->outstanding,
+                     sender->servers.system, SENDER_PATIENCE_NS / NS_PER_SEC, sender->outstanding,
                      child_last_messages(&sender->servers.processes[0], messages));
 }
 

@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <string.h>
 
-#define MS_NS       1000000u
 #define WAIT_MAX_NS 50000000u /* Then the caller can look whether it should stop. */
 
 int log_client_open_port(struct ports *ports,
@@ -85,7 +84,7 @@ void log_client_poll(struct log_client *log)
     if (deadline_ns > now_ns) {
         struct pollfd wanted = {.fd = nic_wait_fd(log->ports.nics[0]), .events = POLLIN};
         uint64_t wait_ns = deadline_ns - now_ns < WAIT_MAX_NS ? deadline_ns - now_ns : WAIT_MAX_NS;
-        (void)poll(&wanted, 1, (int)((wait_ns + MS_NS - 1) / MS_NS));
+        (void)poll(&wanted, 1, (int)((wait_ns + NS_PER_MS - 1) / NS_PER_MS));
     }
 }
 

@@ -3,11 +3,10 @@
 #define ENGINE_BASE_CLOCK_H
 
 #include "engine/base/assert.h"
+#include "engine/base/time/units.h"
 
 #include <stdint.h>
 #include <time.h>
-
-#define CLOCK_NS_PER_S 1000000000ull
 
 /* CLOCK_MONOTONIC in nanoseconds. */
 static inline uint64_t clock_now_ns(void)
@@ -15,7 +14,7 @@ static inline uint64_t clock_now_ns(void)
     struct timespec now;
     int result = clock_gettime(CLOCK_MONOTONIC, &now);
     ASSERT(result == 0);
-    return (uint64_t)now.tv_sec * CLOCK_NS_PER_S + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * NS_PER_SEC + (uint64_t)now.tv_nsec;
 }
 
 /* CLOCK_REALTIME in nanoseconds. */
@@ -24,7 +23,7 @@ static inline uint64_t clock_wall_ns(void)
     struct timespec now;
     int result = clock_gettime(CLOCK_REALTIME, &now);
     ASSERT(result == 0);
-    return (uint64_t)now.tv_sec * CLOCK_NS_PER_S + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * NS_PER_SEC + (uint64_t)now.tv_nsec;
 }
 
 /* The wall clock minus the monotonic clock. A pause between the two reads lowers the difference, so
@@ -43,8 +42,8 @@ static inline int64_t clock_wall_offset_ns(void)
 /* Sleep at least this long, whatever signals arrive. Async-signal-safe. */
 static inline void clock_sleep_ns(uint64_t ns)
 {
-    struct timespec time = {.tv_sec = (time_t)(ns / CLOCK_NS_PER_S),
-                            .tv_nsec = (long)(ns % CLOCK_NS_PER_S)};
+    struct timespec time = {.tv_sec = (time_t)(ns / NS_PER_SEC),
+                            .tv_nsec = (long)(ns % NS_PER_SEC)};
     while (nanosleep(&time, &time) != 0) {
     }
 }

@@ -70,7 +70,7 @@ int thole_status(struct thole *client, struct thole_status *status, int timeout_
 {
     struct thole_query query = {sizeof query, .verb = THOLE_GET_STATUS};
     struct thole_answer answer = {sizeof answer};
-    query.timeout_ns = timeout_ms < 0 ? UINT64_MAX : 1 + (uint64_t)timeout_ms * THOLE_NS_PER_MS;
+    query.timeout_ns = timeout_ms < 0 ? UINT64_MAX : 1 + (uint64_t)timeout_ms * NS_PER_MS;
     int result = thole_ask(client, &query, &answer);
     *status = answer.status;
     return result;

@@ -159,7 +159,7 @@ int thole_lock_left_ms(struct thole *client)
         (void)fail_not_held(client);
         return -ENOLCK;
     }
-    return (int)(left_ns / THOLE_NS_PER_MS);
+    return (int)(left_ns / NS_PER_MS);
 }
 
 int thole_unlock(struct thole *client)

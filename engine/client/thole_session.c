@@ -219,8 +219,7 @@ int thole_connect(struct thole *client, int timeout_ms)
         return result;
     }
     result = thole_run_waiting(client, connect_finished, timeout_ms);
-    return result == -EINTR ? result
-                            : result_of_open(client, (uint64_t)timeout_ms * THOLE_NS_PER_MS);
+    return result == -EINTR ? result : result_of_open(client, (uint64_t)timeout_ms * NS_PER_MS);
 }
 
 int request_connect(struct thole_request *request)

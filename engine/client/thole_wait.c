@@ -14,8 +14,6 @@
 #include <sched.h>
 #include <signal.h>
 
-#define NS_PER_S 1000000000u
-
 /* A client polls a port that signals late for so long after its last work, ... */
 #define DEVICE_POLL_NS 1000000u
 /* ... in turns. After each it yields its CPU, and looks for signals and other descriptors. */
@@ -37,7 +35,7 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
         return -1;
     }
     uint64_t left_ns = until_ns > now_ns ? until_ns - now_ns : 0;
-    uint64_t left_ms = left_ns / THOLE_NS_PER_MS + (left_ns % THOLE_NS_PER_MS != 0);
+    uint64_t left_ms = left_ns / NS_PER_MS + (left_ns % NS_PER_MS != 0);
     return left_ms > INT_MAX ? INT_MAX : (int)left_ms;
 }
 
@@ -45,8 +43,8 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
 static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
 {
     uint64_t left_ns = wait->until_ns > now_ns ? wait->until_ns - now_ns : 0;
-    struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
-                            .tv_nsec = (long)(left_ns % NS_PER_S)};
+    struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_SEC),
+                            .tv_nsec = (long)(left_ns % NS_PER_SEC)};
     const struct timespec *timeout = wait->until_ns == UINT64_MAX ? NULL : &left;
     if (!wait->wakeup->is_open) {
         return ppoll(wait->wanted, wait->count, timeout, wait->blocked);
@@ -204,7 +202,7 @@ static int step_until(struct thole *client, thole_finished finished, int timeout
 {
     uint64_t events_before = client->event_count;
     uint64_t now_ns = clock_now_ns();
-    uint64_t end_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * THOLE_NS_PER_MS;
+    uint64_t end_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * NS_PER_MS;
     uint64_t late_ns = now_ns + WAKEUP_LATE_NS;
     for (;;) {
         uint32_t work = thole_step(client, now_ns);
@@ -244,7 +242,7 @@ int thole_run_waiting(struct thole *client, thole_finished finished, int timeout
         return thole_run(client, finished, timeout_ms);
     }
     struct wait_limit limit;
-    wait_limit_begin(&limit, (uint64_t)timeout_ms * THOLE_NS_PER_MS, clock_now_ns());
+    wait_limit_begin(&limit, (uint64_t)timeout_ms * NS_PER_MS, clock_now_ns());
     int result = 0;
     do {
         uint64_t until_ns = wait_limit_deadline_ns(&limit, 0);

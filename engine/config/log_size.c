@@ -34,7 +34,7 @@ static void fit_segment_to_age(struct config *config)
 {
     uint64_t least = 0;
     uint64_t most = 0;
-    uint64_t bytes_max = config->retention_age_ns / CLOCK_NS_PER_S * SEGMENT_BYTES_PER_AGE_S;
+    uint64_t bytes_max = config->retention_age_ns / NS_PER_SEC * SEGMENT_BYTES_PER_AGE_S;
     while (bytes_max != 0 && config->segment_bytes > bytes_max) {
         config->segment_bytes /= 2;
         if (!retention_bounds(config, &least, &most) || config->retention_bytes > most) {

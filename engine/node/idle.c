@@ -3,6 +3,7 @@
 #include "engine/node/idle.h"
 
 #include "engine/base/thread/preemptions.h"
+#include "engine/base/time/units.h"
 #include "engine/node/polling_thread.h"
 #include "engine/os/host.h"
 #include "engine/os/quota.h"
@@ -12,8 +13,6 @@
 #include <stddef.h>
 #include <string.h>
 #include <time.h>
-
-#define NS_PER_S 1000000000ull
 
 /* The poll loops of this process. By default that of the replicas, and a client's. */
 static uint32_t loop_count = 2;
@@ -125,8 +124,8 @@ static void idle_wait(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns, 
     wait_ns = wait_ns < nap_ns ? wait_ns : nap_ns;
     bool forever = wait_ns == UINT64_MAX;
     struct timespec timeout = {
-        .tv_sec = (time_t)(wait_ns / NS_PER_S),
-        .tv_nsec = (long)(wait_ns % NS_PER_S),
+        .tv_sec = (time_t)(wait_ns / NS_PER_SEC),
+        .tv_nsec = (long)(wait_ns % NS_PER_SEC),
     };
     idle->nap_end_ns = forever ? UINT64_MAX : now_ns + wait_ns;
     idle->next_ns = idle->nap_end_ns;
@@ -163,7 +162,7 @@ static uint64_t process_cpu_ns(void)
 {
     struct timespec time;
     (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time);
-    return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
+    return (uint64_t)time.tv_sec * NS_PER_SEC + (uint64_t)time.tv_nsec;
 }
 
 /* Note pauses that other loops detected, how long this thread has waited for a CPU, the CPU time of

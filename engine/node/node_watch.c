@@ -11,7 +11,7 @@
 
 #include "engine/base/clock.h"
 
-#define RETRY_NS CLOCK_NS_PER_S /* Between two attempts to open a log that may still come. */
+#define RETRY_NS NS_PER_SEC /* Between two attempts to open a log that may still come. */
 
 /* ---- Opening the disk. ---- */
 

@@ -62,7 +62,7 @@ struct replica *replica_create(struct mem *mem,
     }
     batcher_init(&r->batcher, mem);
     if (config->small_entries_per_s != 0) {
-        r->batcher.small_gap_ns = CLOCK_NS_PER_S / config->small_entries_per_s;
+        r->batcher.small_gap_ns = NS_PER_SEC / config->small_entries_per_s;
     }
     reader_init(&r->reader, mem, config->seed);
     stream_in_init(&r->in, mem);

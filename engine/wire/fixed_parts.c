@@ -6,9 +6,9 @@
  */
 #include "engine/wire/layout.h"
 
-#include <string.h>
+#include "engine/base/time/units.h"
 
-#define NS_PER_US 1000u
+#include <string.h>
 
 bool wire_all_zero(const uint8_t *bytes, uint32_t count)
 {

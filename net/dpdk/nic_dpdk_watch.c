@@ -266,7 +266,7 @@ int port_thread_start(pthread_t *thread, void *(*run)(void *), void *context)
 bool port_thread_wait(sem_t *semaphore, uint64_t timeout_ns)
 {
     uint64_t end_ns = clock_now_ns() + timeout_ns;
-    struct timespec end = {(time_t)(end_ns / CLOCK_NS_PER_S), (long)(end_ns % CLOCK_NS_PER_S)};
+    struct timespec end = {(time_t)(end_ns / NS_PER_SEC), (long)(end_ns % NS_PER_SEC)};
     while (sem_clockwait(semaphore, CLOCK_MONOTONIC, &end) != 0) {
         if (errno != EINTR) {
             return false;

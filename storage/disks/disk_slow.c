@@ -101,8 +101,8 @@ static void arm(struct disk_slow *slow)
     if (at_ns == slow->armed_ns) {
         return;
     }
-    struct itimerspec timer = {.it_value = {.tv_sec = (time_t)(at_ns / CLOCK_NS_PER_S),
-                                            .tv_nsec = (long)(at_ns % CLOCK_NS_PER_S)}};
+    struct itimerspec timer = {.it_value = {.tv_sec = (time_t)(at_ns / NS_PER_SEC),
+                                            .tv_nsec = (long)(at_ns % NS_PER_SEC)}};
     int result = timerfd_settime(slow->timer, TFD_TIMER_ABSTIME, &timer, NULL);
     ASSERT(result == 0);
     slow->armed_ns = at_ns;

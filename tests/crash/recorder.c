@@ -12,6 +12,7 @@
  */
 #define _GNU_SOURCE /* O_DSYNC as the kernel has it, mkdir, mount */
 #include "engine/base/prng.h"
+#include "engine/base/time/units.h"
 #include "tests/crash/journal.h"
 
 #include <errno.h>
@@ -38,9 +39,6 @@
 #define REQUEST_BYTES         (WRITE_BYTES + 4096u)
 #define OPERATIONS_MAX        1024u
 #define BACKGROUND_MAX        64u
-#define NS_PER_US             1000u
-#define NS_PER_S              1000000000ull
-#define NS_PER_MS             1000000u
 #define IDLE_MS               100
 #define MINOR_WITH_WHOLE_INIT 23u
 
@@ -91,7 +89,7 @@ static uint64_t now_ns(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * NS_PER_SEC + (uint64_t)now.tv_nsec;
 }
 
 /* ---- The journal ---- */

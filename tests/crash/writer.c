@@ -8,6 +8,7 @@
  * log can be full: records are then refused, and others are sent. Any other refusal ends the
  * program with 1.
  */
+#include "engine/base/time/units.h"
 #include "engine/client/thole.h"
 #include "tests/crash/journal.h"
 #include "tests/crash/payload.h"
@@ -30,8 +31,6 @@
 #define PAUSE_US_MIN    1500u
 #define PAUSE_US_MAX    4000u
 #define FULL_PAUSE_MS   20
-#define NS_PER_US       1000u
-#define NS_PER_MS       1000000
 
 static const _Atomic uint64_t *event_clock;
 static FILE *acks;
@@ -78,7 +77,7 @@ static void pause_sometimes(struct prng *prng)
 {
     if (prng_below(prng, 100) < PAUSE_PERCENT) {
         const struct timespec pause = {
-            .tv_nsec = (long)prng_between(prng, PAUSE_US_MIN, PAUSE_US_MAX) * NS_PER_US};
+            .tv_nsec = (long)prng_between(prng, PAUSE_US_MIN, PAUSE_US_MAX) * (long)NS_PER_US};
         (void)nanosleep(&pause, NULL);
     }
 }

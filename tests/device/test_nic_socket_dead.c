@@ -24,7 +24,7 @@
 #define ROUNDS         20u /* Of bursts to each dead machine: four times what the kernel keeps. */
 #define CLIENTS        32u
 #define POLL_MS        5000
-#define PATIENCE_NS    (10 * CLOCK_NS_PER_S)
+#define PATIENCE_NS    (10 * NS_PER_SEC)
 #define SKIPPED        77
 
 struct port {

@@ -10,6 +10,7 @@
  * request may be pending.
  */
 #include "engine/base/level.h"
+#include "engine/base/time/units.h"
 #include "engine/client/thole_internal.h"
 #include "tests/fuzz/checkpoint.h"
 #include "tests/fuzz/client_port.h"
@@ -30,8 +31,7 @@
 #define RECORDS_MAX      64u
 #define OPERATIONS_MAX   256u
 #define FRAME_MAX        1472u
-#define MS               1000000ull
-#define TIMEOUT_NS       (2000 * MS)
+#define TIMEOUT_NS       (2000 * NS_PER_MS)
 #define CURSOR_RECORDS   5u
 #define CURSOR_BYTES     (THOLE_RECORD_BYTES_MAX + 1000u)
 #define STEP_BIT         0x80u
@@ -203,8 +203,9 @@ static const struct wire_frame *recent_request(enum wire_kind kind)
 
 static void operation_time(void)
 {
-    static const uint64_t units_ns[] = {1000,    20000,   MS / 5,   MS,
-                                        10 * MS, 50 * MS, 150 * MS, 500 * MS};
+    static const uint64_t units_ns[] = {
+        1000,           20000,          NS_PER_MS / 5,   NS_PER_MS,
+        10 * NS_PER_MS, 50 * NS_PER_MS, 150 * NS_PER_MS, 500 * NS_PER_MS};
     uint64_t choice = next_number(1);
     world->now_ns += units_ns[choice & 7] * (1 + (choice >> 3 & 7));
     step();
@@ -572,7 +573,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     const uint64_t mem_bytes = 4ull << 20;
     checkpoint_allocate(&checkpoint, head_bytes + mem_bytes);
     world = (struct client_world *)(void *)checkpoint.base;
-    world->now_ns = 1000 * MS;
+    world->now_ns = 1000 * NS_PER_MS;
     world->random_id = CLIENT_ID + CLIENTS;
     for (uint32_t i = 0; i < CLIENTS; i++) {
         world->ports[i].id = CLIENT_ID + i;

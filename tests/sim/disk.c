@@ -313,8 +313,8 @@ static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
     if (swarm->is_timed) {
         SIM_TRACE(sim, "node %u %s %u bytes at %lu", disk->node + 1,
                   io->op == DISK_READ ? "reads" : "writes", io->bytes, io->offset);
-        disk->free_ns = later_ns(from_ns, disk->free_ns) +
-                        io->bytes * CLOCK_NS_PER_S / hardware->disk_bytes_per_s;
+        disk->free_ns =
+            later_ns(from_ns, disk->free_ns) + io->bytes * NS_PER_SEC / hardware->disk_bytes_per_s;
         return disk->free_ns +
                (io->op == DISK_READ ? hardware->read_ns : hardware->write_ns[disk->node]);
     }

@@ -162,7 +162,7 @@ static uint32_t tx_burst_timed(struct nic *nic, const struct nic_send *sends, ui
     for (uint32_t i = 0; i < count; i++) {
         uint64_t bytes = sends[i].head_bytes + sends[i].body_bytes + PACKET_OVERHEAD_BYTES;
         port->link_free_ns = (port->link_free_ns > ready_ns ? port->link_free_ns : ready_ns) +
-                             bytes * 8 * CLOCK_NS_PER_S / bits_per_s;
+                             bytes * 8 * NS_PER_SEC / bits_per_s;
         uint32_t to = sends[i].to.ipv4 - ADDRESS_BASE;
         bool is_lost = sends[i].to.port == 0 || sim_happens(&sim->random_net, sim->swarm.loss_ppm);
         SIM_TRACE(sim, "%u -> %u: kind %u, %lu bytes%s", port->endpoint + 1, to + 1,

@@ -73,8 +73,7 @@ static bool read_clock(struct date *date)
     }
     bool has_second = read_digits(date, 2, 2, &date->second);
     if (skip(date, '.') || skip(date, ',')) {
-        for (uint64_t unit_ns = CLOCK_NS_PER_S / 10; isdigit((unsigned char)*date->at);
-             unit_ns /= 10) {
+        for (uint64_t unit_ns = NS_PER_SEC / 10; isdigit((unsigned char)*date->at); unit_ns /= 10) {
             date->fraction_ns += (uint64_t)(*date->at++ - '0') * unit_ns;
         }
     }
@@ -229,7 +228,7 @@ static time_t local_seconds(struct tm *parts)
 
 static const char *resolve(const struct date *date, uint64_t now_ns, uint64_t *time_ns)
 {
-    time_t seconds = (time_t)(now_ns / CLOCK_NS_PER_S) + date->zone_s;
+    time_t seconds = (time_t)(now_ns / NS_PER_SEC) + date->zone_s;
     struct tm today;
     (void)(date->has_zone ? gmtime_r(&seconds, &today) : localtime_r(&seconds, &today));
     struct tm parts = {
@@ -252,10 +251,10 @@ static const char *resolve(const struct date *date, uint64_t now_ns, uint64_t *t
     if (seconds < 0 && date->year == 1970) {
         seconds = 0; /* East of Greenwich the year begins earlier. */
     }
-    if (seconds < 0 || (uint64_t)seconds > TIME_NS_MAX / CLOCK_NS_PER_S) {
+    if (seconds < 0 || (uint64_t)seconds > TIME_NS_MAX / NS_PER_SEC) {
         return PAST_LIMIT;
     }
-    *time_ns = (uint64_t)seconds * CLOCK_NS_PER_S + date->fraction_ns;
+    *time_ns = (uint64_t)seconds * NS_PER_SEC + date->fraction_ns;
     return NULL;
 }
 
@@ -316,9 +315,9 @@ const char *date_parse(const char *text, uint64_t now_ns, uint64_t *time_ns)
 
 const char *date_format(uint64_t time_ns, char text[DATE_TEXT_BYTES])
 {
-    time_t seconds = (time_t)(time_ns / CLOCK_NS_PER_S);
+    time_t seconds = (time_t)(time_ns / NS_PER_SEC);
     struct tm parts;
     size_t at = strftime(text, DATE_TEXT_BYTES, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &parts));
-    (void)snprintf(text + at, DATE_TEXT_BYTES - at, ".%09uZ", (unsigned)(time_ns % CLOCK_NS_PER_S));
+    (void)snprintf(text + at, DATE_TEXT_BYTES - at, ".%09uZ", (unsigned)(time_ns % NS_PER_SEC));
     return text;
 }

@@ -47,7 +47,7 @@ bool read_rates_judge(struct read_rates *rates, uint8_t node, uint64_t record_co
     rates->current = (struct read_measurement){0};
     rates->is_sample = false;
     rates->measured |= set_of(node);
-    rates->bytes_per_s[node] = (uint64_t)((double)done.bytes * CLOCK_NS_PER_S / (double)length_ns);
+    rates->bytes_per_s[node] = (uint64_t)((double)done.bytes * NS_PER_SEC / (double)length_ns);
     uint64_t rest_bytes = (record_count < UINT32_MAX ? record_count : UINT32_MAX) *
                           (done.bytes / (done.record_count + 1));
     compare_nodes(rates, rest_bytes);

@@ -1,11 +1,10 @@
 /* repair.c: see repair.h. */
 #include "engine/replica/repair/repair.h"
 
+#include "engine/base/time/units.h"
 #include "engine/replica/repair/comparison.h"
 
 #include <errno.h>
-
-#define NS_PER_S 1000000000ull
 
 uint64_t repair_memory_bytes(void)
 {
@@ -326,6 +325,6 @@ void repair_reading(struct repair *repair,
 {
     ASSERT(job->state == REPAIR_WANTED);
     job->state = REPAIR_READING;
-    repair->read_due_ns = context->now_ns + job->bytes * NS_PER_S / context->catchup_bytes_per_s;
+    repair->read_due_ns = context->now_ns + job->bytes * NS_PER_SEC / context->catchup_bytes_per_s;
     context->counters->disk_fetches++;
 }

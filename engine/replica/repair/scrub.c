@@ -2,7 +2,7 @@
  * they find. */
 #include "engine/replica/repair/scrub_internal.h"
 
-#define NS_PER_S 1000000000ull
+#include "engine/base/time/units.h"
 
 uint64_t scrub_memory_bytes(void)
 {
@@ -60,7 +60,7 @@ bool scrub_wants_read(const struct scrub *scrub, uint64_t now_ns, struct scrub_r
 void scrub_reading(struct scrub *scrub, const struct replica_context *context)
 {
     ASSERT(scrub->state == SCRUB_WANTS_READ);
-    uint64_t length_ns = scrub->read_bytes * NS_PER_S / scrub->bytes_per_s;
+    uint64_t length_ns = scrub->read_bytes * NS_PER_SEC / scrub->bytes_per_s;
     scrub->due_ns = is_rate_limited(scrub) ? context->now_ns + length_ns : scrub->due_ns;
     scrub->state = SCRUB_READS;
     context->counters->scrub_bytes += scrub->read_bytes;
@@ -87,7 +87,7 @@ bool scrub_wants_snapshot(const struct scrub *scrub, const struct replica_contex
 void scrub_snapshot_checked(struct scrub *scrub, const struct replica_context *context)
 {
     ASSERT(scrub->snapshot_due);
-    uint64_t length_ns = SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES * NS_PER_S / scrub->bytes_per_s;
+    uint64_t length_ns = SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES * NS_PER_SEC / scrub->bytes_per_s;
     uint64_t from_ns = scrub->due_ns > context->now_ns ? scrub->due_ns : context->now_ns;
     scrub->due_ns = from_ns + length_ns;
     scrub->snapshot_due = false;

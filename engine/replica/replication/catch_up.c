@@ -7,7 +7,7 @@
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
-#define NS_PER_S 1000000000ull
+#include "engine/base/time/units.h"
 
 /* The log grows by up to a pipeline at once. */
 #define GROWTH_BYTES_MAX (UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX)
@@ -42,11 +42,11 @@ void catch_up_charge(struct stream_out *out, const struct replica_context *conte
     uint64_t grown_bytes = bytes < pace->growth_bytes ? bytes : pace->growth_bytes;
     pace->growth_bytes -= grown_bytes;
     if (!is_unlimited(out, context)) {
-        uint64_t burst_ns = CATCHUP_BURST_BYTES * NS_PER_S / context->catchup_bytes_per_s;
+        uint64_t burst_ns = CATCHUP_BURST_BYTES * NS_PER_SEC / context->catchup_bytes_per_s;
         burst_ns = burst_ns > CATCHUP_BURST_NS ? burst_ns : CATCHUP_BURST_NS;
         uint64_t from_ns = context->now_ns > burst_ns ? context->now_ns - burst_ns : 0;
         from_ns = pace->due_ns > from_ns ? pace->due_ns : from_ns;
-        pace->due_ns = from_ns + (bytes - grown_bytes) * NS_PER_S / context->catchup_bytes_per_s;
+        pace->due_ns = from_ns + (bytes - grown_bytes) * NS_PER_SEC / context->catchup_bytes_per_s;
     }
     pace->entry_bytes = bytes;
 }

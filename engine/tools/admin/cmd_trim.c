@@ -79,7 +79,7 @@ static void protect_readers(struct cluster_view *cluster,
 static bool check_readers(struct cluster_view *cluster, const struct trim *trim)
 {
     struct position_list *positions = &cluster->positions;
-    uint64_t timeout_ns = trim->force ? READERS_WAIT_NS : TRIM_TIMEOUT_S * CLOCK_NS_PER_S;
+    uint64_t timeout_ns = trim->force ? READERS_WAIT_NS : TRIM_TIMEOUT_S * NS_PER_SEC;
     ask_positions(cluster->asks, cluster_target(cluster, 0, timeout_ns),
                   (struct wire_position){.action = WIRE_POSITION_LIST}, positions);
     if (cluster_await(cluster) && (positions->reply.outcome == WIRE_POSITION_DONE ||
@@ -140,7 +140,7 @@ static bool trim_log(struct cluster_view *cluster, void *context)
         return false;
     }
     /* The client finds the leader, and repeats the request until the trim is done or refused. */
-    if (!has_readers || !cluster_exchange(cluster, 0, TRIM_TIMEOUT_S * CLOCK_NS_PER_S, &frame)) {
+    if (!has_readers || !cluster_exchange(cluster, 0, TRIM_TIMEOUT_S * NS_PER_SEC, &frame)) {
         fault_timeout(cluster);
         return false;
     }

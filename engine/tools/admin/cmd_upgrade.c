@@ -168,7 +168,7 @@ static bool request_level(struct cluster_view *cluster, struct upgrade *upgrade,
 {
     upgrade->request.level = level;
     upgrade->reply = (struct wire_upgrade_reply){0};
-    if (cluster_try_leader(cluster, UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S, try_upgrade, upgrade)) {
+    if (cluster_try_leader(cluster, UPGRADE_TIMEOUT_S * NS_PER_SEC, try_upgrade, upgrade)) {
         return cluster->fault.code == 0;
     }
     if (upgrade->reply.level == 0) {

@@ -169,7 +169,7 @@ static void watch_learner(struct member_steps *steps, struct change_state *state
         state->missing_bytes = learner->missing_bytes;
         state->refused_ns = now_ns;
     }
-    if (now_ns - state->printed_ns >= CLOCK_NS_PER_S) {
+    if (now_ns - state->printed_ns >= NS_PER_SEC) {
         state->printed_ns = now_ns;
         fprintf(stderr, "node %u lacks %s\n", steps->node,
                 units_format_size(learner->missing_bytes, size));

@@ -47,7 +47,7 @@ int command_watch(bool watch, bool json, int (*once)(void *context), void *conte
     int code = once(context);
     while (watch && fflush(stdout) == 0 && ferror(stdout) == 0 && code != FAULT_INTERNAL &&
            code != FAULT_DENIED) {
-        clock_sleep_ns(CLOCK_NS_PER_S);
+        clock_sleep_ns(NS_PER_SEC);
         if (!json) {
             printf(command_has_colors(stdout) ? "\033[H\033[2J" : "\n");
         }

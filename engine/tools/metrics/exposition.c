@@ -2,6 +2,7 @@
 #include "engine/tools/metrics/exposition.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/time/units.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -10,7 +11,6 @@
 #define NUMBER_BYTES 32u
 #define HEAD_BYTES   512u
 #define ESCAPE_BYTES sizeof "\\\\xff"
-#define NS_PER_S     1000000000u
 
 static bool is_utf8(const char *text)
 {
@@ -81,8 +81,8 @@ void series_add(const struct series *series, struct metric metric, uint64_t valu
 void series_add_ns(const struct series *series, struct metric metric, uint64_t time_ns)
 {
     char text[NUMBER_BYTES];
-    (void)snprintf(text, sizeof text, "%" PRIu64 ".%09" PRIu64, time_ns / NS_PER_S,
-                   time_ns % NS_PER_S);
+    (void)snprintf(text, sizeof text, "%" PRIu64 ".%09" PRIu64, time_ns / NS_PER_SEC,
+                   time_ns % NS_PER_SEC);
     add_line(series, metric, text);
 }
 

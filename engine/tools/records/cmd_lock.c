@@ -18,7 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NS_PER_MS      1000000u
 #define WAIT_SLICE_MS  50
 #define GRACE_PARTS    4u /* The command gets SIGTERM when 1/4 of the lease is left. */
 #define TOKEN_VARIABLE "THOLE_LOCK_TOKEN"

@@ -86,7 +86,7 @@ static bool
 request(struct cluster_view *cluster, struct position *position, enum wire_position_action action)
 {
     position->request.action = (uint8_t)action;
-    ask_positions(cluster->asks, cluster_target(cluster, 0, POSITION_TIMEOUT_S * CLOCK_NS_PER_S),
+    ask_positions(cluster->asks, cluster_target(cluster, 0, POSITION_TIMEOUT_S * NS_PER_SEC),
                   position->request, &position->answer);
     if (!cluster_await(cluster)) {
         fault_timeout(cluster);

@@ -72,7 +72,7 @@ static const struct wire_session *next_session(struct cluster_view *cluster,
 {
     if (listing->next == listing->page.reply.count) {
         listing->next = 0;
-        ask_sessions(cluster->asks, cluster_target(cluster, 0, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S),
+        ask_sessions(cluster->asks, cluster_target(cluster, 0, SESSIONS_TIMEOUT_S * NS_PER_SEC),
                      listing->after, &listing->page);
         if (!cluster_await(cluster)) {
             fault_no_answer(cluster);
@@ -217,7 +217,7 @@ static bool end_session(struct cluster_view *cluster, void *context)
         return cluster->fault.code == 0;
     }
     struct wire_frame frame = {.header.kind = WIRE_END, .end.session = command->found->session};
-    bool is_answered = cluster_exchange(cluster, 0, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S, &frame);
+    bool is_answered = cluster_exchange(cluster, 0, SESSIONS_TIMEOUT_S * NS_PER_SEC, &frame);
     uint8_t status = frame.open_reply.status;
     /* Fenced: an earlier copy of the request, or another operator, has ended it. */
     if (is_answered && status == WIRE_FULL) {

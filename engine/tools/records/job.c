@@ -13,7 +13,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define NS_PER_MS        1000000u
 #define EXTENSION_MIN_NS 5000000u /* A smaller one is not worth a message. */
 
 enum { CODE_NOT_EXECUTABLE = 126, CODE_NOT_FOUND = 127, CODE_SIGNAL = 128 };

@@ -165,7 +165,7 @@ static void print_progress(void *context, enum log_copy_step step, uint64_t byte
     uint64_t now_ns = clock_now_ns();
     uint64_t bytes_max = progress->bytes_max[step];
     if (now_ns >= progress->due_ns && bytes <= bytes_max) {
-        progress->due_ns = now_ns + CLOCK_NS_PER_S;
+        progress->due_ns = now_ns + NS_PER_SEC;
         fprintf(stderr, "%s %s of up to %s (%" PRIu64 " %%)\n",
                 step == LOG_COPY_WRITING ? "wrote" : "verified", units_format_size(bytes, done),
                 units_format_size(bytes_max, all), bytes * 100 / bytes_max);

@@ -70,7 +70,7 @@ static void on_alarm(void *unused)
     }
     uint64_t end_ns =
         clock_now_ns() + (all_are_connected() ? CONNECTED_WAIT_NS : HANDSHAKE_WAIT_NS);
-    struct timespec end = {(time_t)(end_ns / CLOCK_NS_PER_S), (long)(end_ns % CLOCK_NS_PER_S)};
+    struct timespec end = {(time_t)(end_ns / NS_PER_SEC), (long)(end_ns % NS_PER_SEC)};
     (void)pthread_cond_clockwait(&guard.changed, &guard.mutex, CLOCK_MONOTONIC, &end);
     if (guard.device_count > 0) {
         int result = rte_eal_alarm_set(EVENTS_US, on_alarm, unused);

@@ -19,6 +19,8 @@
 #define _GNU_SOURCE /* sendmmsg */
 #include "tests/support/frames.h"
 
+#include "engine/base/time/units.h"
+
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <netinet/in.h>
@@ -34,7 +36,6 @@
 #define BURST        64u
 #define TARGETS_MAX  8u
 #define NODES        3u
-#define NS_PER_S     1000000000ull
 #define BYTES_USUAL  1472u
 #define BUFFER_BYTES (4 << 20)
 
@@ -73,7 +74,7 @@ static uint64_t now_ns(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * NS_PER_SEC + (uint64_t)now.tv_nsec;
 }
 
 static void bytes_random(struct prng *prng, uint8_t *bytes, uint32_t count)

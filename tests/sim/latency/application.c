@@ -6,6 +6,7 @@
  */
 #include "tests/sim/latency/latency.h"
 
+#include "engine/base/time/units.h"
 #include "engine/wire/outbox.h"
 #include "tests/sim/library/process.h"
 
@@ -18,7 +19,7 @@
 #define BULK_MEMORY_BYTES  (4 * MIB)
 #define CROWD_MEMORY_BYTES (2 * MIB)
 #define HISTOGRAMS_MAX     128u
-#define FLOOD_GAP_NS       (10 * US)
+#define FLOOD_GAP_NS       (10 * NS_PER_US)
 #define FLOOD_FIRST_ID     1000u
 
 static struct application applications[SIM_APPLICATIONS_MAX];
@@ -258,7 +259,7 @@ void application_poll(struct sim *sim, const struct sim_event *event)
     }
     /* A planned poll cannot be withdrawn from the queue, so none is planned far ahead. */
     bool is_in_crowd = application->config.records_max != 0;
-    uint64_t latest_ns = sim->now_ns + (is_in_crowd ? 500 * MS : MS);
+    uint64_t latest_ns = sim->now_ns + (is_in_crowd ? 500 * NS_PER_MS : NS_PER_MS);
     next_ns = next_ns != SIM_NEVER && next_ns > latest_ns ? latest_ns : next_ns;
     wake_at(application, next_ns > sim->now_ns + STEP_NS ? next_ns : sim->now_ns + STEP_NS);
 }

@@ -1,5 +1,6 @@
 /* events.c: makes a mode of the simulator of each event, on the hardware of latency.h. */
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
+#include "engine/base/time/units.h"
 #include "tests/sim/latency/latency.h"
 #include "tests/sim/library/process.h"
 
@@ -48,10 +49,10 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
     (void)prng;
     *swarm = (struct sim_swarm){
         .node_count = 3,
-        .election_min_ns = 150 * MS,
-        .election_max_ns = 300 * MS,
-        .heartbeat_ns = 15 * MS,
-        .disk_stall_ns = 1000 * MS,
+        .election_min_ns = 150 * NS_PER_MS,
+        .election_max_ns = 300 * NS_PER_MS,
+        .heartbeat_ns = 15 * NS_PER_MS,
+        .disk_stall_ns = 1000 * NS_PER_MS,
         .rx_frames = PORT_DESCRIPTORS,
         .log_memory_bytes = 4 * MIB,
         .segment_bytes = SEGMENT_BYTES_DEFAULT,
@@ -60,19 +61,19 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
         .scrub_every_ns = SCRUB_EVERY_NS,
         .window_bytes = WRITE_WINDOW_BYTES,
         .request_gap_ns = 1,
-        .delay_min_ns = 5 * US,
+        .delay_min_ns = 5 * NS_PER_US,
         .is_timed = true,
         .hardware = {.link_bits_per_s = 25000000000,
                      .disk_bytes_per_s = 2000000000,
-                     .read_ns = 80 * US,
-                     .iteration_ns = US,
+                     .read_ns = 80 * NS_PER_US,
+                     .iteration_ns = NS_PER_US,
                      .frame_ns = 100,
                      .checkpoint_bytes_per_s = 1600000000},
     };
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         swarm->frame_bytes[i] = FRAME_BYTES_USUAL;
         swarm->segments[i] = 8;
-        swarm->hardware.write_ns[i] = 10 * US;
+        swarm->hardware.write_ns[i] = 10 * NS_PER_US;
     }
     if (chosen->prepare != NULL) {
         chosen->prepare(swarm);

@@ -17,8 +17,6 @@
 #include "engine/client/thole_embed.h"
 #include "tests/sim/sim.h"
 
-#define US  UINT64_C(1000)
-#define MS  UINT64_C(1000000)
 #define MIB (UINT64_C(1) << 20)
 
 struct latency_event {

@@ -1,10 +1,12 @@
 /* measure.c: what the events share: they run the cluster, disturb its nodes and judge figures. */
 #include "tests/sim/latency/latency.h"
 
+#include "engine/base/time/units.h"
+
 #include <stdio.h>
 
-#define SETTLE_NS     (20 * MS)
-#define LOOK_EVERY_NS (100 * US)
+#define SETTLE_NS     (20 * NS_PER_MS)
+#define LOOK_EVERY_NS (100 * NS_PER_US)
 #define FILL_BYTES    1024u
 
 void latency_run(struct sim *sim, uint64_t duration_ns)
@@ -139,7 +141,9 @@ static void judge(struct sim *sim, struct figure figure, bool is_upper)
 
 void latency_expect_ns(struct sim *sim, const char *what, uint64_t value_ns, uint64_t max_ns)
 {
-    judge(sim, (struct figure){what, (value_ns + US - 1) / US, max_ns / US, "us"}, true);
+    judge(sim,
+          (struct figure){what, (value_ns + NS_PER_US - 1) / NS_PER_US, max_ns / NS_PER_US, "us"},
+          true);
 }
 
 void latency_expect_max(struct sim *sim, const char *what, uint64_t value, uint64_t max)

@@ -1,7 +1,9 @@
 /* of_clients.c: events that the network or other clients cause. */
 #include "tests/sim/latency/latency.h"
 
-#define MEASURE_NS       (300 * MS)
+#include "engine/base/time/units.h"
+
+#define MEASURE_NS       (300 * NS_PER_MS)
 #define LOSS_PPM         1000u
 #define PAUSE_COUNT      50u
 #define BULK_WRITERS     16u
@@ -9,7 +11,7 @@
 #define FAILOVER_WRITERS 16u
 #define TAIL_READERS     100u
 /* The wire, the iterations of both nodes, and the frames that the leader sends first. */
-#define HOP_NS (10 * US)
+#define HOP_NS (10 * NS_PER_US)
 
 static struct application *start_lone_writer(struct sim *sim, uint64_t pause_ns)
 {
@@ -31,7 +33,7 @@ static void frames_are_lost(struct sim *sim)
     latency_begin(sim);
     sim->swarm.loss_ppm = LOSS_PPM;
     latency_run(sim, 2 * MEASURE_NS);
-    latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 300 * US);
+    latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 300 * NS_PER_US);
 }
 
 static void frames_are_lost_beside_a_dead_node(struct sim *sim)
@@ -51,9 +53,9 @@ static void host_pauses(struct sim *sim)
     uint64_t polls = leader->polls_sent;
     for (uint32_t i = 0; i < PAUSE_COUNT; i++) {
         for (uint32_t k = 0; k < sim->swarm.node_count; k++) {
-            latency_pause(sim, k, prng_below(&sim->random_mode, 16 * MS));
+            latency_pause(sim, k, prng_below(&sim->random_mode, 16 * NS_PER_MS));
         }
-        latency_run(sim, 20 * MS);
+        latency_run(sim, 20 * NS_PER_MS);
     }
     frames = writer->nic.nic.counters.tx_frames - frames - writer->count;
     latency_expect_max(sim, "further frames of the writer", frames / PAUSE_COUNT, 8);
@@ -63,13 +65,13 @@ static void host_pauses(struct sim *sim)
 static void disks_become_slow(struct sim *sim)
 {
     struct application *writer = start_lone_writer(sim, 0);
-    latency_run(sim, 20 * MS);
+    latency_run(sim, 20 * NS_PER_MS);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        sim->swarm.hardware.write_ns[i] = 10 * MS;
+        sim->swarm.hardware.write_ns[i] = 10 * NS_PER_MS;
     }
     latency_begin(sim);
     uint64_t frames = writer->nic.nic.counters.tx_frames;
-    latency_run(sim, 2000 * MS);
+    latency_run(sim, 2000 * NS_PER_MS);
     latency_expect_max(sim, "frames of the writer for 100 commits",
                        (writer->nic.nic.counters.tx_frames - frames) * 100 / writer->count, 115);
 }
@@ -95,11 +97,11 @@ static void replay(struct sim *sim, uint32_t reader_count)
     for (uint32_t i = 1; i < reader_count; i++) {
         reader = application_start(sim, &config);
     }
-    latency_run(sim, 50 * MS);
+    latency_run(sim, 50 * NS_PER_MS);
     latency_expect_min(sim, "a reader's records of 1 KiB in 50 ms", reader->count,
                        25000 / reader_count);
-    latency_run(sim, MEASURE_NS - 50 * MS);
-    latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 150 * US);
+    latency_run(sim, MEASURE_NS - 50 * NS_PER_MS);
+    latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 150 * NS_PER_US);
 }
 
 static void one_reader_replays(struct sim *sim)
@@ -122,7 +124,7 @@ static void reader_loses_its_source(struct sim *sim)
         uint32_t follower = latency_follower(sim, distance);
         latency_begin(sim);
         latency_kill(sim, follower);
-        latency_run(sim, 100 * MS);
+        latency_run(sim, 100 * NS_PER_MS);
         latency_expect_min(sim, "the reader's records of 1 KiB in 100 ms", reader->count, 40000);
         latency_restart(sim, follower);
     }
@@ -138,10 +140,10 @@ static void reader_leaves_slow_sources(struct sim *sim)
         uint64_t begin_ns = sim->now_ns;
         struct application *reader =
             application_start(sim, &(struct application_config){.kind = APPLICATION_REPLAYER});
-        while (reader->count < count && sim->now_ns - begin_ns < 1000 * MS) {
-            latency_run(sim, MS);
+        while (reader->count < count && sim->now_ns - begin_ns < 1000 * NS_PER_MS) {
+            latency_run(sim, NS_PER_MS);
         }
-        latency_expect_ns(sim, "the time for 16 MiB", sim->now_ns - begin_ns, 400 * MS);
+        latency_expect_ns(sim, "the time for 16 MiB", sim->now_ns - begin_ns, 400 * NS_PER_MS);
         application_stop(reader);
     }
 }
@@ -160,9 +162,9 @@ static void reader_follows_a_follower(struct sim *sim)
                                                               .record_bytes = 100,
                                                               .records_per_s = 2000});
     latency_begin(sim);
-    latency_run(sim, 6000 * MS);
+    latency_run(sim, 6000 * NS_PER_MS);
     uint64_t leader_ns = latency_tail_ns(at_leader);
-    latency_expect_ns(sim, "p99.9 of a reader at the leader", leader_ns, 70 * US);
+    latency_expect_ns(sim, "p99.9 of a reader at the leader", leader_ns, 70 * NS_PER_US);
     latency_expect_ns(sim, "p99.9 of a reader at a follower", latency_tail_ns(at_follower),
                       leader_ns + HOP_NS);
 }
@@ -178,8 +180,8 @@ static void many_readers_follow(struct sim *sim)
                  .kind = APPLICATION_WRITER, .record_bytes = 100, .records_per_s = 5000});
     latency_begin(sim);
     latency_run(sim, MEASURE_NS);
-    latency_expect_ns(sim, "the longest wait of a reader", reader->latency->max, 300 * US);
-    latency_expect_ns(sim, "the longest commit", writer->latency->max, 150 * US);
+    latency_expect_ns(sim, "the longest wait of a reader", reader->latency->max, 300 * NS_PER_US);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 150 * NS_PER_US);
 }
 
 /* ---- Writers. ---- */
@@ -187,16 +189,16 @@ static void many_readers_follow(struct sim *sim)
 /* Another writer keeps the cluster busy, so that an OPEN would wait for a commit. */
 static void writer_was_idle(struct sim *sim)
 {
-    struct application *busy = start_lone_writer(sim, 100 * US);
-    struct application *unnamed = start_lone_writer(sim, 110 * MS);
+    struct application *busy = start_lone_writer(sim, 100 * NS_PER_US);
+    struct application *unnamed = start_lone_writer(sim, 110 * NS_PER_MS);
     struct application *named =
         application_start(sim, &(struct application_config){.kind = APPLICATION_WRITER,
                                                             .session = "orders",
                                                             .record_bytes = 100,
-                                                            .pause_ns = 130 * MS});
+                                                            .pause_ns = 130 * NS_PER_MS});
     latency_begin(sim);
-    latency_run(sim, 1500 * MS);
-    uint64_t usual_ns = median_ns(busy) + 2 * US;
+    latency_run(sim, 1500 * NS_PER_MS);
+    uint64_t usual_ns = median_ns(busy) + 2 * NS_PER_US;
     latency_expect_ns(sim, "p50 without a session name", median_ns(unnamed), usual_ns);
     latency_expect_ns(sim, "p50 with a session name", median_ns(named), usual_ns);
 }
@@ -206,7 +208,7 @@ static void leader_dies(struct sim *sim)
 {
     struct application *writers[FAILOVER_WRITERS];
     for (uint32_t i = 0; i < FAILOVER_WRITERS; i++) {
-        writers[i] = start_lone_writer(sim, 20 * MS);
+        writers[i] = start_lone_writer(sim, 20 * NS_PER_MS);
     }
     uint64_t waited_ns = 0;
     for (uint32_t round = 0; round < FAILOVERS; round++) {
@@ -214,12 +216,12 @@ static void leader_dies(struct sim *sim)
         uint32_t leader = latency_leader(sim);
         latency_kill(sim, leader);
         while (latency_leader(sim) == sim->swarm.node_count) {
-            latency_run(sim, 100 * US);
+            latency_run(sim, 100 * NS_PER_US);
         }
         applications_begin();
         for (uint32_t waiting = FAILOVER_WRITERS; waiting > 0;) {
-            latency_run(sim, 100 * US);
-            waited_ns += waiting * (100 * US);
+            latency_run(sim, 100 * NS_PER_US);
+            waited_ns += waiting * (100 * NS_PER_US);
             waiting = 0;
             for (uint32_t i = 0; i < FAILOVER_WRITERS; i++) {
                 waiting += writers[i]->count == 0;
@@ -228,24 +230,25 @@ static void leader_dies(struct sim *sim)
         latency_restart(sim, leader);
     }
     latency_expect_ns(sim, "a writer's mean wait after the election",
-                      waited_ns / FAILOVERS / FAILOVER_WRITERS, 20 * MS);
+                      waited_ns / FAILOVERS / FAILOVER_WRITERS, 20 * NS_PER_MS);
 }
 
 /* The nodes return shortly before the lease ends, and losing the lock is a violation. */
 static void lock_outlasts_an_outage(struct sim *sim)
 {
     struct application *holder = application_start(
-        sim, &(struct application_config){.kind = APPLICATION_LOCK, .lease_ns = 8000 * MS});
-    latency_run(sim, 100 * MS);
+        sim, &(struct application_config){.kind = APPLICATION_LOCK, .lease_ns = 8000 * NS_PER_MS});
+    latency_run(sim, 100 * NS_PER_MS);
     for (uint32_t round = 0; round < 5; round++) {
         for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
             latency_kill(sim, i);
         }
-        latency_run(sim, (uint64_t)thole_lock_left_ms(holder->client) * MS - 600 * MS);
+        latency_run(sim,
+                    (uint64_t)thole_lock_left_ms(holder->client) * NS_PER_MS - 600 * NS_PER_MS);
         for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
             latency_restart(sim, i);
         }
-        latency_run(sim, 1000 * MS);
+        latency_run(sim, 1000 * NS_PER_MS);
     }
     latency_expect_min(sim, "the lock with a lease of 8 s is kept", holder->holds_lock, 1);
 }
@@ -254,7 +257,7 @@ static void lock_outlasts_an_outage(struct sim *sim)
 static void prepare_slow_disks(struct sim_swarm *swarm)
 {
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        swarm->hardware.write_ns[i] = 10 * MS;
+        swarm->hardware.write_ns[i] = 10 * NS_PER_MS;
     }
 }
 
@@ -264,8 +267,8 @@ static void batches_stream(struct sim *sim)
     const uint64_t write_ns = sim->swarm.hardware.write_ns[0];
     struct application *streams[BULK_WRITERS];
     struct application *holder = application_start(
-        sim, &(struct application_config){.kind = APPLICATION_LOCK, .lease_ns = 200 * MS});
-    latency_run(sim, 100 * MS);
+        sim, &(struct application_config){.kind = APPLICATION_LOCK, .lease_ns = 200 * NS_PER_MS});
+    latency_run(sim, 100 * NS_PER_MS);
     for (uint32_t i = 0; i < BULK_WRITERS; i++) {
         streams[i] = application_start(
             sim, &(struct application_config){.kind = APPLICATION_BULK,
@@ -276,13 +279,13 @@ static void batches_stream(struct sim *sim)
     latency_begin(sim);
     struct application *small = application_start(
         sim, &(struct application_config){
-                 .kind = APPLICATION_WRITER, .record_bytes = 2000, .pause_ns = 7 * MS});
+                 .kind = APPLICATION_WRITER, .record_bytes = 2000, .pause_ns = 7 * NS_PER_MS});
     latency_run(sim, 7 * write_ns);
     latency_expect_min(sim, "records of a new client after seven writes", small->count, 1);
     applications_begin();
-    latency_run(sim, 2000 * MS);
+    latency_run(sim, 2000 * NS_PER_MS);
     latency_expect_ns(sim, "the longest commit of a small request", small->latency->max,
-                      3 * write_ns + MS);
+                      3 * write_ns + NS_PER_MS);
     latency_expect_min(sim, "the lock with a lease of 200 ms is kept", holder->holds_lock, 1);
     uint64_t fewest = UINT64_MAX;
     uint64_t most = 0;
@@ -309,7 +312,7 @@ static uint64_t measure_log_bytes(struct sim *sim, uint64_t median_max_ns)
     latency_begin(sim);
     const struct replica *leader = sim->nodes[latency_leader(sim)].replica;
     uint64_t pages = replica_write_profile(leader).pages;
-    latency_run(sim, 50 * MS);
+    latency_run(sim, 50 * NS_PER_MS);
     latency_expect_ns(sim, "the writer's p50", median_ns(writer), median_max_ns);
     uint64_t bytes = (replica_write_profile(leader).pages - pages) * PAGE_BYTES / writer->count;
     application_stop(writer);
@@ -318,24 +321,26 @@ static uint64_t measure_log_bytes(struct sim *sim, uint64_t median_max_ns)
 
 static void small_entries_are_unlimited(struct sim *sim)
 {
-    latency_expect_max(sim, "bytes of log for a record", measure_log_bytes(sim, 45 * US), 3800);
+    latency_expect_max(sim, "bytes of log for a record", measure_log_bytes(sim, 45 * NS_PER_US),
+                       3800);
 }
 
 /* Only the deadline seals the entry of a lone writer. Half a page does not wait for it. */
 static void small_entries_are_limited(struct sim *sim)
 {
-    latency_expect_max(sim, "bytes of log for a record", measure_log_bytes(sim, 100 * US), 900);
+    latency_expect_max(sim, "bytes of log for a record", measure_log_bytes(sim, 100 * NS_PER_US),
+                       900);
     struct application *lone = start_lone_writer(sim, 0);
     latency_begin(sim);
-    latency_run(sim, 10 * MS);
+    latency_run(sim, 10 * NS_PER_MS);
     latency_expect_max(sim, "commits of a lone writer in 10 ms", lone->count, 101);
-    latency_expect_ns(sim, "its longest commit", lone->latency->max, 110 * US);
+    latency_expect_ns(sim, "its longest commit", lone->latency->max, 110 * NS_PER_US);
     struct application *large =
         application_start(sim, &(struct application_config){.kind = APPLICATION_WRITER,
                                                             .record_bytes = PAGE_BYTES / 2});
     latency_begin(sim);
-    latency_run(sim, 10 * MS);
-    latency_expect_ns(sim, "the p50 of half a page", median_ns(large), 50 * US);
+    latency_run(sim, 10 * NS_PER_MS);
+    latency_expect_ns(sim, "the p50 of half a page", median_ns(large), 50 * NS_PER_US);
 }
 
 const struct latency_event latency_events_of_clients[] = {

@@ -5,17 +5,18 @@
  */
 #include "tests/sim/latency/latency.h"
 
-#define SECOND       (1000 * MS)
+#include "engine/base/time/units.h"
+
 #define FULL_RATE    UINT64_C(300000)
 #define RECORD_BYTES 256u
 
 static void prepare_sockets(struct sim_swarm *swarm)
 {
     swarm->rx_frames = SIM_RX_MAX;
-    swarm->delay_min_ns = 50 * US;
-    swarm->hardware.frame_ns = 2 * US;
+    swarm->delay_min_ns = 50 * NS_PER_US;
+    swarm->hardware.frame_ns = 2 * NS_PER_US;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        swarm->hardware.write_ns[i] = 100 * US;
+        swarm->hardware.write_ns[i] = 100 * NS_PER_US;
         swarm->segments[i] = 15;
     }
     swarm->retention_bytes = 32 * MIB;
@@ -27,11 +28,11 @@ static struct crowd gather(struct sim *sim, uint32_t count, uint32_t record_byte
     const struct application_config config = {.kind = APPLICATION_WRITER,
                                               .has_own_name = count > SESSIONS_UNNAMED_MAX,
                                               .record_bytes = record_bytes,
-                                              .pause_ns = 1000 * SECOND,
+                                              .pause_ns = 1000 * NS_PER_SEC,
                                               .records_max = count > 2000 ? 128 : 1024};
-    struct crowd crowd = crowd_start(sim, count, config, 50 * US);
+    struct crowd crowd = crowd_start(sim, count, config, 50 * NS_PER_US);
     while (crowd.latency->count < count) {
-        latency_run(sim, MS);
+        latency_run(sim, NS_PER_MS);
     }
     return crowd;
 }
@@ -59,7 +60,7 @@ static struct sample measure(struct sim *sim, struct crowd crowd, uint64_t durat
         crowd.writers[i].nic.nic.counters.tx_frames = 0;
     }
     latency_run(sim, duration_ns);
-    struct sample sample = {.records_per_s = crowd.latency->count * SECOND / duration_ns};
+    struct sample sample = {.records_per_s = crowd.latency->count * NS_PER_SEC / duration_ns};
     for (uint32_t i = 0; i < crowd.count; i++) {
         sample.sent_bytes += crowd.writers[i].nic.sent_bytes;
         sample.sent_frames += crowd.writers[i].nic.nic.counters.tx_frames;
@@ -103,17 +104,17 @@ static void overload(struct sim *sim, uint32_t writer_count, uint64_t phase_ns)
 
 static void crowd_of_64(struct sim *sim)
 {
-    overload(sim, 64, 50 * MS);
+    overload(sim, 64, 50 * NS_PER_MS);
 }
 
 static void crowd_of_1000(struct sim *sim)
 {
-    overload(sim, 1000, 250 * MS);
+    overload(sim, 1000, 250 * NS_PER_MS);
 }
 
 static void crowd_of_10000(struct sim *sim)
 {
-    overload(sim, 10000, 500 * MS);
+    overload(sim, 10000, 500 * NS_PER_MS);
 }
 
 static void prepare_slow_disks(struct sim_swarm *swarm)
@@ -126,8 +127,8 @@ static void crowd_waits_for_disks(struct sim *sim)
 {
     struct crowd crowd = gather(sim, 1000, 1024);
     offer(crowd, 50000);
-    latency_run(sim, SECOND);
-    struct sample sample = measure(sim, crowd, 3 * SECOND);
+    latency_run(sim, NS_PER_SEC);
+    struct sample sample = measure(sim, crowd, 3 * NS_PER_SEC);
     latency_expect_min(sim, "records/s", sample.records_per_s, 21000);
     expect_little_traffic(sim, crowd, sample);
     latency_expect_max(sim, "writers without a commit in 3 s", sample.starved, 0);
@@ -141,23 +142,23 @@ static void crowd_waits_for_disks(struct sim *sim)
 static void prepare_patient_nodes(struct sim_swarm *swarm)
 {
     prepare_sockets(swarm);
-    swarm->election_min_ns = 2 * SECOND;
-    swarm->election_max_ns = 3 * SECOND;
-    swarm->hardware.frame_ns = 12 * US; /* The load takes most of the leader's time. */
+    swarm->election_min_ns = 2 * NS_PER_SEC;
+    swarm->election_max_ns = 3 * NS_PER_SEC;
+    swarm->hardware.frame_ns = 12 * NS_PER_US; /* The load takes most of the leader's time. */
 }
 
 static void crowd_outlasts_a_pause(struct sim *sim)
 {
     struct crowd crowd = gather(sim, 2000, 1024);
     offer(crowd, 8000);
-    latency_run(sim, 2 * SECOND);
-    (void)measure(sim, crowd, SECOND / 2);
+    latency_run(sim, 2 * NS_PER_SEC);
+    (void)measure(sim, crowd, NS_PER_SEC / 2);
     uint64_t usual_ns = histogram_percentile(crowd.latency, 99);
-    latency_pause(sim, latency_follower(sim, 1), SECOND);
-    latency_pause(sim, latency_follower(sim, 2), SECOND);
-    latency_run(sim, 5 * SECOND);
+    latency_pause(sim, latency_follower(sim, 1), NS_PER_SEC);
+    latency_pause(sim, latency_follower(sim, 2), NS_PER_SEC);
+    latency_run(sim, 5 * NS_PER_SEC);
     latency_expect_min(sim, "records/s in the fifth second after it",
-                       measure(sim, crowd, SECOND).records_per_s, 7600);
+                       measure(sim, crowd, NS_PER_SEC).records_per_s, 7600);
     latency_expect_ns(sim, "their p99", histogram_percentile(crowd.latency, 99), usual_ns * 3 / 2);
 }
 
@@ -166,31 +167,32 @@ static void prepare_slow_nodes(struct sim_swarm *swarm)
 {
     prepare_sockets(swarm);
     swarm->hardware.frame_ns *= 8;
-    swarm->hardware.handshake_ns = 8 * (100 * US);
+    swarm->hardware.handshake_ns = 8 * (100 * NS_PER_US);
 }
 
 static void crowd_outlasts_a_restart(struct sim *sim)
 {
     const struct application_config config = {.kind = APPLICATION_WRITER,
                                               .record_bytes = RECORD_BYTES,
-                                              .pause_ns = 4 * SECOND,
+                                              .pause_ns = 4 * NS_PER_SEC,
                                               .records_max = 1,
-                                              .timeout_ns = 60 * SECOND};
-    struct crowd crowd = crowd_start(sim, 3000, config, 8 * SECOND / 3000);
-    latency_expect_min(sim, "records/s before", measure(sim, crowd, 4 * SECOND).records_per_s, 740);
+                                              .timeout_ns = 60 * NS_PER_SEC};
+    struct crowd crowd = crowd_start(sim, 3000, config, 8 * NS_PER_SEC / 3000);
+    latency_expect_min(sim, "records/s before", measure(sim, crowd, 4 * NS_PER_SEC).records_per_s,
+                       740);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         latency_kill(sim, i);
     }
-    latency_run(sim, 4 * SECOND);
+    latency_run(sim, 4 * NS_PER_SEC);
     latency_expect_max(sim, "frames of a writer in the fifth second without nodes",
-                       measure(sim, crowd, SECOND).sent_frames / crowd.count, 20);
+                       measure(sim, crowd, NS_PER_SEC).sent_frames / crowd.count, 20);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         latency_restart(sim, i);
     }
-    struct sample sample = measure(sim, crowd, 5 * SECOND);
+    struct sample sample = measure(sim, crowd, 5 * NS_PER_SEC);
     latency_expect_min(sim, "records/s in the 5 s after the restart", sample.records_per_s, 675);
     latency_expect_min(sim, "records/s in the next 4 s",
-                       measure(sim, crowd, 4 * SECOND).records_per_s, 700);
+                       measure(sim, crowd, 4 * NS_PER_SEC).records_per_s, 700);
 }
 
 const struct latency_event latency_events_of_crowds[] = {

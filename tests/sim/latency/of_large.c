@@ -2,6 +2,8 @@
  * the longest records that fit one entry, in the same run. */
 #include "tests/sim/latency/latency.h"
 
+#include "engine/base/time/units.h"
+
 #define LARGE_BYTES  (1u << 20)
 #define MANY_WRITERS 48u
 
@@ -28,20 +30,20 @@ static void measure(struct sim *sim, uint64_t duration_ns)
 static void large_records_commit(struct sim *sim)
 {
     struct crowd one = start(sim, 1, APPLICATION_WRITER, LARGE_BYTES);
-    measure(sim, 20 * MS);
-    latency_expect_ns(sim, "p50 of 1 MiB", histogram_percentile(one.latency, 50), 1400 * US);
-    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * US);
+    measure(sim, 20 * NS_PER_MS);
+    latency_expect_ns(sim, "p50 of 1 MiB", histogram_percentile(one.latency, 50), 1400 * NS_PER_US);
+    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * NS_PER_US);
     sim->swarm.loss_ppm = 10000;
-    measure(sim, 100 * MS);
-    latency_expect_ns(sim, "the longest with 1 % loss", one.latency->max, 3 * MS);
+    measure(sim, 100 * NS_PER_MS);
+    latency_expect_ns(sim, "the longest with 1 % loss", one.latency->max, 3 * NS_PER_MS);
     sim->swarm.loss_ppm = 0;
     stop(one);
     const struct application_config config = {
         .kind = APPLICATION_WRITER, .record_bytes = 100, .batch_records = 10000};
     const struct application *batches = application_start(sim, &config);
-    measure(sim, 10 * MS);
+    measure(sim, 10 * NS_PER_MS);
     latency_expect_ns(sim, "p50 of 10,000 records", histogram_percentile(batches->latency, 50),
-                      1700 * US);
+                      1700 * NS_PER_US);
 }
 
 struct rates {
@@ -53,13 +55,13 @@ struct rates {
 static struct rates measure_rates(struct sim *sim, uint32_t bytes)
 {
     struct crowd writer = start(sim, 1, APPLICATION_BULK, bytes);
-    measure(sim, 100 * MS);
+    measure(sim, 100 * NS_PER_MS);
     struct rates rates = {.written_bytes = writer.latency->count * bytes};
     stop(writer);
-    latency_run(sim, 10 * MS);
+    latency_run(sim, 10 * NS_PER_MS);
     struct application *reader = application_start(
         sim, &(struct application_config){.kind = APPLICATION_REPLAYER, .reads_large = true});
-    measure(sim, 50 * MS);
+    measure(sim, 50 * NS_PER_MS);
     rates.read_bytes = reader->count * bytes;
     application_stop(reader);
     return rates;
@@ -73,26 +75,26 @@ static void large_records_stream(struct sim *sim)
                        usual.written_bytes / 100000 * 9 / 10);
     latency_expect_min(sim, "MB/s of the reader", large.read_bytes / 50000,
                        usual.read_bytes / 50000 * 8 / 10);
-    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * US);
+    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * NS_PER_US);
 }
 
 static void large_records_beside_small_ones(struct sim *sim)
 {
     const struct application *small = latency_writer(sim);
     struct crowd bulk = start(sim, 4, APPLICATION_BULK, RECORD_BYTES_MAX);
-    measure(sim, 210 * MS);
+    measure(sim, 210 * NS_PER_MS);
     uint64_t usual_ns = latency_tail_ns(small);
     stop(bulk);
     (void)start(sim, 4, APPLICATION_BULK, LARGE_BYTES);
-    measure(sim, 210 * MS);
+    measure(sim, 210 * NS_PER_MS);
     latency_expect_ns(sim, "p99.9 of the small writer", latency_tail_ns(small), usual_ns * 11 / 10);
-    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * US);
+    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * NS_PER_US);
 }
 
 static void large_writers_take_turns(struct sim *sim)
 {
     struct crowd crowd = start(sim, MANY_WRITERS, APPLICATION_WRITER, LARGE_BYTES);
-    measure(sim, 200 * MS);
+    measure(sim, 200 * NS_PER_MS);
     uint64_t fewest = UINT64_MAX;
     for (uint32_t i = 0; i < crowd.count; i++) {
         fewest = crowd.writers[i].count < fewest ? crowd.writers[i].count : fewest;
@@ -101,10 +103,11 @@ static void large_writers_take_turns(struct sim *sim)
     stop(crowd);
     struct crowd next = start(sim, 1, APPLICATION_WRITER, LARGE_BYTES);
     uint64_t stopped_ns = sim->now_ns;
-    while (next.latency->count == 0 && sim->now_ns - stopped_ns < 1000 * MS) {
-        latency_run(sim, MS);
+    while (next.latency->count == 0 && sim->now_ns - stopped_ns < 1000 * NS_PER_MS) {
+        latency_run(sim, NS_PER_MS);
     }
-    latency_expect_ns(sim, "a record behind 48 dead writers", sim->now_ns - stopped_ns, 400 * MS);
+    latency_expect_ns(sim, "a record behind 48 dead writers", sim->now_ns - stopped_ns,
+                      400 * NS_PER_MS);
 }
 
 const struct latency_event latency_events_of_large[] = {

@@ -1,12 +1,14 @@
 /* of_nodes.c: events that happen to a minority of the nodes, or to the leadership. */
 #include "tests/sim/latency/latency.h"
 
-#define TAIL_NS            (150 * US) /* The bound of the usual writer's p99.9 beside an event. */
-#define MEASURE_NS         (300 * MS)
-#define CATCH_UP_NS        (1000 * MS)
+#include "engine/base/time/units.h"
+
+#define TAIL_NS            (150 * NS_PER_US) /* The bound of the usual writer's p99.9 beside an event. */
+#define MEASURE_NS         (300 * NS_PER_MS)
+#define CATCH_UP_NS        (1000 * NS_PER_MS)
 #define SESSION_COUNT      16000u
-#define STOP_MAX_NS        (10 * MS)
-#define ASK_EVERY_NS       (20 * MS)
+#define STOP_MAX_NS        (10 * NS_PER_MS)
+#define ASK_EVERY_NS       (20 * NS_PER_MS)
 #define LARGE_RECORD_BYTES 60000u
 
 static void expect_tail(struct sim *sim, const struct application *writer)
@@ -26,8 +28,9 @@ static void nothing_happens(struct sim *sim)
     struct application *writer = latency_writer(sim);
     latency_begin(sim);
     latency_run(sim, MEASURE_NS);
-    latency_expect_ns(sim, "the writer's p50", histogram_percentile(writer->latency, 50), 45 * US);
-    latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 70 * US);
+    latency_expect_ns(sim, "the writer's p50", histogram_percentile(writer->latency, 50),
+                      45 * NS_PER_US);
+    latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 70 * NS_PER_US);
 }
 
 /* ---- A follower falls behind, and returns. ---- */
@@ -35,8 +38,8 @@ static void nothing_happens(struct sim *sim)
 static void pause_and_await(struct sim *sim)
 {
     uint32_t follower = latency_follower(sim, 1);
-    latency_pause(sim, follower, 50 * MS);
-    latency_run(sim, 50 * MS);
+    latency_pause(sim, follower, 50 * NS_PER_MS);
+    latency_run(sim, 50 * NS_PER_MS);
     latency_expect_ns(sim, "the follower is back after",
                       latency_await_catch_up(sim, follower, CATCH_UP_NS), CATCH_UP_NS);
 }
@@ -46,7 +49,7 @@ static void follower_pauses(struct sim *sim)
     struct application *writer = latency_writer(sim);
     latency_begin(sim);
     pause_and_await(sim);
-    latency_run(sim, 100 * MS);
+    latency_run(sim, 100 * NS_PER_MS);
     expect_tail(sim, writer);
 }
 
@@ -64,7 +67,7 @@ static void follower_pauses_under_bulk(struct sim *sim)
                                                             .records_per_s = 8000});
     latency_begin(sim);
     pause_and_await(sim);
-    latency_expect_ns(sim, "the longest commit at 480 MB/s", writer->latency->max, 5 * MS);
+    latency_expect_ns(sim, "the longest commit at 480 MB/s", writer->latency->max, 5 * NS_PER_MS);
 }
 
 /* The retention leaves the three segments that a log needs. */
@@ -88,7 +91,7 @@ static void follower_returns(struct sim *sim)
     latency_restart(sim, follower);
     latency_expect_ns(sim, "the follower is back after",
                       latency_await_catch_up(sim, follower, CATCH_UP_NS), CATCH_UP_NS);
-    latency_run(sim, 100 * MS);
+    latency_run(sim, 100 * NS_PER_MS);
     expect_tail(sim, writer);
 }
 
@@ -100,12 +103,12 @@ static void follower_returns_beside_a_quiet_writer(struct sim *sim)
     latency_fill(sim, 60 * MIB);
     struct application *writer = application_start(
         sim, &(struct application_config){
-                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = 5 * MS});
+                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = 5 * NS_PER_MS});
     latency_begin(sim);
     latency_restart(sim, follower);
     latency_expect_ns(sim, "the follower is back after",
-                      latency_await_catch_up(sim, follower, CATCH_UP_NS), 300 * MS);
-    latency_expect_ns(sim, "the longest commit", writer->latency->max, 500 * US);
+                      latency_await_catch_up(sim, follower, CATCH_UP_NS), 300 * NS_PER_MS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 500 * NS_PER_US);
 }
 
 static void prepare_slow_links(struct sim_swarm *swarm)
@@ -120,10 +123,10 @@ static void hang_and_measure(struct sim *sim, uint32_t follower)
     latency_fill(sim, 40 * MIB);
     struct application *writer = start_large_writer(sim);
     latency_begin(sim);
-    latency_pause(sim, follower, 1000 * MS);
-    latency_run(sim, 100 * MS);
+    latency_pause(sim, follower, 1000 * NS_PER_MS);
+    latency_run(sim, 100 * NS_PER_MS);
     latency_expect_min(sim, "records", writer->count, 500);
-    latency_expect_ns(sim, "the longest commit", writer->latency->max, 5 * MS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 5 * NS_PER_MS);
 }
 
 static void follower_hangs(struct sim *sim)
@@ -167,7 +170,7 @@ static void small_follower_hangs(struct sim *sim)
 static void follower_is_slow(struct sim *sim)
 {
     struct application *writer = latency_writer(sim);
-    sim->swarm.hardware.write_ns[latency_follower(sim, 1)] = 100 * MS;
+    sim->swarm.hardware.write_ns[latency_follower(sim, 1)] = 100 * NS_PER_MS;
     latency_begin(sim);
     latency_run(sim, MEASURE_NS);
     expect_tail(sim, writer);
@@ -176,7 +179,7 @@ static void follower_is_slow(struct sim *sim)
 static void prepare_seven_nodes(struct sim_swarm *swarm)
 {
     swarm->node_count = 7;
-    swarm->retention_age_ns = 3600000 * MS;
+    swarm->retention_age_ns = 3600000 * NS_PER_MS;
 }
 
 static void three_of_seven_die(struct sim *sim)
@@ -190,7 +193,7 @@ static void three_of_seven_die(struct sim *sim)
     latency_run(sim, MEASURE_NS);
     expect_tail(sim, writer);
     application_stop(writer);
-    latency_run(sim, 20000 * MS);
+    latency_run(sim, 20000 * NS_PER_MS);
     latency_expect_max(sim, "elections in 20 s",
                        latency_status(sim, latency_leader(sim)).term - term, 0);
 }
@@ -201,7 +204,7 @@ static void transfer_to_a_dead_node(struct sim *sim)
 {
     struct application *writer = application_start(
         sim, &(struct application_config){
-                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = MS});
+                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = NS_PER_MS});
     uint32_t target = latency_follower(sim, 1);
     latency_begin(sim);
     latency_kill(sim, target); /* It has just answered, and has the whole log. */
@@ -214,12 +217,13 @@ static void transfer_to_a_lagging_node(struct sim *sim)
     struct application *writer = latency_writer(sim);
     uint32_t target = latency_follower(sim, 1);
     latency_kill(sim, target);
-    latency_run(sim, 100 * MS);
+    latency_run(sim, 100 * NS_PER_MS);
     latency_restart(sim, target);
     latency_begin(sim);
     transfer_to(sim, target, CATCH_UP_NS);
     latency_expect_min(sim, "the node leads in the end", latency_leader(sim) == target, 1);
-    latency_expect_ns(sim, "the longest commit, with the election", writer->latency->max, 700 * US);
+    latency_expect_ns(sim, "the longest commit, with the election", writer->latency->max,
+                      700 * NS_PER_US);
 }
 
 /* The target receives each entry at once, and lacks only a few. */
@@ -227,9 +231,9 @@ static void transfer_to_a_slow_node(struct sim *sim)
 {
     struct application *writer = application_start(
         sim, &(struct application_config){
-                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = 20 * MS});
+                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = 20 * NS_PER_MS});
     uint32_t target = latency_follower(sim, 1);
-    sim->swarm.hardware.write_ns[target] = 100 * MS;
+    sim->swarm.hardware.write_ns[target] = 100 * NS_PER_MS;
     latency_begin(sim);
     transfer_to(sim, target, CATCH_UP_NS);
     latency_expect_ns(sim, "the longest commit", writer->latency->max, TAIL_NS);
@@ -251,16 +255,17 @@ static void leader_stops(struct sim *sim)
 {
     struct application *writer = application_start(
         sim, &(struct application_config){
-                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = 90 * MS});
+                 .kind = APPLICATION_WRITER, .record_bytes = 100, .pause_ns = 90 * NS_PER_MS});
     latency_begin(sim);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         uint32_t leader = latency_leader(sim);
         stop_leader(sim);
-        latency_run(sim, 100 * MS);
+        latency_run(sim, 100 * NS_PER_MS);
         latency_restart(sim, leader);
-        latency_run(sim, 50 * MS);
+        latency_run(sim, 50 * NS_PER_MS);
     }
-    latency_expect_ns(sim, "the quiet writer's longest commit", writer->latency->max, 2 * MS);
+    latency_expect_ns(sim, "the quiet writer's longest commit", writer->latency->max,
+                      2 * NS_PER_MS);
 }
 
 static void leader_stops_beside_a_dead_node(struct sim *sim)
@@ -269,8 +274,8 @@ static void leader_stops_beside_a_dead_node(struct sim *sim)
     latency_begin(sim);
     latency_kill(sim, latency_leader(sim) == 0 ? 1 : 0); /* It is the first among equals. */
     stop_leader(sim);
-    latency_run(sim, 50 * MS);
-    latency_expect_ns(sim, "the longest commit", writer->latency->max, 2 * MS);
+    latency_run(sim, 50 * NS_PER_MS);
+    latency_expect_ns(sim, "the longest commit", writer->latency->max, 2 * NS_PER_MS);
 }
 
 static void prepare_five_nodes(struct sim_swarm *swarm)
@@ -284,7 +289,7 @@ static void many_sessions(struct sim *sim)
 {
     (void)application_start(sim, &(struct application_config){.kind = APPLICATION_FLOOD,
                                                               .session_count = SESSION_COUNT});
-    latency_run(sim, 200 * MS);
+    latency_run(sim, 200 * NS_PER_MS);
     const struct replica *leader = sim->nodes[latency_leader(sim)].replica;
     struct replica_sessions sessions;
     replica_sessions(leader, &sessions);
@@ -292,9 +297,9 @@ static void many_sessions(struct sim *sim)
     uint64_t checkpoints = replica_counters(leader)->checkpoints;
     struct application *writer = latency_writer(sim);
     latency_begin(sim);
-    latency_run(sim, 1000 * MS);
+    latency_run(sim, 1000 * NS_PER_MS);
     latency_expect_min(sim, "checkpoints", replica_counters(leader)->checkpoints - checkpoints, 1);
-    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * US);
+    latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * NS_PER_US);
     expect_tail(sim, writer);
 }
 

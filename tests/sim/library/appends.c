@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #define MEMORY_BYTES     (4u * 1024u * 1024u)
-#define DEFAULT_NS       (30ull * CLOCK_NS_PER_S) /* The time limit that thole.h promises for 0. */
+#define DEFAULT_NS       (30ull * NS_PER_SEC) /* The time limit that thole.h promises for 0. */
 #define CALL_RECORDS_MAX 12u
 #define REWIND_MAX       32u
 

@@ -16,7 +16,7 @@
 /* The program must make progress within all of these together. */
 #define GOAL_POLLS     200u
 #define GOAL_ELECTIONS 200u
-#define GOAL_EXTRA_NS  (3ull * CLOCK_NS_PER_S)
+#define GOAL_EXTRA_NS  (3ull * NS_PER_SEC)
 
 static struct library library;
 

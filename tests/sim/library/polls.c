@@ -9,7 +9,8 @@
  */
 #include "tests/sim/library/library.h"
 
-#define MS             UINT64_C(1000000)
+#include "engine/base/time/units.h"
+
 #define AGAIN_NS       1000u /* Until the next poll, if a deadline is over. */
 #define SPINS_MAX      1000u /* Polls in a row that are due at once, and move no frame. */
 #define GAP_HEARTBEATS 200u  /* A longer gap never passes in full. */
@@ -20,7 +21,7 @@ void polls_choose_pace(struct library *library)
     static const uint64_t gaps_ms[][2] = {{0, 0},    {0, 0},      {0, 0},      {1, 30},
                                           {30, 120}, {120, 1000}, {900, 3000}, {2000, 30000}};
     const uint64_t *range = gaps_ms[library_draw(library, sizeof gaps_ms / sizeof gaps_ms[0])];
-    library->gap_ns = prng_between(&library->prng, range[0] * MS, range[1] * MS);
+    library->gap_ns = prng_between(&library->prng, range[0] * NS_PER_MS, range[1] * NS_PER_MS);
     bool is_real =
         library_draw(library, 4) == 0 && library->gap_ns <= GAP_HEARTBEATS * swarm->heartbeat_ns;
     library->gap_real_ns = is_real || library->gap_ns < swarm->election_min_ns

@@ -34,7 +34,7 @@ int virtual_clock(clockid_t clock, struct timespec *now)
         return real_clock(clock, now);
     }
     uint64_t now_ns = *process.now_ns;
-    *now = (struct timespec){(time_t)(now_ns / CLOCK_NS_PER_S), (long)(now_ns % CLOCK_NS_PER_S)};
+    *now = (struct timespec){(time_t)(now_ns / NS_PER_SEC), (long)(now_ns % NS_PER_SEC)};
     return 0;
 }
 

@@ -8,18 +8,17 @@
 #include "bench/result/result.h"
 #include "bench/sweep/measurement.h"
 #include "bench/sweep/search.h"
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-#define MS          1000000ull
-#define SECOND      (1000 * MS)
-#define BEGIN_NS    (7 * SECOND)
+#define BEGIN_NS    (7 * NS_PER_SEC)
 #define RECORDS_MAX 20000u
 #define WINDOW_MAX  1024u
 #define STALLS_MAX  3u
-#define LOST_NS     SECOND /* Then the sender gives a lost record up. */
+#define LOST_NS     NS_PER_SEC /* Then the sender gives a lost record up. */
 
 enum fate { FATE_ACKED, FATE_REFUSED, FATE_LOST };
 
@@ -255,7 +254,7 @@ static void draw_stalls(struct prng *prng, struct system *system, uint64_t durat
     uint64_t from_ns = BEGIN_NS;
     for (uint32_t i = 0; i < STALLS_MAX && prng_below(prng, 2) == 0; i++) {
         uint64_t begin_ns = from_ns + prng_below(prng, duration_ns / 2);
-        from_ns = begin_ns + prng_below(prng, 3 * SECOND);
+        from_ns = begin_ns + prng_below(prng, 3 * NS_PER_SEC);
         system->stalls[i] = (struct pauses_span){begin_ns, from_ns};
     }
 }
@@ -272,11 +271,11 @@ static void figures_equal_the_arithmetic_for_random_systems(void **state)
         config.uniform = prng_below(&prng, 2) == 0;
         config.rate_per_s = config.closed ? 0 : (double)between(&prng, 20, 600);
         config.outstanding_max = 1u << prng_below(&prng, 7);
-        config.duration_ns = between(&prng, 200, 4000) * MS;
+        config.duration_ns = between(&prng, 200, 4000) * NS_PER_MS;
         struct system system = {.seed = seed};
-        system.service_ns = between(&prng, MS, 12 * MS);
-        system.delay_ns = between(&prng, MS, 40 * MS);
-        system.jitter_ns = prng_below(&prng, 2) * 30 * MS;
+        system.service_ns = between(&prng, NS_PER_MS, 12 * NS_PER_MS);
+        system.delay_ns = between(&prng, NS_PER_MS, 40 * NS_PER_MS);
+        system.jitter_ns = prng_below(&prng, 2) * 30 * NS_PER_MS;
         system.refused_percent = (uint32_t)(prng_below(&prng, 3) == 0 ? prng_below(&prng, 76) : 0);
         system.lost_percent = (uint32_t)(prng_below(&prng, 3) == 0 ? prng_below(&prng, 4) : 0);
         draw_stalls(&prng, &system, config.duration_ns);
@@ -298,9 +297,10 @@ static struct load_config open_loop(double rate_per_s, uint64_t duration_ns)
 static void system_that_is_offered_twice_its_capacity_achieves_its_capacity(void **state)
 {
     (void)state;
-    measure(open_loop(800, 10 * SECOND), (struct system){.service_ns = SECOND / 400});
+    measure(open_loop(800, 10 * NS_PER_SEC), (struct system){.service_ns = NS_PER_SEC / 400});
     assert_int_equal(result.counts.acked_in_run, 4000);
-    assert_in_range(result.response->max, 10 * SECOND - 10 * MS, 10 * SECOND + 10 * MS);
+    assert_in_range(result.response->max, 10 * NS_PER_SEC - 10 * NS_PER_MS,
+                    10 * NS_PER_SEC + 10 * NS_PER_MS);
     assert_true(result.backlog_grows);
     assert_int_equal(result_code(&result), FAULT_FAILED);
 }
@@ -308,21 +308,21 @@ static void system_that_is_offered_twice_its_capacity_achieves_its_capacity(void
 static void stall_for_three_seconds_of_ten_is_in_p90_of_a_valid_run(void **state)
 {
     (void)state;
-    struct system system = {.delay_ns = 20 * MS,
-                            .stalls = {{BEGIN_NS + 4 * SECOND, BEGIN_NS + 7 * SECOND}}};
-    measure(open_loop(1000, 10 * SECOND), system);
-    assert_in_range(histogram_percentile(result.response, 90), 2019 * MS, 2023 * MS);
+    struct system system = {.delay_ns = 20 * NS_PER_MS,
+                            .stalls = {{BEGIN_NS + 4 * NS_PER_SEC, BEGIN_NS + 7 * NS_PER_SEC}}};
+    measure(open_loop(1000, 10 * NS_PER_SEC), system);
+    assert_in_range(histogram_percentile(result.response, 90), 2019 * NS_PER_MS, 2023 * NS_PER_MS);
     assert_int_equal(result_code(&result), 0);
 }
 
 static void system_that_acknowledges_little_during_the_run_is_invalid(void **state)
 {
     (void)state;
-    measure(open_loop(100, 3 * SECOND),
-            (struct system){.stalls = {{BEGIN_NS + SECOND / 2, BEGIN_NS + 4 * SECOND}}});
+    measure(open_loop(100, 3 * NS_PER_SEC),
+            (struct system){.stalls = {{BEGIN_NS + NS_PER_SEC / 2, BEGIN_NS + 4 * NS_PER_SEC}}});
     assert_true(result.backlog_grows);
-    measure((struct load_config){.closed = true, .outstanding_max = 1, .duration_ns = SECOND},
-            (struct system){.delay_ns = 1500 * MS});
+    measure((struct load_config){.closed = true, .outstanding_max = 1, .duration_ns = NS_PER_SEC},
+            (struct system){.delay_ns = 1500 * NS_PER_MS});
     assert_int_equal(result_code(&result), FAULT_FAILED);
 }
 
@@ -333,16 +333,18 @@ static void backlog_grows_only_above_the_capacity(void **state)
         struct prng prng;
         prng_init(&prng, seed);
         bool overloads = seed % 2 == 0;
-        struct system system = {.seed = seed, .service_ns = between(&prng, MS, 3 * MS)};
-        system.delay_ns = prng_below(&prng, 2) * between(&prng, MS, 500 * MS);
-        system.jitter_ns = prng_below(&prng, 2) * 20 * MS;
+        struct system system = {.seed = seed,
+                                .service_ns = between(&prng, NS_PER_MS, 3 * NS_PER_MS)};
+        system.delay_ns = prng_below(&prng, 2) * between(&prng, NS_PER_MS, 500 * NS_PER_MS);
+        system.jitter_ns = prng_below(&prng, 2) * 20 * NS_PER_MS;
         uint64_t percent = overloads ? between(&prng, 104, 300) : between(&prng, 10, 80);
         struct load_config config = open_loop(1e7 * (double)percent / (double)system.service_ns, 0);
-        config.duration_ns = between(&prng, 3, 6) * SECOND;
+        config.duration_ns = between(&prng, 3, 6) * NS_PER_SEC;
         config.uniform = prng_below(&prng, 2) == 0;
         config.seed = seed;
         uint64_t stall_ns = BEGIN_NS + prng_below(&prng, config.duration_ns);
-        system.stalls[0] = (struct pauses_span){stall_ns, stall_ns + prng_below(&prng, 500 * MS)};
+        system.stalls[0] =
+            (struct pauses_span){stall_ns, stall_ns + prng_below(&prng, 500 * NS_PER_MS)};
         print_message("seed %llu\n", (unsigned long long)seed);
         measure(config, system);
         assert_int_equal(result.backlog_grows, overloads);
@@ -361,10 +363,10 @@ static void search_never_settles_above_the_capacity(void **state)
                                            .precision = 0.01,
                                            .met_runs = 1}};
         for (uint64_t per_s = search_next(&search); per_s != 0; per_s = search_next(&search)) {
-            struct load_config config = open_loop((double)per_s, 3 * SECOND);
+            struct load_config config = open_loop((double)per_s, 3 * NS_PER_SEC);
             config.uniform = seed % 2 == 0;
             config.seed = seed;
-            measure(config, (struct system){.service_ns = SECOND / capacity_per_s});
+            measure(config, (struct system){.service_ns = NS_PER_SEC / capacity_per_s});
             search_record(&search, result_code(&result) == 0 ? SEARCH_MET : SEARCH_OVERLOADED,
                           result_achieved_per_s(&result));
         }
@@ -377,14 +379,14 @@ static void search_never_settles_above_the_capacity(void **state)
 static void window_of_the_generator_is_not_the_capacity_of_the_system(void **state)
 {
     (void)state;
-    struct load_config config = open_loop(200, 3 * SECOND);
+    struct load_config config = open_loop(200, 3 * NS_PER_SEC);
     config.outstanding_max = 40;
-    measure(config, (struct system){.delay_ns = 400 * MS});
+    measure(config, (struct system){.delay_ns = 400 * NS_PER_MS});
     assert_true(result_code(&result) != 0 && result_is_generator_limited(&result));
-    measure(config, (struct system){.service_ns = SECOND / 100});
+    measure(config, (struct system){.service_ns = NS_PER_SEC / 100});
     assert_true(result_code(&result) != 0 && !result_is_generator_limited(&result));
     config.closed = true;
-    measure(config, (struct system){.delay_ns = 400 * MS});
+    measure(config, (struct system){.delay_ns = 400 * NS_PER_MS});
     result.config.rate_max = true;
     assert_true(result_code(&result) == 0 && result_is_generator_limited(&result));
 }
@@ -393,7 +395,7 @@ static bool search_finds_the_window(struct system system)
 {
     struct search search = {0};
     for (uint32_t per_s = 100; per_s <= 800; per_s *= 2) {
-        struct load_config config = open_loop(per_s, 3 * SECOND);
+        struct load_config config = open_loop(per_s, 3 * NS_PER_SEC);
         config.outstanding_max = 60;
         measure(config, system);
         assert_false(result_is_generator_limited(&result));
@@ -413,9 +415,9 @@ static bool search_finds_the_window(struct system system)
 static void search_finds_the_window_although_service_times_vary(void **state)
 {
     (void)state;
-    assert_true(
-        search_finds_the_window((struct system){.delay_ns = 150 * MS, .jitter_ns = 100 * MS}));
-    assert_false(search_finds_the_window((struct system){.service_ns = SECOND / 300}));
+    assert_true(search_finds_the_window(
+        (struct system){.delay_ns = 150 * NS_PER_MS, .jitter_ns = 100 * NS_PER_MS}));
+    assert_false(search_finds_the_window((struct system){.service_ns = NS_PER_SEC / 300}));
 }
 
 int main(void)

@@ -1,9 +1,7 @@
 /* test_bench_intervals.c: the interval to which a load assigns each answer and each pause. */
 #include "bench/load/load.h"
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
-
-#define MS     1000000ull
-#define SECOND (1000 * MS)
 
 static struct mem mem;
 static struct load load;
@@ -20,7 +18,7 @@ static void send_nowhere(void *context, uint64_t first_sequence, uint32_t count,
 static int open_load(void **state)
 {
     (void)state;
-    struct load_config config = {.closed = true, .outstanding_max = 1, .duration_ns = SECOND};
+    struct load_config config = {.closed = true, .outstanding_max = 1, .duration_ns = NS_PER_SEC};
     assert_int_equal(mem_open(&mem, load_memory_bytes(&config)), 0);
     load_init(&load, &mem, &config);
     return 0;
@@ -52,54 +50,56 @@ static void stop_at(uint64_t now_ns)
 static void every_duration_has_between_48_and_120_intervals(void **state)
 {
     (void)state;
-    for (uint64_t duration_ns = MS; duration_ns < UINT64_MAX / 2; duration_ns += duration_ns / 7) {
+    for (uint64_t duration_ns = NS_PER_MS; duration_ns < UINT64_MAX / 2;
+         duration_ns += duration_ns / 7) {
         uint64_t length_ns = intervals_length_ns(duration_ns);
         assert_in_range((duration_ns + length_ns - 1) / length_ns, 48, INTERVALS_MAX);
     }
-    assert_int_equal(intervals_length_ns(10 * SECOND), 100 * MS);
-    assert_int_equal(intervals_memory_bytes(MS), intervals_memory_bytes(86400 * SECOND));
+    assert_int_equal(intervals_length_ns(10 * NS_PER_SEC), 100 * NS_PER_MS);
+    assert_int_equal(intervals_memory_bytes(NS_PER_MS), intervals_memory_bytes(86400 * NS_PER_SEC));
 }
 
 static void record_belongs_to_the_interval_of_its_answer(void **state)
 {
     (void)state;
-    load_begin(&load, SECOND, LOAD_ENDLESS);
-    send_at(SECOND + 5 * MS);
-    answer_at(SECOND + 32 * MS);
-    stop_at(SECOND + 45 * MS);
+    load_begin(&load, NS_PER_SEC, LOAD_ENDLESS);
+    send_at(NS_PER_SEC + 5 * NS_PER_MS);
+    answer_at(NS_PER_SEC + 32 * NS_PER_MS);
+    stop_at(NS_PER_SEC + 45 * NS_PER_MS);
     assert_int_equal(load.intervals.count, 5);
     for (uint32_t i = 0; i < 5; i++) {
         assert_int_equal(load.intervals.slots[i].counts.acked, i == 3);
-        assert_int_equal(intervals_lasted_ns(&load.intervals, i), i < 4 ? 10 * MS : 5 * MS);
+        assert_int_equal(intervals_lasted_ns(&load.intervals, i),
+                         i < 4 ? 10 * NS_PER_MS : 5 * NS_PER_MS);
     }
-    assert_int_equal(load.intervals.slots[3].max_ns, 27 * MS);
+    assert_int_equal(load.intervals.slots[3].max_ns, 27 * NS_PER_MS);
 }
 
 static void intervals_go_on_until_the_last_answer(void **state)
 {
     (void)state;
-    load_begin(&load, 0, 20 * MS);
-    send_at(19 * MS);
-    answer_at(77 * MS);
-    load_finish(&load, 77 * MS);
+    load_begin(&load, 0, 20 * NS_PER_MS);
+    send_at(19 * NS_PER_MS);
+    answer_at(77 * NS_PER_MS);
+    load_finish(&load, 77 * NS_PER_MS);
     assert_int_equal(load.intervals.count, 8);
-    assert_int_equal(load.intervals.slots[7].max_ns, 58 * MS);
+    assert_int_equal(load.intervals.slots[7].max_ns, 58 * NS_PER_MS);
     assert_int_equal(load.counts.acked_in_run, 0);
 }
 
 static void short_last_interval_joins_the_one_before(void **state)
 {
     (void)state;
-    load_begin(&load, 0, 20 * MS);
-    send_at(11 * MS);
-    load_answered(&load, 0, 1, WIRE_FULL, 12 * MS);
-    send_at(19 * MS);
-    load_finish(&load, 21 * MS);
+    load_begin(&load, 0, 20 * NS_PER_MS);
+    send_at(11 * NS_PER_MS);
+    load_answered(&load, 0, 1, WIRE_FULL, 12 * NS_PER_MS);
+    send_at(19 * NS_PER_MS);
+    load_finish(&load, 21 * NS_PER_MS);
     assert_int_equal(load.intervals.count, 2);
-    assert_int_equal(intervals_lasted_ns(&load.intervals, 1), 11 * MS);
+    assert_int_equal(intervals_lasted_ns(&load.intervals, 1), 11 * NS_PER_MS);
     assert_int_equal(load.intervals.slots[1].counts.refused, 1);
     assert_int_equal(load.intervals.slots[1].counts.unanswered, 1);
-    assert_int_equal(load.intervals.slots[1].counters[histogram_counter(2 * MS)], 1);
+    assert_int_equal(load.intervals.slots[1].counters[histogram_counter(2 * NS_PER_MS)], 1);
 }
 
 static void intervals_begin_after_the_warm_up(void **state)
@@ -107,16 +107,16 @@ static void intervals_begin_after_the_warm_up(void **state)
     (void)state;
     load_begin(&load, 0, LOAD_ENDLESS);
     send_at(0);
-    answer_at(3 * MS);
-    stop_at(1505 * MS);
+    answer_at(3 * NS_PER_MS);
+    stop_at(1505 * NS_PER_MS);
     load_forget(&load);
-    load_begin(&load, 2 * SECOND, LOAD_ENDLESS);
-    send_at(2 * SECOND + 8 * MS);
-    answer_at(2 * SECOND + 9 * MS);
-    stop_at(2 * SECOND + 10 * MS);
+    load_begin(&load, 2 * NS_PER_SEC, LOAD_ENDLESS);
+    send_at(2 * NS_PER_SEC + 8 * NS_PER_MS);
+    answer_at(2 * NS_PER_SEC + 9 * NS_PER_MS);
+    stop_at(2 * NS_PER_SEC + 10 * NS_PER_MS);
     assert_int_equal(load.intervals.count, 1);
     assert_int_equal(load.intervals.slots[0].counts.acked, 1);
-    assert_int_equal(load.intervals.slots[0].max_ns, MS);
+    assert_int_equal(load.intervals.slots[0].max_ns, NS_PER_MS);
 }
 
 static void last_interval_holds_what_exceeds_the_duration(void **state)
@@ -124,11 +124,11 @@ static void last_interval_holds_what_exceeds_the_duration(void **state)
     (void)state;
     load_begin(&load, 0, LOAD_ENDLESS);
     send_at(0);
-    answer_at(100 * SECOND);
-    stop_at(100 * SECOND);
+    answer_at(100 * NS_PER_SEC);
+    stop_at(100 * NS_PER_SEC);
     assert_int_equal(load.intervals.count, INTERVALS_SLOTS_MAX);
     assert_int_equal(intervals_lasted_ns(&load.intervals, INTERVALS_SLOTS_MAX - 1),
-                     100 * SECOND - 10 * MS * (INTERVALS_SLOTS_MAX - 1));
+                     100 * NS_PER_SEC - 10 * NS_PER_MS * (INTERVALS_SLOTS_MAX - 1));
     assert_int_equal(load.intervals.slots[INTERVALS_SLOTS_MAX - 1].counters[HISTOGRAM_COUNTERS - 1],
                      1);
 }
@@ -136,9 +136,9 @@ static void last_interval_holds_what_exceeds_the_duration(void **state)
 static void pause_counts_once_and_its_time_is_divided(void **state)
 {
     (void)state;
-    static const uint64_t expected_ns[] = {0, 3 * MS, 10 * MS, 4 * MS, 0};
+    static const uint64_t expected_ns[] = {0, 3 * NS_PER_MS, 10 * NS_PER_MS, 4 * NS_PER_MS, 0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    intervals_add_pause(&load.intervals, 17 * MS, 34 * MS, 1);
+    intervals_add_pause(&load.intervals, 17 * NS_PER_MS, 34 * NS_PER_MS, 1);
     for (uint32_t i = 0; i < 5; i++) {
         assert_int_equal(load.intervals.slots[i].pause_count, i == 1);
         assert_int_equal(load.intervals.slots[i].pause_ns, expected_ns[i]);

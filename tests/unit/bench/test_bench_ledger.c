@@ -2,13 +2,13 @@
  * outage is the right one of the times between acknowledgements. */
 #include "bench/failover/ledger.h"
 #include "bench/failover/outage.h"
+#include "engine/base/time/units.h"
 
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>
 
 #define RECORD_BYTES 24u
-#define MS           1000000ull
 #define END          UINT64_MAX
 
 static struct ledger ledger;
@@ -30,7 +30,8 @@ static void begin_log(void)
 static void acknowledge(const uint64_t *times_ms)
 {
     for (; *times_ms != END; times_ms++) {
-        struct ledger_record record = {ledger.first_number + ledger.count, 99 * MS, *times_ms * MS};
+        struct ledger_record record = {ledger.first_number + ledger.count, 99 * NS_PER_MS,
+                                       *times_ms * NS_PER_MS};
         assert_true(ledger_acknowledge(&ledger, record));
     }
 }
@@ -134,30 +135,31 @@ static void a_record_without_an_offset_must_be_there_too(void **state)
 static void the_longest_outage_may_come_before_or_after_the_failover(void **state)
 {
     (void)state;
-    const struct outage_cause cause = {153 * MS, 4};
+    const struct outage_cause cause = {153 * NS_PER_MS, 4};
     acknowledge((const uint64_t[]){180, 300, END});
-    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 120 * MS);
-    assert_int_equal(outage_longest(&ledger, &cause).start_ns, 27 * MS);
-    ledger.records[5].sent_ns = 299 * MS; /* While no record waits, there is no outage. */
-    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 50 * MS);
+    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 120 * NS_PER_MS);
+    assert_int_equal(outage_longest(&ledger, &cause).start_ns, 27 * NS_PER_MS);
+    ledger.records[5].sent_ns = 299 * NS_PER_MS; /* While no record waits, there is no outage. */
+    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 50 * NS_PER_MS);
 }
 
 static void late_answers_of_the_old_leader_do_not_end_the_outage(void **state)
 {
     (void)state;
     acknowledge((const uint64_t[]){154, 184, 185, 300, END});
-    struct outage outage = outage_find(&ledger, &(struct outage_cause){153 * MS, 6});
-    assert_int_equal(outage.length_ns, 30 * MS); /* Not the 50 ms before or the 115 ms after it. */
-    assert_int_equal(outage.start_ns, 1 * MS);
+    struct outage outage = outage_find(&ledger, &(struct outage_cause){153 * NS_PER_MS, 6});
+    assert_int_equal(outage.length_ns,
+                     30 * NS_PER_MS); /* Not the 50 ms before or the 115 ms after it. */
+    assert_int_equal(outage.start_ns, 1 * NS_PER_MS);
 }
 
 static void the_outage_begins_with_the_last_acknowledgement(void **state)
 {
     (void)state;
     acknowledge((const uint64_t[]){180, END});
-    struct outage outage = outage_find(&ledger, &(struct outage_cause){155 * MS, 4});
-    assert_int_equal(outage.length_ns, 28 * MS);
-    assert_true(outage.start_ns == -3 * (int64_t)MS);
+    struct outage outage = outage_find(&ledger, &(struct outage_cause){155 * NS_PER_MS, 4});
+    assert_int_equal(outage.length_ns, 28 * NS_PER_MS);
+    assert_true(outage.start_ns == -3 * (int64_t)NS_PER_MS);
 }
 
 static void the_timeline_widens_its_steps_to_fit(void **state)
@@ -165,9 +167,9 @@ static void the_timeline_widens_its_steps_to_fit(void **state)
     (void)state;
     struct outage_timeline timeline;
     acknowledge((const uint64_t[]){1153, END});
-    outage_count(&ledger, &(struct outage_cause){153 * MS, 4}, 10 * MS, &timeline);
-    assert_int_equal(timeline.step_ns, 4 * MS);
-    assert_true(timeline.start_ns == -8 * (int64_t)MS);
+    outage_count(&ledger, &(struct outage_cause){153 * NS_PER_MS, 4}, 10 * NS_PER_MS, &timeline);
+    assert_int_equal(timeline.step_ns, 4 * NS_PER_MS);
+    assert_true(timeline.start_ns == -8 * (int64_t)NS_PER_MS);
     assert_int_equal(timeline.step_count, 253);
     for (uint32_t i = 0; i < timeline.step_count; i++) {
         assert_int_equal(timeline.acked[i], i == 1 ? 3 : i == 252);

@@ -3,11 +3,10 @@
 #include "bench/load/offset_span.h"
 #include "bench/load/turns.h"
 #include "bench/options/log_size.h"
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
 #include <math.h>
-
-#define MS 1000000ull
 
 struct sent {
     uint64_t first;
@@ -48,12 +47,12 @@ static void open_loop_sends_records_when_they_are_due(void **state)
     (void)state;
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
     struct sent sent = {0};
-    load_begin(&load, 5 * MS, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 5 * MS, count_send, &sent),
+    load_begin(&load, 5 * NS_PER_MS, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 5 * NS_PER_MS, count_send, &sent),
                      1); /* The first is due at once. */
-    assert_int_equal(load_step(&load, 5 * MS + MS - 1, count_send, &sent), 0);
-    assert_int_equal(load_deadline_ns(&load), 6 * MS);
-    assert_int_equal(load_step(&load, 8 * MS, count_send, &sent), 3);
+    assert_int_equal(load_step(&load, 5 * NS_PER_MS + NS_PER_MS - 1, count_send, &sent), 0);
+    assert_int_equal(load_deadline_ns(&load), 6 * NS_PER_MS);
+    assert_int_equal(load_step(&load, 8 * NS_PER_MS, count_send, &sent), 3);
 }
 
 static void response_counts_from_the_due_time_and_service_from_the_send(void **state)
@@ -62,11 +61,11 @@ static void response_counts_from_the_due_time_and_service_from_the_send(void **s
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 4 * MS, count_send, &sent), 5);
-    load_answered(&load, 0, 5, WIRE_OK, 6 * MS);
-    assert_int_equal(load.response->max, 6 * MS);
-    assert_int_equal(load.service->max, 2 * MS);
-    assert_int_equal(load.delay->max, 4 * MS);
+    assert_int_equal(load_step(&load, 4 * NS_PER_MS, count_send, &sent), 5);
+    load_answered(&load, 0, 5, WIRE_OK, 6 * NS_PER_MS);
+    assert_int_equal(load.response->max, 6 * NS_PER_MS);
+    assert_int_equal(load.service->max, 2 * NS_PER_MS);
+    assert_int_equal(load.delay->max, 4 * NS_PER_MS);
     assert_int_equal(load.counts.acked, 5);
     assert_int_equal(load.outstanding, 0);
 }
@@ -77,14 +76,15 @@ static void delay_excludes_the_wait_for_room(void **state)
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 2});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 1 * MS, count_send, &sent), 2);
-    assert_int_equal(load_step(&load, 9 * MS, count_send, &sent), 0);
+    assert_int_equal(load_step(&load, 1 * NS_PER_MS, count_send, &sent), 2);
+    assert_int_equal(load_step(&load, 9 * NS_PER_MS, count_send, &sent), 0);
     assert_int_equal(load_deadline_ns(&load), UINT64_MAX);
-    load_answered(&load, 0, 2, WIRE_OK, 10 * MS);
-    assert_int_equal(load_step(&load, 10 * MS, count_send, &sent), 2);
-    assert_int_equal(load.delay->max, 1 * MS);
-    load_answered(&load, 2, 2, WIRE_OK, 11 * MS);
-    assert_int_equal(load.response->max, 10 * MS); /* Due at 1 ms: the wait is in the response. */
+    load_answered(&load, 0, 2, WIRE_OK, 10 * NS_PER_MS);
+    assert_int_equal(load_step(&load, 10 * NS_PER_MS, count_send, &sent), 2);
+    assert_int_equal(load.delay->max, 1 * NS_PER_MS);
+    load_answered(&load, 2, 2, WIRE_OK, 11 * NS_PER_MS);
+    assert_int_equal(load.response->max,
+                     10 * NS_PER_MS); /* Due at 1 ms: the wait is in the response. */
 }
 
 static void record_without_an_answer_holds_up_no_other_one(void **state)
@@ -94,26 +94,26 @@ static void record_without_an_answer_holds_up_no_other_one(void **state)
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
     for (uint64_t i = 0; i < 1000; i++) {
-        assert_int_equal(load_step(&load, i * MS, count_send, &sent), 1);
-        load_answered(&load, i, i % 200 != 3, WIRE_OK, i * MS);
+        assert_int_equal(load_step(&load, i * NS_PER_MS, count_send, &sent), 1);
+        load_answered(&load, i, i % 200 != 3, WIRE_OK, i * NS_PER_MS);
     }
     assert_int_equal(load_oldest(&load)->sequence, 3);
     for (uint64_t i = 0; i < 1010; i++) {
         assert_int_equal(load_find(&load, i) != NULL, i % 200 == 3 && i < 1000);
     }
-    load_answered(&load, 403, 1, WIRE_OK, 1000 * MS);
-    assert_int_equal(load.response->max, 597 * MS);
+    load_answered(&load, 403, 1, WIRE_OK, 1000 * NS_PER_MS);
+    assert_int_equal(load.response->max, 597 * NS_PER_MS);
 }
 
 static void rate_far_above_the_capacity_is_counted_whole(void **state)
 {
     (void)state;
     open_load((struct load_config){.rate_per_s = LOAD_RATE_MAX, .outstanding_max = 1});
-    load_begin(&load, 0, 60000 * MS);
-    load_finish(&load, 60000 * MS);
+    load_begin(&load, 0, 60000 * NS_PER_MS);
+    load_finish(&load, 60000 * NS_PER_MS);
     assert_int_equal(load.counts.scheduled, 6000000000ull);
     assert_int_equal(load.response->count, load.counts.unsent);
-    assert_in_range(histogram_percentile(load.response, 50), 29900 * MS, 30100 * MS);
+    assert_in_range(histogram_percentile(load.response, 50), 29900 * NS_PER_MS, 30100 * NS_PER_MS);
 }
 
 static void poisson_gaps_are_exponential_in_a_schedule_with_an_end(void **state)
@@ -121,14 +121,15 @@ static void poisson_gaps_are_exponential_in_a_schedule_with_an_end(void **state)
     (void)state;
     open_load((struct load_config){.rate_per_s = 1000, .outstanding_max = 20000, .seed = 5});
     struct sent sent = {0};
-    load_begin(&load, 0, 20000 * MS);
-    assert_in_range(load_step(&load, 10000 * MS, count_send, &sent), 9650, 10350);
-    (void)load_step(&load, 20000 * MS, count_send, &sent);
+    load_begin(&load, 0, 20000 * NS_PER_MS);
+    assert_in_range(load_step(&load, 10000 * NS_PER_MS, count_send, &sent), 9650, 10350);
+    (void)load_step(&load, 20000 * NS_PER_MS, count_send, &sent);
     assert_int_equal(sent.count, 20000);
     for (uint32_t means = 1; means <= 3; means++) {
         double longer = 0;
         for (uint64_t i = 1; i < sent.count; i++) {
-            longer += load_find(&load, i)->due_ns - load_find(&load, i - 1)->due_ns > means * MS;
+            longer +=
+                load_find(&load, i)->due_ns - load_find(&load, i - 1)->due_ns > means * NS_PER_MS;
         }
         assert_true(fabs(longer / 20000 - exp(-(double)means)) < 0.015);
     }
@@ -138,9 +139,9 @@ static void step_in_the_delay_is_no_growing_backlog(void **state)
 {
     (void)state;
     struct backlog backlog;
-    backlog_begin(&backlog, 0, 10000 * MS);
+    backlog_begin(&backlog, 0, 10000 * NS_PER_MS);
     for (uint64_t ms = 0; ms < 10000; ms++) {
-        backlog_record(&backlog, ms * MS, (ms + (ms < 6100 ? 10 : 900)) * MS, 1);
+        backlog_record(&backlog, ms * NS_PER_MS, (ms + (ms < 6100 ? 10 : 900)) * NS_PER_MS, 1);
     }
     assert_false(backlog_grows(&backlog, 1000));
 }
@@ -150,9 +151,10 @@ static void backlog_grows_although_half_of_the_records_are_fast(void **state)
 {
     (void)state;
     struct backlog backlog;
-    backlog_begin(&backlog, 0, 3000 * MS);
+    backlog_begin(&backlog, 0, 3000 * NS_PER_MS);
     for (uint64_t ms = 0; ms < 3000; ms++) {
-        backlog_record(&backlog, ms * MS, (ms % 2 == 0 ? ms + 1 : ms * 3 / 2) * MS, 1);
+        backlog_record(&backlog, ms * NS_PER_MS, (ms % 2 == 0 ? ms + 1 : ms * 3 / 2) * NS_PER_MS,
+                       1);
     }
     assert_true(backlog_grows(&backlog, 1000));
 }
@@ -160,13 +162,13 @@ static void backlog_grows_although_half_of_the_records_are_fast(void **state)
 static void log_holds_the_load_if_limit_and_disk_allow_it(void **state)
 {
     (void)state;
-    struct load_config config = {.rate_per_s = 1000, .duration_ns = 5000 * MS};
+    struct load_config config = {.rate_per_s = 1000, .duration_ns = 5000 * NS_PER_MS};
     assert_int_equal(log_size_for(&config, 256, UINT64_MAX), LOG_SIZE_MIN_BYTES);
-    config.duration_ns = 100000 * MS;
+    config.duration_ns = 100000 * NS_PER_MS;
     uint64_t bytes = log_size_for(&config, 256, UINT64_MAX);
     assert_in_range(bytes, 100000ull * PAGE_BYTES, 2 * 100000ull * PAGE_BYTES);
     assert_int_equal(log_size_for(&config, 256, 2 * bytes - 1), LOG_SIZE_MIN_BYTES);
-    config.duration_ns = 1000000 * MS;
+    config.duration_ns = 1000000 * NS_PER_MS;
     assert_int_equal(log_size_for(&config, 256, UINT64_MAX), LOG_SIZE_MIN_BYTES);
 }
 
@@ -176,13 +178,13 @@ static void records_that_were_due_and_never_sent_count_as_scheduled(void **state
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 4});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 100 * MS, count_send, &sent), 4);
-    load_stop(&load, 100 * MS);
-    load_finish(&load, 300 * MS);
+    assert_int_equal(load_step(&load, 100 * NS_PER_MS, count_send, &sent), 4);
+    load_stop(&load, 100 * NS_PER_MS);
+    load_finish(&load, 300 * NS_PER_MS);
     assert_int_equal(load.counts.unsent, 96);
     assert_int_equal(load.response->count, 100);
-    assert_int_equal(load.response->max, 300 * MS);
-    assert_in_range(histogram_percentile(load.response, 0), 201 * MS, 202 * MS);
+    assert_int_equal(load.response->max, 300 * NS_PER_MS);
+    assert_in_range(histogram_percentile(load.response, 0), 201 * NS_PER_MS, 202 * NS_PER_MS);
     assert_int_equal(load.counts.unanswered, 4);
     assert_int_equal(load.counts.scheduled, 100);
     assert_int_equal(load.counts.sent, 4);
@@ -215,7 +217,7 @@ static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **sta
         open_load((struct load_config){.rate_per_s = 100000, .outstanding_max = 65536, .seed = 42});
         struct sent sent = {0};
         load_begin(&load, 0, LOAD_ENDLESS);
-        counts[i] = load_step(&load, 500 * MS, count_send, &sent);
+        counts[i] = load_step(&load, 500 * NS_PER_MS, count_send, &sent);
         mem_close(&mem);
     }
     assert_int_equal(counts[0], counts[1]);

@@ -2,12 +2,11 @@
  * JSON object are null. */
 #include "bench/load/load.h"
 #include "bench/result/result.h"
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-#define US 1000ull
 
 /* The build generates these for the program. */
 const char build_version[] = "test";
@@ -55,9 +54,9 @@ static int reset_result(void **state)
         .verified = true,
         .verify_by = "log files",
     };
-    histogram_record_many(&response, 10000 * US, 10000);
-    histogram_record_many(&outside, 10000 * US, 10000);
-    histogram_record_many(&service, 10000 * US, 10000);
+    histogram_record_many(&response, 10000 * NS_PER_US, 10000);
+    histogram_record_many(&outside, 10000 * NS_PER_US, 10000);
+    histogram_record_many(&service, 10000 * NS_PER_US, 10000);
     return 0;
 }
 
@@ -119,11 +118,11 @@ static void sender_delay_above_a_millisecond_is_invalid_with_any_response(void *
 {
     (void)state;
     histogram_reset(&response);
-    histogram_record_many(&response, 1000000 * US, 10000);
-    histogram_record_many(&delay, 998 * US, 10000);
+    histogram_record_many(&response, 1000000 * NS_PER_US, 10000);
+    histogram_record_many(&delay, 998 * NS_PER_US, 10000);
     assert_int_equal(reasons(), 0);
     histogram_reset(&delay);
-    histogram_record_many(&delay, 1002 * US, 10000);
+    histogram_record_many(&delay, 1002 * NS_PER_US, 10000);
     assert_int_equal(reasons(), 1);
     assert_non_null(strstr(result.reasons[0], "1 ms"));
 }
@@ -132,9 +131,9 @@ static void sender_delay_is_judged_by_its_p99_and_not_by_its_maximum(void **stat
 {
     (void)state;
     histogram_record_many(&delay, 1, 9900);
-    histogram_record_many(&delay, 9000 * US, 100);
+    histogram_record_many(&delay, 9000 * NS_PER_US, 100);
     assert_int_equal(reasons(), 0);
-    histogram_record(&delay, 9000 * US);
+    histogram_record(&delay, 9000 * NS_PER_US);
     assert_true(reasons() > 0);
 }
 
@@ -144,7 +143,7 @@ static void closed_loop_is_valid_when_every_send_was_answered(void **state)
     result.config.closed = true;
     result.counts.acked = 5000;
     result.counts.refused[WIRE_BUSY] = 5000;
-    histogram_record_many(&delay, 5000 * US,
+    histogram_record_many(&delay, 5000 * NS_PER_US,
                           10000); /* Without a schedule the delay has no meaning. */
     assert_int_equal(reasons(), 0);
     result.counts.unanswered = 1;
@@ -187,12 +186,14 @@ static json_t *object(void)
 static void add_pauses(void)
 {
     histogram_reset(&outside);
-    histogram_record_many(&outside, 10000 * US, 9700);
+    histogram_record_many(&outside, 10000 * NS_PER_US, 9700);
     histogram_reset(&response);
     histogram_add(&response, &outside);
-    histogram_record_many(&response, 16000 * US, 300);
-    result.pauses = (struct pauses_sum){
-        .count = 3, .longest_ns = 16000 * US, .total_ns = 48000 * US, .measured_ns = 480000 * US};
+    histogram_record_many(&response, 16000 * NS_PER_US, 300);
+    result.pauses = (struct pauses_sum){.count = 3,
+                                        .longest_ns = 16000 * NS_PER_US,
+                                        .total_ns = 48000 * NS_PER_US,
+                                        .measured_ns = 480000 * NS_PER_US};
 }
 
 static void run_with_pauses_is_valid_but_its_latencies_are_not_trusted(void **state)
@@ -234,7 +235,7 @@ static void latencies_that_pauses_hardly_changed_are_trusted(void **state)
     add_pauses();
     histogram_reset(&response);
     histogram_add(&response, &outside);
-    histogram_record_many(&response, 10900 * US,
+    histogram_record_many(&response, 10900 * NS_PER_US,
                           300); /* RESULT_PAUSED_RATIO allows a tenth more. */
     assert_int_equal(reasons(), 0);
     assert_string_equal(result.latency_why, "");
@@ -271,22 +272,23 @@ static uint32_t reasons_with_an_absent_sender(bool machine)
     uint64_t now_ns = 0;
     for (uint64_t ms = 0; ms < 1000; ms++) {
         uint64_t before_ns = now_ns;
-        now_ns = ms * 1000 * US;
+        now_ns = ms * 1000 * NS_PER_US;
         if (ms % 100 == 50) {
             ms += 16;
-            now_ns = ms * 1000 * US;
+            now_ns = ms * 1000 * NS_PER_US;
             pauses_gap(&pauses, before_ns, now_ns);
         }
-        for (uint64_t at_ns = before_ns; at_ns < now_ns && !machine; at_ns += 1000 * US) {
+        for (uint64_t at_ns = before_ns; at_ns < now_ns && !machine; at_ns += 1000 * NS_PER_US) {
             add_sample(&pauses, at_ns, at_ns);
         }
-        add_sample(&pauses, machine ? before_ns + 1000 * US : now_ns, now_ns);
+        add_sample(&pauses, machine ? before_ns + 1000 * NS_PER_US : now_ns, now_ns);
         for (uint64_t i = 0; i < 10; i++) { /* Outside the gaps every answer takes 90 us. */
             uint64_t first = load.next_sequence;
-            uint32_t sent = load_step(&load, now_ns + i * 100 * US, send_nothing, NULL);
-            load_answered(&load, first, sent, WIRE_OK, now_ns + i * 100 * US + 90 * US);
+            uint32_t sent = load_step(&load, now_ns + i * 100 * NS_PER_US, send_nothing, NULL);
+            load_answered(&load, first, sent, WIRE_OK,
+                          now_ns + i * 100 * NS_PER_US + 90 * NS_PER_US);
         }
-        now_ns += 990 * US;
+        now_ns += 990 * NS_PER_US;
     }
     add_sample(&pauses, now_ns, now_ns);
     pauses_end(&pauses, now_ns);
@@ -326,7 +328,7 @@ static void ratio_is_null_without_a_floor(void **state)
     json_decref(found);
 
     result.floors.commit = &floor_commit;
-    histogram_record_many(&floor_commit, 5000 * US, 100);
+    histogram_record_many(&floor_commit, 5000 * NS_PER_US, 100);
     found = object();
     ratio = json_object_get(found, "ratio_to_floor");
     double p50 = json_real_value(json_object_get(ratio, "p50"));
@@ -369,12 +371,12 @@ static void percentile_is_null_with_fewer_than_ten_samples_beyond_it(void **stat
 {
     (void)state;
     histogram_reset(&response);
-    histogram_record_many(&response, 100 * US, 999); /* 9 beyond p99. */
+    histogram_record_many(&response, 100 * NS_PER_US, 999); /* 9 beyond p99. */
     json_t *latency = result_latency_json(&response);
     assert_true(json_is_null(json_object_get(latency, "p99")));
     assert_true(json_is_integer(json_object_get(latency, "p90")));
     json_decref(latency);
-    histogram_record(&response, 100 * US);
+    histogram_record(&response, 100 * NS_PER_US);
     latency = result_latency_json(&response);
     assert_true(json_is_integer(json_object_get(latency, "p99")));
     assert_true(json_is_null(json_object_get(latency, "p99_9")));
@@ -591,7 +593,7 @@ static void election_is_invalid_unless_the_machine_explains_it(void **state)
     result.in_process = false;
     result.elections = 1;
     assert_int_equal(reasons(), 1);
-    result.pauses.longest_ns = 200000 * US;
+    result.pauses.longest_ns = 200000 * NS_PER_US;
     assert_int_equal(reasons(), 0);
     assert_string_not_equal(result.latency_why, "");
 }
@@ -601,9 +603,9 @@ static void node_that_stands_still_alone_for_most_of_the_load_is_absent(void **s
     (void)state;
     result.nodes.count = 1;
     result.nodes.list[0].counts[NODE_PAUSES].value = 1;
-    result.nodes.list[0].counts[NODE_PAUSE_NS].value = 6000000 * US;
+    result.nodes.list[0].counts[NODE_PAUSE_NS].value = 6000000 * NS_PER_US;
     assert_int_equal(reasons(), 1);
-    result.pauses.total_ns = 6000000 * US;
+    result.pauses.total_ns = 6000000 * NS_PER_US;
     assert_int_equal(reasons(), 0);
 }
 
@@ -611,10 +613,10 @@ static void latency_is_trusted_only_with_enough_samples_for_p99(void **state)
 {
     (void)state;
     histogram_reset(&response);
-    histogram_record_many(&response, 10000 * US, 999);
+    histogram_record_many(&response, 10000 * NS_PER_US, 999);
     assert_int_equal(reasons(), 0);
     assert_string_not_equal(result.latency_why, "");
-    histogram_record(&response, 10000 * US);
+    histogram_record(&response, 10000 * NS_PER_US);
     assert_int_equal(reasons(), 0);
     assert_string_equal(result.latency_why, "");
 }
@@ -624,9 +626,9 @@ static void floor_that_the_system_beats_gives_no_ratio(void **state)
     (void)state;
     double ratio = 0;
     result.floors.commit = &floor_commit;
-    histogram_record_many(&floor_commit, 10500 * US, 1000);
+    histogram_record_many(&floor_commit, 10500 * NS_PER_US, 1000);
     assert_true(result_ratio(&result, 99, false, &ratio));
-    histogram_record_many(&floor_commit, 10600 * US, 2000);
+    histogram_record_many(&floor_commit, 10600 * NS_PER_US, 2000);
     assert_false(result_ratio(&result, 99, false, &ratio));
     assert_int_equal(reasons(), 0);
 }

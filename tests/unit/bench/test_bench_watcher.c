@@ -23,7 +23,7 @@ static uint64_t ran_ns(void)
 {
     struct timespec time;
     assert_int_equal(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time), 0);
-    return (uint64_t)time.tv_sec * CLOCK_NS_PER_S + (uint64_t)time.tv_nsec;
+    return (uint64_t)time.tv_sec * NS_PER_SEC + (uint64_t)time.tv_nsec;
 }
 
 static void collect_samples(void)

@@ -35,8 +35,8 @@ int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_
 int virtual_clock(clockid_t clock, struct timespec *time)
 {
     (void)clock;
-    time->tv_sec = (time_t)(f.now_ns / CLOCK_NS_PER_S);
-    time->tv_nsec = (long)(f.now_ns % CLOCK_NS_PER_S);
+    time->tv_sec = (time_t)(f.now_ns / NS_PER_SEC);
+    time->tv_nsec = (long)(f.now_ns % NS_PER_SEC);
     return 0;
 }
 
@@ -56,7 +56,7 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
 static int open_world(void **state)
 {
     f = (struct fixture){
-        .now_ns = CLOCK_NS_PER_S, .port_frames = LOOP_FRAMES_MAX, .path_bytes = FRAME_BYTES_USUAL};
+        .now_ns = NS_PER_SEC, .port_frames = LOOP_FRAMES_MAX, .path_bytes = FRAME_BYTES_USUAL};
     f.world = *state != NULL ? world_open_levels(*state) : world_open(FRAME_BYTES_USUAL, 0);
     (void)world_wait_leader(f.world);
     f.port = &f.world->net.ports[WORLD_NODES];

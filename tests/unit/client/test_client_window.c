@@ -7,17 +7,16 @@
 #include "engine/base/limits.h"
 #include "engine/base/prng.h"
 #include "engine/base/time/round_trip.h"
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
 #include <stdio.h>
 
 #define SEED        31u
-#define US          1000ull
-#define MS          1000000ull
 #define KIB         1024u
 #define MIB         (1024u * KIB)
 #define FRAME_BYTES KIB
-#define FRAME_NS    (40 * US) /* The link carries 25 frames in a millisecond. */
+#define FRAME_NS    (40 * NS_PER_US) /* The link carries 25 frames in a millisecond. */
 #define BYTES_MIN   (4 * KIB)
 #define BYTES_MAX   (16 * MIB)
 #define FRAMES_MAX  (BYTES_MAX / FRAME_BYTES)
@@ -50,7 +49,7 @@ struct outcome {
 
 static void path_init(uint64_t delay_ns, uint32_t bytes_max)
 {
-    path = (struct path){.delay_ns = delay_ns, .offered_frames = FRAMES_MAX, .now_ns = MS};
+    path = (struct path){.delay_ns = delay_ns, .offered_frames = FRAMES_MAX, .now_ns = NS_PER_MS};
     prng_init(&path.prng, SEED);
     pace_init(&path.pace, BYTES_MIN, bytes_max, SEED);
 }
@@ -101,7 +100,7 @@ static struct outcome run(uint64_t duration_ns)
 /* The link is busy, and round trips stay within twice the time at which the window shrinks. */
 static void assert_full_with_a_short_queue(void)
 {
-    const struct outcome outcome = run(10000 * MS);
+    const struct outcome outcome = run(10000 * NS_PER_MS);
     assert_in_range(outcome.used_percent, 99, 100);
     assert_in_range(outcome.longest_ns, path.delay_ns, 2 * (4 * path.delay_ns + WINDOW_QUEUE_NS));
 }
@@ -123,7 +122,7 @@ static void first_window_lies_within_its_bounds(void **state)
 static void window_fills_a_long_pipe_within_a_few_round_trips(void **state)
 {
     (void)state;
-    path_init(50 * MS, 4 * MIB); /* The pipe holds 20 first windows. */
+    path_init(50 * NS_PER_MS, 4 * MIB); /* The pipe holds 20 first windows. */
     assert_in_range(run(2 * path.delay_ns).used_percent, 0, 10);
     (void)run(8 * path.delay_ns);
     assert_full_with_a_short_queue();
@@ -132,25 +131,25 @@ static void window_fills_a_long_pipe_within_a_few_round_trips(void **state)
 static void queue_stays_below_the_timeouts_whatever_the_base(void **state)
 {
     (void)state;
-    path_init(80 * MS, BYTES_MAX); /* A sender may take the queue of others for its base. */
-    (void)run(5000 * MS);
-    assert_in_range(run(10000 * MS).longest_ns, path.delay_ns, CLIENT_RETRY_MAX_NS);
+    path_init(80 * NS_PER_MS, BYTES_MAX); /* A sender may take the queue of others for its base. */
+    (void)run(5000 * NS_PER_MS);
+    assert_in_range(run(10000 * NS_PER_MS).longest_ns, path.delay_ns, CLIENT_RETRY_MAX_NS);
 }
 
 static void window_keeps_the_queue_of_a_short_pipe_short(void **state)
 {
     (void)state;
-    path_init(MS, BYTES_MAX); /* The largest window would queue for 650 ms. */
-    (void)run(1000 * MS);
+    path_init(NS_PER_MS, BYTES_MAX); /* The largest window would queue for 650 ms. */
+    (void)run(1000 * NS_PER_MS);
     assert_full_with_a_short_queue();
 }
 
 static void window_does_not_grow_while_it_holds_nothing_back(void **state)
 {
     (void)state;
-    path_init(20 * MS, BYTES_MAX);
+    path_init(20 * NS_PER_MS, BYTES_MAX);
     path.offered_frames = WINDOW_FIRST_BYTES / FRAME_BYTES + 1;
-    const struct outcome outcome = run(1000 * MS);
+    const struct outcome outcome = run(1000 * NS_PER_MS);
     assert_int_equal(outcome.largest_bytes, 2 * WINDOW_FIRST_BYTES);
     assert_int_equal(outcome.shrink_count, 0);
 }
@@ -158,41 +157,41 @@ static void window_does_not_grow_while_it_holds_nothing_back(void **state)
 static void loss_of_one_percent_does_not_shrink_the_window(void **state)
 {
     (void)state;
-    path_init(20 * MS, MIB); /* Too small for a queue that would shrink it. */
+    path_init(20 * NS_PER_MS, MIB); /* Too small for a queue that would shrink it. */
     path.loss_ppm = 10000;
-    assert_int_equal(run(10000 * MS).shrink_count, 0);
+    assert_int_equal(run(10000 * NS_PER_MS).shrink_count, 0);
     assert_int_equal(path.pace.window_bytes, MIB);
 }
 
 static void loss_of_ten_percent_shrinks_the_window_while_it_lasts(void **state)
 {
     (void)state;
-    path_init(20 * MS, MIB);
-    (void)run(1000 * MS);
+    path_init(20 * NS_PER_MS, MIB);
+    (void)run(1000 * NS_PER_MS);
     assert_int_equal(path.pace.window_bytes, MIB);
     path.loss_ppm = 100000;
-    (void)run(1000 * MS);
-    assert_in_range(run(10000 * MS).largest_bytes, BYTES_MIN, MIB / 8);
+    (void)run(1000 * NS_PER_MS);
+    assert_in_range(run(10000 * NS_PER_MS).largest_bytes, BYTES_MIN, MIB / 8);
     path.loss_ppm = 0;
-    (void)run(2000 * MS);
+    (void)run(2000 * NS_PER_MS);
     assert_int_equal(path.pace.window_bytes, MIB);
 }
 
 static void window_follows_a_lasting_change_of_the_delay(void **state)
 {
     (void)state;
-    path_init(MS, BYTES_MAX);
-    (void)run(1000 * MS);
-    path.delay_ns = 40 * MS; /* At first it looks like a queue. */
+    path_init(NS_PER_MS, BYTES_MAX);
+    (void)run(1000 * NS_PER_MS);
+    path.delay_ns = 40 * NS_PER_MS; /* At first it looks like a queue. */
     assert_int_not_equal(run(100 * path.delay_ns).shrink_count, 0);
     assert_full_with_a_short_queue();
 
     /* A queue hides that the delay has fallen, until the sender pauses. */
-    path.delay_ns = MS;
+    path.delay_ns = NS_PER_MS;
     path.offered_frames = 1;
-    (void)run(1000 * MS);
+    (void)run(1000 * NS_PER_MS);
     path.offered_frames = FRAMES_MAX;
-    (void)run(3000 * MS);
+    (void)run(3000 * NS_PER_MS);
     assert_full_with_a_short_queue();
 }
 
@@ -201,11 +200,11 @@ static void congestion_halves_the_window_once_for_all_that_was_in_flight(void **
     (void)state;
     struct pace pace;
     pace_init(&pace, BYTES_MIN, BYTES_MAX, SEED);
-    pace_congested(&pace, 1 * MS, 3 * MS);
-    pace_congested(&pace, 2 * MS, 4 * MS);
+    pace_congested(&pace, 1 * NS_PER_MS, 3 * NS_PER_MS);
+    pace_congested(&pace, 2 * NS_PER_MS, 4 * NS_PER_MS);
     assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES / 2);
     for (uint64_t i = 0; i < 10; i++) {
-        pace_congested(&pace, (5 + 2 * i) * MS, (6 + 2 * i) * MS);
+        pace_congested(&pace, (5 + 2 * i) * NS_PER_MS, (6 + 2 * i) * NS_PER_MS);
         uint32_t bytes = WINDOW_FIRST_BYTES / 4 >> i;
         assert_int_equal(pace.window_bytes, bytes > BYTES_MIN ? bytes : BYTES_MIN);
     }
@@ -216,11 +215,11 @@ static void window_grows_by_an_eighth_after_it_has_shrunk(void **state)
     (void)state;
     struct pace pace;
     pace_init(&pace, KIB, BYTES_MAX, SEED);
-    pace_congested(&pace, 1 * MS, 3 * MS);
+    pace_congested(&pace, 1 * NS_PER_MS, 3 * NS_PER_MS);
     pace.was_full = true;
-    pace_answered(&pace, 2 * MS, 4 * MS); /* It was sent before this round. */
+    pace_answered(&pace, 2 * NS_PER_MS, 4 * NS_PER_MS); /* It was sent before this round. */
     assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES / 2);
-    pace_answered(&pace, 3 * MS, 5 * MS);
+    pace_answered(&pace, 3 * NS_PER_MS, 5 * NS_PER_MS);
     assert_int_equal(pace.window_bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
 }
 
@@ -230,11 +229,11 @@ static void window_does_not_double_while_round_trips_rise(void **state)
     struct pace pace;
     pace_init(&pace, KIB, BYTES_MAX, SEED);
     pace.was_full = true;
-    pace_answered(&pace, 0, 20 * MS);
+    pace_answered(&pace, 0, 20 * NS_PER_MS);
     assert_int_equal(pace.window_bytes, 2 * WINDOW_FIRST_BYTES);
     pace.was_full = true;
-    pace_answered(&pace, 1 * MS, 40 * MS);
-    pace_answered(&pace, 20 * MS, 80 * MS);
+    pace_answered(&pace, 1 * NS_PER_MS, 40 * NS_PER_MS);
+    pace_answered(&pace, 20 * NS_PER_MS, 80 * NS_PER_MS);
     assert_int_equal(pace.window_bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
 }
 
@@ -251,18 +250,18 @@ static void timeout_follows_the_formula_of_tcp(void **state)
 {
     (void)state;
     struct round_trip trip = {0};
-    assert_int_equal(round_trip_timeout_ns(&trip, MS), CLIENT_RETRY_FIRST_NS);
-    round_trip_add(&trip, 8 * MS);
-    assert_int_equal(round_trip_timeout_ns(&trip, MS), 8 * MS + 4 * (4 * MS));
-    round_trip_add(&trip, 16 * MS);
-    assert_int_equal(round_trip_timeout_ns(&trip, MS), 9 * MS + 4 * (5 * MS));
-    assert_int_equal(round_trip_timeout_ns(&trip, 30 * MS), 30 * MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, NS_PER_MS), CLIENT_RETRY_FIRST_NS);
+    round_trip_add(&trip, 8 * NS_PER_MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, NS_PER_MS), 8 * NS_PER_MS + 4 * (4 * NS_PER_MS));
+    round_trip_add(&trip, 16 * NS_PER_MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, NS_PER_MS), 9 * NS_PER_MS + 4 * (5 * NS_PER_MS));
+    assert_int_equal(round_trip_timeout_ns(&trip, 30 * NS_PER_MS), 30 * NS_PER_MS);
 }
 
 static void timeout_lies_above_jitter_and_follows_a_change(void **state)
 {
     (void)state;
-    static const uint64_t delays_ns[] = {MS, 40 * MS, 200 * US};
+    static const uint64_t delays_ns[] = {NS_PER_MS, 40 * NS_PER_MS, 200 * NS_PER_US};
     struct prng prng;
     prng_init(&prng, SEED);
     struct round_trip trip = {0};
@@ -270,11 +269,11 @@ static void timeout_lies_above_jitter_and_follows_a_change(void **state)
         uint32_t overdue = 0;
         for (uint32_t k = 0; k < 1000; k++) {
             uint64_t took_ns = prng_between(&prng, delays_ns[i], 2 * delays_ns[i]);
-            overdue += took_ns > round_trip_timeout_ns(&trip, US);
+            overdue += took_ns > round_trip_timeout_ns(&trip, NS_PER_US);
             round_trip_add(&trip, took_ns);
         }
         assert_in_range(overdue, 0, 10);
-        assert_in_range(round_trip_timeout_ns(&trip, US), delays_ns[i], 4 * delays_ns[i]);
+        assert_in_range(round_trip_timeout_ns(&trip, NS_PER_US), delays_ns[i], 4 * delays_ns[i]);
     }
 }
 
@@ -282,11 +281,11 @@ static void pause_of_the_client_is_soon_forgotten(void **state)
 {
     (void)state;
     struct round_trip trip = {0};
-    add_round_trips(&trip, MS, 10);
-    round_trip_add(&trip, 3600000 * MS);
-    assert_int_equal(round_trip_timeout_ns(&trip, MS), CLIENT_RETRY_MAX_NS);
-    add_round_trips(&trip, MS, 50);
-    assert_in_range(round_trip_timeout_ns(&trip, MS), MS, 2 * MS);
+    add_round_trips(&trip, NS_PER_MS, 10);
+    round_trip_add(&trip, 3600000 * NS_PER_MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, NS_PER_MS), CLIENT_RETRY_MAX_NS);
+    add_round_trips(&trip, NS_PER_MS, 50);
+    assert_in_range(round_trip_timeout_ns(&trip, NS_PER_MS), NS_PER_MS, 2 * NS_PER_MS);
 }
 
 /* ---- The backoff, and the delay. ---- */
@@ -295,23 +294,26 @@ static void backoff_follows_the_time_without_progress(void **state)
 {
     (void)state;
     struct backoff backoff = {.seed = SEED};
-    uint64_t now_ns = MS;
-    while (now_ns < 60000 * MS) {
-        uint64_t waited_ns = now_ns - MS;
-        uint64_t most_ns = waited_ns < 19 * MS ? waited_ns + MS : 20 * MS;
-        most_ns = waited_ns > 160 * MS ? waited_ns / 8 : most_ns;
-        most_ns = waited_ns > 500 * MS ? waited_ns * waited_ns / (4000 * MS) : most_ns;
-        most_ns = waited_ns > 2000 * MS ? 1000 * MS : most_ns;
-        uint64_t next_ns = backoff_next_ns(&backoff, now_ns, MS);
-        assert_in_range(next_ns - now_ns, (most_ns + MS) / 2, most_ns);
+    uint64_t now_ns = NS_PER_MS;
+    while (now_ns < 60000 * NS_PER_MS) {
+        uint64_t waited_ns = now_ns - NS_PER_MS;
+        uint64_t most_ns = waited_ns < 19 * NS_PER_MS ? waited_ns + NS_PER_MS : 20 * NS_PER_MS;
+        most_ns = waited_ns > 160 * NS_PER_MS ? waited_ns / 8 : most_ns;
+        most_ns =
+            waited_ns > 500 * NS_PER_MS ? waited_ns * waited_ns / (4000 * NS_PER_MS) : most_ns;
+        most_ns = waited_ns > 2000 * NS_PER_MS ? 1000 * NS_PER_MS : most_ns;
+        uint64_t next_ns = backoff_next_ns(&backoff, now_ns, NS_PER_MS);
+        assert_in_range(next_ns - now_ns, (most_ns + NS_PER_MS) / 2, most_ns);
         now_ns = next_ns;
     }
     struct backoff rested = backoff;
-    assert_int_equal(backoff_next_ns(&rested, now_ns + 10000 * MS, MS), now_ns + 10001 * MS);
+    assert_int_equal(backoff_next_ns(&rested, now_ns + 10000 * NS_PER_MS, NS_PER_MS),
+                     now_ns + 10001 * NS_PER_MS);
     backoff_stay_short(&backoff, now_ns);
-    assert_in_range(backoff_next_ns(&backoff, now_ns, MS) - now_ns, 10 * MS, 20 * MS);
+    assert_in_range(backoff_next_ns(&backoff, now_ns, NS_PER_MS) - now_ns, 10 * NS_PER_MS,
+                    20 * NS_PER_MS);
     backoff_end(&backoff);
-    assert_int_equal(backoff_next_ns(&backoff, now_ns, MS), now_ns + MS);
+    assert_int_equal(backoff_next_ns(&backoff, now_ns, NS_PER_MS), now_ns + NS_PER_MS);
 }
 
 static void clients_that_fail_together_repeat_apart(void **state)
@@ -319,8 +321,10 @@ static void clients_that_fail_together_repeat_apart(void **state)
     (void)state;
     uint32_t counts[10] = {0};
     for (uint64_t seed = 0; seed < 1000; seed++) {
-        const struct backoff backoff = {.seed = seed, .since_ns = MS, .latest_ns = 2001 * MS};
-        counts[(backoff_due_ns(&backoff, 2001 * MS, 0) - 2501 * MS - 1) / (50 * MS)]++;
+        const struct backoff backoff = {
+            .seed = seed, .since_ns = NS_PER_MS, .latest_ns = 2001 * NS_PER_MS};
+        counts[(backoff_due_ns(&backoff, 2001 * NS_PER_MS, 0) - 2501 * NS_PER_MS - 1) /
+               (50 * NS_PER_MS)]++;
     }
     for (uint32_t i = 0; i < 10; i++) {
         assert_in_range(counts[i], 60, 140);
@@ -331,8 +335,8 @@ static struct pace pace_after_a_wait(bool was_crowded)
 {
     struct pace pace;
     pace_init(&pace, BYTES_MIN, BYTES_MIN, SEED);
-    backoff_fail(&pace.backoff, 100 * MS);
-    pace_progress(&pace, was_crowded, 200 * MS);
+    backoff_fail(&pace.backoff, 100 * NS_PER_MS);
+    pace_progress(&pace, was_crowded, 200 * NS_PER_MS);
     return pace;
 }
 
@@ -340,12 +344,13 @@ static void delay_outlasts_one_answer_but_not_many_or_a_long_time(void **state)
 {
     (void)state;
     struct pace pace = pace_after_a_wait(true);
-    assert_int_equal(pace_gap_ns(&pace, 1, true), 200 * MS);
-    assert_in_range(pace_overdue_ns(&pace, 200 * MS, MS), 300 * MS, 400 * MS);
-    assert_int_equal(pace_delay_ns(&pace, 1000 * MS), 0);
+    assert_int_equal(pace_gap_ns(&pace, 1, true), 200 * NS_PER_MS);
+    assert_in_range(pace_overdue_ns(&pace, 200 * NS_PER_MS, NS_PER_MS), 300 * NS_PER_MS,
+                    400 * NS_PER_MS);
+    assert_int_equal(pace_delay_ns(&pace, 1000 * NS_PER_MS), 0);
     for (uint64_t i = 0; i < 50; i++) {
-        pace_progress(&pace, true, (200 + i) * MS);
-        assert_true(i > 0 || pace_gap_ns(&pace, 1, true) > 150 * MS);
+        pace_progress(&pace, true, (200 + i) * NS_PER_MS);
+        assert_true(i > 0 || pace_gap_ns(&pace, 1, true) > 150 * NS_PER_MS);
     }
     assert_int_equal(pace_gap_ns(&pace, 1, true), 0);
 }
@@ -354,7 +359,7 @@ static void failover_leaves_no_delay(void **state)
 {
     (void)state;
     const struct pace pace = pace_after_a_wait(false);
-    assert_int_equal(pace_delay_ns(&pace, 200 * MS), 0);
+    assert_int_equal(pace_delay_ns(&pace, 200 * NS_PER_MS), 0);
 }
 
 int main(void)

@@ -1,9 +1,9 @@
 /* test_cpu_budget.c: the CPU budget of a process under a quota. */
+#include "engine/base/time/units.h"
 #include "engine/node/cpu_budget.h"
 #include "tests/support/cmocka.h"
 
 #define START_NS 1000000000000ull
-#define MS       1000000ull
 
 static struct cpu_budget budget;
 
@@ -27,12 +27,12 @@ static void using_too_much_exceeds_the_budget_and_idling_restores_it(void **stat
 {
     (void)state;
     cpu_budget_init(&budget, 2, 1000); /* 0.9 of a CPU. */
-    cpu_budget_account(&budget, START_NS, 5000 * MS);
+    cpu_budget_account(&budget, START_NS, 5000 * NS_PER_MS);
     assert_false(cpu_budget_is_overdrawn(&budget));
-    cpu_budget_account(&budget, START_NS + MS, 5001 * MS);
+    cpu_budget_account(&budget, START_NS + NS_PER_MS, 5001 * NS_PER_MS);
     assert_true(cpu_budget_is_overdrawn(&budget));
     assert_int_equal(budget.left_ns, -100000);
-    cpu_budget_account(&budget, START_NS + 2 * MS, 5001 * MS);
+    cpu_budget_account(&budget, START_NS + 2 * NS_PER_MS, 5001 * NS_PER_MS);
     assert_false(cpu_budget_is_overdrawn(&budget));
     assert_int_equal(budget.left_ns, 800000);
 }
@@ -45,18 +45,18 @@ static void the_budget_is_bounded_in_both_directions(void **state)
     uint64_t used_ns = 0;
     cpu_budget_account(&budget, now_ns, used_ns);
     for (uint32_t i = 0; i < 1000; i++) {
-        now_ns += MS;
-        used_ns += 2 * MS;
+        now_ns += NS_PER_MS;
+        used_ns += 2 * NS_PER_MS;
         cpu_budget_account(&budget, now_ns, used_ns);
     }
     assert_int_equal(budget.left_ns, -CPU_BUDGET_BURST_NS);
     for (uint32_t i = 0; i < 1000; i++) {
-        now_ns += MS;
+        now_ns += NS_PER_MS;
         cpu_budget_account(&budget, now_ns, used_ns);
     }
     assert_int_equal(budget.left_ns, CPU_BUDGET_BURST_NS);
-    now_ns += 3600 * 1000 * MS; /* The loop was blocked, so nothing was accounted for. */
-    cpu_budget_account(&budget, now_ns, used_ns + 60 * 1000 * MS);
+    now_ns += 3600 * 1000 * NS_PER_MS; /* The loop was blocked, so nothing was accounted for. */
+    cpu_budget_account(&budget, now_ns, used_ns + 60 * 1000 * NS_PER_MS);
     assert_int_equal(budget.left_ns, 0);
 }
 

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PATIENCE_NS (60 * CLOCK_NS_PER_S)
+#define PATIENCE_NS (60 * NS_PER_SEC)
 #define NOBODY      65534
 
 static struct child child;

@@ -1,10 +1,9 @@
 /* test_catch_up.c: the pace at which a leader sends committed entries, and its polls. */
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/settings.h"
 #include "tests/support/stream_pair.h"
 
-#define US          UINT64_C(1000)
-#define MS          UINT64_C(1000000)
 #define LARGE_BYTES RECORD_BYTES_MAX
 #define SLOW_RATE   CATCHUP_BYTES_PER_S_MIN
 
@@ -14,7 +13,7 @@ static int setup(void **state)
 {
     (void)state;
     pair_open_committing(&pair);
-    pair_run(&pair, 2, US);
+    pair_run(&pair, 2, NS_PER_US);
     pair_assert_same(&pair);
     pair.leader.context.catchup_bytes_per_s = SLOW_RATE;
     return 0;
@@ -43,16 +42,17 @@ static uint64_t lag_bytes(void)
 /* Commit more than the leader's memory holds, and let the stream use up what it has saved. */
 static void fall_behind(void)
 {
-    pair.now_ns += 1000 * MS;
+    pair.now_ns += 1000 * NS_PER_MS;
     propose(64 + UNCOMMITTED_CLIENT_MAX, LARGE_BYTES);
-    pair_run(&pair, 10, US);
+    pair_run(&pair, 10, NS_PER_US);
     assert_null(log_bytes(&pair.leader.log, pair.follower.log.last.index + 1));
 }
 
 /* Expect that the lag has shrunk by what the rate allows in this time. */
 static void expect_gain(uint64_t before_bytes, uint64_t duration_ns)
 {
-    uint64_t allowed_bytes = pair.leader.context.catchup_bytes_per_s * duration_ns / (1000 * MS);
+    uint64_t allowed_bytes =
+        pair.leader.context.catchup_bytes_per_s * duration_ns / (1000 * NS_PER_MS);
     assert_in_range(before_bytes - lag_bytes(), allowed_bytes - 2 * ENTRY_BYTES_MAX,
                     allowed_bytes + 2 * ENTRY_BYTES_MAX);
 }
@@ -63,10 +63,10 @@ static void follower_of_an_idle_log_gains_at_the_rate(void **state)
     fall_behind();
     for (uint32_t i = 0; i < 3; i++) {
         uint64_t before_bytes = lag_bytes();
-        pair_run(&pair, 1000, MS);
-        expect_gain(before_bytes, 1000 * MS);
+        pair_run(&pair, 1000, NS_PER_MS);
+        expect_gain(before_bytes, 1000 * NS_PER_MS);
     }
-    pair_run(&pair, 1000, MS);
+    pair_run(&pair, 1000, NS_PER_MS);
     pair_assert_same(&pair);
 }
 
@@ -78,13 +78,13 @@ static void follower_gains_at_the_rate_however_the_log_grows(void **state)
     uint64_t before_bytes = lag_bytes();
     for (uint32_t i = 0; i < 600; i++) {
         propose(1, 100);
-        pair_run(&pair, 1, 500 * US);
+        pair_run(&pair, 1, 500 * NS_PER_US);
     }
     for (uint32_t i = 0; i < 5; i++) {
         propose(UNCOMMITTED_USUAL, LARGE_BYTES);
-        pair_run(&pair, 60, MS);
+        pair_run(&pair, 60, NS_PER_MS);
     }
-    expect_gain(before_bytes, 600 * MS);
+    expect_gain(before_bytes, 600 * NS_PER_MS);
 }
 
 /* If the loop sleeps past the time when an entry is due, the next one may follow earlier. */
@@ -94,8 +94,8 @@ static void follower_gains_at_the_rate_if_the_leader_polls_seldom(void **state)
     pair.leader.context.catchup_bytes_per_s = 16 * SLOW_RATE; /* An entry each 3.7 ms. */
     fall_behind();
     uint64_t before_bytes = lag_bytes();
-    pair_run(&pair, 30, 5 * MS);
-    expect_gain(before_bytes, 150 * MS);
+    pair_run(&pair, 30, 5 * NS_PER_MS);
+    expect_gain(before_bytes, 150 * NS_PER_MS);
 }
 
 static void deadline_of_a_stream_includes_the_next_entry_that_the_rate_allows(void **state)
@@ -117,7 +117,7 @@ static void stream_to_a_silent_follower_does_not_keep_the_loop_awake(void **stat
     fall_behind();
     pair.drops_all = true;
     for (uint32_t i = 0; i < 1000; i++) {
-        pair_run(&pair, 1, MS);
+        pair_run(&pair, 1, NS_PER_MS);
         assert_true(stream_out_deadline_ns(&pair.out) > pair.now_ns);
     }
 }
@@ -129,7 +129,7 @@ static void rate_does_not_apply_while_commits_wait(void **state)
     fall_behind();
     uint64_t due_ns = pair.out.pace.due_ns;
     pair.leader.context.commits_wait = true;
-    pair_run(&pair, 50, 100 * US);
+    pair_run(&pair, 50, 100 * NS_PER_US);
     pair_assert_same(&pair);
     assert_int_equal(pair.out.pace.due_ns, due_ns); /* These entries do not delay later ones. */
 }
@@ -142,7 +142,7 @@ static void idle_leader_exceeds_the_rate_but_queues_little(void **state)
     for (uint32_t i = 0; lag_bytes() > 0; i++) {
         assert_true(i < 70);
         uint64_t before_bytes = lag_bytes();
-        pair_run(&pair, 1, US);
+        pair_run(&pair, 1, NS_PER_US);
         assert_true(before_bytes - lag_bytes() <= STREAM_FETCH_BYTES + ENTRY_BYTES_MAX);
     }
 }
@@ -152,7 +152,7 @@ static void rate_does_not_hold_back_a_follower_that_keeps_up(void **state)
     (void)state;
     for (uint32_t i = 0; i < 100; i++) { /* 6 MB, in 10 ms. */
         propose(1, LARGE_BYTES);
-        pair_run(&pair, 1, 100 * US);
+        pair_run(&pair, 1, 100 * NS_PER_US);
         assert_int_equal(lag_bytes(), 0);
     }
     assert_int_equal(pair.fetched_bytes, 0);
@@ -183,10 +183,10 @@ static uint64_t first_poll_ns(uint64_t trip_ns, bool is_received)
 static void polls_follow_the_round_trip(void **state)
 {
     (void)state;
-    assert_int_equal(first_poll_ns(20 * US, false), PROBE_MIN_NS);
-    assert_in_range(first_poll_ns(300 * US, false), 590 * US, 600 * US);
-    assert_int_equal(first_poll_ns(10 * MS, false), STREAM_POLL_LOST_NS);
-    assert_in_range(first_poll_ns(10 * MS, true), 19 * MS, 20 * MS);
+    assert_int_equal(first_poll_ns(20 * NS_PER_US, false), PROBE_MIN_NS);
+    assert_in_range(first_poll_ns(300 * NS_PER_US, false), 590 * NS_PER_US, 600 * NS_PER_US);
+    assert_int_equal(first_poll_ns(10 * NS_PER_MS, false), STREAM_POLL_LOST_NS);
+    assert_in_range(first_poll_ns(10 * NS_PER_MS, true), 19 * NS_PER_MS, 20 * NS_PER_MS);
 }
 
 int main(void)

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "engine/base/time/units.h"
 #include "storage/layout/layout.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/stream_pair.h"
 
-#define MS          1000000u
 #define FRAME_BYTES 1472u
 #define LARGE_BYTES RECORD_BYTES_MAX
 
@@ -68,7 +68,7 @@ static void follower_refuses_an_entry_with_a_wrong_first_offset(void **state)
     assert_int_equal(pair.follower.log.last.index, last);
     assert_int_equal(pair.follower.counters.entries_unfit, 1);
     pair.follower.log.next_offset -= 5;
-    pair_run(&pair, 500, MS);
+    pair_run(&pair, 500, NS_PER_MS);
     assert_int_equal(pair.follower.log.last.index, last + 1);
     pair_assert_same(&pair);
 }
@@ -93,7 +93,7 @@ static void only_received_entries_open_the_window_of_entries(void **state)
         assert_int_equal(pair.out.next_index, base + STREAM_ENTRIES_MAX);
         assert_int_equal(pair.out.received_index, base - 1);
     }
-    pair_run(&pair, 2000, MS);
+    pair_run(&pair, 2000, NS_PER_MS);
     assert_int_equal(pair.out.next_index, base + STREAM_ENTRIES_MAX + 20);
     pair_assert_same(&pair);
 }
@@ -126,7 +126,7 @@ static void only_durable_entries_raise_the_credit(void **state)
         assert_int_equal(pair.out.credit_position, credit);
     }
     pair_durable(&pair, &pair.follower);
-    pair_run(&pair, 500, MS);
+    pair_run(&pair, 500, NS_PER_MS);
     assert_true(pair.out.credit_position > credit);
     pair_assert_same(&pair);
 }
@@ -140,10 +140,10 @@ static void full_window_proceeds_after_all_of_it_was_lost(void **state)
     pair.drops_all = true;
     (void)pair_send(&pair);
     assert_int_equal(pair.out.next_index - 1 - pair.out.received_index, STREAM_ENTRIES_MAX);
-    pair_run(&pair, 100, MS); /* The polls are lost too. */
+    pair_run(&pair, 100, NS_PER_MS); /* The polls are lost too. */
     assert_int_equal(pair.follower.log.last.index, PAIR_START_INDEX + 1);
     pair.drops_all = false;
-    pair_run(&pair, 2000, MS);
+    pair_run(&pair, 2000, NS_PER_MS);
     pair_assert_same(&pair);
 }
 
@@ -153,10 +153,10 @@ static void leader_polls_a_silent_follower_less_and_less_often(void **state)
     settle();
     propose(1, 100);
     pair.drops_all = true;
-    pair_run(&pair, 10000, MS / 10);
+    pair_run(&pair, 10000, NS_PER_MS / 10);
     uint64_t polls = pair.leader.counters.polls_sent;
-    assert_true(polls >= 1000u * MS / STREAM_POLL_MAX_NS);
-    assert_true(polls < 2u * 1000u * MS / STREAM_POLL_MAX_NS);
+    assert_true(polls >= 1000u * NS_PER_MS / STREAM_POLL_MAX_NS);
+    assert_true(polls < 2u * 1000u * NS_PER_MS / STREAM_POLL_MAX_NS);
     assert_int_equal(pair.leader.counters.fragments_repaired, 0);
 }
 
@@ -226,7 +226,7 @@ static void leader_never_sends_entries_that_the_follower_has_acknowledged(void *
     (void)state;
     settle();
     propose(30, 100);
-    pair_run(&pair, 20, MS);
+    pair_run(&pair, 20, NS_PER_MS);
     pair_assert_same(&pair);
     /* The leader's half loses its state, but the core's replication stream continues. */
     struct stream_fetch fetch = pair.out.fetch;
@@ -279,7 +279,7 @@ static void follower_requests_a_whole_entry_again_if_its_header_is_damaged(void 
     frame->data[frame->bytes - wire_fragment_bytes(FRAME_BYTES) + 9] ^= 1;
     pair_receive(&pair);
     assert_int_equal(pair.follower.counters.pages_bad, 1);
-    pair_run(&pair, 10, MS);
+    pair_run(&pair, 10, NS_PER_MS);
     assert_int_equal(pair.leader.counters.fragments_repaired, fragment_count(5 * PAGE_BYTES));
     pair_assert_same(&pair);
 }
@@ -351,7 +351,7 @@ static void follower_far_behind_gets_entries_from_the_leaders_disk(void **state)
 {
     (void)state;
     (void)fall_behind();
-    pair_run(&pair, 500, MS / 10);
+    pair_run(&pair, 500, NS_PER_MS / 10);
     pair_assert_same(&pair);
     /* At most four entries a read, and half of the 70 are no longer in memory. */
     assert_true(pair.leader.counters.disk_fetches >= 70 / 2 / 4);
@@ -362,17 +362,17 @@ static void second_catch_up_does_not_read_what_the_follower_has(void **state)
 {
     (void)state;
     (void)fall_behind();
-    pair_run(&pair, 500, MS / 10);
+    pair_run(&pair, 500, NS_PER_MS / 10);
     for (uint32_t i = 0; i < 40; i++) {
         propose(1, LARGE_BYTES);
-        pair_run(&pair, 10, MS / 10);
+        pair_run(&pair, 10, NS_PER_MS / 10);
     }
     pair_assert_same(&pair);
     uint64_t fetched_bytes = pair.fetched_bytes;
     pair.drops_all = true;
     propose(70, LARGE_BYTES);
     pair.drops_all = false;
-    pair_run(&pair, 500, MS / 10);
+    pair_run(&pair, 500, NS_PER_MS / 10);
     pair_assert_same(&pair);
     assert_true(pair.fetched_bytes > fetched_bytes);
     assert_true(pair.fetched_bytes - fetched_bytes <= 70 * ENTRY_BYTES_MAX);
@@ -397,16 +397,16 @@ static void leader_never_sends_an_entry_that_is_damaged_on_its_disk(void **state
         }
         uint64_t failed_before = pair.leader.counters.fetches_failed;
         pair.out.fetch.state = FETCH_NONE;
-        pair_run(&pair, 200, MS);
+        pair_run(&pair, 200, NS_PER_MS);
         assert_true(pair.leader.counters.fetches_failed > failed_before);
         /* The leader waits before it reads the entry again. */
         assert_true(pair.leader.counters.fetches_failed - failed_before <=
-                    200u * MS / STREAM_POLL_MAX_NS);
+                    200u * NS_PER_MS / STREAM_POLL_MAX_NS);
         assert_int_equal(pair.follower.log.last.index, damaged_index - 1);
         assert_int_equal(pair.highest_index, damaged_index - 1);
         memcpy(disk_bytes, intact, sizeof intact);
     }
-    pair_run(&pair, 1000, MS); /* The entry is intact again. */
+    pair_run(&pair, 1000, NS_PER_MS); /* The entry is intact again. */
     pair_assert_same(&pair);
 }
 
@@ -440,7 +440,7 @@ static void leader_reports_an_unreadable_page_and_waits_before_it_reads_again(vo
     (void)fall_behind();
     for (uint32_t i = 0; pair.out.fetch.state != FETCH_WANTED; i++) {
         assert_true(i < 100);
-        pair.now_ns += MS;
+        pair.now_ns += NS_PER_MS;
         pair_receive(&pair);
         pair_ack(&pair);
         (void)pair_send(&pair);

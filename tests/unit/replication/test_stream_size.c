@@ -2,11 +2,10 @@
  * path between them carries less than both. */
 #include <string.h>
 
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/stream_pair.h"
 
-#define MS          1000000u
-#define S           1000000000ull
 #define OWN_BYTES   3372u /* Of an MTU of 3400. */
 #define LARGE_BYTES RECORD_BYTES_MAX
 
@@ -38,7 +37,7 @@ static uint32_t replicate(uint32_t count)
 {
     pair.largest_frame_bytes = 0;
     propose(count, LARGE_BYTES);
-    pair_run(&pair, 2000, MS / 4);
+    pair_run(&pair, 2000, NS_PER_MS / 4);
     pair_durable(&pair, &pair.follower);
     pair_assert_same(&pair);
     return pair.largest_frame_bytes;
@@ -53,7 +52,7 @@ static void stream_begins_with_usual_frames_and_grows_them_after_a_probe_arrived
     assert_int_equal(pair.largest_frame_bytes, FRAME_BYTES_USUAL);
     assert_int_equal(pair.out.frame_size.path.current_bytes, FRAME_BYTES_USUAL);
     assert_int_equal(pair.out.frame_size.path.target_bytes, OWN_BYTES);
-    pair_run(&pair, 10, MS);
+    pair_run(&pair, 10, NS_PER_MS);
     assert_int_equal(pair.leader.counters.frames_grown, 1);
     assert_int_equal(replicate(3), OWN_BYTES / 8 * 8);
     assert_int_equal(pair.leader.counters.probes_sent, 1);
@@ -96,15 +95,15 @@ static void path_narrower_than_both_ports_keeps_usual_frames_until_it_widens(voi
     /* The follower answers heartbeats, so the leader counts the probes as failed. */
     for (uint32_t i = 0; i < 50; i++) {
         pair_heartbeat(&pair);
-        pair_run(&pair, 1, 100 * MS);
+        pair_run(&pair, 1, 100 * NS_PER_MS);
     }
     uint64_t probes = pair.leader.counters.probes_sent;
     assert_in_range(probes, 10, 10 + 16); /* One search, and then one a second. */
     assert_int_equal(pair.leader.counters.frames_grown, 0);
     assert_true(stream_out_has_low_mtu(&pair.out));
-    assert_in_range(stream_out_deadline_ns(&pair.out), pair.now_ns, pair.now_ns + S);
+    assert_in_range(stream_out_deadline_ns(&pair.out), pair.now_ns, pair.now_ns + NS_PER_SEC);
     pair.path_bytes_max = 0;
-    pair_run(&pair, 20, 100 * MS);
+    pair_run(&pair, 20, 100 * NS_PER_MS);
     assert_false(stream_out_has_low_mtu(&pair.out));
     assert_int_equal(pair.leader.counters.frames_grown, 2); /* By one step, then all. */
     assert_int_equal(replicate(1), OWN_BYTES / 8 * 8);
@@ -113,7 +112,7 @@ static void path_narrower_than_both_ports_keeps_usual_frames_until_it_widens(voi
 static void frames_shrink_when_the_path_narrows_and_no_entry_is_lost(void **state)
 {
     (void)state;
-    pair_run(&pair, 10, MS);
+    pair_run(&pair, 10, NS_PER_MS);
     assert_int_equal(replicate(1), OWN_BYTES / 8 * 8);
     pair.path_bytes_max = FRAME_BYTES_USUAL;
     (void)replicate(8); /* The first large frames are lost. */
@@ -121,7 +120,7 @@ static void frames_shrink_when_the_path_narrows_and_no_entry_is_lost(void **stat
     assert_int_equal(pair.out.frame_size.path.current_bytes, FRAME_BYTES_USUAL);
     assert_int_equal(replicate(3), FRAME_BYTES_USUAL);
     pair.path_bytes_max = 0;
-    pair_run(&pair, 30, 100 * MS);
+    pair_run(&pair, 30, 100 * NS_PER_MS);
     assert_int_equal(replicate(3), OWN_BYTES / 8 * 8);
 }
 
@@ -150,7 +149,7 @@ static void old_ack_confirms_no_probe_when_the_numbers_wrap(void **state)
     pair.path_bytes_max = 1300;
     (void)replicate(1);
     for (uint32_t i = 0; i < 2 * UINT8_MAX; i++) {
-        pair_run(&pair, 1, S);
+        pair_run(&pair, 1, NS_PER_SEC);
         pair_heartbeat(&pair);
         assert_int_equal(pair.out.frame_size.path.current_bytes, 1296);
     }
@@ -180,7 +179,7 @@ static void partly_sent_entry_keeps_its_fragment_size_when_frames_grow(void **st
     (void)pair_send(&pair);
     assert_int_equal(pair.out.fragmentations[last % STREAM_ENTRIES_MAX].fragment_bytes,
                      wire_fragment_bytes(FRAME_BYTES_USUAL));
-    pair_run(&pair, 50, MS);
+    pair_run(&pair, 50, NS_PER_MS);
     pair_assert_same(&pair);
     assert_int_equal(replicate(1), OWN_BYTES / 8 * 8);
 }

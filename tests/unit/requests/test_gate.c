@@ -1,9 +1,9 @@
 /* test_gate.c: the depth of the commit gate, against models of a path and a disk. */
 #include "engine/replica/requests/gate.h"
 
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
-#define US  1000ull
 #define MIB (1ull << 20)
 
 struct model {
@@ -28,7 +28,7 @@ static uint64_t run(struct model model)
     struct gate gate;
     gate_reset(&gate);
     uint64_t most = 0;
-    uint64_t now_ns = US;
+    uint64_t now_ns = NS_PER_US;
     uint64_t free_ns = 0;
     for (uint64_t sealed = 0, committed = 0; sealed < ENTRIES;) {
         uint64_t count = sealed - committed;
@@ -51,22 +51,27 @@ static uint64_t run(struct model model)
 static void depth_is_twice_what_fills_the_path(void **state)
 {
     (void)state;
-    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * US, 10 * US}), 3);
-    assert_in_range(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * US, 250 * US}), 11, 12);
+    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * NS_PER_US, 10 * NS_PER_US}), 3);
+    assert_in_range(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * NS_PER_US, 250 * NS_PER_US}), 11,
+                    12);
 }
 
 static void disk_that_merges_flushes_gets_the_whole_depth(void **state)
 {
     (void)state;
-    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 10 * US, 10 * US, 2000 * US}), 28);
+    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 10 * NS_PER_US, 10 * NS_PER_US,
+                                        2000 * NS_PER_US}),
+                     28);
 }
 
 static void level_and_memory_bound_the_depth(void **state)
 {
     (void)state;
-    assert_int_equal(run((struct model){LEVEL_PIPELINE, 8 * MIB, US, 1000 * US}), 28);
-    assert_int_equal(run((struct model){LEVEL_PIPELINE - 1, 8 * MIB, US, 1000 * US}), 14);
-    assert_int_equal(run((struct model){LEVEL_PIPELINE, LOG_MEMORY_MIN, US, 1000 * US}), 12);
+    assert_int_equal(run((struct model){LEVEL_PIPELINE, 8 * MIB, NS_PER_US, 1000 * NS_PER_US}), 28);
+    assert_int_equal(run((struct model){LEVEL_PIPELINE - 1, 8 * MIB, NS_PER_US, 1000 * NS_PER_US}),
+                     14);
+    assert_int_equal(
+        run((struct model){LEVEL_PIPELINE, LOG_MEMORY_MIN, NS_PER_US, 1000 * NS_PER_US}), 12);
 }
 
 int main(void)

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #define DISK_BYTES (2u * DISK_QUEUE_MAX * PAGE_BYTES)
-#define MS         1000000u
 
 static uint64_t fake_ns; /* The clock of the disk. */
 
@@ -100,18 +99,18 @@ static void without_a_delay_a_request_is_passed_on_at_once(void **state)
 static void a_write_reaches_the_disk_below_after_its_delay(void **state)
 {
     (void)state;
-    disk_slow_set(&w.settings, 5 * MS, DISK_SLOW_ALL, 7);
+    disk_slow_set(&w.settings, 5 * NS_PER_MS, DISK_SLOW_ALL, 7);
     assert_true(disk_is_slowed(w.disk));
     submit(DISK_WRITE, 1);
-    fake_ns += 2 * MS;
+    fake_ns += 2 * NS_PER_MS;
     submit(DISK_WRITE, 2);
-    fake_ns += 3 * MS - 1;
+    fake_ns += 3 * NS_PER_MS - 1;
     assert_int_equal(poll_one(), 0);
     assert_int_equal(w.model.write_count, 0);
     fake_ns += 1;
     assert_int_equal(poll_one(), 1);
     assert_int_equal(w.model.write_count, 1);
-    fake_ns += 2 * MS - 1;
+    fake_ns += 2 * NS_PER_MS - 1;
     assert_int_equal(poll_one(), 0);
     fake_ns += 1;
     assert_int_equal(poll_one(), 2);
@@ -121,12 +120,12 @@ static void a_write_reaches_the_disk_below_after_its_delay(void **state)
 static void requests_behind_a_delayed_write_wait_too(void **state)
 {
     (void)state;
-    disk_slow_set(&w.settings, 5 * MS, DISK_SLOW_ALL, 7);
+    disk_slow_set(&w.settings, 5 * NS_PER_MS, DISK_SLOW_ALL, 7);
     submit(DISK_WRITE, 1);
-    disk_slow_set(&w.settings, 5 * MS, 0, 7);
+    disk_slow_set(&w.settings, 5 * NS_PER_MS, 0, 7);
     submit(DISK_READ, 2);
     submit(DISK_WRITE, 3);
-    fake_ns += 5 * MS - 1;
+    fake_ns += 5 * NS_PER_MS - 1;
     assert_int_equal(poll_one(), 0);
     fake_ns += 1;
     assert_int_equal(poll_one(), 1);
@@ -140,7 +139,7 @@ static void requests_behind_a_delayed_write_wait_too(void **state)
 static void reads_are_never_delayed_by_themselves(void **state)
 {
     (void)state;
-    disk_slow_set(&w.settings, 5 * MS, DISK_SLOW_ALL, 7);
+    disk_slow_set(&w.settings, 5 * NS_PER_MS, DISK_SLOW_ALL, 7);
     submit(DISK_READ, 1);
     assert_int_equal(poll_one(), 1);
     assert_int_equal(disk_slow_chosen(w.disk), 0);
@@ -151,7 +150,7 @@ static void held_writes_are_released_when_the_delay_is_turned_off(void **state)
     (void)state;
     disk_slow_set(&w.settings, DISK_SLOW_NS_MAX, DISK_SLOW_ALL, 7);
     submit(DISK_WRITE, 1);
-    fake_ns += 1000ull * MS;
+    fake_ns += 1000ull * NS_PER_MS;
     assert_int_equal(poll_one(), 0);
     disk_slow_set(&w.settings, 0, DISK_SLOW_ALL, 7);
     assert_false(disk_is_slowed(w.disk));
@@ -161,18 +160,18 @@ static void held_writes_are_released_when_the_delay_is_turned_off(void **state)
 static void a_full_queue_is_released_in_order(void **state)
 {
     (void)state;
-    disk_slow_set(&w.settings, MS, DISK_SLOW_ALL, 7);
+    disk_slow_set(&w.settings, NS_PER_MS, DISK_SLOW_ALL, 7);
     for (uint64_t round = 0; round < 3; round++) { /* More than once, so that the ring wraps. */
         for (uint64_t i = 0; i < DISK_QUEUE_MAX; i++) {
             submit(DISK_WRITE, 1 + i);
         }
         assert_int_equal(poll_one(), 0);
-        fake_ns += MS;
+        fake_ns += NS_PER_MS;
         for (uint64_t i = 0; i < DISK_QUEUE_MAX; i++) {
             assert_int_equal(poll_one(), 1 + i);
         }
         submit(DISK_WRITE, 99);
-        fake_ns += MS;
+        fake_ns += NS_PER_MS;
         assert_int_equal(poll_one(), 99);
     }
 }
@@ -180,12 +179,12 @@ static void a_full_queue_is_released_in_order(void **state)
 /* Record which of 20,000 successive writes are delayed. Returns how many. */
 static uint64_t choose_writes(uint64_t seed, uint8_t chosen[20000])
 {
-    disk_slow_set(&w.settings, MS, 5000, seed);
+    disk_slow_set(&w.settings, NS_PER_MS, 5000, seed);
     uint64_t before = disk_slow_chosen(w.disk);
     for (uint32_t i = 0; i < 20000; i++) {
         uint64_t before_one = disk_slow_chosen(w.disk);
         submit(DISK_WRITE, 1);
-        fake_ns += MS;
+        fake_ns += NS_PER_MS;
         assert_int_equal(poll_one(), 1);
         chosen[i] = disk_slow_chosen(w.disk) > before_one;
     }
@@ -219,10 +218,10 @@ static void the_descriptor_wakes_for_a_held_write(void **state)
 {
     (void)state;
     fake_ns = clock_now_ns();
-    disk_slow_set(&w.settings, 20 * MS, DISK_SLOW_ALL, 7);
+    disk_slow_set(&w.settings, 20 * NS_PER_MS, DISK_SLOW_ALL, 7);
     submit(DISK_WRITE, 1);
     assert_true(readable(-1)); /* Waits for ever if the timer does not wake it. */
-    assert_true(clock_now_ns() >= fake_ns + 20 * MS);
+    assert_true(clock_now_ns() >= fake_ns + 20 * NS_PER_MS);
     fake_ns = clock_now_ns();
     assert_int_equal(poll_one(), 1);
     assert_false(readable(0));
@@ -239,9 +238,9 @@ static void all_who_map_a_file_share_its_settings(void **state)
     struct fault fault = {0};
     assert_int_equal(disk_slow_map(path, &one, &fault), 0);
     assert_int_equal(atomic_load(&one->delay_ns), 0);
-    disk_slow_set(one, 3 * MS, 17, 5);
+    disk_slow_set(one, 3 * NS_PER_MS, 17, 5);
     assert_int_equal(disk_slow_map(path, &other, &fault), 0);
-    assert_int_equal(atomic_load(&other->delay_ns), 3 * MS);
+    assert_int_equal(atomic_load(&other->delay_ns), 3 * NS_PER_MS);
     assert_int_equal(atomic_load(&other->share), 17);
     assert_int_equal(write(fd, "something", 9), 9);
     assert_int_equal(disk_slow_map(path, &other, &fault), -EINVAL);

@@ -1,10 +1,10 @@
 /* test_lag_trend.c: the verdict on a follower's lag, in virtual time. */
 #include "engine/tools/health/lag_trend.h"
 
+#include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
 #define SAMPLE_MS  10u
-#define NS_PER_MS  1000000u
 #define FIRST      1000000000u /* The leader's index and offset at the first sample. */
 #define VERDICT_MS (LAG_PERIODS * (LAG_PERIOD_NS / NS_PER_MS + SAMPLE_MS))
 
