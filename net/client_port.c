@@ -1,6 +1,8 @@
 /* client_port.c: see client_port.h. */
 #include "net/client_port.h"
 
+#include "engine/base/min_max.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <strings.h>
@@ -119,7 +121,7 @@ int client_port_parse(const char *text,
         return 0;
     }
     size_t bytes = strcspn(text, "\r\n");
-    fault_set(fault, FAULT_USAGE, "%s: `%.*s` %s", source,
-              (int)(bytes < NIC_SPEC_BYTES ? bytes : NIC_SPEC_BYTES), text, mistake);
+    fault_set(fault, FAULT_USAGE, "%s: `%.*s` %s", source, (int)min_u64(bytes, NIC_SPEC_BYTES),
+              text, mistake);
     return -EINVAL;
 }

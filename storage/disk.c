@@ -2,6 +2,7 @@
 #include "storage/disk.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -26,7 +27,7 @@ static uint64_t transfer_wait(const struct disk *disk)
         (void)poll(&waited, 1, TRANSFER_WAIT_MS);
     }
     uint64_t took_ns = clock_now_ns() - begin_ns;
-    return took_ns < TRANSFER_WAIT_NS ? took_ns : TRANSFER_WAIT_NS;
+    return min_u64(took_ns, TRANSFER_WAIT_NS);
 }
 
 int disk_transfer(struct disk *disk, const struct disk_io *io)
@@ -108,7 +109,7 @@ bool disk_is_stuck(const struct disk *disk, struct disk_watch *watch, uint64_t n
     uint64_t since_ns = atomic_load_explicit(&disk->submit_since_ns, memory_order_relaxed);
     /* A process that was stopped between two calls has not waited for its disk. */
     uint64_t passed_ns = now_ns - watch->checked_ns;
-    passed_ns = passed_ns < NS_PER_SEC ? passed_ns : NS_PER_SEC;
+    passed_ns = min_u64(passed_ns, NS_PER_SEC);
     bool same = since_ns != 0 && since_ns == watch->since_ns;
     watch->waited_ns = same ? watch->waited_ns + passed_ns : 0;
     watch->since_ns = since_ns;

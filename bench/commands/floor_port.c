@@ -2,6 +2,7 @@
 #include "bench/commands/echo.h"
 #include "bench/commands/floor_command.h"
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/node/poll_loop.h"
 #include "net/dpdk/nic_dpdk_port.h"
 
@@ -149,7 +150,7 @@ measure_rows(const struct floor_options *options, struct floor_result *result, s
         }
         struct floor_row *row = &result->frames.rows[result->frames.count++];
         row->bytes = options->frame_bytes != 0 ? options->frame_bytes : sizes[i / 2];
-        row->bytes = row->bytes < result->frame_bytes_max ? row->bytes : result->frame_bytes_max;
+        row->bytes = min_u32(row->bytes, result->frame_bytes_max);
         row->depth = options->depth != 0 ? options->depth : depths[i % 2];
         echo_measure(&client, options->duration_ns, row);
         if (row->latency.count == 0 && *options->interrupted == 0) {

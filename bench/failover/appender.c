@@ -4,6 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/common/create_log.h"
 
@@ -82,11 +83,10 @@ static void wait_for_work(const struct appender *appender, uint64_t until_ns)
     uint64_t wait_ms =
         library_ms >= 0 && library_ms < WAIT_MAX_MS ? (uint64_t)library_ms : WAIT_MAX_MS;
     uint64_t due_ns = load_deadline_ns(&appender->load);
-    uint64_t end_ns = due_ns < until_ns ? due_ns : until_ns;
+    uint64_t end_ns = min_u64(due_ns, until_ns);
     uint64_t now_ns = clock_now_ns();
     uint64_t left_ns = end_ns > now_ns ? end_ns - now_ns : 0;
-    struct timespec wait = {
-        .tv_nsec = (long)(left_ns < wait_ms * NS_PER_MS ? left_ns : wait_ms * NS_PER_MS)};
+    struct timespec wait = {.tv_nsec = (long)min_u64(left_ns, wait_ms * NS_PER_MS)};
     struct pollfd socket = {.fd = thole_fd(appender->client), .events = POLLIN};
     (void)ppoll(&socket, 1, &wait, NULL);
 }
@@ -198,7 +198,7 @@ int appender_open(struct appender *appender,
     uint32_t records_max = QUEUE_BYTES / record_body_bytes(config->record_bytes);
     struct load_config load = {
         .rate_per_s = (double)config->rate_per_s,
-        .outstanding_max = records_max < LOAD_OUTSTANDING_MAX ? records_max : LOAD_OUTSTANDING_MAX,
+        .outstanding_max = min_u32(records_max, LOAD_OUTSTANDING_MAX),
         .seed = config->seed,
     };
     if (mem_open(&appender->mem,

@@ -5,6 +5,7 @@
 #include "bench/options/options.h"
 #include "bench/result/out_folder.h"
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 
 #define OUT_NAME        "failover.json"
@@ -127,8 +128,7 @@ static int failover_check(void *arguments, struct fault *fault)
             units_exact_duration(heartbeat_max_ns, text));
     }
     if (nodes->heartbeat_ns == 0) {
-        nodes->heartbeat_ns =
-            defaults.heartbeat_ns < heartbeat_max_ns ? defaults.heartbeat_ns : heartbeat_max_ns;
+        nodes->heartbeat_ns = min_u64(defaults.heartbeat_ns, heartbeat_max_ns);
     }
     nodes->log_bytes = nodes->log_bytes != 0 ? nodes->log_bytes : defaults.size_bytes;
     nodes->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);

@@ -3,6 +3,7 @@
 
 #include "bench/failover/user_cluster.h"
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -24,7 +25,7 @@ static bool is_users(const struct failover *run)
 static uint64_t aftermath_ns(const struct failover *run)
 {
     uint64_t election_ns = run->config.nodes.election_max_ns;
-    return election_ns > AFTERMATH_MIN_NS ? election_ns : AFTERMATH_MIN_NS;
+    return max_u64(election_ns, AFTERMATH_MIN_NS);
 }
 
 /* Ask the nodes who leads now, because short timeouts can cause elections without any fault. */
@@ -172,8 +173,7 @@ int failover_repeat(struct failover *run, struct failover_repetition *result, st
     }
     result->failover_ns = outage_find(&appender->ledger, &cause).length_ns;
     result->outage = outage_longest(&appender->ledger, &cause);
-    uint64_t before_ns =
-        run->config.at_ns < aftermath_ns(run) ? run->config.at_ns : aftermath_ns(run);
+    uint64_t before_ns = min_u64(run->config.at_ns, aftermath_ns(run));
     outage_count(&appender->ledger, &cause, before_ns, &result->timeline);
     result->acked = appender->ledger.count;
     return appender_verify(appender, &result->errors, fault);

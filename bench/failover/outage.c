@@ -1,6 +1,8 @@
 /* outage.c: see outage.h. */
 #include "bench/failover/outage.h"
 
+#include "engine/base/min_max.h"
+
 #define STEP_MIN_NS 1000000u
 
 struct outage outage_find(const struct ledger *ledger, const struct outage_cause *cause)
@@ -27,7 +29,7 @@ static struct outage longest_wait(const struct ledger *ledger, uint64_t fault_ns
     uint64_t since_ns = 0;
     for (uint64_t i = 0; i < ledger->count; i++) {
         const struct ledger_record *record = &ledger->records[i];
-        since_ns = record->sent_ns > since_ns ? record->sent_ns : since_ns;
+        since_ns = max_u64(record->sent_ns, since_ns);
         if (record->acked_ns - since_ns > outage.length_ns) {
             outage = (struct outage){(int64_t)(since_ns - fault_ns), record->acked_ns - since_ns};
         }
@@ -46,9 +48,9 @@ struct outage outage_longest(const struct ledger *ledger, const struct outage_ca
 uint64_t outage_so_far_ns(const struct ledger *ledger, uint64_t sent_ns, uint64_t now_ns)
 {
     uint64_t acked_ns = ledger->count > 0 ? ledger->records[ledger->count - 1].acked_ns : 0;
-    uint64_t lasting_ns = now_ns - (sent_ns > acked_ns ? sent_ns : acked_ns);
+    uint64_t lasting_ns = now_ns - max_u64(sent_ns, acked_ns);
     uint64_t ended_ns = longest_wait(ledger, 0).length_ns;
-    return lasting_ns > ended_ns ? lasting_ns : ended_ns;
+    return max_u64(lasting_ns, ended_ns);
 }
 
 void outage_count(const struct ledger *ledger,

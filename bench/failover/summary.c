@@ -3,6 +3,7 @@
 
 #include "bench/ports/ports.h"
 #include "bench/result/statistics.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/base/time/units.h"
 #include "engine/tools/common/command.h"
@@ -45,7 +46,7 @@ static struct totals totals_of(const struct summary *summary)
     if (summary->failure.code != 0 && count < summary->config->repetition_count) {
         totals.unfinished = &summary->repetitions[count];
         uint64_t length_ns = totals.unfinished->outage.length_ns;
-        totals.worst_ns = length_ns > totals.worst_ns ? length_ns : totals.worst_ns;
+        totals.worst_ns = max_u64(length_ns, totals.worst_ns);
         totals.ended_above_bound = length_ns > totals.bound_ns;
     }
     totals.is_bound_met = totals.median_ns <= totals.bound_ns && !totals.ended_above_bound;

@@ -3,6 +3,7 @@
 #include "bench/load/turns.h"
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 #include "engine/wire/wire.h"
 
 static uint32_t frames_of_record(uint32_t record_bytes)
@@ -14,7 +15,7 @@ static uint32_t frames_of_record(uint32_t record_bytes)
 uint32_t floor_outstanding_max(uint32_t outstanding_max, uint32_t record_bytes)
 {
     uint32_t records_max = CLUSTER_FRAMES_MAX / frames_of_record(record_bytes);
-    return outstanding_max < records_max ? outstanding_max : records_max;
+    return min_u32(outstanding_max, records_max);
 }
 
 uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes)
@@ -48,11 +49,11 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
     struct floor_client *client = context;
     uint32_t record_bytes = record_body_bytes(client->record_bytes);
     uint32_t records_max = record_bytes < REQUEST_BYTES_MAX ? REQUEST_BYTES_MAX / record_bytes : 1;
-    records_max = records_max < REQUEST_RECORDS_MAX ? records_max : REQUEST_RECORDS_MAX;
+    records_max = min_u32(records_max, REQUEST_RECORDS_MAX);
     uint32_t turn_max = turns_records_max(&client->load->config, client->ports->count);
-    records_max = records_max < turn_max ? records_max : turn_max;
+    records_max = min_u32(records_max, turn_max);
     for (uint32_t sent = 0; sent < count;) {
-        uint32_t records = count - sent < records_max ? count - sent : records_max;
+        uint32_t records = min_u32(count - sent, records_max);
         struct floor_frame frame = {.kind = FLOOR_REQUEST,
                                     .pages = client->joins ? FLOOR_IN_RUNS : FLOOR_SINGLY,
                                     .id = first_sequence + sent,

@@ -2,6 +2,7 @@
 #include "bench/floor/floor_frame.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 #include "engine/wire/wire.h"
 
 #include <string.h>
@@ -42,7 +43,7 @@ void floor_burst_add(struct floor_burst *burst,
     uint32_t sent_bytes = 0;
     do {
         uint32_t left = frame->bytes - sent_bytes;
-        uint32_t bytes = left < room ? left : room;
+        uint32_t bytes = min_u32(left, room);
         struct floor_frame fragment = *frame;
         fragment.magic = FLOOR_MAGIC;
         fragment.last = bytes == left;

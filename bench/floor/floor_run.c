@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -239,7 +240,7 @@ static int poll_rounds(void *context, struct load *load, uint64_t now_ns, struct
 
 static void measure(struct floor_run *floor, struct driver *driver, uint64_t length_ns)
 {
-    uint64_t part_ns = length_ns / PART_SHARE > PART_MIN_NS ? length_ns / PART_SHARE : PART_MIN_NS;
+    uint64_t part_ns = max_u64(length_ns / PART_SHARE, PART_MIN_NS);
     struct floor_client *client = &floor->client;
     client->joins = client->joins || floor->loop != NULL || nic_is_loopback(client->leader.ipv4) ||
                     runs_arrive(floor, driver);
@@ -267,7 +268,7 @@ void floor_run_measure(struct floor_run *floor,
         return;
     }
     ASSERT(write_pages >= 1);
-    floor->client.write_pages = write_pages < ENTRY_PAGES_MAX ? write_pages : ENTRY_PAGES_MAX;
+    floor->client.write_pages = min_u32(write_pages, ENTRY_PAGES_MAX);
     driver_wait_for(driver, port_set_descriptor(floor->client.ports));
     if (floor->loop != NULL) {
         poll_loop_select(floor->loop, floor->loop_set);

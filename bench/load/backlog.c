@@ -1,6 +1,8 @@
 /* backlog.c: see backlog.h. */
 #include "bench/load/backlog.h"
 
+#include "engine/base/min_max.h"
+
 #include <math.h>
 
 /* Without its largest step, the rise must exceed all of these. The share finds a rate that is half
@@ -34,7 +36,7 @@ void backlog_record(struct backlog *backlog, uint64_t due_ns, uint64_t answered_
         return;
     }
     uint64_t *shortest_ns = &backlog->shortest_ns[due / BACKLOG_PART_SAMPLES];
-    *shortest_ns = answered_ns - due_ns < *shortest_ns ? answered_ns - due_ns : *shortest_ns;
+    *shortest_ns = min_u64(answered_ns - due_ns, *shortest_ns);
     backlog->changes[due] += count;
     if (answered < BACKLOG_SAMPLES) {
         backlog->changes[answered] -= count;

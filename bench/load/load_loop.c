@@ -1,23 +1,20 @@
 /* load_loop.c: see load_loop.h. */
 #include "bench/load/load_loop.h"
 
-static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns < b_ns ? a_ns : b_ns;
-}
+#include "engine/base/min_max.h"
 
 static uint64_t deadline_ns(const struct load_plan *plan, bool sends, uint64_t now_ns)
 {
     const struct load *load = plan->load;
     uint64_t until_ns = now_ns + LOAD_LOOP_WAIT_NS;
     if (now_ns < load->end_ns) {
-        until_ns = earlier(until_ns, load->end_ns);
+        until_ns = min_u64(until_ns, load->end_ns);
     }
     if (plan->sender.deadline_ns != NULL) {
         uint64_t timer_ns = plan->sender.deadline_ns(plan->sender.context);
-        until_ns = earlier(until_ns, timer_ns > now_ns ? timer_ns : now_ns);
+        until_ns = min_u64(until_ns, max_u64(timer_ns, now_ns));
     }
-    return sends ? earlier(until_ns, load_deadline_ns(load)) : until_ns;
+    return sends ? min_u64(until_ns, load_deadline_ns(load)) : until_ns;
 }
 
 int load_loop_run(const struct load_plan *plan,

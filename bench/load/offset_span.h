@@ -5,6 +5,8 @@
 #ifndef BENCH_LOAD_OFFSET_SPAN_H
 #define BENCH_LOAD_OFFSET_SPAN_H
 
+#include "engine/base/min_max.h"
+
 #include <stdint.h>
 
 /* All zero: it has no record. */
@@ -16,7 +18,7 @@ struct offset_span {
 static inline void offset_span_add(struct offset_span *span, uint64_t first, uint32_t count)
 {
     span->first = span->end == 0 || first < span->first ? first : span->first;
-    span->end = first + count > span->end ? first + count : span->end;
+    span->end = max_u64(first + count, span->end);
 }
 
 #endif

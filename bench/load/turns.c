@@ -1,6 +1,8 @@
 /* turns.c: see turns.h. Invariant: a writer is in the queue at most once, and only with room. */
 #include "bench/load/turns.h"
 
+#include "engine/base/min_max.h"
+
 static void enqueue(struct turns *turns, uint32_t writer)
 {
     if (turns->room[writer] > 0 && !turns->is_queued[writer]) {
@@ -32,7 +34,7 @@ struct turn turns_begin(struct turns *turns)
     uint32_t writer = turns->queue[turns->head++ % LOAD_WRITERS_MAX];
     uint32_t room = turns->room[writer];
     turns->is_queued[writer] = false;
-    return (struct turn){writer, room < turns->records_max ? room : turns->records_max};
+    return (struct turn){writer, min_u32(room, turns->records_max)};
 }
 
 void turns_end(struct turns *turns, struct turn accepted, bool is_blocked)

@@ -2,6 +2,7 @@
 #include "bench/options/log_size.h"
 
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 #include "storage/layout/segment.h"
 
 #include <math.h>
@@ -45,5 +46,5 @@ uint64_t log_size_retention_max(uint64_t log_bytes)
 uint64_t log_size_retention_default(uint64_t log_bytes)
 {
     uint64_t max_bytes = log_size_retention_max(log_bytes);
-    return log_bytes / 2 < max_bytes ? log_bytes / 2 : max_bytes;
+    return min_u64(log_bytes / 2, max_bytes);
 }

@@ -3,6 +3,7 @@
 #include "bench/options/options.h"
 
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 #include "engine/tools/common/command.h"
 
 #include <libgen.h>
@@ -134,7 +135,7 @@ static void scale_to_large(struct options *options)
         uint32_t bytes =
             options->rate_per_s == UNITS_RATE_MAX ? 2 * LARGE_BATCH_BYTES_MAX : WRITER_BYTES_MAX;
         uint32_t count = bytes / options->size_bytes;
-        options->outstanding = count > options->writers ? count : options->writers;
+        options->outstanding = max_u32(count, options->writers);
     }
 }
 

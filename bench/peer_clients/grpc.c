@@ -1,6 +1,7 @@
 /* grpc.c: see grpc.h. */
 #include "bench/peer_clients/grpc.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 
 #include <arpa/inet.h>
@@ -11,11 +12,6 @@
 
 /* So large that no response waits for a WINDOW_UPDATE of this client. */
 #define RECEIVE_WINDOW_BYTES (1 << 30)
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- Callbacks of libnghttp2, which dictates their parameters. ---- */
 
@@ -32,7 +28,7 @@ static ssize_t read_request(nghttp2_session *session,
     (void)stream;
     (void)context;
     struct grpc_call *call = source->ptr;
-    size_t bytes = smaller(call->request_bytes - call->sent_bytes, bytes_max);
+    size_t bytes = min_u64(call->request_bytes - call->sent_bytes, bytes_max);
     memcpy(data, call->request - GRPC_PREFIX_BYTES + call->sent_bytes, bytes);
     call->sent_bytes += bytes;
     if (call->sent_bytes == call->request_bytes) {
@@ -43,7 +39,7 @@ static ssize_t read_request(nghttp2_session *session,
 
 static void copy_printable(char text[GRPC_ERROR_BYTES], nghttp2_vec value)
 {
-    size_t bytes = smaller(value.len, GRPC_ERROR_BYTES - 1);
+    size_t bytes = min_u64(value.len, GRPC_ERROR_BYTES - 1);
     for (size_t i = 0; i < bytes; i++) {
         text[i] = (char)(value.base[i] >= ' ' && value.base[i] <= '~' ? value.base[i] : '?');
     }
@@ -86,7 +82,7 @@ static int on_data(nghttp2_session *session,
     (void)context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
     if (call != NULL) {
-        size_t kept_bytes = smaller(bytes, GRPC_RESPONSE_BYTES - call->response_bytes);
+        size_t kept_bytes = min_u64(bytes, GRPC_RESPONSE_BYTES - call->response_bytes);
         memcpy(call->response + call->response_bytes, data, kept_bytes);
         call->response_bytes += kept_bytes;
     }
@@ -238,7 +234,7 @@ int grpc_receive(struct grpc_channel *channel, struct fault *fault)
 
 struct protobuf_bytes grpc_response(const struct grpc_call *call)
 {
-    size_t prefix_bytes = smaller(call->response_bytes, GRPC_PREFIX_BYTES);
+    size_t prefix_bytes = min_u64(call->response_bytes, GRPC_PREFIX_BYTES);
     return (struct protobuf_bytes){call->response + prefix_bytes,
                                    call->response_bytes - prefix_bytes};
 }

@@ -8,6 +8,7 @@
 #include "bench/load/record_payload.h"
 #include "bench/peer_clients/peer_group.h"
 #include "bench/ports/free_ports.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <hiredis/hiredis.h>
@@ -173,11 +174,11 @@ static int send_batches(struct redis *redis, struct fault *fault)
     uint32_t count_max = fitting > 0 ? (uint32_t)fitting : 1;
     const struct target_config *config = &redis->group.config;
     uint32_t share = (config->outstanding_max + config->writer_count - 1) / config->writer_count;
-    count_max = share < count_max ? share : count_max;
+    count_max = min_u32(share, count_max);
     size_t sent_bytes = 0;
     while (queued->record_count > 0 && redis->idle_count > 0) {
         struct client *client = redis->idle[--redis->idle_count];
-        uint32_t count = queued->record_count < count_max ? queued->record_count : count_max;
+        uint32_t count = min_u32(queued->record_count, count_max);
         client->batch = (struct batch){queued->first_sequence, count};
         client->reply_count = 0;
         *queued = (struct batch){queued->first_sequence + count, queued->record_count - count};

@@ -5,6 +5,7 @@
 #include "bench/load/record_payload.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -110,7 +111,7 @@ static bool step_catching_up(struct reader *reader)
     uint64_t now_ns = clock_now_ns();
     if (base_ns == 0 || now_ns < begin_ns) {
         uint64_t wait_ns = base_ns == 0 ? NS_PER_MS : begin_ns - now_ns;
-        clock_sleep_ns(wait_ns < WAIT_MAX_NS ? wait_ns : WAIT_MAX_NS);
+        clock_sleep_ns(min_u64(wait_ns, WAIT_MAX_NS));
         return true;
     }
     bool alive = step(reader);

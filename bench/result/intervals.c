@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -86,7 +87,7 @@ void intervals_add_responses(struct intervals *intervals,
     if (intervals->count > 0) {
         struct interval *interval = &intervals->slots[number_at(intervals, now_ns)];
         interval->counters[histogram_counter(response_ns)] += count;
-        interval->max_ns = response_ns > interval->max_ns ? response_ns : interval->max_ns;
+        interval->max_ns = max_u64(response_ns, interval->max_ns);
     }
 }
 
@@ -113,7 +114,7 @@ void intervals_add_pause(struct intervals *intervals,
 static void merge(struct interval *to, struct interval *from)
 {
     add_counts(to, from->counts);
-    to->max_ns = from->max_ns > to->max_ns ? from->max_ns : to->max_ns;
+    to->max_ns = max_u64(from->max_ns, to->max_ns);
     to->pause_count += from->pause_count;
     to->pause_ns += from->pause_ns;
     for (uint32_t i = 0; i < HISTOGRAM_COUNTERS; i++) {

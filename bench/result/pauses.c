@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -37,8 +38,8 @@ static uint64_t length_ns(struct pauses_span span)
 
 static uint64_t overlap_ns(struct pauses_span a, struct pauses_span b)
 {
-    uint64_t begin_ns = a.begin_ns > b.begin_ns ? a.begin_ns : b.begin_ns;
-    uint64_t end_ns = a.end_ns < b.end_ns ? a.end_ns : b.end_ns;
+    uint64_t begin_ns = max_u64(a.begin_ns, b.begin_ns);
+    uint64_t end_ns = min_u64(a.end_ns, b.end_ns);
     return end_ns > begin_ns ? end_ns - begin_ns : 0;
 }
 
@@ -52,7 +53,7 @@ static uint64_t subtract(uint64_t a, uint64_t b)
 
 static uint64_t recent_count(const struct pauses *pauses)
 {
-    return pauses->recent_count < PAUSES_RECENT ? pauses->recent_count : PAUSES_RECENT;
+    return min_u64(pauses->recent_count, PAUSES_RECENT);
 }
 
 /* Return a recent pause; the last one is number 1, the one before it number 2. */
@@ -79,7 +80,7 @@ static uint64_t uncounted_ns(const struct pauses *pauses, struct pauses_span spa
         }
         if (is_counted(pauses, other)) {
             sum_ns += subtract(open_ns, other.end_ns);
-            open_ns = other.begin_ns < open_ns ? other.begin_ns : open_ns;
+            open_ns = min_u64(other.begin_ns, open_ns);
         }
     }
     return sum_ns + subtract(open_ns, span.begin_ns);
@@ -98,7 +99,7 @@ static void add_pause(struct pauses *pauses, struct pauses_pause pause)
         uint64_t end_ns = pause.span.end_ns;
         intervals_add_pause(pauses->effect->intervals, subtract(end_ns, new_ns), end_ns,
                             new_ns == whole_ns);
-        sum->longest_ns = whole_ns > sum->longest_ns ? whole_ns : sum->longest_ns;
+        sum->longest_ns = max_u64(whole_ns, sum->longest_ns);
     }
     pauses->recent[pauses->recent_count++ & (PAUSES_RECENT - 1)] = pause;
 }
@@ -139,12 +140,12 @@ static void assign_waits(struct pauses *pauses, uint64_t woke_ns)
         for (uint32_t i = 0; i < pauses->gap_count && pauses->gaps[i].end_ns <= woke_ns; i++) {
             uint64_t open_ns = subtract(length_ns(pauses->gaps[i]), pauses->explained_ns[i]);
             longest = open_ns > longest_ns ? i : longest;
-            longest_ns = open_ns > longest_ns ? open_ns : longest_ns;
+            longest_ns = max_u64(open_ns, longest_ns);
         }
         if (longest_ns == 0) {
             return;
         }
-        uint64_t part_ns = pauses->waited_ns < longest_ns ? pauses->waited_ns : longest_ns;
+        uint64_t part_ns = min_u64(pauses->waited_ns, longest_ns);
         pauses->explained_ns[longest] += part_ns;
         pauses->waited_ns -= part_ns;
     }
@@ -159,7 +160,7 @@ static void judge_gaps(struct pauses *pauses, uint64_t woke_ns, struct pauses_sp
         struct pauses_span gap = pauses->gaps[i];
         uint64_t gap_ns = length_ns(gap);
         uint64_t explained_ns = pauses->explained_ns[i] + overlap_ns(gap, stopped);
-        explained_ns = explained_ns < gap_ns ? explained_ns : gap_ns;
+        explained_ns = min_u64(explained_ns, gap_ns);
         if (gap.end_ns > woke_ns) {
             pauses->explained_ns[kept] = explained_ns;
             pauses->gaps[kept++] = gap;
@@ -193,9 +194,9 @@ static uint64_t paused_ns(const struct pauses *pauses, const struct pauses_recor
         uint64_t part_ns = overlap_ns(possible, open);
         used += part_ns > 0;
         if (part_ns > 0 && (record->sent ? pause->of_sender : is_counted(pauses, pause->span))) {
-            part_ns = part_ns < length_ns(pause->span) ? part_ns : length_ns(pause->span);
+            part_ns = min_u64(part_ns, length_ns(pause->span));
             sum_ns += part_ns;
-            open.end_ns = (possible.end_ns < open.end_ns ? possible.end_ns : open.end_ns) - part_ns;
+            open.end_ns = min_u64(possible.end_ns, open.end_ns) - part_ns;
         }
     }
     return sum_ns;
@@ -253,8 +254,7 @@ static uint64_t accounted_wait_ns(const struct pauses *pauses, const struct paus
 {
     uint64_t waited_ns = sample->threads[PAUSES_SENDER].waited_ns;
     uint64_t replicas_ns = pauses->shared_cpu ? sample->threads[PAUSES_REPLICAS].ran_ns : 0;
-    uint64_t known_ns =
-        sample->threads[PAUSES_SENDER].ran_ns + (waited_ns > replicas_ns ? waited_ns : replicas_ns);
+    uint64_t known_ns = sample->threads[PAUSES_SENDER].ran_ns + max_u64(waited_ns, replicas_ns);
     uint64_t missing_ns = subtract(sample->woke_ns - pauses->sampled_ns, known_ns);
     return subtract(sample->waited_ns, missing_ns);
 }
@@ -271,7 +271,7 @@ static struct pauses_span stop_of_machine(const struct pauses *pauses,
         return (struct pauses_span){0};
     }
     uint64_t begin_ns = subtract(sample->due_ns, late_ns);
-    begin_ns = begin_ns > pauses->sampled_ns ? begin_ns : pauses->sampled_ns;
+    begin_ns = max_u64(begin_ns, pauses->sampled_ns);
     return (struct pauses_span){begin_ns, served_ns};
 }
 
@@ -298,7 +298,7 @@ void pauses_sample(struct pauses *pauses, const struct pauses_sample *sample)
         uint64_t began_ns = pauses->began_ns;
         add_pause(pauses, (struct pauses_pause){
                               .span = {begin_ns > began_ns ? begin_ns : began_ns, sample->woke_ns},
-                              .earliest_ns = earliest_ns > began_ns ? earliest_ns : began_ns});
+                              .earliest_ns = max_u64(earliest_ns, began_ns)});
     }
     pauses->sampled_ns = sample->woke_ns;
     uint64_t covered_ns = pauses->gap_count > 0 ? pauses->gaps[0].begin_ns : sample->woke_ns;
@@ -321,7 +321,7 @@ void pauses_end(struct pauses *pauses, uint64_t now_ns)
         judge_record(pauses);
     }
     pauses->gap_count = 0;
-    uint64_t end_ns = now_ns > pauses->sampled_ns ? now_ns : pauses->sampled_ns;
+    uint64_t end_ns = max_u64(now_ns, pauses->sampled_ns);
     pauses->effect->sum.measured_ns += end_ns - pauses->began_ns;
     pauses->effect = NULL;
 }

@@ -2,6 +2,7 @@
 #include "bench/result/result.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/common/payload.h"
@@ -432,7 +433,7 @@ json_t *result_json(const struct result *result)
             json_pack("{s:o, s:i, s:i, s:o, s:I, s:o}", "cluster", output_id(generator->cluster),
                       "number", (int)generator->number, "count", (int)generator->count, "start_ms",
                       output_number(generator->start_date_ns / 1000000u), "late_ns",
-                      (json_int_t)(late_ns > 0 ? late_ns : 0), "first_offset",
+                      (json_int_t)max_f64(late_ns, 0), "first_offset",
                       output_number(result->first_offset)));
     }
     if (result->group_count > 0) {

@@ -1,6 +1,7 @@
 /* phases.c: the course of the client thread of one group. See run.h. */
 #include "bench/run/run.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/node/poll_loop.h"
 
@@ -92,8 +93,8 @@ static int warm_up(struct run *run, uint64_t length_ns, struct fault *fault)
 static uint64_t floor_length_ns(const struct run *run)
 {
     uint64_t length_ns = run->options.duration_ns / FLOOR_SHARE;
-    length_ns = length_ns < FLOOR_MIN_NS ? FLOOR_MIN_NS : length_ns;
-    return length_ns > FLOOR_MAX_NS ? FLOOR_MAX_NS : length_ns;
+    length_ns = max_u64(length_ns, FLOOR_MIN_NS);
+    return min_u64(length_ns, FLOOR_MAX_NS);
 }
 
 static void measure_floor(struct run *run)

@@ -3,6 +3,7 @@
 #include "bench/run/team.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/config/group.h"
 
 #include <stdio.h>
@@ -33,7 +34,7 @@ static uint64_t wait_until(const struct team *team, uint64_t due_ns)
     uint64_t now_ns = clock_wall_ns();
     uint64_t late_ns = now_ns > due_ns ? now_ns - due_ns : 0;
     for (; now_ns < due_ns && *team->interrupted == 0; now_ns = clock_wall_ns()) {
-        clock_sleep_ns(due_ns - now_ns < NAP_NS ? due_ns - now_ns : NAP_NS);
+        clock_sleep_ns(min_u64(due_ns - now_ns, NAP_NS));
     }
     return late_ns;
 }

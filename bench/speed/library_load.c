@@ -5,6 +5,7 @@
  */
 #include "engine/base/clock.h"
 #include "engine/base/histogram.h"
+#include "engine/base/min_max.h"
 #include "engine/client/thole.h"
 
 #include <errno.h>
@@ -221,7 +222,7 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
     while (late_ns < GRACE_NS && readers_with(total) < readers) {
         uint64_t elapsed_ns = clock_now_ns() - begin_ns;
         uint64_t due = 1 + rate_per_s * elapsed_ns / NS_PER_SEC;
-        append_until(writer, due < total ? due : total, TAIL_BYTES);
+        append_until(writer, min_u64(due, total), TAIL_BYTES);
         poll_members();
         sleep_until(begin_ns + elapsed_ns + TAIL_ROUND_NS);
         late_ns = elapsed_ns > length_ns ? elapsed_ns - length_ns : 0;

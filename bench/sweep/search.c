@@ -2,6 +2,7 @@
 #include "bench/sweep/search.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -69,7 +70,7 @@ static uint64_t halve(const struct search *search, uint64_t lowest)
     if (lowest <= config->min_per_s || lowest * HALVED_RATIO_MAX <= start) {
         return 0;
     }
-    return lowest / 2 > config->min_per_s ? lowest / 2 : config->min_per_s;
+    return max_u64(lowest / 2, config->min_per_s);
 }
 
 /* Return a rate between the passed and the failed one, or 0 if they are close enough. */
@@ -102,7 +103,7 @@ uint64_t search_next(const struct search *search)
     struct search_state state = search_state(search);
     if (doubles(search, &state)) {
         uint64_t doubled = 2 * state.highest.per_s;
-        return doubled < config->max_per_s ? doubled : config->max_per_s;
+        return min_u64(doubled, config->max_per_s);
     }
     return state.passed_per_s == 0 ? halve(search, state.lowest.per_s) : bisect(config, &state);
 }

@@ -4,6 +4,7 @@
 #include "bench/load/record_payload.h"
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 
@@ -33,8 +34,7 @@ static bool has_waiting(const struct client_sender *sender)
 static uint32_t append_burst(struct client_sender *sender, struct turn turn)
 {
     struct run *run = sender->run;
-    uint32_t count =
-        turn.record_count < sender->burst_count ? turn.record_count : sender->burst_count;
+    uint32_t count = min_u32(turn.record_count, sender->burst_count);
     uint64_t tags[CLIENT_SENDER_BURST];
     for (uint64_t i = 0; i < count; i++) {
         tags[i] = sender->next_number + i;

@@ -2,6 +2,7 @@
 #include "bench/systems/cost_cluster.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/replica/replica.h"
 
@@ -251,8 +252,7 @@ static void add_costs(const struct cost_cluster *cost, struct result *result)
     sum->follower_cpu_ns.value /= follower_count > 0 ? follower_count : 1;
     /* The requests of one query fall into the span. They are no cost of the load. */
     uint64_t query_bytes = cost->after.query_bytes;
-    sum->wire_bytes.value -=
-        query_bytes < sum->wire_bytes.value ? query_bytes : sum->wire_bytes.value;
+    sum->wire_bytes.value -= min_u64(query_bytes, sum->wire_bytes.value);
 }
 
 static struct cost_count growth_of_all(const struct cost_cluster *cost, enum report_item item)

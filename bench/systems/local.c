@@ -10,6 +10,7 @@
 
 #include "bench/systems/client_sender.h"
 #include "bench/systems/cluster_local.h"
+#include "engine/base/min_max.h"
 #include "engine/node/polling_thread.h"
 #include "engine/os/file.h"
 
@@ -58,7 +59,7 @@ static struct totals totals_of(struct run *run)
         struct replica_write_profile one = replica_write_profile(local->cluster.nodes[i].replica);
         struct replica_status status;
         replica_status(local->cluster.nodes[i].replica, &status);
-        sum.term = status.term > sum.term ? status.term : sum.term;
+        sum.term = max_u64(status.term, sum.term);
         sum.writes.writes += one.writes;
         sum.writes.pages += one.pages;
         sum.writes.padding_bytes += one.padding_bytes;

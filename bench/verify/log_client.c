@@ -2,6 +2,7 @@
 #include "bench/verify/log_client.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/tools/common/command_net.h"
 #include "engine/tools/common/create_log.h"
 
@@ -83,7 +84,7 @@ void log_client_poll(struct log_client *log)
         port_keys_deadline_ns(log->ports.keyed[0], now_ns, fetch_deadline_ns(&log->fetch));
     if (deadline_ns > now_ns) {
         struct pollfd wanted = {.fd = nic_wait_fd(log->ports.nics[0]), .events = POLLIN};
-        uint64_t wait_ns = deadline_ns - now_ns < WAIT_MAX_NS ? deadline_ns - now_ns : WAIT_MAX_NS;
+        uint64_t wait_ns = min_u64(deadline_ns - now_ns, WAIT_MAX_NS);
         (void)poll(&wanted, 1, (int)((wait_ns + NS_PER_MS - 1) / NS_PER_MS));
     }
 }

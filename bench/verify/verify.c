@@ -6,6 +6,7 @@
 #include "bench/verify/verify.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -403,11 +404,6 @@ uint32_t verify_mean_pages(const struct verify *verify)
     return mean < 1 ? 1 : (uint32_t)mean;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct verify_result verify_finish(struct verify *verify)
 {
     for (uint32_t i = 0; i < verify->config.node_count; i++) {
@@ -419,12 +415,12 @@ struct verify_result verify_finish(struct verify *verify)
     for (uint32_t i = 0; i < verify->config.node_count; i++) {
         const struct verify_node *node = &verify->nodes[i];
         unread[i] = node->dropped ? result->acked : node->found.unread;
-        result->duplicated = larger(result->duplicated, node->found.duplicated);
-        result->out_of_order = larger(result->out_of_order, node->found.out_of_order);
-        result->moved = larger(result->moved, node->found.moved);
-        result->damaged = larger(result->damaged, node->found.damaged);
-        result->records = larger(result->records, node->found.records);
-        result->foreign = larger(result->foreign, node->found.foreign);
+        result->duplicated = max_u64(result->duplicated, node->found.duplicated);
+        result->out_of_order = max_u64(result->out_of_order, node->found.out_of_order);
+        result->moved = max_u64(result->moved, node->found.moved);
+        result->damaged = max_u64(result->damaged, node->found.damaged);
+        result->records = max_u64(result->records, node->found.records);
+        result->foreign = max_u64(result->foreign, node->found.foreign);
         result->bytes_read += node->found.bytes_read;
         if (result->why == NULL && node->why[0] != '\0') {
             result->why = node->why;

@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -25,8 +26,7 @@ static uint32_t quorum_of(const struct verify_logs *logs)
 static uint64_t settled_index(const struct node_answer *answer)
 {
     const struct wire_status_reply *status = &answer->status;
-    return status->commit_index < status->durable_index ? status->commit_index
-                                                        : status->durable_index;
+    return min_u64(status->commit_index, status->durable_index);
 }
 
 /* An entry takes its records, and at most one page more. */
@@ -40,8 +40,8 @@ uint64_t verify_logs_ask(struct verify_logs *logs, uint64_t timeout_ns)
         const struct wire_status_reply *status = &logs->answers[i].status;
         if (logs->answers[i].reachable) {
             logs->reachable_count++;
-            end.index = status->commit_index > end.index ? status->commit_index : end.index;
-            end.offset = status->end_offset > end.offset ? status->end_offset : end.offset;
+            end.index = max_u64(status->commit_index, end.index);
+            end.offset = max_u64(status->end_offset, end.offset);
         }
     }
     logs->committed_end = end;
@@ -228,7 +228,7 @@ static void read_back(struct verify_logs *logs, uint64_t end)
 {
     struct fetch *fetch = &logs->client.fetch;
     uint64_t acked_end = verify_end_offset(&logs->verify);
-    end = acked_end < end ? acked_end : end;
+    end = min_u64(acked_end, end);
     uint64_t from = fetch->offset;
     if (end <= from) {
         return;
@@ -241,7 +241,7 @@ static void read_back(struct verify_logs *logs, uint64_t end)
         if (fetch->ended == FETCH_TRIMMED) {
             uint64_t start = fetch->view.start_offset;
             verify_skip(&logs->verify, 0, &(struct log_start){.offset = start});
-            fetch_range(fetch, start, start > end ? start : end);
+            fetch_range(fetch, start, max_u64(start, end));
         }
         progress_ns = fetch->offset > from ? clock_now_ns() : progress_ns;
         from = fetch->offset;

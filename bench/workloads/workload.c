@@ -1,6 +1,7 @@
 /* workload.c: see workload.h. */
 #include "bench/workloads/workload.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/ascii.h"
 #include "engine/config/text.h"
 
@@ -206,7 +207,7 @@ static int read_line(struct reader *reader, struct config_line line, struct faul
     const struct option_row *option = find_option(reader, line.name);
     if (option == NULL) {
         struct config_span name = first.kind == CONFIG_LINE_KEY ? first.name : line.name;
-        int bytes = (int)(name.bytes < QUOTED_BYTES ? name.bytes : QUOTED_BYTES);
+        int bytes = (int)min_u32(name.bytes, QUOTED_BYTES);
         return option_refuse(fault, "`%.*s` is no flag of this command", bytes, name.text);
     }
     if (line.error != NULL) {

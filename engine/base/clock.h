@@ -3,6 +3,7 @@
 #define ENGINE_BASE_CLOCK_H
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
 #include <stdint.h>
@@ -34,7 +35,7 @@ static inline int64_t clock_wall_offset_ns(void)
     for (uint32_t i = 0; i < 2; i++) {
         uint64_t wall_ns = clock_wall_ns();
         int64_t offset_ns = (int64_t)(wall_ns - clock_now_ns());
-        highest_ns = offset_ns > highest_ns ? offset_ns : highest_ns;
+        highest_ns = max_i64(offset_ns, highest_ns);
     }
     return highest_ns;
 }

@@ -8,6 +8,7 @@
 #include "engine/base/histogram.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 #include <float.h>
 #include <inttypes.h>
@@ -24,7 +25,7 @@ _Static_assert(HISTOGRAM_VALUE_MAX >> (HISTOGRAM_BUCKETS + HALF_BITS) == 0, "the
 
 uint32_t histogram_counter(uint64_t value_ns)
 {
-    uint64_t value = value_ns < HISTOGRAM_VALUE_MAX ? value_ns : HISTOGRAM_VALUE_MAX;
+    uint64_t value = min_u64(value_ns, HISTOGRAM_VALUE_MAX);
     uint32_t bits = 64u - (uint32_t)__builtin_clzll(value | (HISTOGRAM_SUB_BUCKETS - 1));
     uint32_t bucket = bits - (HALF_BITS + 1);
     uint32_t sub_bucket = (uint32_t)(value >> bucket);
@@ -52,7 +53,7 @@ static uint64_t counter_value(const struct histogram *h, uint32_t counter)
 {
     uint64_t highest = 0;
     (void)counter_lowest(counter, &highest);
-    return highest < h->max ? highest : h->max;
+    return min_u64(highest, h->max);
 }
 
 /* The position of the percentile among the sorted samples, from 1 (nearest rank). */
@@ -148,7 +149,7 @@ static double histogram_mean(const struct histogram *h, double *deviation)
     }
     double mean = h->count == 0 ? 0 : sum / (double)h->count;
     double variance = h->count == 0 ? 0 : squares / (double)h->count - mean * mean;
-    *deviation = __builtin_sqrt(variance > 0 ? variance : 0); /* One instruction, without libm. */
+    *deviation = __builtin_sqrt(max_f64(variance, 0)); /* One instruction, without libm. */
     return mean;
 }
 

@@ -1,6 +1,8 @@
 /* piece.c: see piece.h. */
 #include "engine/base/piece.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 /* A piece but the last takes at least so much of its batch. It may repeat the header of a record,
@@ -100,7 +102,7 @@ static uint32_t copy_records(struct piece_cutter *cutter, uint8_t *entry, uint32
     uint32_t rest_bytes = cutter->bytes - cutter->done_bytes;
     uint32_t room = PIECE_BODY_BYTES_MAX - at;
     struct record_run run = {.first = next_header(cutter)};
-    uint32_t bytes = record_run_extend(&run, from, rest_bytes < room ? rest_bytes : room);
+    uint32_t bytes = record_run_extend(&run, from, min_u32(rest_bytes, room));
     entry_body_write(entry, at, from, bytes);
     cutter->done_bytes += bytes;
     cutter->piece.end.number += run.count;

@@ -5,6 +5,8 @@
  */
 #include "engine/client/thole_reader.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <inttypes.h>
 
@@ -161,7 +163,7 @@ static void begin_range(struct thole_reader *reader)
                     : range->from == THOLE_END ? bounds->period_end
                                                : range->from;
     uint64_t before = from > bounds->start ? from - bounds->start : 0;
-    from -= range->last < before ? range->last : before;
+    from -= min_u64(range->last, before);
     if (bounds->period_start > bounds->start && from < bounds->period_start) {
         from = bounds->period_start;
     }
@@ -183,7 +185,7 @@ void thole_reader_demand(struct thole_reader *reader)
 static void seek(struct thole_reader *reader, enum reading_state state, uint64_t time_ns)
 {
     reader->state = state;
-    fetch_seek(&reader->fetch, time_ns < TIME_NS_MAX ? time_ns : TIME_NS_MAX);
+    fetch_seek(&reader->fetch, min_u64(time_ns, TIME_NS_MAX));
 }
 
 /* The fetch has found the view, an end of the period, or the record before it. */
@@ -363,7 +365,7 @@ uint64_t thole_readers_deadline_ns(const struct thole *client)
         if (waits(reader)) {
             bool is_due = reader->state == READING_NEW || fetch_is_done(&reader->fetch);
             uint64_t fetch_ns = is_due ? 0 : fetch_deadline_ns(&reader->fetch);
-            due_ns = fetch_ns < due_ns ? fetch_ns : due_ns;
+            due_ns = min_u64(fetch_ns, due_ns);
         } else if (reader == client->compat.reader && !reader->is_paused) {
             return 0;
         }

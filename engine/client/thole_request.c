@@ -2,6 +2,7 @@
 #include "engine/client/thole_request.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 
@@ -86,8 +87,8 @@ uint64_t thole_requests_deadline_ns(const struct thole *client)
             uint64_t limit_ns =
                 request->begun_ns == 0 ? 0 : wait_limit_deadline_ns(&request->limit, 0);
             uint64_t survey_ns = survey_deadline_ns(&request->survey);
-            due_ns = limit_ns < due_ns ? limit_ns : due_ns;
-            due_ns = survey_ns < due_ns ? survey_ns : due_ns;
+            due_ns = min_u64(limit_ns, due_ns);
+            due_ns = min_u64(survey_ns, due_ns);
         }
     }
     return due_ns;

@@ -2,6 +2,8 @@
  */
 #include "engine/client/thole_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <stddef.h>
 
@@ -50,7 +52,7 @@ int thole_struct_in(
         }
     }
     memset(known, 0, bytes);
-    memcpy(known, given, given_bytes < bytes ? given_bytes : bytes);
+    memcpy(known, given, min_u64(given_bytes, bytes));
     return 0;
 }
 
@@ -62,7 +64,7 @@ int thole_struct_out(
     }
     size_t given_bytes = *(const size_t *)given;
     memset(given, 0, given_bytes);
-    memcpy(given, known, given_bytes < bytes ? given_bytes : bytes);
+    memcpy(given, known, min_u64(given_bytes, bytes));
     *(size_t *)given = given_bytes;
     return 0;
 }

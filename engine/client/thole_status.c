@@ -1,6 +1,8 @@
 /* thole_status.c: the public library gets the status of the nodes, and their number of groups. */
 #include "engine/client/thole_request.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 
 _Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
@@ -74,6 +76,6 @@ int request_group_count(struct thole_request *request)
     }
     struct group_tally tally = {0};
     group_tally_add(&tally, &request->report);
-    request->answer.value = tally.most > tally.begun ? tally.most : tally.begun;
+    request->answer.value = max_u32(tally.most, tally.begun);
     return 0;
 }

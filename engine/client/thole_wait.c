@@ -6,6 +6,7 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/thread/preemptions.h"
 
 #include <errno.h>
@@ -122,7 +123,7 @@ static int wait_for_reply(struct busy_poll *busy, struct wait *wait, uint64_t no
  */
 static bool poll_device(struct thole *client, uint64_t now_ns, uint64_t end_ns)
 {
-    end_ns = now_ns + DEVICE_TURN_NS < end_ns ? now_ns + DEVICE_TURN_NS : end_ns;
+    end_ns = min_u64(now_ns + DEVICE_TURN_NS, end_ns);
     while (!nic_has_frame(client->nic) && !wakeup_is_pending(&client->wakeup)) {
         if (clock_now_ns() >= end_ns) {
             return false;
@@ -136,7 +137,7 @@ static bool poll_device(struct thole *client, uint64_t now_ns, uint64_t end_ns)
 static int wait_for_device(struct thole *client, struct wait *wait, uint64_t now_ns)
 {
     uint64_t end_ns = client->worked_ns + DEVICE_POLL_NS;
-    end_ns = wait->until_ns < end_ns ? wait->until_ns : end_ns;
+    end_ns = min_u64(wait->until_ns, end_ns);
     if (poll_device(client, now_ns, end_ns)) {
         return 1;
     }
@@ -171,7 +172,7 @@ int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count
     struct wait wait = {.wanted = {{.fd = nic_wait_fd(client->nic), .events = POLLIN}},
                         .count = 1 + count,
                         .wakeup = &client->wakeup,
-                        .until_ns = due_ns < until_ns ? due_ns : until_ns};
+                        .until_ns = min_u64(due_ns, until_ns)};
     if (wait.wanted[0].fd < 0 || wait.until_ns <= now_ns) {
         return 0;
     }
@@ -217,7 +218,7 @@ static int step_until(struct thole *client, thole_finished finished, int timeout
         }
         if (work == 0 && !thole_look_up_hosts(client)) {
             uint64_t until_ns = prepare_wakeup(&client->wakeup, late_ns, now_ns);
-            if (thole_wait(client, NULL, 0, until_ns < end_ns ? until_ns : end_ns) != 0) {
+            if (thole_wait(client, NULL, 0, min_u64(until_ns, end_ns)) != 0) {
                 (void)wakeup_consume(&client->wakeup); /* The signal's handler may have woken. */
                 return -EINTR;
             }
@@ -318,7 +319,7 @@ static int poll_until(struct thole *client, thole_finished finished, int timeout
     if (events == 0 && waiting == 0) {
         return result == -EINTR ? -EINTR : 0;
     }
-    uint64_t sum = events > waiting ? events : waiting;
+    uint64_t sum = max_u64(events, waiting);
     return sum > INT_MAX ? INT_MAX : (int)sum;
 }
 
@@ -386,5 +387,5 @@ int thole_fetch_timeout_ms(const struct thole *client)
     uint64_t now_ns = clock_now_ns();
     uint64_t due_ns = loop_due_ns(client, true, now_ns);
     uint64_t fetch_ns = client->compat.paused_due_ns;
-    return wait_ms(now_ns, fetch_ns < due_ns ? fetch_ns : due_ns);
+    return wait_ms(now_ns, min_u64(fetch_ns, due_ns));
 }

@@ -6,6 +6,7 @@
  */
 #include "engine/config/config.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/config/group.h"
 #include "engine/config/host_names.h"
@@ -137,7 +138,7 @@ static void begin_section(struct parse *parse, const struct config_span *name)
         return;
     }
     refuse(parse, parse->line, "unknown section [%.*s]; allowed are " ALLOWED_SECTIONS,
-           (int)(name->bytes < 40 ? name->bytes : 40), name->text);
+           (int)min_u32(name->bytes, 40), name->text);
 }
 
 /* ---- Keys. ---- */
@@ -156,7 +157,7 @@ static enum config_key find_key(const struct parse *parse, struct config_span na
 static void refuse_key(struct parse *parse, struct config_span name)
 {
     char allowed[128] = "";
-    int name_bytes = (int)(name.bytes < 40 ? name.bytes : 40);
+    int name_bytes = (int)min_u32(name.bytes, 40);
     if (parse->section == CONFIG_SECTION_NONE) {
         refuse(parse, parse->line, "`%.*s` is before the first section", name_bytes, name.text);
         return;

@@ -2,6 +2,7 @@
 #include "engine/config/log_size.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "storage/layout/segment.h"
 
@@ -77,7 +78,7 @@ uint64_t config_size_for(const struct config *config, uint64_t bytes)
     const uint64_t step_bytes = 1u << 20;
     bool has_segment = is_given(config, CONFIG_KEY_SEGMENT);
     uint64_t size_max = (has_segment ? config->segment_bytes : SEGMENT_BYTES_MAX) * SEGMENTS_MAX;
-    uint64_t wanted = bytes > config->retention_bytes ? bytes : config->retention_bytes;
+    uint64_t wanted = max_u64(bytes, config->retention_bytes);
     struct config tried = *config;
     tried.size_bytes = wanted / step_bytes * step_bytes;
     while (tried.size_bytes + step_bytes <= size_max) {

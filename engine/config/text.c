@@ -1,6 +1,7 @@
 /* text.c: see text.h. */
 #include "engine/config/text.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/ascii.h"
 
 #include <errno.h>
@@ -105,7 +106,7 @@ static uint32_t find(struct config_span span, char a, char b, uint32_t *bytes)
             break;
         }
     }
-    return at < span.bytes ? at : span.bytes;
+    return min_u32(at, span.bytes);
 }
 
 /* Get the text between quotes. The closing quote is the first one with nothing but a comment behind

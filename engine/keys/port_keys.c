@@ -2,6 +2,7 @@
 #include "engine/keys/port_keys.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 int port_keys_set(struct nic **nic,
                   const struct seal_keys *keys,
@@ -50,7 +51,7 @@ uint64_t port_keys_deadline_ns(const struct nic *nic, uint64_t now_ns, uint64_t 
     }
     uint64_t real_ns = clock_now_ns();
     own_ns = now_ns + (own_ns > real_ns ? own_ns - real_ns : 0);
-    return own_ns < deadline_ns ? own_ns : deadline_ns;
+    return min_u64(own_ns, deadline_ns);
 }
 
 const char *port_keys_mode(const struct nic *nic)

@@ -1,6 +1,8 @@
 /* log.c: see log.h. */
 #include "engine/log/log.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 /* `entries` holds at least so many, because it needs every entry that may be truncated, however
@@ -10,7 +12,7 @@
 static uint64_t stride_bytes_for(const struct log_disk *disk)
 {
     uint64_t count = LOG_STRIDES_BASE + disk->segment_count * LOG_STRIDES_PER_SEGMENT;
-    count = count < LOG_STRIDES_MAX ? count : LOG_STRIDES_MAX;
+    count = min_u64(count, LOG_STRIDES_MAX);
     uint64_t stride = ENTRY_BYTES_MAX;
     while (disk->ring_bytes / stride > count - 2) {
         stride *= 2;
@@ -21,7 +23,7 @@ static uint64_t stride_bytes_for(const struct log_disk *disk)
 static uint64_t entry_count_for(uint64_t ring_bytes)
 {
     uint64_t count = ring_bytes / PAGE_BYTES;
-    return count < ENTRIES_MIN ? ENTRIES_MIN : count;
+    return max_u64(count, ENTRIES_MIN);
 }
 
 uint64_t log_memory_bytes(uint64_t ring_bytes)

@@ -13,6 +13,7 @@
 #ifndef ENGINE_LOG_LOG_TIME_H
 #define ENGINE_LOG_LOG_TIME_H
 
+#include "engine/base/min_max.h"
 #include "engine/log/log.h"
 
 struct log_time {
@@ -38,8 +39,8 @@ static inline uint64_t
 log_time_next(const struct log_time *time, const struct log *log, uint64_t now_ns)
 {
     uint64_t time_ns = log_time_at(time->offset_ns, now_ns);
-    time_ns = time_ns > time->retention_ns ? time_ns : time->retention_ns;
-    return time_ns > log->last_wall_ns ? time_ns : log->last_wall_ns;
+    time_ns = max_u64(time_ns, time->retention_ns);
+    return max_u64(time_ns, log->last_wall_ns);
 }
 
 /* The times of this new entry are inherited, and so the same at any leader. Let its header differ

@@ -1,6 +1,7 @@
 /* replicated_state.c: see replicated_state.h. */
 #include "engine/log/replicated_state.h"
 
+#include "engine/base/min_max.h"
 #include "engine/log/session_restate.h"
 
 #include <string.h>
@@ -443,7 +444,7 @@ uint64_t replicated_last_trim_position(const struct replicated_state *replicated
     uint64_t position = replicated->trimmed_position;
     for (uint32_t i = 0; i < replicated->trim_count; i++) {
         uint64_t next = replicated->trims[i].start.position;
-        position = next > position ? next : position;
+        position = max_u64(next, position);
     }
     return position;
 }

@@ -2,6 +2,7 @@
 #include "engine/log/retention.h"
 
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 
 void retention_begin(struct retention *retention, const struct retention_view *view)
 {
@@ -27,8 +28,7 @@ static bool estimate_ring(struct retention *retention, const struct retention_vi
     if (ring_bytes < retention->ring_bytes && !is_settled) {
         return false;
     }
-    retention->ring_bytes =
-        ring_bytes < retention->own_ring_bytes ? ring_bytes : retention->own_ring_bytes;
+    retention->ring_bytes = min_u64(ring_bytes, retention->own_ring_bytes);
     return true;
 }
 
@@ -64,7 +64,7 @@ uint64_t retention_limit(struct retention *retention, const struct retention_vie
     uint64_t limit = 0;
     /* A trim may append this much. It must not make the next trim due. */
     uint64_t kept_bytes = 2 * view->reserve_bytes;
-    kept_bytes = kept_bytes < retention->kept_bytes ? retention->kept_bytes : kept_bytes;
+    kept_bytes = max_u64(kept_bytes, retention->kept_bytes);
     if (view->end_position - view->start_position > kept_bytes) {
         limit = view->end_position - kept_bytes;
     }
@@ -73,7 +73,7 @@ uint64_t retention_limit(struct retention *retention, const struct retention_vie
         /* The highest place where the segment after that position may begin. */
         uint64_t next_segment =
             (position / retention->segment_bytes + 2) * retention->segment_bytes - PAGE_BYTES;
-        limit = limit < next_segment ? next_segment : limit;
+        limit = max_u64(limit, next_segment);
     }
     return limit;
 }
@@ -95,11 +95,11 @@ uint64_t retention_held(const struct retention *retention,
                         struct retention_needs needs)
 {
     uint64_t held = latest_start(retention, view, retention->ring_bytes);
-    held = held < needs.in_step ? held : needs.in_step;
-    held = held < needs.members ? needs.members : held;
+    held = min_u64(held, needs.in_step);
+    held = max_u64(held, needs.members);
     uint64_t own = latest_start(retention, view, retention->own_ring_bytes);
-    held = held < own ? own : held;
-    return held < limit ? held : limit;
+    held = max_u64(held, own);
+    return min_u64(held, limit);
 }
 
 void retention_trimmed(struct retention *retention, uint64_t start_position, uint64_t now_ns)

@@ -6,6 +6,7 @@
 #include "engine/log/session_table.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -75,7 +76,7 @@ static uint64_t lowest_of(const uint64_t *values, uint32_t first, uint32_t end)
 {
     uint64_t lowest = UINT64_MAX;
     for (uint32_t i = first; i < end; i++) {
-        lowest = values[i] < lowest ? values[i] : lowest;
+        lowest = min_u64(values[i], lowest);
     }
     return lowest;
 }
@@ -108,7 +109,7 @@ uint64_t session_table_restore_index(const struct session_table *table)
     uint64_t named = lowest_of(table->lowest_restore_index, 0, blocks_below(table->named));
     uint64_t unnamed = lowest_of(table->lowest_restore_index, blocks_below(SESSIONS_MAX),
                                  blocks_below(SESSIONS_MAX + table->unnamed));
-    return named < unnamed ? named : unnamed;
+    return min_u64(named, unnamed);
 }
 
 /* The same as the next function, among the used slots from `slot` to `end`. */
@@ -120,7 +121,7 @@ next_restored_by(const struct session_table *table, uint32_t slot, uint32_t end,
             continue;
         }
         uint32_t first = block * SESSION_BLOCK_SLOTS;
-        for (uint32_t at = first > slot ? first : slot; at < block_end(table, first); at++) {
+        for (uint32_t at = max_u32(first, slot); at < block_end(table, first); at++) {
             if (table->restore_index[at] <= index) {
                 return at;
             }
@@ -133,10 +134,9 @@ uint32_t
 session_table_next_restored_by(const struct session_table *table, uint32_t slot, uint64_t index)
 {
     uint32_t named = next_restored_by(table, slot, table->named, index);
-    return named < SESSION_SLOTS
-               ? named
-               : next_restored_by(table, slot > SESSIONS_MAX ? slot : SESSIONS_MAX,
-                                  SESSIONS_MAX + table->unnamed, index);
+    return named < SESSION_SLOTS ? named
+                                 : next_restored_by(table, max_u32(slot, SESSIONS_MAX),
+                                                    SESSIONS_MAX + table->unnamed, index);
 }
 
 /* ---- The order of use ---- */

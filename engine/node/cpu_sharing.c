@@ -1,6 +1,8 @@
 /* cpu_sharing.c: see cpu_sharing.h. */
 #include "engine/node/cpu_sharing.h"
 
+#include "engine/base/min_max.h"
+
 void cpu_sharing_init(struct cpu_sharing *sharing, bool limited)
 {
     *sharing = (struct cpu_sharing){
@@ -25,8 +27,7 @@ void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns)
         sharing->limited = true;
         sharing->separate_ns = now_ns + sharing->stay_ns;
         uint64_t longer_ns = 2 * sharing->stay_ns;
-        sharing->stay_ns =
-            longer_ns < CPU_SHARING_STAY_MAX_NS ? longer_ns : CPU_SHARING_STAY_MAX_NS;
+        sharing->stay_ns = min_u64(longer_ns, CPU_SHARING_STAY_MAX_NS);
     }
 }
 

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* ppoll, CPU sets */
 #include "engine/node/idle.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/thread/preemptions.h"
 #include "engine/base/time/units.h"
 #include "engine/node/polling_thread.h"
@@ -79,8 +80,7 @@ void idle_init(
         quota_read(&quota, "");
     }
     uint32_t cpu_count = host_process_cpus();
-    cpu_budget_init(&idle->budget, cpu_count < loop_count ? cpu_count : loop_count,
-                    quota_millicpus(&quota));
+    cpu_budget_init(&idle->budget, min_u32(cpu_count, loop_count), quota_millicpus(&quota));
     cpu_sharing_init(&idle->sharing, false);
 }
 
@@ -121,7 +121,7 @@ static void idle_wait(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns, 
         return;
     }
     uint64_t wait_ns = deadline_ns == UINT64_MAX ? UINT64_MAX : deadline_ns - now_ns;
-    wait_ns = wait_ns < nap_ns ? wait_ns : nap_ns;
+    wait_ns = min_u64(wait_ns, nap_ns);
     bool forever = wait_ns == UINT64_MAX;
     struct timespec timeout = {
         .tv_sec = (time_t)(wait_ns / NS_PER_SEC),

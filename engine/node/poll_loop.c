@@ -8,6 +8,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/node/polling_thread.h"
 
 #include <errno.h>
@@ -217,7 +218,7 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
         const struct poll_loop_task *task = &set->tasks[i];
         ASSERT(task->deadline_ns != NULL);
         uint64_t wanted_ns = task->deadline_ns(task->context);
-        deadline_ns = wanted_ns < deadline_ns ? wanted_ns : deadline_ns;
+        deadline_ns = min_u64(wanted_ns, deadline_ns);
     }
     if (deadline_ns < UINT64_MAX - stopped_ns) {
         deadline_ns += stopped_ns;

@@ -2,6 +2,8 @@
 #define _XOPEN_SOURCE 700 /* nftw */
 #include "engine/os/file.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -56,7 +58,7 @@ size_t file_read_end(char *text, size_t bytes, const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     off_t from = fd >= 0 ? lseek(fd, 0, SEEK_END) - (off_t)(bytes - 1) : 0;
-    ssize_t got = fd >= 0 ? pread(fd, text, bytes - 1, from > 0 ? from : 0) : 0;
+    ssize_t got = fd >= 0 ? pread(fd, text, bytes - 1, max_i64(from, 0)) : 0;
     (void)finish(fd, true);
     size_t count = got > 0 ? (size_t)got : 0;
     while (count > 0 && (unsigned char)text[count - 1] <= ' ') {

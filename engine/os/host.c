@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* CPU sets */
 #include "engine/os/host.h"
 
+#include "engine/base/min_max.h"
 #include "engine/os/file.h"
 
 #include <ctype.h>
@@ -126,8 +127,8 @@ static uint32_t list_count(const char *list, long first, long last)
         if (*end == '-') {
             high = strtol(end + 1, &end, 10);
         }
-        long from = low > first ? low : first;
-        long to = high < last ? high : last;
+        long from = max_i64(low, first);
+        long to = min_i64(high, last);
         count += to >= from ? (uint32_t)(to - from) + 1 : 0;
         list = *end == ',' ? end + 1 : end;
     }

@@ -15,6 +15,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 void follower_new_term(struct raft *r)
 {
     r->verified_index = r->commit_index;
@@ -71,19 +73,19 @@ static bool follower_finds_entry_violation(const struct raft *r, const struct ra
     return follower_committed_other(r, id) || follower_committed_other(r, previous) ||
            (verified && raft_term_of(r, id.index) != id.term) ||
            (event->entry.configuration != NULL && id.index > r->configuration.index &&
-            raft_max(r->commit_index, event->entry.commit_index) < r->configuration.index);
+            max_u64(r->commit_index, event->entry.commit_index) < r->configuration.index);
 }
 
 static void follower_raise_verified(struct raft *r, uint64_t index)
 {
     ASSERT(index <= raft_kept_index(r));
-    r->verified_index = raft_max(r->verified_index, index);
+    r->verified_index = max_u64(r->verified_index, index);
 }
 
 static void follower_learn_commit(struct raft *r, uint64_t leader_commit)
 {
-    r->leader_commit = raft_max(r->leader_commit, leader_commit);
-    uint64_t index = raft_min(r->leader_commit, r->verified_index);
+    r->leader_commit = max_u64(r->leader_commit, leader_commit);
+    uint64_t index = min_u64(r->leader_commit, r->verified_index);
     if (index > r->commit_index) {
         raft_commit_to(r, index);
     }
@@ -295,7 +297,7 @@ void follower_build_reply(const struct raft *r, struct raft_message *reply)
     reply->append_reply.verified_index = r->verified_index;
     reply->append_reply.durable_index = raft_ackable_index(r);
     if (!reply->append_reply.matched) {
-        prev.index = raft_min(prev.index, raft_kept_index(r));
+        prev.index = min_u64(prev.index, raft_kept_index(r));
         struct entry_id hint = terms_at_most(&r->terms, prev);
         if (hint.index < r->commit_index) { /* Up to there the logs are equal. */
             hint = (struct entry_id){raft_term_of(r, r->commit_index), r->commit_index};

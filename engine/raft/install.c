@@ -9,6 +9,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 /* Whether a write of entries or of the hard state is due or in flight. */
 static bool install_has_writes(const struct raft *r)
 {
@@ -44,7 +46,7 @@ enum raft_result install_on_snapshot(struct raft *r, const struct raft_snapshot 
         return RAFT_REFUSED;
     }
     /* As for an entry, the hard state must name the term first (rule A4). */
-    r->state.entry_term = raft_max(r->state.entry_term, last.term);
+    r->state.entry_term = max_u64(r->state.entry_term, last.term);
     r->state.bootstrapped = true;
     if (install_has_writes(r)) {
         return RAFT_WAIT;

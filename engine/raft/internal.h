@@ -9,6 +9,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 #include "engine/base/prng.h"
 #include "engine/raft/quorum.h"
 #include "engine/raft/raft.h"
@@ -185,16 +186,6 @@ static inline void raft_fill_header(const struct raft *r,
     m->term = r->state.term;
 }
 
-static inline uint64_t raft_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t raft_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The last index of the log, without entries that a waiting truncation will remove. */
 static inline uint64_t raft_kept_index(const struct raft *r)
 {
@@ -205,7 +196,7 @@ static inline uint64_t raft_kept_index(const struct raft *r)
 /* The index that an APPEND_REPLY may acknowledge (rules C4, E2). */
 static inline uint64_t raft_ackable_index(const struct raft *r)
 {
-    return raft_min(r->durable_index, r->verified_index);
+    return min_u64(r->durable_index, r->verified_index);
 }
 
 /* The term of an entry of the log, or of the last trimmed one; 0: unknown, or index 0. */

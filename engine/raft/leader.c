@@ -11,6 +11,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 void leader_begin(struct raft *r)
@@ -90,7 +92,7 @@ void leader_time_lost(struct raft *r, uint64_t lost_ns)
     ASSERT(r->role == RAFT_LEADER);
     for (raft_set rest = r->members; rest != 0; rest &= rest - 1) {
         uint64_t *heard_ns = &r->heard_ns[set_first(rest)];
-        *heard_ns = raft_min(*heard_ns + lost_ns, r->now_ns);
+        *heard_ns = min_u64(*heard_ns + lost_ns, r->now_ns);
     }
     read_lose(r);
 }
@@ -129,7 +131,7 @@ static uint64_t leader_quorum_index(const struct raft *r)
     for (raft_set rest = r->new_logs; rest != 0; rest &= rest - 1) {
         match[set_first(rest)] = UINT64_MAX;
     }
-    return raft_min(index, rolled_back_quorum_value(r, match, true));
+    return min_u64(index, rolled_back_quorum_value(r, match, true));
 }
 
 void leader_update_commit(struct raft *r)

@@ -9,6 +9,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 static raft_set membership_set(const struct raft_configuration *configuration)
 {
     raft_set members = 0;
@@ -175,7 +177,7 @@ bool membership_may_lead(const struct raft *r)
         return false;
     }
     return membership_is_own_voter(r, &r->configuration) ||
-           (r->configuration.index > raft_max(r->commit_index, 1) &&
+           (r->configuration.index > max_u64(r->commit_index, 1) &&
             membership_is_own_voter(r, &r->configuration_before));
 }
 

@@ -7,6 +7,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 /* Begin a new stream, in which the first APPEND probes `index`. */
 void progress_probe(struct raft *r, uint8_t id, uint64_t index)
 {
@@ -37,8 +39,8 @@ static uint64_t progress_backtrack(const struct raft *r, const struct raft_messa
     if (hint.term > 0) {
         index = terms_at_most(&r->terms, hint).index;
     }
-    index = raft_max(index, m->append_reply.verified_index);
-    index = raft_min(index, r->terms.last_index);
+    index = max_u64(index, m->append_reply.verified_index);
+    index = min_u64(index, r->terms.last_index);
     /* The leader cannot probe an entry whose term it no longer knows. It probes the last trimmed
      * entry instead. */
     return raft_term_of(r, index) == 0 ? r->start.index : index;
@@ -54,8 +56,8 @@ static void progress_on_probe_reply(struct raft *r, const struct raft_message *m
     if (m->append_reply.matched) {
         peer->progress = PROGRESS_REPLICATE;
         peer->behind = false;
-        peer->next_index = raft_max(peer->probe_index, m->append_reply.verified_index);
-        peer->next_index = raft_max(peer->next_index, r->match[m->from]) + 1;
+        peer->next_index = max_u64(peer->probe_index, m->append_reply.verified_index);
+        peer->next_index = max_u64(peer->next_index, r->match[m->from]) + 1;
         return;
     }
     /* The peer lacks an entry that this leader has trimmed, so it needs a snapshot. */
@@ -147,11 +149,11 @@ void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
     uint64_t durable_index = m->append_reply.durable_index;
 
     ASSERT(m->append_reply.verified_index <= r->terms.last_index);
-    bool advances = durable_index > raft_max(r->match[m->from], peer->acked.index);
+    bool advances = durable_index > max_u64(r->match[m->from], peer->acked.index);
     if (advances || (fresh && UNLIKELY(progress_reports_loss(r, m)))) {
         peer->acked = progress_acked(r, m);
     }
-    r->match[m->from] = raft_max(r->match[m->from], durable_index);
+    r->match[m->from] = max_u64(r->match[m->from], durable_index);
     peer->has_threshold = m->append_reply.threshold.index != 0;
     if ((fresh || advances) && r->match[m->from] >= peer->round_index) {
         progress_end_round(r, peer);

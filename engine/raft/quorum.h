@@ -9,6 +9,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 #include "engine/raft/raft.h"
 
 #include <stdint.h>
@@ -138,7 +139,7 @@ static inline uint64_t quorum_value(const struct raft_configuration *configurati
         return incoming;
     }
     uint64_t outgoing = quorum_majority_value(configuration->outgoing, values);
-    return incoming < outgoing ? incoming : outgoing;
+    return min_u64(incoming, outgoing);
 }
 
 /* The highest value that every voter of both halves has reached; 0 without voters. */
@@ -150,7 +151,7 @@ static inline uint64_t quorum_value_of_all(const struct raft_configuration *conf
 
     for (raft_set rest = voters; rest != 0; rest &= rest - 1) {
         uint64_t value = values[set_first(rest)];
-        lowest = value < lowest ? value : lowest;
+        lowest = min_u64(value, lowest);
     }
     return lowest;
 }

@@ -5,6 +5,7 @@
  */
 #include "engine/raft/raft.h"
 
+#include "engine/base/min_max.h"
 #include "engine/raft/internal.h"
 
 #include <string.h>
@@ -37,7 +38,7 @@ static void raft_init_log(struct raft *r, const struct raft_recovered *recovered
     r->epoch = recovered->epoch;
     /* The next leader reports what else is committed (rule A10). */
     ASSERT(recovered->commit_index <= last.index);
-    r->commit_index = raft_max(r->start.index, recovered->commit_index);
+    r->commit_index = max_u64(r->start.index, recovered->commit_index);
     r->commit_drained = r->commit_index;
     r->verified_index = r->commit_index;
 }
@@ -47,7 +48,7 @@ static void raft_init_state(struct raft *r, const struct raft_recovered *recover
     ASSERT(recovered->hard.vote <= NODE_ID_MAX);
     r->state_durable = recovered->hard;
     r->state = r->state_durable;
-    r->state.entry_term = raft_max(recovered->hard.entry_term, recovered->last.term);
+    r->state.entry_term = max_u64(recovered->hard.entry_term, recovered->last.term);
     r->state.bootstrapped = recovered->hard.bootstrapped || r->commit_index >= 1;
     if (recovered->last.term > recovered->hard.term) {
         r->state.term = recovered->last.term;
@@ -85,7 +86,7 @@ void raft_log_append(struct raft *r,
     ASSERT(r->truncation == TRUNCATE_NONE);
     ASSERT(id.term <= r->state.term);
     terms_append(&r->terms, id);
-    r->state.entry_term = raft_max(r->state.entry_term, id.term);
+    r->state.entry_term = max_u64(r->state.entry_term, id.term);
     if (UNLIKELY(configuration != NULL)) {
         membership_append(r, configuration, id.index);
     }
@@ -327,7 +328,7 @@ static void raft_on_log_durable(struct raft *r, uint64_t epoch, uint64_t index)
         return;
     }
     ASSERT(index <= r->submitted_index);
-    r->durable_index = raft_max(r->durable_index, index);
+    r->durable_index = max_u64(r->durable_index, index);
     follower_meet_threshold(r);
     if (r->role == RAFT_LEADER) {
         r->match[r->config.self] = r->durable_index;
@@ -466,14 +467,14 @@ uint64_t raft_deadline_ns(const struct raft *r)
     switch (r->role) {
     case RAFT_LEADER:
         return r->transfer_to == RAFT_NO_NODE ? r->heartbeat_due_ns
-                                              : raft_min(r->heartbeat_due_ns, r->transfer_due_ns);
+                                              : min_u64(r->heartbeat_due_ns, r->transfer_due_ns);
     case RAFT_FOLLOWER:
         return r->election_due_ns;
     case RAFT_PRE_CANDIDATE:
     case RAFT_CANDIDATE:
         break;
     }
-    return raft_min(r->election_due_ns, r->resend_due_ns);
+    return min_u64(r->election_due_ns, r->resend_due_ns);
 }
 
 bool raft_ack(const struct raft *r, struct raft_message *reply)

@@ -20,6 +20,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 bool is_rolled_back(const struct raft *r, uint8_t id)
 {
     return UNLIKELY(set_has(r->rolled_back, id));
@@ -47,7 +49,7 @@ void rolled_back_mark(struct raft *r, uint8_t id)
 static void rolled_back_set_threshold(struct raft *r, uint64_t commit_index)
 {
     struct entry_id *threshold = &r->state.vote_threshold;
-    uint64_t index = raft_max(commit_index, 1);
+    uint64_t index = max_u64(commit_index, 1);
 
     if (threshold->term < r->state.term || threshold->index < index) {
         *threshold = (struct entry_id){r->state.term, index};

@@ -10,6 +10,8 @@
  */
 #include "engine/raft/internal.h"
 
+#include "engine/base/min_max.h"
+
 static bool senders_names(const struct raft_configuration *configuration, struct raft_member node)
 {
     return node.store != 0 && membership_store(configuration, node.id) == node.store;
@@ -149,7 +151,7 @@ static void senders_note_removal(struct raft *r, const struct raft_report *repor
     struct raft_member self = {r->config.self, r->config.store};
 
     if (!report->committed || r->terms.last_index == 0 || r->leader != RAFT_NO_NODE ||
-        configuration->index < raft_max(r->configuration.index, r->reported.index)) {
+        configuration->index < max_u64(r->configuration.index, r->reported.index)) {
         return;
     }
     if (senders_has_member(configuration, self)) {

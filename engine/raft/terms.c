@@ -2,6 +2,7 @@
 #include "engine/raft/terms.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -118,7 +119,7 @@ struct entry_id terms_at_most(const struct terms *terms, struct entry_id bound)
 {
     uint32_t count = terms_count_at_most(terms, bound.term);
     uint64_t end = count > 0 ? terms_run_end(terms, count - 1) : terms->floor.index;
-    uint64_t index = bound.index < end ? bound.index : end;
+    uint64_t index = min_u64(bound.index, end);
     uint64_t term = terms_at(terms, index);
 
     return term == 0 || term > bound.term ? (struct entry_id){0, 0}

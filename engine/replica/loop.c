@@ -17,6 +17,8 @@
  */
 #include "engine/replica/internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 
 struct loop_state {
@@ -83,22 +85,17 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
 
 /* ---- When the next iteration is due. ---- */
 
-static uint64_t earlier_ns(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns < b_ns ? a_ns : b_ns;
-}
-
 /* The earliest deadline of the modules that a commit passes. */
 static uint64_t commit_deadline_ns(const struct replica *r)
 {
-    uint64_t due_ns = earlier_ns(raft_deadline_ns(r->raft), wal_deadline_ns(r->wal));
+    uint64_t due_ns = min_u64(raft_deadline_ns(r->raft), wal_deadline_ns(r->wal));
     if (!raft_is_leader(r->raft)) {
-        return earlier_ns(due_ns, stream_in_deadline_ns(&r->in));
+        return min_u64(due_ns, stream_in_deadline_ns(&r->in));
     }
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        due_ns = earlier_ns(due_ns, stream_out_deadline_ns(&r->outs[i]));
+        due_ns = min_u64(due_ns, stream_out_deadline_ns(&r->outs[i]));
     }
-    return earlier_ns(due_ns, batcher_deadline_ns(&r->batcher, r->context.now_ns));
+    return min_u64(due_ns, batcher_deadline_ns(&r->batcher, r->context.now_ns));
 }
 
 /* The peers whose reports a part needs now. */
@@ -119,12 +116,12 @@ uint64_t replica_deadline_ns(const struct replica *r)
     /* A loop must wake up often to notice how much time it lost. Heartbeats arrive more often than
      * this, so it costs nothing while there is a leader. */
     uint64_t due_ns = r->context.now_ns + r->config.election_min_ns / 4;
-    due_ns = earlier_ns(due_ns, commit_deadline_ns(r));
-    due_ns = earlier_ns(due_ns, repair_read_deadline_ns(&r->repair));
-    due_ns = earlier_ns(due_ns, reader_deadline_ns(&r->reader, &r->context));
-    due_ns = earlier_ns(due_ns, replica_query_deadline_ns(r, wanted_reports(r)));
-    due_ns = earlier_ns(due_ns, replica_paths_deadline_ns(r));
-    return r->context.stopping ? due_ns : earlier_ns(due_ns, scrub_deadline_ns(&r->scrub));
+    due_ns = min_u64(due_ns, commit_deadline_ns(r));
+    due_ns = min_u64(due_ns, repair_read_deadline_ns(&r->repair));
+    due_ns = min_u64(due_ns, reader_deadline_ns(&r->reader, &r->context));
+    due_ns = min_u64(due_ns, replica_query_deadline_ns(r, wanted_reports(r)));
+    due_ns = min_u64(due_ns, replica_paths_deadline_ns(r));
+    return r->context.stopping ? due_ns : min_u64(due_ns, scrub_deadline_ns(&r->scrub));
 }
 
 /* Short iterations end at this deadline, or now if the disk has other work than entries. */
@@ -132,8 +129,7 @@ static void limit_short_iterations(struct replica *r, uint64_t deadline_ns)
 {
     struct loop_state *loop = r->loop;
     loop->deadline_ns = deadline_ns;
-    loop->short_until_ns =
-        replica_only_appends(r) ? earlier_ns(loop->short_until_ns, deadline_ns) : 0;
+    loop->short_until_ns = replica_only_appends(r) ? min_u64(loop->short_until_ns, deadline_ns) : 0;
 }
 
 /* A full iteration has done this much work. Decide whether short ones may follow. */
@@ -149,7 +145,7 @@ static void allow_short_iterations(struct replica *r, uint32_t work)
     uint64_t deadline_ns = replica_deadline_ns(r);
     r->loop->short_until_ns = now_ns + SHORT_POLLS_NS;
     r->loop->has_more = work > 0;
-    limit_short_iterations(r, work > 0 ? earlier_ns(deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS)
+    limit_short_iterations(r, work > 0 ? min_u64(deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS)
                                        : deadline_ns);
 }
 
@@ -194,8 +190,8 @@ static bool short_iteration(struct replica *r, uint32_t *work)
     loop->has_more = done >= STREAM_FRAGMENTS_PER_DRAIN || raft_needs_drain(r->raft) ||
                      replica_has_new_durable(r) ||
                      (UNLIKELY(batcher_is_cutting(&r->batcher)) && *work > 0);
-    uint64_t deadline_ns = earlier_ns(loop->deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS);
-    limit_short_iterations(r, earlier_ns(deadline_ns, commit_deadline_ns(r)));
+    uint64_t deadline_ns = min_u64(loop->deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS);
+    limit_short_iterations(r, min_u64(deadline_ns, commit_deadline_ns(r)));
     return true;
 }
 

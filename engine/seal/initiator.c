@@ -8,6 +8,8 @@
  */
 #include "engine/seal/internal.h"
 
+#include "engine/base/min_max.h"
+
 /* A client that waits sends several HELLO frames in this time. */
 #define REFUSAL_VALID_NS 5000000000ull
 
@@ -70,7 +72,7 @@ static void
 send_hello(struct seal *seal, struct destination *destination, const struct channel *channel)
 {
     uint64_t age_ns = seal->now_ns - channel->made_ns;
-    destination->backoff.min_ns = age_ns < SEAL_HELD_NS ? age_ns : SEAL_HELD_NS;
+    destination->backoff.min_ns = min_u64(age_ns, SEAL_HELD_NS);
     destination->hello_ns = seal->now_ns;
     destination->repeat_ns =
         backoff_next_ns(&destination->backoff, seal->now_ns, SEAL_HELLO_REPEAT_NS);
@@ -321,8 +323,7 @@ pause_refused(struct seal *seal, const struct destination *destination, struct c
     }
     uint64_t waited_ns = seal->now_ns - opening->made_ns;
     if (waited_ns >= SEAL_HELD_NS) {
-        channel->paused_until_ns =
-            seal->now_ns + (waited_ns < SEAL_HANDSHAKE_NS ? waited_ns : SEAL_HANDSHAKE_NS);
+        channel->paused_until_ns = seal->now_ns + min_u64(waited_ns, SEAL_HANDSHAKE_NS);
     }
 }
 

@@ -7,6 +7,7 @@
 #define ENGINE_SEAL_INTERNAL_H
 
 #include "engine/base/mem.h"
+#include "engine/base/min_max.h"
 #include "engine/base/time/backoff.h"
 #include "engine/seal/noise.h"
 #include "engine/seal/replay_window.h"
@@ -30,7 +31,7 @@ enum channel_state {
     CHANNEL_PROVEN,
 };
 
-/* A channel of the layer. The engine's other channels are those of clients, in the log. */
+/* The keys and counters that one handshake has set up with an address. */
 struct channel {
     enum channel_state state;
     enum suite suite;
@@ -211,7 +212,7 @@ static inline uint64_t rate_free_ns(const struct rate *rate, uint64_t cost_ns)
 
 static inline void rate_spend(struct rate *rate, uint64_t cost_ns, uint64_t now_ns)
 {
-    rate->busy_ns = (rate->busy_ns > now_ns ? rate->busy_ns : now_ns) + cost_ns;
+    rate->busy_ns = max_u64(rate->busy_ns, now_ns) + cost_ns;
 }
 
 static inline bool rate_allows(struct rate *rate, uint64_t cost_ns, uint64_t now_ns)

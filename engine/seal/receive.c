@@ -5,6 +5,8 @@
  */
 #include "engine/seal/internal.h"
 
+#include "engine/base/min_max.h"
+
 /* Verify the tag, and write the frame to `out` as its sender encoded it, but for the CRC. */
 static bool unseal(struct seal *seal,
                    const struct channel *channel,
@@ -182,9 +184,9 @@ static void poll_handshakes(struct seal *seal)
     } else if (seal->state->due_ns != 0 && seal->now_ns >= seal->state->due_ns) {
         uint64_t answer_ns = responder_poll(seal);
         uint64_t repeat_ns = initiator_poll(seal);
-        uint64_t due_ns = answer_ns < repeat_ns ? answer_ns : repeat_ns;
+        uint64_t due_ns = min_u64(answer_ns, repeat_ns);
         uint64_t job_ns = jobs_due_ns(seal);
-        due_ns = job_ns < due_ns ? job_ns : due_ns;
+        due_ns = min_u64(job_ns, due_ns);
         seal->state->due_ns = due_ns == UINT64_MAX ? 0 : due_ns;
     }
 }

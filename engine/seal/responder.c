@@ -6,6 +6,8 @@
  */
 #include "engine/seal/internal.h"
 
+#include "engine/base/min_max.h"
+
 void responder_refuse(struct seal *seal, const struct nic_frame *frame, enum wire_refusal cause)
 {
     struct prefix_layout prefix;
@@ -211,6 +213,6 @@ uint64_t responder_poll(struct seal *seal)
                    seal->now_ns);
     }
     uint64_t due_ns = queue_due_ns(peers);
-    due_ns = queue_due_ns(clients) < due_ns ? queue_due_ns(clients) : due_ns;
-    return due_ns > seal->now_ns ? due_ns : seal->now_ns;
+    due_ns = min_u64(queue_due_ns(clients), due_ns);
+    return max_u64(due_ns, seal->now_ns);
 }

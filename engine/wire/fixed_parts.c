@@ -6,6 +6,7 @@
  */
 #include "engine/wire/layout.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
 #include <string.h>
@@ -115,7 +116,7 @@ static bool entry_fragment_fits(const struct entry_layout *fixed, uint32_t paylo
     }
     uint32_t rest_bytes = part_bytes - fixed->offset;
     uint32_t whole_bytes = fixed->fragment_bytes;
-    return payload_bytes == (rest_bytes < whole_bytes ? rest_bytes : whole_bytes);
+    return payload_bytes == min_u32(rest_bytes, whole_bytes);
 }
 
 static enum wire_reason entry_decode(const struct head_layout *head, struct wire_frame *out)

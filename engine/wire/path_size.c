@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 
 #define STEP_BYTES 8u /* Payloads are multiples of it, so a finer search gains nothing. */
 
@@ -21,8 +22,8 @@ bool path_size_is_settled(const struct path_size *size)
 
 static uint64_t limited_wait_ns(uint64_t wait_ns)
 {
-    wait_ns = wait_ns > PATH_PROBE_MIN_NS ? wait_ns : PATH_PROBE_MIN_NS;
-    return wait_ns < PATH_PROBE_MAX_NS ? wait_ns : PATH_PROBE_MAX_NS;
+    wait_ns = max_u64(wait_ns, PATH_PROBE_MIN_NS);
+    return min_u64(wait_ns, PATH_PROBE_MAX_NS);
 }
 
 static uint32_t candidate_bytes(const struct path_size *size)

@@ -2,6 +2,7 @@
 #include "engine/wire/successors.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 #include "engine/wire/layout.h"
 
 #include <stddef.h>
@@ -25,7 +26,7 @@ uint32_t successors_max(const struct wire_frame *frame)
         rest_bytes = frame->request.request_bytes - frame->request.offset - 1;
         /* Only the lower 16 bits of the offset change. */
         uint32_t near_bytes = (~frame->request.offset & UINT16_MAX) + frame->payload_bytes;
-        rest_bytes = rest_bytes < near_bytes ? rest_bytes : near_bytes;
+        rest_bytes = min_u32(rest_bytes, near_bytes);
     }
     return rest_bytes < frame->payload_bytes ? 0 : rest_bytes / frame->payload_bytes - 1;
 }
@@ -92,7 +93,7 @@ void successors_receive(struct wire_frame *frame,
 {
     ASSERT(count > 0);
     uint32_t count_max = successors_max(frame);
-    count_max = count_max < count - 1 ? count_max : count - 1;
+    count_max = min_u32(count_max, count - 1);
     if (count_max == 0) {
         return;
     }

@@ -16,6 +16,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 #include "engine/base/report/table.h"
 #include "engine/raft/raft.h"
 #include "engine/wire/admin_frames.h"
@@ -190,7 +191,7 @@ static inline uint32_t wire_snapshot_piece_bytes(const struct wire_snapshot *sna
 {
     ASSERT(snapshot->piece < wire_snapshot_pieces(snapshot));
     uint32_t rest_bytes = snapshot->bytes - snapshot->piece * SNAPSHOT_PIECE_BYTES;
-    return rest_bytes < SNAPSHOT_PIECE_BYTES ? rest_bytes : SNAPSHOT_PIECE_BYTES;
+    return min_u32(rest_bytes, SNAPSHOT_PIECE_BYTES);
 }
 
 /* REQUEST: append records. The payload of all fragments together is records as in the body of an

@@ -8,6 +8,7 @@
 #include "net/dpdk/nic_dpdk_capture.h"
 
 #include "engine/base/mem.h"
+#include "engine/base/min_max.h"
 #include "engine/base/ring.h"
 #include "engine/base/tsan.h"
 #include "net/dpdk/capture/nic_dpdk_pcapng.h"
@@ -99,7 +100,7 @@ static struct rte_mbuf *buffer_alloc(struct nic_capture *capture, uint32_t packe
         return NULL;
     }
     TSAN_ACQUIRE(buffer);
-    uint32_t bytes = packet_bytes < capture->snap_bytes ? packet_bytes : capture->snap_bytes;
+    uint32_t bytes = min_u32(packet_bytes, capture->snap_bytes);
     ASSERT(buffer->data_off + bytes <= buffer->buf_len);
     /* rte_pcapng_copy() records pkt_len as the packet's size, and reads at most the snap length,
      * which is in the buffer. */
@@ -175,7 +176,7 @@ static uint32_t
 part_append(struct rte_mbuf *buffer, uint32_t at, const uint8_t *part, uint32_t bytes)
 {
     uint32_t room = buffer->data_len - at;
-    uint32_t accepted = bytes < room ? bytes : room;
+    uint32_t accepted = min_u32(bytes, room);
     if (accepted > 0) {
         memcpy(rte_pktmbuf_mtod_offset(buffer, uint8_t *, at), part, accepted);
     }
@@ -357,7 +358,7 @@ static void *writer_run(void *context)
 
 static uint32_t snap_bytes_max(const struct capture_file *file, uint32_t packet_max)
 {
-    return file->snap_bytes < packet_max ? file->snap_bytes : packet_max;
+    return min_u32(file->snap_bytes, packet_max);
 }
 
 /* In small pages an object does not cross a page border, and a larger one begins at a border. */

@@ -5,6 +5,7 @@
  * earlier steps.
  */
 #define _GNU_SOURCE /* DPDK's headers need it. */
+#include "engine/base/min_max.h"
 #include "net/dpdk/nic_dpdk_capture.h"
 #include "net/dpdk/nic_dpdk_device.h"
 #include "net/dpdk/nic_dpdk_eal.h"
@@ -187,7 +188,7 @@ static int queue_init(struct nic_queue *queue, const struct port_plan *plan, str
     };
     queue->nic.ops = &nic_port_ops;
     uint32_t frame_bytes = plan->mtu - IPV4_UDP_BYTES;
-    queue->nic.frame_bytes_max = frame_bytes < FRAME_BYTES_MAX ? frame_bytes : FRAME_BYTES_MAX;
+    queue->nic.frame_bytes_max = min_u32(frame_bytes, FRAME_BYTES_MAX);
     queue->nic.shares_device = plan->queue_count > 1;
     queue->open = true;
     queue_describe(queue, plan);

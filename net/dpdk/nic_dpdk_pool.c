@@ -6,6 +6,7 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/dpdk/nic_dpdk_pool.h"
 
+#include "engine/base/min_max.h"
 #include "net/ethernet/headers.h"
 
 #include <rte_mbuf.h>
@@ -96,7 +97,7 @@ struct rte_mempool *pool_open(const struct pool_plan *plan, uint32_t number, int
     bool is_xdp = plan->kind == NIC_AF_XDP;
     uint32_t flags = (plan->kind == NIC_PCI ? 0u : RTE_MEMPOOL_F_NO_IOVA_CONTIG) |
                      (is_xdp ? RTE_MEMPOOL_F_NO_SPREAD : 0u);
-    uint32_t cache = plan->count / 4 < CACHE_MAX ? plan->count / 4 : CACHE_MAX;
+    uint32_t cache = min_u32(plan->count / 4, CACHE_MAX);
     struct rte_mempool *pool = rte_mempool_create_empty(
         name, plan->count, (uint32_t)sizeof(struct rte_mbuf) + plan->data_room, cache,
         sizeof(struct rte_pktmbuf_pool_private), socket, flags);

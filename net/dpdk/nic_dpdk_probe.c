@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/dpdk/nic_dpdk_probe.h"
 
+#include "engine/base/min_max.h"
 #include "net/dpdk/nic_dpdk_drivers.h"
 #include "net/dpdk/nic_dpdk_eal.h"
 
@@ -57,7 +58,7 @@ static void device_describe(struct probe *probe)
         device_name(probe, "net_af_packet");
         (void)snprintf(probe->arguments, ARGUMENT_BYTES,
                        "iface=%s,blocksz=%u,framesz=%u,framecnt=%u,qpairs=%u", spec->device,
-                       frame_bytes < page_bytes ? page_bytes : frame_bytes, frame_bytes,
+                       max_u32(frame_bytes, page_bytes), frame_bytes,
                        PACKET_RING_BYTES / frame_bytes, probe->port->queue_count);
         return;
     case NIC_AF_XDP:

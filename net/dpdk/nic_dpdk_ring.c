@@ -8,6 +8,7 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/dpdk/nic_dpdk_ring.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/tsan.h"
 #include "net/dpdk/nic_dpdk_eal.h"
 #include "net/ethernet/headers.h"
@@ -383,7 +384,7 @@ static void buffer_init(struct rte_mempool *pool, void *context, void *buffer, u
 static struct rte_mempool *pool_open(const char *name, const struct nic_ring_config *config)
 {
     uint32_t room_bytes = data_room_bytes(config->frame_bytes_max);
-    uint32_t cache = config->buffers / 4 < POOL_CACHE_MAX ? config->buffers / 4 : POOL_CACHE_MAX;
+    uint32_t cache = min_u32(config->buffers / 4, POOL_CACHE_MAX);
     struct rte_mempool *pool = rte_mempool_create_empty(
         name, config->buffers, (uint32_t)sizeof(struct rte_mbuf) + room_bytes, cache,
         sizeof(struct rte_pktmbuf_pool_private), SOCKET_ID_ANY, RTE_MEMPOOL_F_NO_IOVA_CONTIG);

@@ -1,6 +1,7 @@
 /* endpoint.c: see endpoint.h. */
 #include "net/ethernet/endpoint.h"
 
+#include "engine/base/min_max.h"
 #include "net/bytes.h"
 #include "net/ethernet/arp.h"
 #include "net/ethernet/icmp.h"
@@ -111,7 +112,7 @@ icmp_receive(struct endpoint *endpoint, uint8_t *packet, uint32_t *packet_bytes,
     if (!answer_allowed(endpoint, &endpoint->echoes, now_ns)) {
         return ENDPOINT_DROPPED;
     }
-    *packet_bytes = reply_bytes < ETHERNET_PACKET_MIN ? ETHERNET_PACKET_MIN : reply_bytes;
+    *packet_bytes = max_u32(reply_bytes, ETHERNET_PACKET_MIN);
     if (reply_bytes < ETHERNET_PACKET_MIN) {
         memset(packet + reply_bytes, 0, ETHERNET_PACKET_MIN - reply_bytes);
     }

@@ -1,5 +1,6 @@
 /* nic_socket.c: opens and closes the UDP port. See nic_socket.h. */
 #define _GNU_SOURCE /* struct mmsghdr, SO_RCVBUFFORCE */
+#include "engine/base/min_max.h"
 #include "net/kernel/filter.h"
 #include "net/kernel/route.h"
 #include "net/udp/nic_socket_internal.h"
@@ -300,7 +301,7 @@ static int frame_limit(const struct nic_socket_config *config,
         return -EMSGSIZE;
     }
     uint32_t fits = mtu - PACKET_HEAD_BYTES;
-    *out = fits < config->frame_bytes_max ? fits : config->frame_bytes_max;
+    *out = min_u32(fits, config->frame_bytes_max);
     return 0;
 }
 

@@ -8,6 +8,7 @@
  */
 #define _GNU_SOURCE /* struct mmsghdr, SO_ATTACH_REUSEPORT_CBPF */
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "net/udp/nic_socket_internal.h"
 
 /* A backlog has so many datagrams, or fills half of the buffer. */
@@ -46,12 +47,12 @@ static void fill_from_second(struct nic_socket *udp, uint32_t wanted)
 /* The clients' datagrams in the slots, each with at least `bytes_min`. */
 static uint64_t clients_bytes(const struct nic_socket *udp, uint32_t bytes_min)
 {
-    bytes_min = bytes_min > DATAGRAM_BYTES_MIN ? bytes_min : DATAGRAM_BYTES_MIN;
+    bytes_min = max_u32(bytes_min, DATAGRAM_BYTES_MIN);
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < udp->rx.filled_count; i++) {
         const struct mmsghdr *message = &udp->rx.messages[i];
         if (filter_is_of_client(udp->clients.mark, message->msg_hdr.msg_iov->iov_base)) {
-            bytes += message->msg_len > bytes_min ? message->msg_len : bytes_min;
+            bytes += max_u32(message->msg_len, bytes_min);
         }
     }
     return bytes;
@@ -75,7 +76,7 @@ static bool has_several_clients(const struct socket_rx *rx)
  * node. */
 static void limit_queue(struct nic_socket *udp, uint64_t bytes)
 {
-    bytes = bytes > QUEUE_BYTES_MIN ? bytes : QUEUE_BYTES_MIN;
+    bytes = max_u64(bytes, QUEUE_BYTES_MIN);
     bool shortens = bytes < udp->facts.rx_buffer_bytes;
     if (shortens || udp->clients.is_shortened) {
         (void)nic_socket_buffer_set(udp->facts.clients_fd, SO_RCVBUFFORCE, SO_RCVBUF,

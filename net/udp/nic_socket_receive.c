@@ -4,6 +4,7 @@
  * last may be shorter. The slots can therefore hold more frames than a burst.
  */
 #define _GNU_SOURCE /* recvmmsg */
+#include "engine/base/min_max.h"
 #include "net/capture.h"
 #include "net/udp/nic_socket_internal.h"
 
@@ -149,7 +150,7 @@ static bool frame_take(struct nic_socket *udp, struct nic_frame *frame)
     uint32_t left = message->msg_len - offset;
     *frame = (struct nic_frame){
         .data = (const uint8_t *)slot->buffer.iov_base + offset,
-        .bytes = left < slot->frame_bytes ? left : slot->frame_bytes,
+        .bytes = min_u32(left, slot->frame_bytes),
         .from = from_kernel(&slot->from),
         .owner = slot,
     };
@@ -188,7 +189,7 @@ uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t
     ASSERT(frames_max <= RX_BURST_MAX);
     if (!nic->has_more_frames) {
         ASSERT(rx->next_offset == 0);
-        uint32_t wanted = frames_max < rx->slot_count ? frames_max : rx->slot_count;
+        uint32_t wanted = min_u32(frames_max, rx->slot_count);
         rx->filled_count = 0;
         if (udp->facts.clients_fd >= 0) {
             nic_socket_clients_fill(udp, wanted);

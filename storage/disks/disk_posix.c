@@ -7,6 +7,7 @@
 #define _GNU_SOURCE /* pwritev2, pthread_setname_np */
 #include "storage/disks/disk_posix.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/ring.h"
 
 #include <errno.h>
@@ -119,7 +120,7 @@ static uint32_t posix_poll(struct disk *disk, struct disk_done *done, uint32_t d
         ASSERT(value <= disk->in_flight);
         posix->ready = (uint32_t)value;
     }
-    uint32_t count = posix->ready < done_max ? posix->ready : done_max;
+    uint32_t count = min_u32(posix->ready, done_max);
     for (uint32_t i = 0; i < count; i++) {
         bool popped = ring_pop(&posix->results, &done[i]);
         ASSERT(popped);

@@ -7,6 +7,7 @@
 #include "storage/disks/disk_slow.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/prng.h"
 
 #include <errno.h>
@@ -51,7 +52,7 @@ static uint64_t setting(const _Atomic uint64_t *value)
 static uint64_t delay_ns(const struct disk_slow *slow)
 {
     uint64_t delay = setting(&slow->settings->delay_ns);
-    return delay < DISK_SLOW_NS_MAX ? delay : DISK_SLOW_NS_MAX;
+    return min_u64(delay, DISK_SLOW_NS_MAX);
 }
 
 /* Choose whether to delay this write. */
@@ -75,7 +76,7 @@ static void generation_follow(struct disk_slow *slow)
 static void hold(struct disk_slow *slow, const struct disk_io *io, uint64_t release_ns)
 {
     ASSERT(slow->held_count < DISK_QUEUE_MAX);
-    slow->last_ns = release_ns > slow->last_ns ? release_ns : slow->last_ns;
+    slow->last_ns = max_u64(release_ns, slow->last_ns);
     slow->held[(slow->first + slow->held_count++) & (DISK_QUEUE_MAX - 1)] =
         (struct held){.io = *io, .release_ns = slow->last_ns};
 }

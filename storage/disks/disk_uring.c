@@ -7,6 +7,7 @@
 #include "storage/disks/disk_uring.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <liburing.h>
@@ -191,7 +192,7 @@ static uint32_t uring_poll(struct disk *disk, struct disk_done *done, uint32_t d
         ring_submit(uring);
     }
     struct io_uring_cqe *cqes[DISK_QUEUE_MAX];
-    uint32_t wanted = done_max < DISK_QUEUE_MAX ? done_max : DISK_QUEUE_MAX;
+    uint32_t wanted = min_u32(done_max, DISK_QUEUE_MAX);
     uint32_t count = ring_peek(&uring->ring, cqes, wanted);
     uint32_t collected = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -345,8 +346,7 @@ static void region_register(struct disk_uring *uring, const struct disk_uring_co
     if (config->region == NULL || config->region_bytes == 0) {
         return;
     }
-    uint64_t bytes =
-        config->region_bytes < REGION_BYTES_MAX ? config->region_bytes : REGION_BYTES_MAX;
+    uint64_t bytes = min_u64(config->region_bytes, REGION_BYTES_MAX);
     struct iovec whole = {.iov_base = config->region, .iov_len = bytes};
     if (io_uring_register_buffers(&uring->ring, &whole, 1) != 0) {
         return;

@@ -3,6 +3,7 @@
 #include "storage/kernel/disk_content.h"
 
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 #include "storage/layout/layout.h"
 
 #include <errno.h>
@@ -84,7 +85,7 @@ int disk_content_identify(const struct disk_file *file,
 {
     static _Alignas(PAGE_BYTES) uint8_t bytes[DISK_CONTENT_BYTES];
     ASSERT(file->bytes >= PAGE_BYTES);
-    uint64_t count = file->bytes < DISK_CONTENT_BYTES ? file->bytes : DISK_CONTENT_BYTES;
+    uint64_t count = min_u64(file->bytes, DISK_CONTENT_BYTES);
     bool empty = false;
     int result = range_read(file, 0, count, bytes);
     if (result == 0 && has_magic(bytes, count, UNFINISHED_MAGIC)) {

@@ -4,6 +4,7 @@
 #include "storage/kernel/disk_file.h"
 
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 #include "storage/kernel/disk_lock.h"
 #include "storage/kernel/filesystem.h"
 
@@ -307,7 +308,7 @@ int disk_file_folder_check(const char *folder, uint64_t bytes, struct fault *fau
 /* Write zeros over [0, bytes), durably. */
 static int zeros_write(int fd, uint64_t bytes)
 {
-    uint64_t chunk_bytes = bytes < WRITE_BYTES_MAX ? bytes : WRITE_BYTES_MAX;
+    uint64_t chunk_bytes = min_u64(bytes, WRITE_BYTES_MAX);
     void *zeros = NULL;
     if (posix_memalign(&zeros, PAGE_BYTES, chunk_bytes) != 0) {
         return -ENOMEM;
@@ -315,7 +316,7 @@ static int zeros_write(int fd, uint64_t bytes)
     memset(zeros, 0, chunk_bytes);
     int result = 0;
     for (uint64_t offset = 0; offset < bytes && result == 0;) {
-        uint64_t count = bytes - offset < chunk_bytes ? bytes - offset : chunk_bytes;
+        uint64_t count = min_u64(bytes - offset, chunk_bytes);
         ssize_t written = pwrite(fd, zeros, count, (off_t)offset);
         if (written > 0 && written % PAGE_BYTES == 0) {
             offset += (uint64_t)written;
@@ -542,8 +543,7 @@ static int try_allocation(const char *folder, uint64_t bytes, uint64_t more_byte
     }
     int result = ftruncate(fd, (off_t)bytes) == 0 ? 0 : -errno;
     if (result == 0 && more_bytes > 0 &&
-        fallocate(fd, 0, 0, (off_t)(more_bytes < bytes ? more_bytes : bytes)) != 0 &&
-        errno != EOPNOTSUPP) {
+        fallocate(fd, 0, 0, (off_t)min_u64(more_bytes, bytes)) != 0 && errno != EOPNOTSUPP) {
         result = -errno;
     }
     (void)close(fd);

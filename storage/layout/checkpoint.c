@@ -2,6 +2,7 @@
 #include "storage/layout/checkpoint.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
 
@@ -34,7 +35,7 @@ struct ring_part checkpoint_part(const struct geometry *geometry,
             snapshot_offset(geometry, segment, header->area) + SNAPSHOT_SLOT_BYTES - part.bytes;
     }
     uint32_t rest_bytes = checkpoint_page_count(header) * PAGE_BYTES - at;
-    part.bytes = part.bytes < rest_bytes ? part.bytes : rest_bytes;
+    part.bytes = min_u32(part.bytes, rest_bytes);
     return part;
 }
 

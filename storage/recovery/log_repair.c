@@ -2,6 +2,7 @@
  * from the top down. */
 #include "storage/recovery/log_repair.h"
 
+#include "engine/base/min_max.h"
 #include "storage/layout/superblock.h"
 
 #include <errno.h>
@@ -109,7 +110,7 @@ static void missing_find(struct log_repair *repair)
 {
     const struct recovery *found = &repair->found;
     uint64_t limit = repair->scan.log.limit;
-    limit = found->window_end < limit ? found->window_end : limit;
+    limit = min_u64(found->window_end, limit);
     repair->state = LOG_REPAIR_LOST;
     for (uint64_t at = found->end_position; at < limit; at += PAGE_BYTES) {
         if (headers_show_missing(repair, at, scan_pages(&repair->scan, at, PAGE_BYTES))) {
@@ -202,7 +203,7 @@ static void node_header_add(const struct log_repair *repair, uint8_t *entry, uin
         .node = repair->found.node,
         .store = repair->found.store,
         .epoch = repair->found.epoch,
-        .durable_position = durable < position ? durable : position,
+        .durable_position = min_u64(durable, position),
         .position = position,
     };
     node_header_seal(entry, &node);

@@ -18,6 +18,7 @@
  */
 #include "storage/recovery/recover_internal.h"
 
+#include "engine/base/min_max.h"
 #include "storage/layout/checkpoint.h"
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"

@@ -4,6 +4,7 @@
 #ifndef STORAGE_RECOVERY_RECOVER_INTERNAL_H
 #define STORAGE_RECOVERY_RECOVER_INTERNAL_H
 
+#include "engine/base/min_max.h"
 #include "storage/recovery/recover.h"
 #include "storage/recovery/scan.h"
 
@@ -56,11 +57,6 @@ struct recover_run {
     bool entry_head_valid;           /* ... and whose first page is valid. */
     bool r_is_found;
 };
-
-static inline uint64_t max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* No log write was in flight at or above this position, as far as the readable headers show. */
 static inline uint64_t recover_window_end(const struct recover_run *run)

@@ -6,6 +6,7 @@
  */
 #include "storage/recovery/recover_internal.h"
 
+#include "engine/base/min_max.h"
 #include "storage/layout/checkpoint.h"
 
 #include <string.h>

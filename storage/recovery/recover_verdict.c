@@ -2,6 +2,8 @@
  * may have lost, and describes it in one line. */
 #include "storage/recovery/recover_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,6 +1,8 @@
 /* scan.c: reads entries in order and checks them; judges single pages. */
 #include "storage/recovery/scan.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 struct scan_log scan_log_from(struct disk *disk, const struct recovery *found)
@@ -40,7 +42,7 @@ static void part_read(struct scan *scan, const struct ring_part *part, uint8_t *
     uint32_t step_bytes = part->bytes;
     while (at < part->bytes) {
         uint32_t left_bytes = part->bytes - at;
-        uint32_t bytes = step_bytes < left_bytes ? step_bytes : left_bytes;
+        uint32_t bytes = min_u32(step_bytes, left_bytes);
         if (disk_read(scan->log.disk, part->offset + at, bytes, buffer + at) == 0) {
             at += bytes;
         } else if (bytes > PAGE_BYTES) {

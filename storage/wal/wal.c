@@ -10,6 +10,7 @@
  */
 #include "storage/wal/wal_internal.h"
 
+#include "engine/base/min_max.h"
 #include "storage/layout/segment.h"
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
@@ -127,7 +128,7 @@ static int bad_pages_zero(struct wal *wal, const struct recovery *found, struct 
     struct scan_log log = scan_log_from(wal->config.disk, found);
     struct scan scan;
     scan_init(&scan, &log, wal->recover_buffer, found->end_position, found->last);
-    uint64_t limit = found->window_end < log.limit ? found->window_end : log.limit;
+    uint64_t limit = min_u64(found->window_end, log.limit);
     memset(wal->watermark_page, 0, PAGE_BYTES); /* Serves as the page of zeros. */
     uint64_t first = found->end_position + (recover_is_whole(found) ? PAGE_BYTES : 0);
     for (uint64_t at = first; at < limit; at += PAGE_BYTES) {

@@ -12,6 +12,7 @@
 #include "storage/wal/wal_internal.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 
 #define REFRESH_EVERY 16u /* Checkpoints. */
 #define REFRESH_PAGES 8u
@@ -22,7 +23,7 @@ _Static_assert(CHECKPOINT_PAGES_MAX % REFRESH_PAGES == 0, "a refresh ends within
 static uint32_t head_page_count(const struct checkpoint_job *job)
 {
     uint32_t count = checkpoint_page_count(&job->header);
-    return count < CHECKPOINT_HEAD_BYTES / PAGE_BYTES ? count : CHECKPOINT_HEAD_BYTES / PAGE_BYTES;
+    return min_u32(count, CHECKPOINT_HEAD_BYTES / PAGE_BYTES);
 }
 
 bool wal_checkpoint_is_busy(const struct wal *wal)
@@ -143,7 +144,7 @@ static uint32_t pages_queue(struct wal *wal, uint32_t pages_max)
     struct ring_part part = checkpoint_part(&wal->geometry, &job->header, first);
     uint32_t end = first + part.bytes / PAGE_BYTES;
     uint32_t page = first;
-    end = end < first + pages_max ? end : first + pages_max;
+    end = min_u32(end, first + pages_max);
     for (; page < end && !job->is_written[page][job->header.area]; page++) {
         page_note_written(wal, page);
     }

@@ -1,6 +1,8 @@
 /* walk.c: see walk.h. */
 #include "storage/wal/walk.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 void walk_init(struct walk *walk, struct disk *disk, const struct recovery *found, uint8_t *buffer)
@@ -45,7 +47,7 @@ const char *walk_status_name(enum walk_status status)
 static uint64_t walk_end(const struct walk *walk)
 {
     uint64_t limit = walk->scan.log.limit;
-    return walk->found->window_end < limit ? walk->found->window_end : limit;
+    return min_u64(walk->found->window_end, limit);
 }
 
 /* Whether the item is a part of what makes the log damaged or suspect. */

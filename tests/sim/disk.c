@@ -13,6 +13,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/crc.h"
 #include "engine/base/entry.h"
+#include "engine/base/min_max.h"
 #include "engine/log/replicated_state.h"
 #include "storage/layout/superblock.h"
 #include "storage/recovery/scan.h"
@@ -298,23 +299,18 @@ static void overlap_check(struct sim_disk *disk, const struct disk_io *io)
     }
 }
 
-static uint64_t later_ns(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns > b_ns ? a_ns : b_ns;
-}
-
 /* When a request completes. In a timed run its bytes wait for those of the earlier ones. */
 static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
 {
     struct sim *sim = disk->sim;
     const struct sim_swarm *swarm = &sim->swarm;
     const struct sim_hardware *hardware = &swarm->hardware;
-    uint64_t from_ns = later_ns(sim->now_ns + hardware->iteration_ns, disk->stalled_until_ns);
+    uint64_t from_ns = max_u64(sim->now_ns + hardware->iteration_ns, disk->stalled_until_ns);
     if (swarm->is_timed) {
         SIM_TRACE(sim, "node %u %s %u bytes at %lu", disk->node + 1,
                   io->op == DISK_READ ? "reads" : "writes", io->bytes, io->offset);
         disk->free_ns =
-            later_ns(from_ns, disk->free_ns) + io->bytes * NS_PER_SEC / hardware->disk_bytes_per_s;
+            max_u64(from_ns, disk->free_ns) + io->bytes * NS_PER_SEC / hardware->disk_bytes_per_s;
         return disk->free_ns +
                (io->op == DISK_READ ? hardware->read_ns : hardware->write_ns[disk->node]);
     }

@@ -2,6 +2,7 @@
 #include "engine/base/time/backoff.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 /* The wait reaches BACKOFF_MAX_NS after so long without progress. */
 #define OUTAGE_NS (2ull * BACKOFF_MAX_NS)
@@ -28,15 +29,15 @@ uint64_t backoff_due_ns(const struct backoff *backoff, uint64_t sent_ns, uint64_
         return sent_ns + usual_ns;
     }
     uint64_t waited_ns = backoff_waited_ns(backoff, sent_ns);
-    waited_ns = waited_ns < OUTAGE_NS ? waited_ns : OUTAGE_NS;
+    waited_ns = min_u64(waited_ns, OUTAGE_NS);
     uint64_t square_ns = waited_ns * waited_ns / OUTAGE_NS * BACKOFF_MAX_NS / OUTAGE_NS;
     uint64_t wait_ns = usual_ns + waited_ns;
-    wait_ns = wait_ns < BACKOFF_DOUBLING_NS ? wait_ns : BACKOFF_DOUBLING_NS;
-    wait_ns = wait_ns > waited_ns / BACKOFF_PARTS ? wait_ns : waited_ns / BACKOFF_PARTS;
-    wait_ns = wait_ns > square_ns ? wait_ns : square_ns;
-    wait_ns = wait_ns > backoff->min_ns ? wait_ns : backoff->min_ns;
-    wait_ns = wait_ns < BACKOFF_MAX_NS ? wait_ns : BACKOFF_MAX_NS;
-    wait_ns = wait_ns > usual_ns ? wait_ns : usual_ns;
+    wait_ns = min_u64(wait_ns, BACKOFF_DOUBLING_NS);
+    wait_ns = max_u64(wait_ns, waited_ns / BACKOFF_PARTS);
+    wait_ns = max_u64(wait_ns, square_ns);
+    wait_ns = max_u64(wait_ns, backoff->min_ns);
+    wait_ns = min_u64(wait_ns, BACKOFF_MAX_NS);
+    wait_ns = max_u64(wait_ns, usual_ns);
     return sent_ns + wait_ns - jitter_ns(backoff->seed ^ sent_ns, (wait_ns - usual_ns) / 2);
 }
 

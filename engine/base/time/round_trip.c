@@ -1,6 +1,8 @@
 /* round_trip.c: see round_trip.h. */
 #include "engine/base/time/round_trip.h"
 
+#include "engine/base/min_max.h"
+
 void round_trip_add(struct round_trip *trip, uint64_t took_ns)
 {
     if (took_ns > CLIENT_RETRY_MAX_NS) {
@@ -24,6 +26,6 @@ uint64_t round_trip_timeout_ns(const struct round_trip *trip, uint64_t min_ns)
         trip->spread_ns > trip->smoothed_ns / 16 ? 4 * trip->spread_ns : trip->smoothed_ns / 4;
     uint64_t timeout_ns =
         trip->smoothed_ns == 0 ? CLIENT_RETRY_FIRST_NS : trip->smoothed_ns + margin_ns;
-    timeout_ns = timeout_ns < min_ns ? min_ns : timeout_ns;
-    return timeout_ns < CLIENT_RETRY_MAX_NS ? timeout_ns : CLIENT_RETRY_MAX_NS;
+    timeout_ns = max_u64(timeout_ns, min_ns);
+    return min_u64(timeout_ns, CLIENT_RETRY_MAX_NS);
 }

@@ -9,6 +9,7 @@
 #define ENGINE_BASE_TIME_ROUND_TRIP_H
 
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 
 #include <stdint.h>
 
@@ -44,8 +45,7 @@ static inline uint64_t probes_due_ns(const struct probes *probes, const struct r
         return UINT64_MAX;
     }
     uint64_t margin_ns = 4 * trip->spread_ns;
-    uint64_t wait_ns =
-        trip->smoothed_ns + (margin_ns > trip->smoothed_ns ? margin_ns : trip->smoothed_ns);
+    uint64_t wait_ns = trip->smoothed_ns + max_u64(margin_ns, trip->smoothed_ns);
     wait_ns = wait_ns == 0 ? PROBE_FIRST_NS : wait_ns < PROBE_MIN_NS ? PROBE_MIN_NS : wait_ns;
     return probes->from_ns + (wait_ns << (PROBES_MAX - probes->left));
 }

@@ -1,6 +1,8 @@
 /* epoch_swap.c: see epoch_swap.h. */
 #include "engine/client/lock/epoch_swap.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 static void post(const struct epoch_swap *swap, struct client *client)
@@ -20,7 +22,7 @@ uint64_t epoch_swap_deadline_ns(const struct epoch_swap *swap, const struct clie
         return 0;
     }
     uint64_t probe_ns = probes_due_ns(&swap->probes, &swap->trip);
-    return probe_ns < swap->due_ns ? probe_ns : swap->due_ns;
+    return min_u64(probe_ns, swap->due_ns);
 }
 
 uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_t now_ns)

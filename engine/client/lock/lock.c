@@ -8,6 +8,7 @@
  */
 #include "engine/client/lock/lock.h"
 
+#include "engine/base/min_max.h"
 #include "engine/client/lock/lease_owner.h"
 
 #include <stdio.h>
@@ -344,7 +345,7 @@ uint64_t lock_deadline_ns(const struct lock *lock)
                                                : wait_limit_deadline_ns(&lock->limit, 0);
     uint64_t ready_ns = client_ready_ns(lock->config.client);
     uint64_t due_ns = epoch_swap_deadline_ns(&lock->swap, lock->config.client);
-    due_ns = due_ns > ready_ns ? due_ns : ready_ns;
+    due_ns = max_u64(due_ns, ready_ns);
     return due_ns < end_ns && !client_defers(lock->config.client, lock->begun_ns) ? due_ns : end_ns;
 }
 

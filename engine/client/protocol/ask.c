@@ -1,6 +1,7 @@
 /* ask.c: see ask.h. Each page and each new attempt has a token of its own. */
 #include "engine/client/protocol/ask.h"
 
+#include "engine/base/min_max.h"
 #include "engine/client/protocol/client_internal.h"
 #include "engine/keys/denial.h"
 
@@ -147,10 +148,10 @@ uint64_t asks_deadline_ns(const struct client *client)
     uint64_t due_ns = UINT64_MAX;
     for (const struct ask *ask = client->asks.first; UNLIKELY(ask != NULL); ask = ask->next) {
         uint64_t ready_ns = is_for_leader(ask) ? client_ready_ns(client) : 0;
-        uint64_t send_ns = ask->send_ns > ready_ns ? ask->send_ns : ready_ns;
+        uint64_t send_ns = max_u64(ask->send_ns, ready_ns);
         uint64_t limit_ns = ask->limit.polled_ns == 0 ? 0 : wait_limit_deadline_ns(&ask->limit, 0);
         due_ns = send_ns < due_ns && !is_deferred(ask) ? send_ns : due_ns;
-        due_ns = limit_ns < due_ns ? limit_ns : due_ns;
+        due_ns = min_u64(limit_ns, due_ns);
     }
     return due_ns;
 }

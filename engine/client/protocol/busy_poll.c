@@ -2,11 +2,12 @@
 #include "engine/client/protocol/busy_poll.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 static void back_off(struct busy_poll *busy, struct busy_poll_wait wait, uint64_t min_ns)
 {
-    uint64_t longer_ns = 2 * busy->backoff_ns > min_ns ? 2 * busy->backoff_ns : min_ns;
-    busy->backoff_ns = longer_ns < BUSY_POLL_BACKOFF_MAX_NS ? longer_ns : BUSY_POLL_BACKOFF_MAX_NS;
+    uint64_t longer_ns = max_u64(2 * busy->backoff_ns, min_ns);
+    busy->backoff_ns = min_u64(longer_ns, BUSY_POLL_BACKOFF_MAX_NS);
     busy->resume_ns = wait.end_ns + busy->backoff_ns;
     busy->hit_count = 0;
 }

@@ -2,6 +2,8 @@
  * client sends and receives. */
 #include "engine/client/protocol/client_internal.h"
 
+#include "engine/base/min_max.h"
+
 /* A busy leader answers slowly. So many round trips of the writer pass between two refreshes. */
 #define REFRESH_TRIPS 32u
 
@@ -159,9 +161,8 @@ void client_refresh(struct client *client, uint64_t now_ns)
         return;
     }
     uint64_t usual_ns = client->pace != NULL ? REFRESH_TRIPS * client->pace->trip.smoothed_ns : 0;
-    usual_ns = usual_ns < MEMBERS_REFRESH_NS ? MEMBERS_REFRESH_NS : usual_ns;
-    claims->refresh_ns =
-        client_repeat_ns(client, now_ns, usual_ns < BACKOFF_MAX_NS ? usual_ns : BACKOFF_MAX_NS);
+    usual_ns = max_u64(usual_ns, MEMBERS_REFRESH_NS);
+    claims->refresh_ns = client_repeat_ns(client, now_ns, min_u64(usual_ns, BACKOFF_MAX_NS));
     /* A client that sends no request would never replace a leader that is silent or removed. One
      * that reads from a chosen node would never find it at a new address. */
     uint8_t leader = client_leader(client);
@@ -207,7 +208,7 @@ uint64_t client_ready_ns(const struct client *client)
     }
     uint64_t probe_ns = claim_probe_ns(client);
     uint64_t search_ns = client->claims.search_ns == 0 ? 1 : client->claims.search_ns;
-    return probe_ns < search_ns ? probe_ns : search_ns;
+    return min_u64(probe_ns, search_ns);
 }
 
 bool client_await_leader(struct client *client, uint64_t now_ns)

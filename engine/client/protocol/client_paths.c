@@ -9,6 +9,8 @@
  */
 #include "engine/client/protocol/client_internal.h"
 
+#include "engine/base/min_max.h"
+
 /* With an older node the base size lasts for a time, and then for so many polls that use it. The
  * time alone could pass before a client that polls seldom has sent one small frame. */
 #define BASE_POLLS 16u
@@ -120,7 +122,7 @@ bool client_paths_receive(struct client *client, const struct wire_frame *reply,
     uint32_t before_bytes = path->size.current_bytes;
     uint32_t reply_bytes = wire_head_bytes(WIRE_PATH_REPLY) + reply->payload_bytes;
     uint32_t own_bytes = client->nic->frame_bytes_max;
-    path->size.target_bytes = port_bytes < own_bytes ? port_bytes : own_bytes;
+    path->size.target_bytes = min_u32(port_bytes, own_bytes);
     if (port_bytes < before_bytes) {
         begin_at(path, port_bytes, now_ns);
         path->next_doubt_ns = 0; /* The path may carry less than the port. */

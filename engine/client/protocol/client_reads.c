@@ -1,6 +1,8 @@
 /* client_reads.c: the lanes of a client: sends their READs, and passes each reply to its lane. */
 #include "engine/client/protocol/client_internal.h"
 
+#include "engine/base/min_max.h"
+
 struct read_lane *client_first_lane(struct client *client)
 {
     return &client->lanes;
@@ -193,7 +195,7 @@ uint64_t client_lane_deadline_ns(const struct client *client, const struct read_
     uint64_t probe_ns =
         is_read_outdated(client, lane) ? 0 : probes_due_ns(&read->probes, &read->trip);
     uint64_t timeout_ns = read->sent_ns + client->config.read_timeout_ns;
-    return probe_ns < timeout_ns ? probe_ns : timeout_ns;
+    return min_u64(probe_ns, timeout_ns);
 }
 
 /* Probe the read, or end it if its timeout has passed or its leader has a successor. Returns the
@@ -242,7 +244,7 @@ uint64_t client_deadline_ns(const struct client *client)
     uint64_t due_ns = UINT64_MAX;
     for (const struct read_lane *lane = &client->lanes; lane != NULL; lane = lane->next) {
         uint64_t read_ns = client_lane_deadline_ns(client, lane);
-        due_ns = read_ns < due_ns ? read_ns : due_ns;
+        due_ns = min_u64(read_ns, due_ns);
     }
     return due_ns;
 }

@@ -7,6 +7,7 @@
 #include "engine/client/protocol/client_internal.h"
 
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 #include "engine/wire/report.h"
 
 void client_request_version(struct client *client, uint32_t slot, uint64_t now_ns)
@@ -100,7 +101,7 @@ static void note_admission(struct node_version *version, const struct wire_frame
 {
     if (frame->header.kind == WIRE_STATUS_REPLY) {
         uint64_t first = wire_first_admission(frame->status_reply.term);
-        version->admission = first > version->admission ? first : version->admission;
+        version->admission = max_u64(first, version->admission);
     } else if (frame->header.kind == WIRE_REPLY && frame->reply.detail != 0 &&
                (frame->reply.status == WIRE_BUSY || frame->reply.status == WIRE_FULL)) {
         version->admission = frame->reply.detail;

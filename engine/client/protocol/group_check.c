@@ -1,6 +1,7 @@
 /* group_check.c: see group_check.h. */
 #include "engine/client/protocol/group_check.h"
 
+#include "engine/base/min_max.h"
 #include "engine/client/protocol/client_internal.h"
 #include "engine/config/config.h"
 
@@ -23,8 +24,8 @@ void group_tally_add(struct group_tally *tally, const struct report *report)
         tally->is_other_group |=
             report_number_or(report, REPORT_group, tally->group) != tally->group;
         tally->counts |= 1ull << (count - 1);
-        tally->most = count > tally->most ? count : tally->most;
-        tally->begun = begun > tally->begun ? begun : tally->begun;
+        tally->most = max_u32(count, tally->most);
+        tally->begun = max_u32(begun, tally->begun);
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/min_max.h"
 
 /* The loss is judged after so many frames, or so many lost ones. One of LOSS_SHARE is too much. */
 #define JUDGED_FRAMES 128u
@@ -33,7 +34,7 @@
 
 static void resize(struct pace *pace, uint64_t bytes)
 {
-    bytes = bytes < pace->bytes_min ? pace->bytes_min : bytes;
+    bytes = max_u64(bytes, pace->bytes_min);
     pace->window_bytes = bytes < pace->bytes_max ? (uint32_t)bytes : pace->bytes_max;
 }
 
@@ -110,7 +111,7 @@ static void end_round(struct pace *pace, uint64_t last_ns, uint64_t now_ns)
         shrink(pace, bytes - bytes / 4, now_ns);
     } else if (pace->was_full) {
         uint32_t step = may_double(pace, last_ns) ? bytes : bytes / 8;
-        resize(pace, (uint64_t)bytes + (step > pace->bytes_min ? step : pace->bytes_min));
+        resize(pace, (uint64_t)bytes + max_u32(step, pace->bytes_min));
     }
     begin_round(pace, now_ns);
 }
@@ -157,8 +158,8 @@ void pace_progress(struct pace *pace, bool was_crowded, uint64_t now_ns)
     pace_fade(pace, now_ns);
     backoff->min_ns -= backoff->min_ns / FADE_ANSWER_PARTS;
     uint64_t delay_ns = was_crowded ? 2 * backoff_waited_ns(backoff, now_ns) : 0;
-    delay_ns = delay_ns < BACKOFF_MAX_NS ? delay_ns : BACKOFF_MAX_NS;
-    backoff->min_ns = delay_ns > backoff->min_ns ? delay_ns : backoff->min_ns;
+    delay_ns = min_u64(delay_ns, BACKOFF_MAX_NS);
+    backoff->min_ns = max_u64(delay_ns, backoff->min_ns);
     backoff_end(backoff);
 }
 
@@ -171,5 +172,5 @@ uint64_t pace_gap_ns(const struct pace *pace, uint64_t in_flight, bool is_full)
                           : pace->backoff.min_ns * pace->bytes_min / pace->window_bytes;
     uint64_t part_ns =
         in_flight >= SPACED_REQUESTS && !is_full ? pace->trip.smoothed_ns / SPACED_PARTS : 0;
-    return gap_ns > part_ns ? gap_ns : part_ns;
+    return max_u64(gap_ns, part_ns);
 }

@@ -1,6 +1,7 @@
 /* survey.c: see survey.h. */
 #include "engine/client/protocol/survey.h"
 
+#include "engine/base/min_max.h"
 #include "engine/client/protocol/client_internal.h"
 
 void survey_begin(struct survey *survey, struct survey_config config)
@@ -65,8 +66,8 @@ static void prolong(struct survey *survey, uint64_t by_ns)
 {
     uint64_t most_ns = survey->config.timeout_ns + SURVEY_EXTRA_NS;
     uint64_t end_ns = survey->clock.waited_ns + by_ns;
-    end_ns = end_ns < most_ns ? end_ns : most_ns;
-    survey->end_ns = end_ns > survey->end_ns ? end_ns : survey->end_ns;
+    end_ns = min_u64(end_ns, most_ns);
+    survey->end_ns = max_u64(end_ns, survey->end_ns);
 }
 
 static bool is_wanted(const struct survey *survey, uint8_t node)

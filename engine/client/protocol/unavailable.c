@@ -1,6 +1,7 @@
 /* unavailable.c: see unavailable.h. */
 #include "engine/client/protocol/unavailable.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/identity/node_mark.h"
 #include "engine/raft/quorum.h"
@@ -70,7 +71,7 @@ static uint8_t find_named_leader(const struct log_identity *log)
     for (uint8_t leader = 1; leader <= NODE_ID_MAX; leader++) {
         uint32_t count = set_count(log_identity_naming(log, leader));
         named = count > most ? leader : named;
-        most = count > most ? count : most;
+        most = max_u32(count, most);
     }
     return named;
 }

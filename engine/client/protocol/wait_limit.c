@@ -2,11 +2,12 @@
 #include "engine/client/protocol/wait_limit.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 
 static uint64_t step_ns(const struct wait_limit *limit)
 {
     uint64_t step_ns = limit->limit_ns / WAIT_STEPS;
-    return step_ns > WAIT_STEP_MIN_NS ? step_ns : WAIT_STEP_MIN_NS;
+    return max_u64(step_ns, WAIT_STEP_MIN_NS);
 }
 
 static uint64_t since_mark_ns(const struct wait_limit *limit, uint64_t mark)
@@ -60,5 +61,5 @@ uint64_t wait_limit_deadline_ns(const struct wait_limit *limit, uint64_t mark)
     }
     uint64_t left_ns = limit->limit_ns - since_mark_ns(limit, mark);
     uint64_t most_ns = step_ns(limit) / 2; /* The client may wake up half a step too late. */
-    return limit->polled_ns + (left_ns < most_ns ? left_ns : most_ns);
+    return limit->polled_ns + min_u64(left_ns, most_ns);
 }

@@ -5,6 +5,8 @@
  */
 #include "engine/client/reader/fetch.h"
 
+#include "engine/base/min_max.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -196,7 +198,7 @@ static void note_progress(struct fetch *fetch)
 static void set_view(struct fetch *fetch, const struct client_read_result *result)
 {
     uint64_t committed = result->reply.committed_offset;
-    fetch->committed_max = committed > fetch->committed_max ? committed : fetch->committed_max;
+    fetch->committed_max = max_u64(committed, fetch->committed_max);
     fetch->view = (struct fetch_view){
         .known = true,
         .node = result->node,
@@ -344,7 +346,7 @@ static void receive_offset(struct fetch *fetch, const struct client_read_result 
         retry_later(fetch);
         return;
     }
-    fetch->found_offset = reply->offset < end ? reply->offset : end;
+    fetch->found_offset = min_u64(reply->offset, end);
     fetch->found_is_first = reply->start_offset > 0 && reply->offset <= reply->start_offset;
     fetch->sought_ns = 0;
     note_progress(fetch);
@@ -455,7 +457,7 @@ static uint64_t count_missing(const struct fetch *fetch)
 {
     uint64_t end = fetch->view.committed_offset;
     end = fetch->source.node != 0 && fetch->stream.log_end > end ? fetch->stream.log_end : end;
-    end = end < fetch->range_end ? end : fetch->range_end;
+    end = min_u64(end, fetch->range_end);
     return fetch->log != 0 && end > fetch->offset ? end - fetch->offset : 0;
 }
 
@@ -606,7 +608,7 @@ uint64_t fetch_deadline_ns(const struct fetch *fetch)
         return fetch->read_pending ? next_ns : UINT64_MAX;
     }
     uint64_t limit_ns = wait_limit_deadline_ns(&fetch->limit, fetch->progress_mark);
-    return next_ns < limit_ns ? next_ns : limit_ns;
+    return min_u64(next_ns, limit_ns);
 }
 
 bool fetch_has_timed_out(const struct fetch *fetch)

@@ -2,6 +2,7 @@
 #include "engine/client/reader/read_rates.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 void read_rates_note_poll(struct read_rates *rates, uint64_t now_ns)
 {
@@ -20,7 +21,7 @@ static void compare_nodes(struct read_rates *rates, uint64_t rest_bytes)
     uint64_t best = 0;
     for (raft_set rest = rates->measured; rest != 0; rest &= rest - 1) {
         uint64_t rate = rates->bytes_per_s[set_first(rest)];
-        best = rate > best ? rate : best;
+        best = max_u64(rate, best);
     }
     for (raft_set rest = rates->measured; rest != 0; rest &= rest - 1) {
         uint64_t rate = rates->bytes_per_s[set_first(rest)];
@@ -48,8 +49,8 @@ bool read_rates_judge(struct read_rates *rates, uint8_t node, uint64_t record_co
     rates->is_sample = false;
     rates->measured |= set_of(node);
     rates->bytes_per_s[node] = (uint64_t)((double)done.bytes * NS_PER_SEC / (double)length_ns);
-    uint64_t rest_bytes = (record_count < UINT32_MAX ? record_count : UINT32_MAX) *
-                          (done.bytes / (done.record_count + 1));
+    uint64_t rest_bytes =
+        min_u64(record_count, UINT32_MAX) * (done.bytes / (done.record_count + 1));
     compare_nodes(rates, rest_bytes);
     return rest_bytes >= SOURCE_OLD_BYTES;
 }

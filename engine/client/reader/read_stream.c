@@ -1,6 +1,8 @@
 /* read_stream.c: see read_stream.h. Frame numbers wrap, so only their differences count. */
 #include "engine/client/reader/read_stream.h"
 
+#include "engine/base/min_max.h"
+
 /* Credit is renewed when this part of the window is used, so that the node never runs out. */
 #define RENEWAL_PART 4u
 /* This part of the buffer gets no credit: it is for the frames that fill holes. */
@@ -44,7 +46,7 @@ static uint32_t credit_of(const struct read_stream *stream)
     const struct read_buffer *buffer = &stream->buffer;
     uint32_t usable = buffer->capacity - buffer->capacity / REPAIR_PART;
     uint32_t room = usable > buffer->count ? usable - buffer->count : 0;
-    return room < window_frames(stream) ? room : window_frames(stream);
+    return min_u32(room, window_frames(stream));
 }
 
 static void send_range(struct read_stream *stream, uint64_t token, struct wire_read_range range)
@@ -108,7 +110,7 @@ void read_stream_open(
         .takes_large = client_node_knows_large(stream->client, node),
         .frame_bytes = client_use_path(stream->client, node, now_ns),
         .token = client_new_token(stream->client),
-        .end = end < CLIENT_OFFSET_MAX ? end : CLIENT_OFFSET_MAX,
+        .end = min_u64(end, CLIENT_OFFSET_MAX),
         .sent = from,
         .heard_ns = now_ns,
         .repair_ns = UINT64_MAX,
@@ -136,7 +138,7 @@ static uint32_t count_frame(struct read_stream *stream,
 {
     uint32_t step = numbers_after(result->reply.number, stream->received);
     uint32_t lost = step - (step > 0 && frame->record_count > 0);
-    lost = lost < stream->buffer.capacity ? lost : stream->buffer.capacity;
+    lost = min_u32(lost, stream->buffer.capacity);
     stream->received += step;
     stream->pace.sent_frames += lost + (step > lost);
     stream->pace.lost_frames += lost;
@@ -193,7 +195,7 @@ static uint64_t retry_ns(const struct read_stream *stream, uint64_t sent_ns)
 static void repair(struct read_stream *stream, struct read_point begin, struct read_frame *frame)
 {
     uint32_t frames = frame->lost_frames + 1;
-    frames = frames < window_frames(stream) ? frames : window_frames(stream);
+    frames = min_u32(frames, window_frames(stream));
     frame->lost_frames = 2 * frames;
     send_range(stream, client_new_token(stream->client),
                (struct wire_read_range){.offset = begin.offset,
@@ -220,7 +222,7 @@ static uint32_t repair_holes(struct read_stream *stream, struct read_point have,
                 count++;
             }
             uint64_t again_ns = retry_ns(stream, frame->repair_ns);
-            stream->repair_ns = again_ns < stream->repair_ns ? again_ns : stream->repair_ns;
+            stream->repair_ns = min_u64(again_ns, stream->repair_ns);
         }
         have = read_point_is_before(have, frame->end) ? frame->end : have;
     }
@@ -229,7 +231,7 @@ static uint32_t repair_holes(struct read_stream *stream, struct read_point have,
 
 static uint64_t last_exchange_ns(const struct read_stream *stream)
 {
-    return stream->heard_ns > stream->sent_ns ? stream->heard_ns : stream->sent_ns;
+    return max_u64(stream->heard_ns, stream->sent_ns);
 }
 
 /* When to ask where the node's stream is. That also keeps the stream open there. */
@@ -241,7 +243,7 @@ static uint64_t question_ns(const struct read_stream *stream)
     uint64_t renewal_ns = stream->sent_ns + READ_HOLD_NS;
     uint64_t overdue_ns =
         stream->is_at_log_end ? UINT64_MAX : retry_ns(stream, last_exchange_ns(stream));
-    return overdue_ns < renewal_ns ? overdue_ns : renewal_ns;
+    return min_u64(overdue_ns, renewal_ns);
 }
 
 /* The last credit or the last frames may be lost, unless the node has nothing to send. */
@@ -305,9 +307,9 @@ uint64_t read_stream_deadline_ns(const struct read_stream *stream)
 {
     uint64_t deadline_ns = needs_credit(stream) ? 0 : question_ns(stream);
     uint64_t silent_ns = stream->asks > 1 ? stream->asked_ns + CLIENT_READ_TIMEOUT_NS : UINT64_MAX;
-    deadline_ns = silent_ns < deadline_ns ? silent_ns : deadline_ns;
-    deadline_ns = probe_ns(stream) < deadline_ns ? probe_ns(stream) : deadline_ns;
-    return stream->repair_ns < deadline_ns ? stream->repair_ns : deadline_ns;
+    deadline_ns = min_u64(silent_ns, deadline_ns);
+    deadline_ns = min_u64(probe_ns(stream), deadline_ns);
+    return min_u64(stream->repair_ns, deadline_ns);
 }
 
 bool read_stream_is_silent(const struct read_stream *stream, uint64_t now_ns)

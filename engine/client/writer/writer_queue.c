@@ -6,6 +6,8 @@
  */
 #include "engine/client/writer/writer_queue.h"
 
+#include "engine/base/min_max.h"
+
 static uint32_t slot_count(uint32_t records_max)
 {
     uint32_t count = 1;
@@ -148,7 +150,7 @@ struct writer_extent writer_queue_send(struct writer_queue *queue,
     ASSERT(first->session != 0);
     ASSERT(first->sequence != 0);
     const uint64_t session = first->session;
-    const uint64_t end = first->sequence + (span->count < most.count ? span->count : most.count);
+    const uint64_t end = first->sequence + min_u32(span->count, most.count);
     uint8_t *records = queue->bytes + span->at;
     uint64_t sequence = first->sequence;
     uint32_t bytes = 0;
@@ -187,7 +189,7 @@ uint32_t writer_queue_pop(struct writer_queue *queue)
     ASSERT(span != queue->open);
     span->count = 0;
     queue->head += count;
-    queue->marked = queue->marked < queue->head ? queue->head : queue->marked;
+    queue->marked = max_u64(queue->marked, queue->head);
     if (queue->head == queue->tail) {
         queue->end_at = 0;
     }
@@ -216,6 +218,6 @@ bool writer_queue_truncate(struct writer_queue *queue, uint64_t number)
     writer_queue_close(queue);
     queue->end_at = end_at;
     queue->tail = number;
-    queue->marked = queue->marked < number ? queue->marked : number;
+    queue->marked = min_u64(queue->marked, number);
     return true;
 }

@@ -7,6 +7,7 @@
 #include "engine/client/writer/writer_internal.h"
 
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 #include "engine/wire/successors.h"
 
 #define RUN_FRAGMENTS TX_BURST_MAX
@@ -63,7 +64,7 @@ static void send_run(struct writer *writer,
         frame.request.asks = asks && number + 1 == end;
         uint32_t rest_bytes = request->bytes - frame.request.offset;
         frame.payload = writer->queue.bytes + request->at + frame.request.offset;
-        frame.payload_bytes = rest_bytes < request->part_bytes ? rest_bytes : request->part_bytes;
+        frame.payload_bytes = min_u32(rest_bytes, request->part_bytes);
         uint32_t between = number + 2 < end ? end - number - 2 : 0;
         frame.successor_count = between < successors_max(&frame) ? between : successors_max(&frame);
         (void)client_post(writer->client, &frame, 0);
@@ -74,7 +75,7 @@ static void send_run(struct writer *writer,
 static uint32_t window_end(const struct writer *writer, const struct writer_request *request)
 {
     uint32_t end = request->upload.arrived + writer->pace.window_bytes / request->part_bytes + 1;
-    end = end < writer_fragment_count(request) ? end : writer_fragment_count(request);
+    end = min_u32(end, writer_fragment_count(request));
     return request->upload.is_in_line ? 0 : end;
 }
 
@@ -103,7 +104,7 @@ static void send_new_runs(struct writer *writer, struct writer_request *request)
     struct writer_uploads *uploads = &writer->uploads;
     const uint32_t limit = window_end(writer, request);
     while (upload->sent < limit) {
-        uint32_t end = upload->sent + RUN_FRAGMENTS < limit ? upload->sent + RUN_FRAGMENTS : limit;
+        uint32_t end = min_u32(upload->sent + RUN_FRAGMENTS, limit);
         send_run(writer, request, upload->sent, end, true);
         if (uploads->timed_token == 0) {
             uploads->timed_token = request->token;
@@ -152,7 +153,7 @@ static uint64_t find_lost(const struct writer *writer,
 {
     const struct writer_upload *upload = &request->upload;
     uint32_t end = window_end(writer, request);
-    end = end < upload->reported ? end : upload->reported;
+    end = min_u32(end, upload->reported);
     end -= end == writer_fragment_count(request) && receipt->has_last;
     uint64_t lost = 0;
     for (uint32_t i = 0; i < RECEIPT_BITS && upload->arrived + i < end; i++) {

@@ -6,6 +6,7 @@
 #ifndef ENGINE_REPLICA_CONTEXT_REPLICA_CONTEXT_H
 #define ENGINE_REPLICA_CONTEXT_REPLICA_CONTEXT_H
 
+#include "engine/base/min_max.h"
 #include "engine/log/damaged_ranges.h"
 #include "engine/log/log_time.h"
 #include "engine/log/session.h"
@@ -59,8 +60,7 @@ struct replica_context {
 /* Entries below the returned position are both committed and durable on this node. */
 static inline uint64_t replica_context_settled_position(const struct replica_context *context)
 {
-    return context->commit_position < context->durable_position ? context->commit_position
-                                                                : context->durable_position;
+    return min_u64(context->commit_position, context->durable_position);
 }
 
 /* Whether this node, if it leads, knows the time for new entries. */

@@ -12,6 +12,8 @@
  */
 #include "engine/replica/members/members_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 /* A diverged node campaigns after so many election timeouts without a leader. The other history has
@@ -61,8 +63,8 @@ static uint64_t index_to_compare(const struct replica *r)
     const struct history *history = &r->members->history;
     uint64_t index =
         follows(r, &history->leader) ? raft_verified_index(r->raft) : raft_commit_index(r->raft);
-    index = history->diverged_index > index ? history->diverged_index : index;
-    return index < r->log.last.index ? index : r->log.last.index;
+    index = max_u64(history->diverged_index, index);
+    return min_u64(index, r->log.last.index);
 }
 
 /* Let the leader's entry after `index` pass. Later entries of this log need a comparison of their

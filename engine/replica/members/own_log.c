@@ -8,6 +8,8 @@
  */
 #include "engine/replica/members/members_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <string.h>
 
@@ -125,7 +127,7 @@ void replica_note_learner(struct replica *r, uint8_t learner, const struct log_c
         return;
     }
     uint64_t silent_ns = r->context.now_ns - wait->answered_ns;
-    uint64_t counted_ns = silent_ns < IDENTITY_WAIT_MAX_NS ? silent_ns : IDENTITY_WAIT_MAX_NS;
+    uint64_t counted_ns = min_u64(silent_ns, IDENTITY_WAIT_MAX_NS);
     wait->answered_ns = r->context.now_ns;
     if (is_later(r, claim) && (claim->committed || wait->left_ns == 0)) {
         wait->left_ns = IDENTITY_PATIENCE_NS;
@@ -144,7 +146,7 @@ static void keep_history(struct replica *r)
 {
     const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
     struct kept_members *kept = &r->members->kept;
-    kept->highest_index = last->index > kept->highest_index ? last->index : kept->highest_index;
+    kept->highest_index = max_u64(last->index, kept->highest_index);
     kept->all_voters |= all_voters(last);
     if (kept->committed_voters != set_of(r->config.self) && kept->committed_voters != 0) {
         kept->alone_index = 0;

@@ -12,6 +12,8 @@
  */
 #include "engine/replica/members/members_internal.h"
 
+#include "engine/base/min_max.h"
+
 _Static_assert(PATH_TRIES_OWN < UINT8_MAX, "a client's wait is one byte");
 
 /* PATH_CLIENTS_MAX: the client has begun no test recently. */
@@ -158,7 +160,7 @@ uint32_t replica_paths_poll(struct replica *r)
             test->is_repeat = true;
             test->due_ns = r->context.now_ns + PATH_TRY_NS;
         }
-        paths->due_ns = test->due_ns < paths->due_ns ? test->due_ns : paths->due_ns;
+        paths->due_ns = min_u64(test->due_ns, paths->due_ns);
     }
     return sent;
 }

@@ -9,6 +9,8 @@
  */
 #include "engine/replica/members/members_internal.h"
 
+#include "engine/base/min_max.h"
+
 const struct peer_report *replica_peer_report(const struct replica *r, uint8_t peer)
 {
     ASSERT(peer != r->config.self);
@@ -138,7 +140,7 @@ static void read_stats(const struct wire_frame *stats, struct peer_report *repor
     struct report facts = {0};
     report_receive(&facts, stats, NULL);
     uint64_t level = report_number_or(&facts, REPORT_level_known, LEVEL_FIRST);
-    level = level > LEVEL_FIRST ? level : LEVEL_FIRST;
+    level = max_u64(level, LEVEL_FIRST);
     report->incarnation = stats->header.from_incarnation;
     report->level_newest = level < UINT32_MAX ? (uint32_t)level : UINT32_MAX;
     report->may_lead = report_number_or(&facts, REPORT_unfit, FITNESS_FIT) == FITNESS_FIT;

@@ -1,6 +1,8 @@
 /* leadership.c: what a leader proposes on its own, from the first entry of its term on. */
 #include "engine/replica/proposals/proposals_internal.h"
 
+#include "engine/base/min_max.h"
+
 uint64_t replica_proposals_memory_bytes(void)
 {
     return sizeof(struct proposals_state);
@@ -65,7 +67,7 @@ static bool propose_noop(struct replica *r)
         uint64_t reserve_bytes = replica_own_space(r) - limits->create_position;
         uint64_t space = replica_quorum_space(r);
         space = space > reserve_bytes ? space - reserve_bytes : 0;
-        limits->create_position = space < limits->create_position ? space : limits->create_position;
+        limits->create_position = min_u64(space, limits->create_position);
     }
     const struct batcher_content content = {.kind = ENTRY_NOOP};
     bool proposed = replica_propose_entry(r, &content, NULL) != NULL;

@@ -5,6 +5,8 @@
  */
 #include "engine/replica/proposals/proposals_internal.h"
 
+#include "engine/base/min_max.h"
+
 static bool is_done(const struct positions *positions, const struct wire_position *request)
 {
     const struct reader_position *stored = positions_find(positions, &request->reader);
@@ -79,7 +81,7 @@ void replica_answer_position(struct replica *r,
                                             : &r->replicated.positions;
     uint32_t first = positions_slot(positions, &frame->position.reader);
     uint32_t rest = outcome == WIRE_POSITION_DONE ? positions->count - first : 0;
-    uint32_t count = rest < WIRE_READERS_MAX ? rest : WIRE_READERS_MAX;
+    uint32_t count = min_u32(rest, WIRE_READERS_MAX);
     struct wire_frame reply = replica_reply(r, frame, WIRE_POSITION_REPLY);
     reply.position_reply = (struct wire_position_reply){
         .outcome = (uint8_t)outcome,

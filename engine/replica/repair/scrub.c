@@ -2,6 +2,7 @@
  * they find. */
 #include "engine/replica/repair/scrub_internal.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
 uint64_t scrub_memory_bytes(void)
@@ -88,7 +89,7 @@ void scrub_snapshot_checked(struct scrub *scrub, const struct replica_context *c
 {
     ASSERT(scrub->snapshot_due);
     uint64_t length_ns = SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES * NS_PER_SEC / scrub->bytes_per_s;
-    uint64_t from_ns = scrub->due_ns > context->now_ns ? scrub->due_ns : context->now_ns;
+    uint64_t from_ns = max_u64(scrub->due_ns, context->now_ns);
     scrub->due_ns = from_ns + length_ns;
     scrub->snapshot_due = false;
 }
@@ -107,7 +108,7 @@ void scrub_finish(struct scrub *scrub, const struct replica_context *context)
     if (!scrub->rechecking) {
         uint64_t next_pass_ns = scrub->pass_begun_ns + scrub->every_ns;
         scrub->pass_active = false;
-        scrub->next_pass_ns = next_pass_ns > context->now_ns ? next_pass_ns : context->now_ns;
+        scrub->next_pass_ns = max_u64(next_pass_ns, context->now_ns);
         context->counters->scrub_passes++;
         return;
     }

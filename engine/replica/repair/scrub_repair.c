@@ -5,6 +5,8 @@
  */
 #include "engine/replica/repair/scrub_internal.h"
 
+#include "engine/base/min_max.h"
+
 static uint64_t end_of(const struct entry_header *header)
 {
     return header->position + (uint64_t)header->pages * PAGE_BYTES;
@@ -65,7 +67,7 @@ static void read_wanted(struct scrub *scrub)
 {
     uint64_t end = scrub->repair.want.end_position;
     uint64_t below = end < ENTRY_BYTES_MAX ? 0 : end - ENTRY_BYTES_MAX;
-    uint64_t from = below > scrub->cursor.position ? below : scrub->cursor.position;
+    uint64_t from = max_u64(below, scrub->cursor.position);
     bool is_buffered =
         scrub->read_position <= from && end <= scrub->read_position + scrub->read_bytes;
     if (is_buffered) {

@@ -7,6 +7,7 @@
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
 /* The log grows by up to a pipeline at once. */
@@ -28,7 +29,7 @@ bool catch_up_allows(struct stream_out *out, const struct replica_context *conte
     struct catch_up_pace *pace = &out->pace;
     ASSERT(pace->log_position <= context->log->end_position);
     uint64_t bytes = pace->growth_bytes + context->log->end_position - pace->log_position;
-    pace->growth_bytes = bytes < GROWTH_BYTES_MAX ? bytes : GROWTH_BYTES_MAX;
+    pace->growth_bytes = min_u64(bytes, GROWTH_BYTES_MAX);
     pace->log_position = context->log->end_position;
     pace->is_waiting = pace->growth_bytes < pace->entry_bytes && context->now_ns < pace->due_ns &&
                        !is_unlimited(out, context);
@@ -39,13 +40,13 @@ bool catch_up_allows(struct stream_out *out, const struct replica_context *conte
 void catch_up_charge(struct stream_out *out, const struct replica_context *context, uint32_t bytes)
 {
     struct catch_up_pace *pace = &out->pace;
-    uint64_t grown_bytes = bytes < pace->growth_bytes ? bytes : pace->growth_bytes;
+    uint64_t grown_bytes = min_u64(bytes, pace->growth_bytes);
     pace->growth_bytes -= grown_bytes;
     if (!is_unlimited(out, context)) {
         uint64_t burst_ns = CATCHUP_BURST_BYTES * NS_PER_SEC / context->catchup_bytes_per_s;
-        burst_ns = burst_ns > CATCHUP_BURST_NS ? burst_ns : CATCHUP_BURST_NS;
+        burst_ns = max_u64(burst_ns, CATCHUP_BURST_NS);
         uint64_t from_ns = context->now_ns > burst_ns ? context->now_ns - burst_ns : 0;
-        from_ns = pace->due_ns > from_ns ? pace->due_ns : from_ns;
+        from_ns = max_u64(pace->due_ns, from_ns);
         pace->due_ns = from_ns + (bytes - grown_bytes) * NS_PER_SEC / context->catchup_bytes_per_s;
     }
     pace->entry_bytes = bytes;
@@ -112,7 +113,7 @@ static const uint8_t *find_fetched(struct stream_fetch *fetch,
     }
     uint64_t indexed = log_find_index(context->log, fetch->want_index).position;
     fetch->position += offset;
-    fetch->position = indexed > fetch->position ? indexed : fetch->position;
+    fetch->position = max_u64(indexed, fetch->position);
     fetch->state = FETCH_WANTED;
     return NULL;
 }

@@ -8,18 +8,15 @@
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
-#include <string.h>
+#include "engine/base/min_max.h"
 
-static uint32_t smaller_of(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
+#include <string.h>
 
 void frame_size_begin(struct stream_out *out, const struct replica_context *context)
 {
     out->frame_size = (struct frame_size){.probe_number = out->frame_size.probe_number};
     path_size_begin(&out->frame_size.path,
-                    smaller_of(context->outbox->nic->frame_bytes_max, FRAME_BYTES_USUAL),
+                    min_u32(context->outbox->nic->frame_bytes_max, FRAME_BYTES_USUAL),
                     context->now_ns);
     out->path_test = (struct path_test){.is_running = false};
     memset(out->fragmentations, 0, STREAM_ENTRIES_MAX * sizeof *out->fragmentations);
@@ -57,7 +54,7 @@ shrink(struct stream_out *out, const struct replica_context *context, uint32_t f
     uint32_t fragment_bytes = wire_fragment_bytes(frame_bytes);
     for (uint32_t i = 0; i < STREAM_ENTRIES_MAX; i++) {
         struct stream_fragmentation *fragmentation = &out->fragmentations[i];
-        fragmentation->fragment_bytes = smaller_of(fragmentation->fragment_bytes, fragment_bytes);
+        fragmentation->fragment_bytes = min_u32(fragmentation->fragment_bytes, fragment_bytes);
     }
     out->next_offset = 0;
     out->missing_bitmap = ~0ull; /* The reported bits are of larger fragments: send all again. */
@@ -128,7 +125,7 @@ void frame_size_ack(struct stream_out *out,
         return;
     }
     struct path_size *path = &size->path;
-    path->target_bytes = smaller_of(ack->frame_bytes, context->outbox->nic->frame_bytes_max);
+    path->target_bytes = min_u32(ack->frame_bytes, context->outbox->nic->frame_bytes_max);
     if (LIKELY(path->target_bytes == path->current_bytes)) {
         return;
     }

@@ -9,6 +9,7 @@
  * arrived. The next ACK reports them, and the leader sends them again. So the follower may drop a
  * fragment that it cannot use yet.
  */
+#include "engine/base/min_max.h"
 #include "engine/log/replicated_state.h"
 #include "engine/replica/replication/stream.h"
 
@@ -104,7 +105,7 @@ static uint64_t stable_position(const struct replica_context *context)
         const struct log_entry *oldest = log_entry(context->log, context->log->known_index);
         end.position = oldest == NULL ? context->log->start.position : oldest->position;
     }
-    return end.position < position ? end.position : position;
+    return min_u64(end.position, position);
 }
 
 /* The last entry before the first one that is incomplete. Verified entries, which are known to
@@ -440,7 +441,7 @@ void stream_in_fill_ack(struct stream_in *in,
                              in->leader == raft_leader(context->raft) &&
                              in->stream_number == ack->stream_number;
     if (is_current_stream) {
-        credit = credit > in->credit_position ? credit : in->credit_position;
+        credit = max_u64(credit, in->credit_position);
         in->credit_position = credit;
     }
     ack->credit_position = credit;

@@ -1,6 +1,8 @@
 /* stream_out.c: the leader's half of a stream. See stream.h. */
 #include "engine/replica/replication/stream_out_internal.h"
 
+#include "engine/base/min_max.h"
+
 void stream_out_init(struct stream_out *outs, uint32_t count, struct mem *mem)
 {
     uint8_t *buffers = mem_alloc(mem, "fetch buffers", count, STREAM_FETCH_BYTES, PAGE_BYTES);
@@ -48,7 +50,7 @@ uint64_t stream_out_deadline_ns(const struct stream_out *out)
         deadline_ns = out->pace.due_ns;
     }
     if (UNLIKELY(out->path_test.is_running)) {
-        return out->path_test.next_ns < deadline_ns ? out->path_test.next_ns : deadline_ns;
+        return min_u64(out->path_test.next_ns, deadline_ns);
     }
     if (path_size_is_reduced(&out->frame_size.path) &&
         out->frame_size.path.next_probe_ns < deadline_ns) {
@@ -68,7 +70,7 @@ static void restart_poll_timer(struct stream_out *out, uint64_t now_ns)
     uint64_t wait_ns = probes_due_ns(&(struct probes){.left = PROBES_MAX}, &out->trip);
     bool may_be_lost = out->received_index + 1 < out->next_index;
     uint64_t most_ns = may_be_lost ? STREAM_POLL_LOST_NS : STREAM_POLL_MAX_NS;
-    out->poll_interval_ns = wait_ns < most_ns ? wait_ns : most_ns;
+    out->poll_interval_ns = min_u64(wait_ns, most_ns);
     out->poll_ns = now_ns + out->poll_interval_ns;
 }
 
@@ -200,7 +202,7 @@ send_next(struct stream_out *out, const struct replica_context *context, uint32_
         uint32_t end = reassembly_fragment(&frame, entry, out->next_offset);
         uint32_t possible = successors_max(&frame);
         uint32_t allowed = frames_max - sent - 1;
-        frame.successor_count = possible < allowed ? possible : allowed;
+        frame.successor_count = min_u32(possible, allowed);
         send_fragments(out, context, &frame);
         out->next_offset = end + frame.successor_count * frame.payload_bytes;
         sent += 1 + frame.successor_count;
@@ -322,7 +324,7 @@ void stream_out_ack(struct stream_out *out,
     uint64_t received = ack->received_index;
     if (received >= out->next_index) {
         /* The follower had these entries already: continue after them. */
-        received = received > context->log->last.index ? context->log->last.index : received;
+        received = min_u64(received, context->log->last.index);
         out->next_index = received + 1;
         out->next_offset = 0;
     }

@@ -5,6 +5,8 @@
  */
 #include "engine/replica/requests/batcher_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 _Static_assert((CLIENT_RUNS_MAX & (CLIENT_RUNS_MAX - 1)) == 0, "run = number & (max - 1)");
@@ -526,7 +528,7 @@ struct batcher_need batcher_request_need(const struct wire_request *request)
                                     request->session != 0 ? request->record_count : 0};
     uint32_t refusal_bytes = record_body_bytes(sizeof(struct session_refused));
     if (request->conditional) {
-        need.bytes = need.bytes < refusal_bytes ? refusal_bytes : need.bytes;
+        need.bytes = max_u32(need.bytes, refusal_bytes);
         need.session_records = need.session_records == 0 ? 1 : need.session_records;
     }
     return need;

@@ -1,6 +1,8 @@
 /* batcher_session.c: opens and ends client sessions. See batcher.h. */
 #include "engine/replica/requests/batcher_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 /* Append a record that ends the session. */
@@ -71,8 +73,7 @@ static enum wire_status check_name_limit(const struct batcher *batcher,
 
 static uint32_t unnamed_max(const struct batcher_limits *limits)
 {
-    uint64_t ring_bytes = limits->member_ring_bytes < limits->ring_bytes ? limits->member_ring_bytes
-                                                                         : limits->ring_bytes;
+    uint64_t ring_bytes = min_u64(limits->member_ring_bytes, limits->ring_bytes);
     return sessions_unnamed_max(limits->level, ring_bytes);
 }
 

@@ -1,6 +1,8 @@
 /* gate.c: see gate.h. */
 #include "engine/replica/requests/gate.h"
 
+#include "engine/base/min_max.h"
+
 /* The depth is so many times what the rate needs. So it doubles in each commit time until entries
  * begin to queue. */
 #define DEPTH_GAIN      2u
@@ -47,7 +49,7 @@ uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline)
         return UINT64_MAX;
     }
     uint64_t gap_ns = gate->commit_ns / PACE_ENTRIES;
-    return gate->sealed_ns + (gap_ns > PACE_MIN_NS ? gap_ns : PACE_MIN_NS);
+    return gate->sealed_ns + max_u64(gap_ns, PACE_MIN_NS);
 }
 
 /* The core may have committed entries of which the gate has not heard yet. They lose their slots.
@@ -93,11 +95,11 @@ static void measure(struct gate *gate, const struct gate_entry *entry, uint64_t 
     } else if (gate->drains) {
         return;
     }
-    gate->base_ns = took_ns < gate->base_ns ? took_ns : gate->base_ns;
+    gate->base_ns = min_u64(took_ns, gate->base_ns);
     uint64_t needed_bytes = entry->flight_bytes * gate->base_ns / took_ns * DEPTH_GAIN;
-    needed_bytes = needed_bytes > DEPTH_BYTES_MIN ? needed_bytes : DEPTH_BYTES_MIN;
-    gate->needed_bytes = needed_bytes > gate->needed_bytes ? needed_bytes : gate->needed_bytes;
-    gate->depth_bytes = needed_bytes > gate->depth_bytes ? needed_bytes : gate->depth_bytes;
+    needed_bytes = max_u64(needed_bytes, DEPTH_BYTES_MIN);
+    gate->needed_bytes = max_u64(needed_bytes, gate->needed_bytes);
+    gate->depth_bytes = max_u64(needed_bytes, gate->depth_bytes);
     if (now_ns - gate->period_ns >= PERIOD_BASES * gate->base_ns) {
         end_period(gate, now_ns);
     }

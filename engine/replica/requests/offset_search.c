@@ -1,6 +1,8 @@
 /* offset_search.c: see offset_search.h. */
 #include "engine/replica/requests/offset_search.h"
 
+#include "engine/base/min_max.h"
+
 #include <stddef.h>
 
 __extension__ typedef unsigned __int128 uint128;
@@ -42,7 +44,7 @@ static uint64_t behind_gap(const struct offset_search *search)
     uint64_t gap_bytes = search->gap_end - search->gap_position;
     uint64_t step_bytes = gap_bytes <= 2 * ENTRY_BYTES_MAX ? 0 : gap_bytes;
     uint64_t half_bytes = page_below((search->high.position - search->gap_end) / 2);
-    return search->gap_end + (step_bytes < half_bytes ? step_bytes : half_bytes);
+    return search->gap_end + min_u64(step_bytes, half_bytes);
 }
 
 /* How far behind `low` the record begins if all records between the bounds have one size. */
@@ -65,8 +67,8 @@ static uint64_t estimate_time_bytes(const struct offset_search *search)
     }
     uint64_t bytes = (uint64_t)((uint128)all_bytes * (search->time_ns - search->low_time_ns) /
                                 (search->high_time_ns - search->low_time_ns));
-    bytes = bytes > ENTRY_BYTES_MAX ? bytes : ENTRY_BYTES_MAX;
-    return bytes < all_bytes - ENTRY_BYTES_MAX ? bytes : all_bytes - ENTRY_BYTES_MAX;
+    bytes = max_u64(bytes, ENTRY_BYTES_MAX);
+    return min_u64(bytes, all_bytes - ENTRY_BYTES_MAX);
 }
 
 bool offset_search_next(struct offset_search *search)

@@ -2,6 +2,7 @@
  * the network. */
 #include "engine/replica/requests/read_cache.h"
 
+#include "engine/base/min_max.h"
 #include "engine/raft/terms.h"
 
 #include <string.h>
@@ -210,13 +211,13 @@ static uint32_t load_bytes(const struct replica_context *context,
         uint64_t pages = ((before->end.position - before->begin.position) >> PAGE_SHIFT) *
                          record_count / (before->end.offset - before->begin.offset);
         uint64_t needed_bytes = pages * PAGE_BYTES + ENTRY_BYTES_MAX;
-        bytes = needed_bytes < bytes ? needed_bytes : bytes;
+        bytes = min_u64(needed_bytes, bytes);
     }
     /* Entries above may be truncated and overwritten during the read. */
     uint64_t settled = replica_context_settled_position(context);
     ASSERT(load->begin.position < settled);
     uint64_t rest_bytes = settled - load->begin.position;
-    return (uint32_t)(rest_bytes < bytes ? rest_bytes : bytes);
+    return (uint32_t)min_u64(rest_bytes, bytes);
 }
 
 struct read_block *read_cache_load(struct read_cache *cache,

@@ -1,6 +1,7 @@
 /* read_cursor.c: see read_cursor.h. */
 #include "engine/replica/requests/read_cursor.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/piece.h"
 
 #include <string.h>
@@ -95,7 +96,7 @@ static struct offset_search time_search(const struct read_cursor *cursor,
         .time_ns = cursor->time_ns,
         .low = {indexed.position, indexed.first_offset},
         .low_time_ns = indexed.time_ns,
-        .high.position = settled < log->resident_position ? settled : log->resident_position,
+        .high.position = min_u64(settled, log->resident_position),
     };
     if (log_next_cursor(log, indexed.position, &indexed) &&
         indexed.position < search.high.position) {
@@ -339,7 +340,7 @@ enum read_stop read_cursor_find_time(struct read_cursor *cursor,
     if (cursor->time_ns > context->log->last_wall_ns) {
         cursor->offset = end_offset;
     } else if (find_entry(&walk)) {
-        cursor->offset = cursor->entry.offset < end_offset ? cursor->entry.offset : end_offset;
+        cursor->offset = min_u64(cursor->entry.offset, end_offset);
     } else {
         return walk.stop;
     }
@@ -379,7 +380,7 @@ __attribute__((always_inline)) static inline bool pack_record(struct read_cursor
     bool found = entry_append_next(entry, &body_offset, &record, &payload_offset);
     ASSERT(found);
     uint32_t skip = cursor->skip - around.earlier_bytes;
-    skip = skip < record.bytes ? skip : record.bytes;
+    skip = min_u32(skip, record.bytes);
     uint32_t room = packing->bytes_max - packing->bytes;
     record.bytes -= skip;
     if (record.continues != 0 || around.is_large) {
@@ -487,9 +488,7 @@ enum read_stop read_cursor_pack(struct read_cursor *cursor,
                                 const struct replica_context *context,
                                 struct read_packing *packing)
 {
-    uint64_t end_offset = cursor->end_offset < context->committed_offset
-                              ? cursor->end_offset
-                              : context->committed_offset;
+    uint64_t end_offset = min_u64(cursor->end_offset, context->committed_offset);
     ASSERT(cursor->offset >= context->log->start.offset);
     ASSERT(cursor->offset < end_offset);
     packing->bytes_max &= ~7u;

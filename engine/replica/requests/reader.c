@@ -1,6 +1,8 @@
 /* reader.c: accepts READ and READ_RANGE, and builds the replies. See reader.h. */
 #include "engine/replica/requests/reader_internal.h"
 
+#include "engine/base/min_max.h"
+
 uint64_t reader_memory_bytes(void)
 {
     return read_table_memory_bytes() + read_cache_memory_bytes() + TX_BURST_MAX * FRAME_BYTES_MAX +
@@ -118,7 +120,7 @@ static uint32_t frame_bytes_for(const struct replica_context *context, uint32_t 
 {
     uint32_t port_bytes = context->outbox->nic->frame_bytes_max;
     client_bytes = client_bytes == 0 ? FRAME_BYTES_USUAL : client_bytes;
-    return client_bytes < port_bytes ? client_bytes : port_bytes;
+    return min_u32(client_bytes, port_bytes);
 }
 
 static struct active_read single_of(const struct replica_context *context,

@@ -7,6 +7,8 @@
  */
 #include "engine/replica/requests/reader_internal.h"
 
+#include "engine/base/min_max.h"
+
 #define PACE_FACTOR 2u
 
 void reader_end(struct reader *reader, struct active_read *read)
@@ -40,7 +42,7 @@ uint64_t reader_pace_ns(const struct reader *reader, uint64_t now_ns)
 static void measure_turns(struct reader *reader, uint64_t now_ns)
 {
     uint64_t took_ns = (now_ns - reader->served_ns) / reader->served_count;
-    took_ns = took_ns < READ_POLL_NS ? took_ns : READ_POLL_NS;
+    took_ns = min_u64(took_ns, READ_POLL_NS);
     reader->turn_ns = took_ns < reader->turn_ns ? (reader->turn_ns + took_ns) / 2
                                                 : (reader->turn_ns * 7 + took_ns) / 8;
     reader->served_count = 0;
@@ -50,7 +52,7 @@ static void measure_turns(struct reader *reader, uint64_t now_ns)
 static uint32_t turn_cost(const struct reader *reader)
 {
     uint32_t cost = (uint32_t)(READ_FRAMES_PER_POLL * reader->turn_ns / READ_POLL_NS);
-    return cost > READ_TURN_FRAMES_MIN ? cost : READ_TURN_FRAMES_MIN;
+    return max_u32(cost, READ_TURN_FRAMES_MIN);
 }
 
 static bool wants_frames(const struct active_read *read)
@@ -90,7 +92,7 @@ void reader_schedule(struct reader *reader,
     }
     if (queue == READ_QUEUE_COMMIT) {
         uint64_t offset = read->cursor.offset;
-        reader->wake_offset = offset < reader->wake_offset ? offset : reader->wake_offset;
+        reader->wake_offset = min_u64(offset, reader->wake_offset);
         reader->waited_ns = context->now_ns;
         context->counters->reads_held++;
     }
@@ -146,8 +148,7 @@ static uint32_t take_turn(struct reader *reader,
         return READ_TURN_FRAMES_MIN;
     }
     uint32_t number = read->number;
-    enum read_stop stop =
-        send_burst(reader, context, read, budget < TX_BURST_MAX ? budget : TX_BURST_MAX);
+    enum read_stop stop = send_burst(reader, context, read, min_u32(budget, TX_BURST_MAX));
     uint32_t frame_count = read->number - number;
     if (stop == READ_STOP_CACHE && frame_count == 0 && read->queue == READ_QUEUE_CACHE) {
         return 0;
@@ -162,7 +163,7 @@ static uint32_t take_turn(struct reader *reader,
         }
         reader_schedule(reader, context, read, stop);
     }
-    return frame_count > turn_cost(reader) ? frame_count : turn_cost(reader);
+    return max_u32(frame_count, turn_cost(reader));
 }
 
 /* Give turns to the first reads of a queue. Returns how much of `budget` they have used. */
@@ -212,7 +213,7 @@ static void wake_for_commit(struct reader *reader, const struct replica_context 
             reader_schedule(reader, context, read, READ_STOP_FRAME);
         } else if (read != NULL) {
             uint64_t offset = read->cursor.offset;
-            reader->wake_offset = offset < reader->wake_offset ? offset : reader->wake_offset;
+            reader->wake_offset = min_u64(offset, reader->wake_offset);
             read_table_move(table, read, READ_QUEUE_COMMIT);
         }
     }

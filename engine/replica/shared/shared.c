@@ -1,6 +1,8 @@
 /* shared.c: see shared.h. */
 #include "engine/replica/shared/shared.h"
 
+#include "engine/base/min_max.h"
+
 enum raft_result replica_step(struct replica *r, struct raft_event *event)
 {
     event->now_ns = r->context.now_ns;
@@ -22,7 +24,7 @@ void replica_apply(struct replica *r, uint64_t index)
     }
     /* The oldest recovered entries are not in memory. They were applied before the restart. */
     uint64_t from = r->replicated.applied_index + 1;
-    from = from < r->log.known_index ? r->log.known_index : from;
+    from = max_u64(from, r->log.known_index);
     for (uint64_t i = from; i <= index; i++) {
         const struct log_entry *entry = log_entry(&r->log, i);
         ASSERT(entry != NULL);

@@ -13,6 +13,8 @@
  */
 #include "engine/replica/space/space_internal.h"
 
+#include "engine/base/min_max.h"
+
 /* While records wait to expire, a change of leader sets the retention clock back by at most this
  * part of the age, and at most by this time. The time does not apply to a full log, whose
  * reserve has room for only a few no-ops. */
@@ -74,10 +76,10 @@ uint64_t replica_aged_position(const struct replica *r, uint64_t age_ns)
     }
     const struct expiry_mark mark = aged_mark(r, age_ns);
     uint64_t retention_ns = r->context.time.retention_ns;
-    uint64_t now_ns = retention_ns < wall_ns(r) ? retention_ns : wall_ns(r);
+    uint64_t now_ns = min_u64(retention_ns, wall_ns(r));
     const struct log_cursor entry = aged_entry(r, now_ns, age_ns);
-    uint64_t position = entry.position > mark.position ? entry.position : mark.position;
-    uint64_t offset = entry.first_offset > mark.offset ? entry.first_offset : mark.offset;
+    uint64_t position = max_u64(entry.position, mark.position);
+    uint64_t offset = max_u64(entry.first_offset, mark.offset);
     /* Young entries without records do not keep old records. They expire early only with records,
      * because otherwise the sessions that one trim restates would cause the next one. */
     const struct log_start start = replicated_boundary_before(&r->replicated, offset);
@@ -88,7 +90,7 @@ uint64_t replica_aged_position(const struct replica *r, uint64_t age_ns)
 static void request_trim(struct replica *r)
 {
     uint64_t limit = replica_aged_position(r, r->space->expiry.age_ns);
-    limit = limit < r->context.commit_position ? limit : r->context.commit_position;
+    limit = min_u64(limit, r->context.commit_position);
     struct trim_request *request = &r->space->trim_request;
     struct log_start start;
     if (!replicated_boundary_below(&r->replicated, limit, &start)) {
@@ -145,7 +147,7 @@ static bool has_room_to_fill(const struct replica *r, uint64_t position, bool ha
 static uint64_t filled_position(const struct replica *r)
 {
     uint64_t segment_bytes = segment_to_fill(r);
-    uint64_t bytes = r->log.stride_bytes > segment_bytes ? r->log.stride_bytes : segment_bytes;
+    uint64_t bytes = max_u64(r->log.stride_bytes, segment_bytes);
     uint64_t begin = r->log.end_position / bytes * bytes;
     struct log_start first = r->replicated.wanted_start;
     uint64_t latest = begin + r->replicated.segment_bytes - 1; /* A batch delays the boundary. */

@@ -19,6 +19,8 @@
  */
 #include "engine/replica/space/space_internal.h"
 
+#include "engine/base/min_max.h"
+
 /* With a retention the reserve stays free if this node may become the leader, which needs it to
  * restate sessions before it can trim. */
 static bool is_full(const struct replica *r)
@@ -63,7 +65,7 @@ static uint64_t follower_discardable_index(const struct replica *r, uint8_t peer
     bool leads = report->was_leader && peer == raft_leader(r->raft);
     bool keeps_more = report->retention_bytes != 0 && report->ring_bytes > wal_ring_bytes(r->wal);
     uint64_t index = leads && keeps_more ? UINT64_MAX : report->start_index;
-    index = report->trim_index > index ? report->trim_index : index;
+    index = max_u64(report->trim_index, index);
     return index;
 }
 
@@ -77,8 +79,8 @@ static void discard_as_follower(struct replica *r)
         const struct peer_report *report = replica_peer_report(r, peer);
         if (is_recent(r, report) && is_same_log(r, (struct raft_member){peer, report->store})) {
             uint64_t peer_index = follower_discardable_index(r, peer);
-            index = peer_index > index ? peer_index : index;
-            offset = report->start_offset > offset ? report->start_offset : offset;
+            index = max_u64(peer_index, index);
+            offset = max_u64(report->start_offset, offset);
         }
     }
     replicated_discard(&r->replicated, offset, index);

@@ -6,6 +6,8 @@
  */
 #include "engine/replica/space/space_internal.h"
 
+#include "engine/base/min_max.h"
+
 static bool is_known(const struct replica *r, uint32_t slot)
 {
     const struct stream_out *out = &r->outs[slot];
@@ -49,7 +51,7 @@ uint64_t replica_largest_peer_segment(const struct replica *r)
     uint64_t largest = 0;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint64_t bytes = replica_peer_report(r, r->outs[i].peer)->segment_bytes;
-        largest = bytes > largest ? bytes : largest;
+        largest = max_u64(bytes, largest);
     }
     return largest;
 }

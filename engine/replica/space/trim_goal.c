@@ -3,6 +3,8 @@
  */
 #include "engine/replica/space/space_internal.h"
 
+#include "engine/base/min_max.h"
+
 /* The retention threatens a position when a fifth of it, or a segment, is left. */
 #define THREAT_SHARE 5u
 
@@ -57,7 +59,7 @@ static struct retention_needs find_needs(const struct replica *r)
             continue;
         }
         uint64_t position = replica_position_after(r, replication.match_index);
-        needs.members = position < needs.members ? position : needs.members;
+        needs.members = min_u64(position, needs.members);
         if (!replica_has_snapshots(r) && replica_peer_space(r, i) != UINT64_MAX &&
             position < needs.in_step) {
             needs.in_step = position;
@@ -91,7 +93,7 @@ static bool find_requested_goal(struct replica *r)
     half = next != NULL && next->position > half ? next->position : half; /* Behind a batch. */
     struct log_start start = r->space->trim_request.start;
     if (limit > r->replicated.wanted_start.position &&
-        !find_start(r, half < limit ? half : limit, &start)) {
+        !find_start(r, min_u64(half, limit), &start)) {
         return false;
     }
     r->space->trim_goal = start;
@@ -104,7 +106,7 @@ static bool find_goal_behind_batch(struct replica *r)
 {
     const struct batcher_limits *limits = &r->batcher.limits;
     uint64_t from = r->space->retention.start_position;
-    from = from > r->replicated.wanted_start.position ? from : r->replicated.wanted_start.position;
+    from = max_u64(from, r->replicated.wanted_start.position);
     if (r->log.end_position + ENTRY_BYTES_MAX + limits->reserve_bytes <=
         from + limits->ring_bytes) {
         return false;
@@ -134,8 +136,8 @@ static bool find_trim_goal(struct replica *r)
     if (find_goal_behind_batch(r)) {
         return true;
     }
-    limit = r->context.commit_position < limit ? r->context.commit_position : limit;
-    limit = r->space->hold_trim_position < limit ? r->space->hold_trim_position : limit;
+    limit = min_u64(r->context.commit_position, limit);
+    limit = min_u64(r->space->hold_trim_position, limit);
     struct log_start start;
     if (!find_start(r, limit, &start)) {
         return false; /* The usual case, which saves the search for what members need. */
@@ -182,8 +184,7 @@ uint64_t replica_threatened_offset(const struct replica *r)
 {
     uint64_t kept_bytes = r->space->retention_bytes;
     uint64_t segment_bytes = r->replicated.segment_bytes;
-    uint64_t margin_bytes =
-        kept_bytes / THREAT_SHARE > segment_bytes ? kept_bytes / THREAT_SHARE : segment_bytes;
+    uint64_t margin_bytes = max_u64(kept_bytes / THREAT_SHARE, segment_bytes);
     uint64_t end = r->log.end_position + margin_bytes;
     uint64_t age_ns = r->space->expiry.age_ns;
     uint64_t limit = replica_aged_position(r, age_ns - age_ns / THREAT_SHARE);

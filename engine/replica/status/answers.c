@@ -1,6 +1,7 @@
 /* answers.c: replies to operators and monitoring. Each request gets one frame. */
 #include "engine/replica/status/status_internal.h"
 
+#include "engine/base/min_max.h"
 #include "engine/seal/seal.h"
 
 _Static_assert(REPLICA_HISTOGRAM_COMMIT == STATS_LATENCY_COMMIT, "clients know this number");
@@ -208,6 +209,6 @@ void replica_answer_path(struct replica *r, const struct wire_frame *frame, stru
         found->lossy |= out->active && out->path_test.is_lossy ? set_of(out->peer) : 0;
     }
     uint32_t bytes = wire_head_bytes(WIRE_PATH) + frame->payload_bytes;
-    wire_pad(&reply, bytes < found->frame_bytes ? bytes : found->frame_bytes);
+    wire_pad(&reply, min_u32(bytes, found->frame_bytes));
     outbox_put(&r->outbox, from, &reply);
 }

@@ -6,6 +6,7 @@
  */
 #include "engine/replica/status/status_internal.h"
 
+#include "engine/base/min_max.h"
 #include "engine/seal/seal.h"
 
 #include <errno.h>
@@ -28,7 +29,7 @@ void replica_health_begin(struct replica *r)
 
 void replica_expect_poll(struct replica *r, uint64_t due_ns)
 {
-    r->status->expected_ns = due_ns > r->context.now_ns ? due_ns : r->context.now_ns;
+    r->status->expected_ns = max_u64(due_ns, r->context.now_ns);
 }
 
 /* Time in which this node did not run. It counts neither in elections nor as a delay of the disk.
@@ -113,7 +114,7 @@ void replica_watch_health(struct replica *r)
     watch_lost_time(r);
     uint64_t oldest_ns = wal_oldest_write_ns(r->wal);
     uint64_t oldest_read_ns = wal_oldest_read_ns(r->wal);
-    oldest_ns = oldest_read_ns < oldest_ns ? oldest_read_ns : oldest_ns;
+    oldest_ns = min_u64(oldest_read_ns, oldest_ns);
     uint64_t age_ns = stall_age_ns(&r->status->stall, r->context.now_ns, oldest_ns);
     bool stalled = submits_stall(r) || age_ns > r->config.disk_stall_ns;
     if (raft_is_leader(r->raft)) {

@@ -5,6 +5,8 @@
  */
 #include "engine/replica/status/status_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 /* The slots of the sessions with the lowest ids above the requested one, ascending by id. */
@@ -103,7 +105,7 @@ void replica_answer_sessions(struct replica *r,
         /* Every path carries a reply of the base size. */
         uint32_t room_bytes = ENTRY_FRAME_BYTES_MIN - wire_head_bytes(WIRE_SESSIONS_REPLY);
         uint32_t count_max = room_bytes / (uint32_t)sizeof *listed;
-        page.count = page.count < count_max ? page.count : count_max;
+        page.count = min_u32(page.count, count_max);
         for (uint32_t i = 0; i < page.count; i++) {
             listed[i] = describe(&table->slots[page.slots[i]]);
         }

@@ -5,6 +5,7 @@
  * hands to the disk and to the port is timed at the start of the next one.
  */
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/replica/status/status_internal.h"
 
 #include <string.h>
@@ -139,7 +140,7 @@ uint64_t replica_commit_stalled_ns(struct replica *r)
     if (status->waiting_index != index) {
         uint64_t sealed_ns = stage_end_ns(r, STAGE_RECEIVE, index + 1);
         uint64_t committed_ns = stage_end_ns(r, STAGE_QUORUM, index);
-        uint64_t since_ns = sealed_ns > committed_ns ? sealed_ns : committed_ns;
+        uint64_t since_ns = max_u64(sealed_ns, committed_ns);
         /* An ACK of this burst may have committed an entry whose time is not noted yet. */
         bool is_timed = sealed_ns != 0 && status->stage_next[STAGE_QUORUM] > index;
         status->waiting_index = index;

@@ -9,6 +9,8 @@
  */
 #include "engine/replica/store/store_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 /* A slice ends when it has saved so many bytes, which takes about 10 us. */
@@ -110,9 +112,7 @@ static void describe_front(const struct replica *r, uint64_t recent_position, st
 static uint64_t divide_rows(struct replica *r)
 {
     struct checkpoints *checkpoints = &r->store->checkpoints;
-    uint64_t position = checkpoints->recent_position > r->log.start.position
-                            ? checkpoints->recent_position
-                            : r->log.start.position;
+    uint64_t position = max_u64(checkpoints->recent_position, r->log.start.position);
     const struct checkpoint_rows rows = checkpoint_rows_from(r, position);
     bool are_few = rows.count <= RECENT_ROWS_MAX && rows.count <= r->log.stride_count / 2;
     position = are_few ? position : checkpoints->saved.position;
@@ -295,8 +295,7 @@ static void continue_saving(struct replica *r)
 void replica_plan_checkpoint(struct replica *r, uint64_t state_bytes)
 {
     uint64_t interval_bytes = state_bytes * CHECKPOINT_LOG_RATIO;
-    interval_bytes =
-        interval_bytes > CHECKPOINT_EVERY_BYTES ? interval_bytes : CHECKPOINT_EVERY_BYTES;
+    interval_bytes = max_u64(interval_bytes, CHECKPOINT_EVERY_BYTES);
     if (r->config.checkpoint_every_bytes != 0) {
         interval_bytes = r->config.checkpoint_every_bytes;
     }

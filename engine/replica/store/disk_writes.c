@@ -1,6 +1,8 @@
 /* disk_writes.c: hand entries, truncations and snapshots to the wal. */
 #include "engine/replica/store/store_internal.h"
 
+#include "engine/base/min_max.h"
+
 void replica_follow_disk(struct replica *r)
 {
     struct replica_context *context = &r->context;
@@ -10,8 +12,7 @@ void replica_follow_disk(struct replica *r)
     /* Entries must also leave room for the snapshots of the boundaries among them. */
     uint64_t room = replicated_room_position(&r->replicated);
     uint64_t below = room > r->log.ring_bytes ? room - r->log.ring_bytes : 0;
-    context->reusable_position =
-        below < context->durable_position ? below : context->durable_position;
+    context->reusable_position = min_u64(below, context->durable_position);
 }
 
 void replica_release_entries(struct replica *r, const struct raft_effect *effect)
@@ -33,10 +34,8 @@ void replica_truncate_log(struct replica *r, const struct raft_effect *effect)
     log_truncate(&r->log, &end);
     replicated_truncate(&r->replicated, end.last.index, end.position);
     replica_peers_update(r);
-    r->store->write_last =
-        r->store->write_last > end.last.index ? end.last.index : r->store->write_last;
-    r->store->write_first =
-        r->store->write_first > end.last.index + 1 ? end.last.index + 1 : r->store->write_first;
+    r->store->write_last = min_u64(r->store->write_last, end.last.index);
+    r->store->write_first = min_u64(r->store->write_first, end.last.index + 1);
     ASSERT(r->store->write_first == r->store->write_last + 1);
     wal_truncate(r->wal, end.last, end.position);
     r->store->truncate_requested = true;

@@ -6,6 +6,7 @@
  * matches ends this, and begins an ordinary stream.
  */
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 #include "engine/replica/store/store_internal.h"
 
 static uint32_t send_pieces(struct replica *r, uint32_t slot)
@@ -25,7 +26,7 @@ static uint32_t send_pieces(struct replica *r, uint32_t slot)
     };
     frame.header.to_incarnation = raft_replication(r->raft, peer->id).incarnation;
     uint32_t pieces = wire_snapshot_pieces(&frame.snapshot);
-    uint32_t count = pieces < SNAPSHOT_PIECES_PER_ACK ? pieces : SNAPSHOT_PIECES_PER_ACK;
+    uint32_t count = min_u32(pieces, SNAPSHOT_PIECES_PER_ACK);
     for (uint32_t i = 0; i < count; i++) {
         /* Each round begins one piece later: a path may always lose the end of a burst. */
         uint32_t sent = out->pieces_sent[peer->id]++;

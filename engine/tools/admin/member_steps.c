@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/keys/denial.h"
 
@@ -141,7 +142,7 @@ static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
     uint64_t moment_ns = 2 * steps->cluster->config.election_max_ns;
     switch (outcome) {
     case RAFT_CHANGE_LAGS:
-        return steps->wait_ns > moment_ns ? steps->wait_ns : moment_ns;
+        return max_u64(steps->wait_ns, moment_ns);
     case RAFT_CHANGE_UNDER_WAY:
     case RAFT_CHANGE_NO_QUORUM:
     case WIRE_CHANGE_FULL:

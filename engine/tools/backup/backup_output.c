@@ -4,6 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 #include "engine/config/config.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
@@ -130,7 +131,7 @@ void backup_describe(struct backup_header *header,
                      uint32_t group,
                      uint32_t group_count)
 {
-    group_count = group_count > set.group_count ? group_count : set.group_count;
+    group_count = max_u32(group_count, set.group_count);
     if (group_count > 1 && !groups_has_choice()) {
         header->group = (uint8_t)group;
         header->group_count = (uint8_t)group_count;

@@ -8,6 +8,7 @@
  * Without a leader, a node cannot know whether the last entries on its disk are committed. Reads do
  * not return them, so the command reports how many it left out.
  */
+#include "engine/base/min_max.h"
 #include "engine/tools/backup/backup_output.h"
 #include "engine/tools/backup/backup_verify.h"
 #include "engine/tools/cluster/cluster.h"
@@ -161,7 +162,7 @@ static int ask_facts(struct backup *backup, struct fault *fault)
     backup->level = level < LEVEL_NEWEST ? (uint32_t)level : LEVEL_NEWEST;
     backup->group = (uint32_t)report_number_or(&report, REPORT_group, 0);
     uint32_t count = (uint32_t)report_number(&report, REPORT_groups);
-    backup->group_count = count > backup->group_count ? count : backup->group_count;
+    backup->group_count = max_u32(count, backup->group_count);
     backup->protection = reported_protection(&report);
     return 0;
 }
@@ -174,7 +175,7 @@ static void begin(struct backup *backup, uint64_t first_offset)
         .protection = backup->protection,
         .cluster = backup->config->cluster,
         .first_offset = first_offset,
-        .end_offset = end_offset > first_offset ? end_offset : first_offset,
+        .end_offset = max_u64(end_offset, first_offset),
     };
     backup_describe(&header, backup->level, backup->group, backup->group_count);
     backup_begin(&backup->writer, backup->output.file, &header);

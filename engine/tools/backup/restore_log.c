@@ -2,6 +2,7 @@
 #include "engine/tools/backup/restore_log.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/piece.h"
 #include "engine/base/text/units.h"
 #include "engine/config/log_size.h"
@@ -95,7 +96,7 @@ static void packer_cut(struct packer *packer, uint8_t *batch)
         .piece = {.first_position = packer->position, .first_offset = packer->next_offset},
     };
     uint64_t bytes = piece_rest_bytes(&cutter);
-    packer->largest_bytes = bytes > packer->largest_bytes ? bytes : packer->largest_bytes;
+    packer->largest_bytes = max_u64(bytes, packer->largest_bytes);
     while (cutter.piece.count == 0) {
         packer->body_bytes = piece_cut(&cutter, packer->entry != NULL ? packer->entry : unwritten);
         ASSERT(packer->body_bytes > 0);

@@ -1,6 +1,7 @@
 /* restore_set.c: see restore_set.h. */
 #include "engine/tools/backup/restore_set.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/text/date.h"
 #include "engine/tools/common/groups.h"
 
@@ -184,7 +185,7 @@ int restore_set_read(struct restore_set *set,
             return fault_errno(fault);
         }
         uint32_t level = backup_level(&set->headers[group]);
-        set->level = level > set->level ? level : set->level;
+        set->level = max_u32(level, set->level);
         first = set->headers[group].version != 0 ? group : first;
     }
     if (first == count) {

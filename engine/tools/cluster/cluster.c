@@ -3,6 +3,7 @@
 #include "engine/tools/cluster/cluster.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/client/thole_embed.h"
 #include "engine/keys/port_keys.h"
 #include "engine/tools/common/command_net.h"
@@ -78,13 +79,13 @@ void cluster_set_poll(const struct cluster_set *set, uint64_t until_ns)
         if (!is_over) {
             uint64_t view_ns = poll_view(view) > 0 ? 0 : view_deadline_ns(view);
             uint64_t client_ns = thole_deadline_ns(view->library);
-            until_ns = view_ns < until_ns ? view_ns : until_ns;
-            until_ns = client_ns < until_ns ? client_ns : until_ns;
+            until_ns = min_u64(view_ns, until_ns);
+            until_ns = min_u64(client_ns, until_ns);
         }
     }
     uint64_t now_ns = clock_now_ns();
     if (until_ns > now_ns) {
-        uint64_t sleep_ns = until_ns - now_ns < ASK_RESEND_NS ? until_ns - now_ns : ASK_RESEND_NS;
+        uint64_t sleep_ns = min_u64(until_ns - now_ns, ASK_RESEND_NS);
         (void)ppoll(ports, set->count, &(struct timespec){.tv_nsec = (long)sleep_ns}, NULL);
     }
 }

@@ -4,6 +4,7 @@
 #include "engine/tools/cluster/examine.h"
 
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 
 #define LOST_ROUNDS 3u /* Each sends several frames. */
 #define PAUSE_NS    1000000u
@@ -44,8 +45,8 @@ bool examine_paths_begin(struct cluster_view *view)
 static uint32_t common_bytes(const struct cluster_view *view, uint32_t slot, uint32_t bytes)
 {
     uint32_t own_bytes = client_nic(view->client)->frame_bytes_max;
-    bytes = own_bytes < bytes ? own_bytes : bytes;
-    return view->notes[slot].port_bytes < bytes ? view->notes[slot].port_bytes : bytes;
+    bytes = min_u32(own_bytes, bytes);
+    return min_u32(view->notes[slot].port_bytes, bytes);
 }
 
 /* Reduce the suspects to those that lose such frames. A lost one counts only if the node answers a

@@ -1,6 +1,8 @@
 /* payload.c: see payload.h. */
 #include "engine/tools/common/payload.h"
 
+#include "engine/base/min_max.h"
+
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -67,7 +69,7 @@ void payload_print_text(const uint8_t *bytes, uint32_t count)
 void payload_print_hex(const uint8_t *bytes, uint32_t count, const char *indent)
 {
     for (uint32_t at = 0; at < count; at += HEX_BYTES) {
-        uint32_t line = count - at < HEX_BYTES ? count - at : HEX_BYTES;
+        uint32_t line = min_u32(count - at, HEX_BYTES);
         printf("%s%04x ", indent, at);
         for (uint32_t i = 0; i < HEX_BYTES; i++) {
             if (i < line) {

@@ -2,6 +2,7 @@
 #ifndef ENGINE_TOOLS_HEALTH_ANSWER_H
 #define ENGINE_TOOLS_HEALTH_ANSWER_H
 
+#include "engine/base/min_max.h"
 #include "engine/client/protocol/answers.h"
 #include "engine/config/config.h"
 #include "engine/raft/quorum.h"
@@ -226,7 +227,7 @@ static inline uint32_t answer_full_percent(const struct node_answer *answer)
 {
     uint64_t room = answer_number(answer, REPORT_log_room_bytes);
     uint64_t used = answer_number(answer, REPORT_log_used_bytes);
-    return room >= 100 ? (uint32_t)((used < room ? used : room) / (room / 100)) : 0;
+    return room >= 100 ? (uint32_t)(min_u64(used, room) / (room / 100)) : 0;
 }
 
 #endif

@@ -4,6 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/health/health_retention.h"
 #include "engine/tools/health/health_rules.h"
@@ -96,7 +97,7 @@ static const struct node_answer *find_leader(struct health *health,
         if (!nodes->answers[i].reachable) {
             continue;
         }
-        highest = status->term > highest ? status->term : highest;
+        highest = max_u64(status->term, highest);
         if (status->role == WIRE_LEADER && (leader == NULL || status->term > leader->status.term)) {
             leader = &nodes->answers[i];
             health->leader = nodes->ids[i];
@@ -412,7 +413,7 @@ static void note_stall(struct health *health, const struct health_nodes *nodes)
 {
     char duration[UNITS_TEXT_BYTES];
     uint64_t limit_ns = nodes->config->election_max_ns + nodes->config->disk_stall_ns;
-    limit_ns = limit_ns > HEALTH_STALL_NS ? limit_ns : HEALTH_STALL_NS;
+    limit_ns = max_u64(limit_ns, HEALTH_STALL_NS);
     if (health->available && nodes->leader != NULL &&
         answer_exceeds(nodes->leader, REPORT_commit_stalled_ns, limit_ns)) {
         health->available = false;
@@ -475,7 +476,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
     health->reachable_count = set_count(voters->reachable);
     for (uint32_t i = 0; i < voters->count; i++) {
         uint32_t level = answer_level(&voters->answers[i], REPORT_level);
-        health->level = level > health->level ? level : health->level;
+        health->level = max_u32(level, health->level);
     }
     health->slowed = health_slowed(voters->config, voters->answers);
     health->posix = health_posix(voters->config, voters->answers);

@@ -2,6 +2,7 @@
 #include "engine/tools/health/health_retention.h"
 
 #include "engine/base/level.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/health/health_rules.h"
 
@@ -88,9 +89,7 @@ limit_by_size(const struct retention_survey *survey, raft_set nodes, struct limi
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
         uint64_t own_ring_bytes = fact(survey, set_first(rest), REPORT_log_ring_bytes);
         uint64_t own_segment_bytes = fact(survey, set_first(rest), REPORT_log_segment_bytes);
-        uint64_t free_bytes =
-            ring_bytes - room_bytes +
-            (own_segment_bytes > segment_bytes ? own_segment_bytes : segment_bytes);
+        uint64_t free_bytes = ring_bytes - room_bytes + max_u64(own_segment_bytes, segment_bytes);
         uint64_t bytes = own_ring_bytes > free_bytes ? own_ring_bytes - free_bytes : 0;
         if (own_ring_bytes != 0 && bytes < limit.bytes) {
             limit = (struct limit){bytes, set_first(rest), true};
@@ -108,10 +107,10 @@ static uint64_t deleted_bytes(const struct retention_survey *survey, struct limi
     if (used_bytes <= limit.bytes) {
         return 0;
     }
-    unit_bytes = segment_bytes < unit_bytes ? segment_bytes : unit_bytes;
+    unit_bytes = min_u64(segment_bytes, unit_bytes);
     unit_bytes = unit_bytes != 0 ? unit_bytes : PAGE_BYTES;
     uint64_t bytes = used_bytes - limit.bytes + (limit.is_size ? unit_bytes - 1 : 0);
-    return (bytes < used_bytes ? bytes : used_bytes) / unit_bytes * unit_bytes;
+    return min_u64(bytes, used_bytes) / unit_bytes * unit_bytes;
 }
 
 static const char *

@@ -4,6 +4,7 @@
  * node's own header. So the command walks both logs in parallel, and compares the positions at
  * which both have a readable entry. Positions that are damaged, or missing in one log, are skipped.
  */
+#include "engine/base/min_max.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/inspect/offline.h"
@@ -112,7 +113,7 @@ static void compare_entries(struct diff *diff)
         return;
     }
     diff->compared++;
-    uint64_t bytes = a->bytes < b->bytes ? a->bytes : b->bytes;
+    uint64_t bytes = min_u64(a->bytes, b->bytes);
     uint64_t at = NODE_HEADER_BYTES;
     if (memcmp(a->entry + at, b->entry + at, bytes - at) == 0) {
         ASSERT(a->bytes == b->bytes); /* Their headers are the same. */

@@ -2,6 +2,7 @@
 #include "engine/tools/records/job.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -35,7 +36,7 @@ static _Noreturn void run_watchdog(int fd)
     uint64_t deadline_ns = 0;
     while (recv(fd, &order, sizeof order, 0) > 0) {
         uint64_t now_ns = clock_now_ns();
-        deadline_ns = order.deadline_ns > deadline_ns ? order.deadline_ns : deadline_ns;
+        deadline_ns = max_u64(order.deadline_ns, deadline_ns);
         uint64_t left_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;
         struct pollfd wanted = {.fd = fd, .events = POLLIN};
         if (poll(&wanted, 1, (int)(left_ns / NS_PER_MS)) <= 0) {

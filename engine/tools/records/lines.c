@@ -4,6 +4,8 @@
  */
 #include "engine/tools/records/lines.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
@@ -52,8 +54,7 @@ static int read_more(struct lines *lines)
 {
     uint32_t room = LINES_BYTES - lines->end;
     for (;;) {
-        ssize_t got = read(lines->fd, lines->bytes + lines->end,
-                           room < READ_BYTES_MAX ? room : READ_BYTES_MAX);
+        ssize_t got = read(lines->fd, lines->bytes + lines->end, min_u32(room, READ_BYTES_MAX));
         if (got >= 0) {
             lines->end += (uint32_t)got;
             lines->ended = got == 0;

@@ -2,6 +2,7 @@
 #define _DEFAULT_SOURCE /* getrandom() */
 #include "engine/tools/common/command.h"
 
+#include "engine/base/min_max.h"
 #include "engine/keys/key_file.h"
 #include "engine/keys/key_text.h"
 #include "engine/os/file.h"
@@ -50,7 +51,7 @@ static int write_all(int fd, const char *text, uint32_t bytes)
         if (written < 0 && errno != EINTR) {
             return -errno;
         }
-        text += written > 0 ? written : 0;
+        text += max_i64(written, 0);
         bytes -= written > 0 ? (uint32_t)written : 0;
     }
     return 0;

@@ -4,6 +4,7 @@
  * is opened. Then start_serve() runs the node.
  */
 #define _GNU_SOURCE /* CPU_SETSIZE */
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/config/group.h"
 #include "engine/os/host.h"
@@ -166,7 +167,7 @@ static int choose_groups(struct start *start, struct fault *fault)
     }
     uint64_t highest = start->slow.group;
     for (uint32_t i = 0; i < groups->count; i++) {
-        highest = (uint64_t)groups->numbers[i] > highest ? (uint64_t)groups->numbers[i] : highest;
+        highest = max_u64((uint64_t)groups->numbers[i], highest);
     }
     if (config_check_group(start->config.file, start->path, (uint32_t)highest, fault) == 0 &&
         start->config.accept != WAL_WHOLE && groups->count > 1) {

@@ -6,6 +6,8 @@
  */
 #include "tests/sim/commands/commands.h"
 
+#include "engine/base/min_max.h"
+
 #include <string.h>
 
 #define MEMORY_BYTES (1u << 20)
@@ -17,15 +19,10 @@
 
 static struct sim_commands program;
 
-static uint64_t earlier_of(uint64_t one_ns, uint64_t other_ns)
-{
-    return one_ns < other_ns ? one_ns : other_ns;
-}
-
 static void wake_at(struct sim *sim, uint64_t at_ns)
 {
     at_ns = at_ns > program.frozen_until_ns ? at_ns : program.frozen_until_ns;
-    sim->commands_wake_ns = earlier_of(sim->commands_wake_ns, at_ns);
+    sim->commands_wake_ns = min_u64(sim->commands_wake_ns, at_ns);
 }
 
 /* ---- The start. ---- */
@@ -206,8 +203,8 @@ void commands_poll(struct sim *sim)
         request_polled(sim, &program, &program.requests[i]);
         waits |= program.requests[i].kind != NULL;
     }
-    uint64_t due_ns = earlier_of(asks_deadline_ns(program.client), view_deadline_ns(&program.view));
-    due_ns = checks_groups ? earlier_of(due_ns, group_check_deadline_ns(&program.groups)) : due_ns;
+    uint64_t due_ns = min_u64(asks_deadline_ns(program.client), view_deadline_ns(&program.view));
+    due_ns = checks_groups ? min_u64(due_ns, group_check_deadline_ns(&program.groups)) : due_ns;
     if (waits && due_ns == SIM_NEVER) {
         sim_violation(sim, "a command waits without a deadline");
     }

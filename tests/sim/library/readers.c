@@ -2,16 +2,13 @@
  * thole.h promises for its range and its bounds, and may fail only with a cause. */
 #include "tests/sim/library/library.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <inttypes.h>
 
 #define NEAR_RECORDS 64u
 #define COPY_RECORDS 16u
-
-static uint64_t lower_of(uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
 
 /* ---- Opening and closing. ---- */
 
@@ -113,7 +110,7 @@ static void check_bounds(struct library *library,
                                     .committed_offset = bounds->period_end,
                                     .end_offset = bounds->end};
     uint64_t least = range->linearizable       ? reader->floor
-                     : range->from < THOLE_END ? lower_of(range->from, reader->floor)
+                     : range->from < THOLE_END ? min_u64(range->from, reader->floor)
                                                : 0;
     fetching_check_view(library->sim, library->program, &view, least);
     const struct sim_search searches[] = {{range->since_ns, bounds->period_start, bounds->end},
@@ -144,11 +141,11 @@ static int find_offsets(struct library *library, struct library_reader *reader)
     }
     bool is_offset = range->from < THOLE_END;
     uint64_t from = is_offset ? range->from : range->from == THOLE_END ? bounds.period_end : 0;
-    uint64_t lowest = is_offset ? lower_of(from, bounds.start) : bounds.start;
+    uint64_t lowest = is_offset ? min_u64(from, bounds.start) : bounds.start;
     lowest = bounds.period_start > bounds.start ? bounds.period_start : lowest;
     reader->next = from > lowest + range->last ? from - range->last : lowest;
-    reader->end = lower_of(range->follow ? SIM_NEVER : bounds.period_end,
-                           range->count == 0 ? SIM_NEVER : reader->next + range->count);
+    reader->end = min_u64(range->follow ? SIM_NEVER : bounds.period_end,
+                          range->count == 0 ? SIM_NEVER : reader->next + range->count);
     reader->has_bounds = true;
     return 0;
 }
@@ -157,7 +154,7 @@ static void
 check_item(struct library *library, struct library_reader *reader, const struct thole_item *item)
 {
     struct sim *sim = library->sim;
-    if (item->offset != reader->next || item->offset >= lower_of(reader->end, sim->offset_end) ||
+    if (item->offset != reader->next || item->offset >= min_u64(reader->end, sim->offset_end) ||
         item->continues != sim->offsets[item->offset].continues) {
         sim_violation(sim,
                       "a reader of the library gets offset %" PRIu64 " with the mark %d; it waits "
