@@ -62,14 +62,13 @@ struct node_version {
     uint64_t store;
     uint64_t incarnation;
     uint64_t since_ns;   /* When the client first heard this incarnation. */
+    uint64_t token;      /* Of the latest request for the version since then; 0: there is none. */
     uint64_t request_ns; /* When the client may ask again. */
     uint64_t admission;  /* Its admission number if it leads; 0: not known. */
+    uint64_t level;      /* The newest feature level that it knows; 0: it has not said so yet. */
     bool needs_recheck;  /* It was silent, and may have restarted with any incarnation. */
     bool is_known;
     bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
-    bool names_next;    /* It knows LEVEL_WANTS_NEXT. */
-    bool knows_large;   /* It knows LEVEL_LARGE. */
-    bool knows_batches; /* It knows LEVEL_BATCHES. */
     bool lacks_members; /* It does not answer MEMBERS. */
 };
 

@@ -105,10 +105,25 @@ static void accept_member(struct client *client, const struct wire_member *membe
     client->log.elsewhere |= may_have_moved(client, slot) ? set_of(member->id) : 0;
 }
 
+/* Every member knows the level in force. A node that has restarted on an old disk may have become
+ * a newer version under the same incarnation. */
+static void accept_level(struct client *client, uint32_t level)
+{
+    for (uint32_t slot = 0; level > client->members.level && slot < client->config.node_count;
+         slot++) {
+        if (client->versions[slot].is_known && client->versions[slot].level < level) {
+            client_recheck_version(client, client->config.nodes[slot].id);
+        }
+    }
+    client->members.level = level;
+}
+
 static void accept_list(struct client *client, const struct log_report *report)
 {
     const struct wire_members_reply *list = report->reply;
-    client->members.level = list->committed ? list->level : client->members.level;
+    if (list->committed) {
+        accept_level(client, list->level);
+    }
     client->members.learners = list->learners;
     client->members.log = client->log.number;
     if (!client->config.follows_members) {

@@ -18,6 +18,7 @@ void client_request_version(struct client *client, uint32_t slot, uint64_t now_n
     }
     version->request_ns = client_repeat_ns(client, now_ns, CLIENT_RETRY_FIRST_NS);
     struct wire_frame frame = {.header = {.kind = WIRE_STATS, .token = client->next_token++}};
+    version->token = frame.header.token;
     client_queue(client, &frame, slot);
     client_flush(client);
 }
@@ -31,18 +32,18 @@ bool client_node_is_current(const struct client *client, uint8_t node)
 bool client_node_knows_batches(const struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
-    return client->versions[client_slot(client, node)].knows_batches;
+    return client->versions[client_slot(client, node)].level >= LEVEL_BATCHES;
 }
 
 bool client_node_knows_large(const struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
-    return client->versions[client_slot(client, node)].knows_large;
+    return client->versions[client_slot(client, node)].level >= LEVEL_LARGE;
 }
 
 bool client_leader_names_next(const struct client *client)
 {
-    return client->versions[client->leader_slot].names_next;
+    return client->versions[client->leader_slot].level >= LEVEL_WANTS_NEXT;
 }
 
 bool client_node_lists_members(const struct client *client, uint8_t node)
@@ -125,11 +126,12 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     }
     struct node_version *version = &client->versions[slot];
     bool is_same_store = header->from_store == version->store;
-    /* A node on an old disk has a lower incarnation too, and stays busy until its number is used.
-     */
+    /* A node on an old disk has a lower incarnation too. It stays busy until its number is used,
+     * and it answers a request that left after its predecessor was heard. */
+    bool is_awaited = version->token != 0 && header->token == version->token;
     bool is_busy = header->kind == WIRE_REPLY && frame->reply.status == WIRE_BUSY;
     if (is_same_store && header->from_incarnation < version->incarnation && !is_busy &&
-        !version->needs_recheck) {
+        !is_awaited && !version->needs_recheck) {
         return; /* A late frame. */
     }
     if (!is_same_store || header->from_incarnation != version->incarnation) {
@@ -148,9 +150,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
         version->is_known = true;
         version->needs_recheck = false;
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
-        version->knows_batches = level >= LEVEL_BATCHES;
-        version->names_next = level >= LEVEL_WANTS_NEXT;
-        version->knows_large = level >= LEVEL_LARGE;
+        version->level = level;
         version->lacks_members = level < LEVEL_MEMBERS;
     }
 }

@@ -191,6 +191,41 @@ static void lower_level_refuses_at_once_and_an_upgrade_counts_at_once(void **sta
     client_world_close(c);
 }
 
+static void upgrade_reveals_a_new_version_under_the_same_incarnation(void **state)
+{
+    (void)state;
+    static _Alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
+    const uint32_t levels[WORLD_NODES] = {LEVEL_BATCHES, LEVEL_BATCHES, LEVEL_BATCHES};
+    struct world *w = world_open_levels(levels);
+    world_run_by(w, 1000, WORLD_MS);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        world_copy_disk(w, i, DISK_READ, copies[i]);
+    }
+    world_restart(w, 0);
+    struct client_world *c = client_world_open_watching(w, 1);
+    struct client *client = c->clients[0].client;
+    client_world_append(c, 1, 100);
+    uint32_t node = (world_leader(w) + 1) % WORLD_NODES;
+    (void)client_negotiate(client, (uint8_t)(node + 1), w->now_ns);
+    run(c, 10);
+    assert_true(client_node_knows_batches(client, (uint8_t)(node + 1)));
+
+    world_copy_disk(w, node, DISK_WRITE, copies[node]);
+    memset(w->levels, 0, sizeof w->levels);
+    world_restart(w, 0);
+    while (world_ask_upgrade(w, world_wait_leader(w), LEVEL_LARGE).outcome != WIRE_UPGRADE_DONE) {
+        world_run_by(w, 10, WORLD_MS);
+    }
+    for (uint32_t count = 2; client_level(client) < LEVEL_LARGE; count++) {
+        world_run_by(w, 100, WORLD_MS);
+        client_world_append(c, count, 100);
+    }
+    (void)client_negotiate(client, (uint8_t)(node + 1), w->now_ns);
+    run(c, 10);
+    assert_true(client_node_knows_large(client, (uint8_t)(node + 1)));
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -200,6 +235,7 @@ int main(void)
         cmocka_unit_test(longest_retention_in_small_segments_keeps_whole_records),
         cmocka_unit_test(older_reader_is_refused_and_reported_for_a_while),
         cmocka_unit_test(lower_level_refuses_at_once_and_an_upgrade_counts_at_once),
+        cmocka_unit_test(upgrade_reveals_a_new_version_under_the_same_incarnation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

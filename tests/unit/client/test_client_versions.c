@@ -24,6 +24,7 @@ static struct loop_net *net; /* The client has the port behind those of the node
 static struct mem mem;
 static struct client *client;
 static uint64_t now_ns;
+static uint64_t asked_token; /* Of the latest STATS. */
 
 static void open_client_on(struct loop_net *on, bool negotiates)
 {
@@ -68,6 +69,7 @@ static uint32_t receive_requests(uint8_t node)
         struct wire_frame frame;
         assert_int_equal(wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &counters), 0);
         assert_int_equal(frame.header.kind, WIRE_STATS);
+        asked_token = frame.header.token;
     }
     nic_rx_release(nic, frames, count);
     return count;
@@ -101,7 +103,7 @@ static void deliver(struct sender sender, struct wire_frame frame)
     assert_int_equal(client_wire_counters(client)->ok, accepted + 1);
 }
 
-static void deliver_level(struct sender sender, uint32_t level)
+static void answer(struct sender sender, uint32_t level, uint64_t token)
 {
     const struct wire_item items[] = {
         {.name = "level", .name_bytes = sizeof "level" - 1, .value = LEVEL_FIRST},
@@ -109,7 +111,7 @@ static void deliver_level(struct sender sender, uint32_t level)
     };
     uint8_t payload[STATS_BYTES_MAX];
     uint16_t count = level == NO_FACT ? 1 : 2;
-    struct wire_frame frame = {.header = {.kind = WIRE_STATS_REPLY},
+    struct wire_frame frame = {.header = {.kind = WIRE_STATS_REPLY, .token = token},
                                .stats_reply = {.total = count, .count = count},
                                .payload = payload};
     for (uint32_t i = 0; i < count; i++) {
@@ -117,6 +119,11 @@ static void deliver_level(struct sender sender, uint32_t level)
                                                STATS_BYTES_MAX - frame.payload_bytes);
     }
     deliver(sender, frame);
+}
+
+static void deliver_level(struct sender sender, uint32_t level)
+{
+    answer(sender, level, 0);
 }
 
 static void deliver_other_frame(struct sender sender)
@@ -215,6 +222,15 @@ static void busy_node_with_a_lower_incarnation_is_asked_again(void **state)
     assert_true(is_asked(1));
 }
 
+static void node_on_an_old_disk_answers_what_its_predecessor_left_open(void **state)
+{
+    (void)state;
+    deliver_other_frame(restarted);
+    assert_true(is_asked(1));
+    answer(first, LEVEL_CLIENTS, asked_token);
+    assert_true(client_node_is_current(client, 1));
+}
+
 static void silent_leader_is_asked_again(void **state)
 {
     (void)state;
@@ -260,6 +276,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_frame_of_an_earlier_incarnation_changes_nothing,
                                         open_client, close_client),
         cmocka_unit_test_setup_teardown(busy_node_with_a_lower_incarnation_is_asked_again,
+                                        open_client, close_client),
+        cmocka_unit_test_setup_teardown(node_on_an_old_disk_answers_what_its_predecessor_left_open,
                                         open_client, close_client),
         cmocka_unit_test_setup_teardown(silent_leader_is_asked_again, open_client, close_client),
         cmocka_unit_test_setup_teardown(node_that_the_client_does_not_know_is_not_current,
