@@ -25,6 +25,17 @@ static bool has_spread(const struct plan *plan)
 
 /* ---- The heading. ---- */
 
+/* Large records have lower default rates. */
+static bool rate_follows_size(const struct plan *plan)
+{
+    const struct plan_list *sizes = &plan->lists[AXIS_SIZE];
+    bool has_large = false;
+    for (uint32_t i = 0; i < sizes->count; i++) {
+        has_large |= sizes->values[i] > RECORD_BYTES_MAX;
+    }
+    return has_large && sizes->count > 1 && !options_has(&plan->options, "rate");
+}
+
 static void print_shared(const struct plan *plan, const struct measurement *first)
 {
     const struct options *options = &plan->options;
@@ -53,6 +64,8 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
         if (!options->closed || !depth_varies) {
             printf(" of %lld", json_integer_value(json_object_get(first->config, "outstanding")));
         }
+    } else if (!plan_varies(plan, AXIS_RATE) && rate_follows_size(plan)) {
+        printf(", the default rate of each size");
     } else if (!plan_varies(plan, AXIS_RATE)) {
         printf(", %s/s", plan_value_text(AXIS_RATE, (uint64_t)options->rate_per_s, text));
     }
