@@ -40,7 +40,7 @@ static const struct option_row port_options[] = {
     {"net", "SPEC", "Ports (udp): " PORTS_FORM, OPTION_TEXT(struct floor_options, spec)},
     {"size", "BYTES", "Size of a frame (64, then 1400)",
      OPTION_SIZE(struct floor_options, frame_bytes, FLOOR_FRAME_BYTES_MIN, FRAME_BYTES_MAX)},
-    {"depth", "N", "Frames under way, 1 to 32 (1, then 32)",
+    {"depth", "N", "Frames in flight, 1 to 32 (1, then 32)",
      OPTION_NUMBER(struct floor_options, depth, 1, FLOOR_ECHOES_MAX)},
     OPTION_REST(struct floor_options, eal),
     {0},

@@ -143,7 +143,7 @@ const struct option_row options_system_table[] = {
 
 const struct option_row options_run_table[] = {
     {"clients", "N",
-     "Records under way in the closed loop. They share the sockets and sessions of the --writers, "
+     "Records in flight in the closed loop. They share the sockets and sessions of the --writers, "
      "and a writer packs many into one request (as many as --writers)",
      OPTION_NUMBER(struct options, clients, 1, LOAD_OUTSTANDING_MAX)},
     {"writers", "N",

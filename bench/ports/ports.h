@@ -1,7 +1,7 @@
 /* ports.h: the network ports of a benchmark: those of several nodes and a client, or one port.
  *
  * One spec describes all ports of a cluster. `ring` and `udp` (kernel sockets on loopback) need
- * nothing else. `af_packet` and `af_xdp` alone use virtual cards, created for this run
+ * nothing else. `af_packet` and `af_xdp` alone use virtual NICs, created for this run
  * (bench/ports/veth.h). With a device they use one existing interface for each port: for
  * `af_packet:veth%d` the nodes have veth1, veth2 and so on, and the client has veth0. This module
  * must not know replicas or floors.
@@ -21,7 +21,7 @@
 #include <stdint.h>
 
 #define PORTS_FORM                                                                                 \
-    "ring, udp, af_packet or af_xdp (virtual cards of its own), or with one interface a port, "    \
+    "ring, udp, af_packet or af_xdp (virtual NICs of its own), or with one interface a port, "     \
     "where %d is 1 and up for the nodes and 0 for the client: af_packet:IF%d, af_xdp:IF%d"
 
 /* The spec of several ports. */

@@ -133,7 +133,7 @@ static void judge_schedule(struct result *result)
         char window[RESULT_TEXT_BYTES] = "";
         if (result->window_was_full) {
             (void)snprintf(window, sizeof(window),
-                           ", with the generator's limit of %u under way (--outstanding)",
+                           ", with the generator's limit of %u in flight (--outstanding)",
                            result->config.outstanding);
         }
         result_invalid(

@@ -37,7 +37,7 @@ const struct option_row plan_options[] = {
                       OPTION_NUMBER(struct plan, lists[AXIS_WRITERS].item, 1, LOAD_WRITERS_MAX)},
     [AXIS_CLIENTS] =
         {"clients", "LIST",
-         "Records under way in a closed loop, which share the writers, such as 1,16,256",
+         "Records in flight in a closed loop, which share the writers, such as 1,16,256",
          OPTION_NUMBER(struct plan, lists[AXIS_CLIENTS].item, 1, LOAD_OUTSTANDING_MAX)},
     [AXIS_RATE] = {"rates", "LIST", "Records a second, such as 10k,50k,max",
                    OPTION_WITHIN(

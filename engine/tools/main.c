@@ -143,8 +143,8 @@ static void print_help(FILE *out)
     fprintf(out,
             "\nExit codes: 0 success; 1 a check failed, or a run is invalid; 2 wrong usage or "
             "configuration;\n3 the machine or a folder does not meet a requirement; 4 no leader, "
-            "no quorum or a timeout;\n5 internal error; 6 the key is missing or unknown, or its "
-            "role is too low.\n\n"
+            "no quorum or a timeout;\n5 an internal error, or a failed disk or port;\n"
+            "6 the key is missing or unknown, or its role is too low.\n\n"
             "`thole COMMAND --help` explains a command. Example:\n  thole demo\n");
 }
 
