@@ -3,7 +3,8 @@
 
 #include "engine/base/time/units.h"
 
-#define TAIL_NS            (150 * NS_PER_US) /* The bound of the usual writer's p99.9 beside an event. */
+/* The bound of the usual writer's p99.9 beside an event. */
+#define TAIL_NS            (150 * NS_PER_US)
 #define MEASURE_NS         (300 * NS_PER_MS)
 #define CATCH_UP_NS        (1000 * NS_PER_MS)
 #define SESSION_COUNT      16000u
