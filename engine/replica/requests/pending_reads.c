@@ -24,21 +24,29 @@ static void add_pending(struct pending_reads *pending_reads, const struct pendin
     pending_reads->reads[pending_reads->count++] = *read;
 }
 
-/* Request the core's confirmation that this node still leads. */
+/* Request the core's confirmation that this node still leads. Returns false if it refuses. */
+static bool take_ticket(const struct replica_context *context, struct pending_read *read)
+{
+    struct raft_event event = {.kind = RAFT_EVENT_READ, .now_ns = context->now_ns};
+    read->index = raft_commit_index(context->raft);
+    if (context->stopping || raft_step(context->raft, &event) != RAFT_ACCEPTED) {
+        return false;
+    }
+    read->ticket = raft_read_ticket(context->raft);
+    return true;
+}
+
 static void request_confirmation(struct pending_reads *pending_reads,
                                  const struct replica_context *context,
                                  struct pending_read *read)
 {
-    struct raft_event event = {.kind = RAFT_EVENT_READ, .now_ns = context->now_ns};
-    bool has_room = pending_reads->count < PENDING_READS_MAX && !context->stopping;
-    read->index = raft_commit_index(context->raft);
-    if (!has_room || raft_step(context->raft, &event) != RAFT_ACCEPTED) {
+    if (pending_reads->count == PENDING_READS_MAX || !take_ticket(context, read)) {
         bool is_leader = raft_is_leader(context->raft);
         context->counters->reads_refused++;
         reader_refuse(context, &read->request, is_leader ? WIRE_BUSY : WIRE_NOT_LEADER);
         return;
     }
-    read->ticket = raft_read_ticket(context->raft);
+    read->received_ns = context->now_ns;
     add_pending(pending_reads, read);
 }
 
@@ -66,7 +74,7 @@ void pending_reads_request(struct pending_reads *pending_reads,
 /* Returns true if the read was answered. */
 static bool serve_linearizable(struct reader *reader,
                                const struct replica_context *context,
-                               const struct pending_read *read)
+                               struct pending_read *read)
 {
     struct replica_counters *counters = context->counters;
     switch (raft_read_state(context->raft, read->ticket)) {
@@ -81,6 +89,10 @@ static bool serve_linearizable(struct reader *reader,
         return true;
     case RAFT_READ_LOST:
         break;
+    }
+    /* After a pause, a node receives the waiting reads before it notices the lost time. */
+    if (read->received_ns == context->now_ns && take_ticket(context, read)) {
+        return false;
     }
     counters->reads_lost++;
     reader_refuse(context, &read->request,

@@ -22,6 +22,7 @@ struct pending_read {
     struct read_request request;
     uint64_t ticket; /* Of the confirmation. */
     uint64_t index;  /* The entry that must be applied before the read is answered. */
+    uint64_t received_ns;
 };
 
 struct pending_reads {

@@ -175,11 +175,26 @@ static void damage_that_a_stream_finds_is_repaired_and_then_read(void **state)
     world_close(w);
 }
 
+static void linearizable_read_that_arrives_during_a_pause_is_answered(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    uint32_t leader = world_wait_leader(w);
+    world_run_by(w, 100, WORLD_MS);
+    world_ask(w, leader, &(struct wire_frame){.header.kind = WIRE_READ, .read.linearizable = true});
+    world_run_by(w, 1, 900 * WORLD_MS);
+    world_run(w, 20);
+    assert_int_equal(w->read_replies, 1);
+    assert_int_equal(w->read_reply.status, WIRE_OK);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(follower_streams_its_disk_and_its_memory_without_waiting_for_a_timer),
         cmocka_unit_test(short_iteration_that_commits_also_sends_the_record),
+        cmocka_unit_test(linearizable_read_that_arrives_during_a_pause_is_answered),
         cmocka_unit_test(stream_that_retention_overtakes_gets_trimmed),
         cmocka_unit_test(damage_that_a_stream_finds_is_repaired_and_then_read),
     };

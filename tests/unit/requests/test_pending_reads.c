@@ -264,6 +264,7 @@ static void pending_reads_get_busy_when_their_confirmation_is_lost(void **state)
     struct fixture *f = *state;
     core_lead_and_commit();
     send_read(f, linearizable);
+    core.now_ns++; /* The read is older than the iteration that notices the pause. */
     core_event(RAFT_EVENT_TIME_LOST);
     assert_int_equal(serve(f), 1);
     assert_reply(f, WIRE_BUSY);
