@@ -8,6 +8,7 @@ enum fitness {
     FITNESS_LACKS_SESSIONS, /* Its log has discarded entries without a trim. */
     FITNESS_TOO_SMALL,      /* Its log has no room to restate the sessions. */
     FITNESS_UNSETTLED,      /* It is not sure to which cluster or history it belongs. */
+    FITNESS_DAMAGED,        /* As leader it could not read an entry that its quorum needs. */
 };
 
 #endif

@@ -2,7 +2,8 @@
  *
  * It must not lead while its disk stalls, while its log lacks client sessions or is too small for
  * them, while other nodes or its superblock dispute that it is a cluster of its own, while it is
- * diverged, or while it joins a cluster that began without it (rule B8, design D11).
+ * diverged, or while it joins a cluster that began without it (rule B8, design D11). It also
+ * lets others lead for a moment if its own damage stops the commits.
  */
 #include "engine/replica/status/status_internal.h"
 
@@ -10,6 +11,8 @@
 #include "engine/seal/seal.h"
 
 #include <errno.h>
+
+#define YIELD_ELECTIONS 4u
 
 uint64_t replica_status_memory_bytes(void)
 {
@@ -58,6 +61,36 @@ static bool submits_stall(struct replica *r)
     return r->context.now_ns < r->status->submit_stalled_ns;
 }
 
+/* Whether a catch-up waits for a damaged entry, which only a silent member can still have. */
+static bool damage_blocks_follower(const struct replica *r)
+{
+    bool has_failed = false;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        has_failed |= r->context.now_ns < r->outs[i].fetch.retry_ns;
+    }
+    return has_failed && raft_silent_members(r->raft, r->config.election_max_ns) != 0;
+}
+
+/* The follower may reach that member, and the two could commit without this node. If they cannot,
+ * each further attempt waits twice as long. */
+static void watch_blocked_commits(struct replica *r)
+{
+    struct status_state *status = r->status;
+    if (LIKELY(r->counters.scrub_waiting == 0) || r->context.now_ns < status->yields_until_ns ||
+        !damage_blocks_follower(r)) {
+        return;
+    }
+    uint64_t yield_ns = YIELD_ELECTIONS * r->config.election_max_ns;
+    uint64_t index = raft_commit_index(r->raft);
+    uint64_t wait_ns =
+        max_u64(yield_ns, index == status->yielded_index ? 2 * status->yielded_after_ns : 0);
+    if (replica_commit_stalled_ns(r) > wait_ns) {
+        status->yielded_index = index;
+        status->yielded_after_ns = wait_ns;
+        status->yields_until_ns = r->context.now_ns + yield_ns;
+    }
+}
+
 static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
 {
     if (!replicated_is_complete(&r->replicated)) {
@@ -69,6 +102,9 @@ static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
     }
     if (is_disputed || replica_joins_late(r) || replica_yields_to_others(r)) {
         return FITNESS_UNSETTLED;
+    }
+    if (r->context.now_ns < r->status->yields_until_ns) {
+        return FITNESS_DAMAGED;
     }
     return r->status->stalled ? FITNESS_STALLED : FITNESS_FIT;
 }
@@ -112,6 +148,7 @@ void replica_watch_health(struct replica *r)
     watch_violations(r);
     replica_watch_history(r);
     watch_lost_time(r);
+    watch_blocked_commits(r);
     uint64_t oldest_ns = wal_oldest_write_ns(r->wal);
     uint64_t oldest_read_ns = wal_oldest_read_ns(r->wal);
     oldest_ns = min_u64(oldest_read_ns, oldest_ns);

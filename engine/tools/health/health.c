@@ -58,6 +58,8 @@ const char *health_explain_fitness(uint64_t fitness)
                "needs the `size` of the others";
     case FITNESS_TOO_SMALL:
         return "its log is too small for the sessions of the cluster. It needs a larger `size`";
+    case FITNESS_DAMAGED:
+        return "its log has damage that stops the commits. Start the nodes that are down";
     default:
         return "see its messages";
     }

@@ -341,6 +341,35 @@ static void damage_that_a_catch_up_finds_is_repaired_before_the_next_pass(void *
     world_close(w);
 }
 
+/* The node `apart` and the one before it do not hear each other. */
+static bool
+drops_one_link(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    const struct world *w = context;
+    (void)data;
+    struct nic_address one = w->net.ports[w->apart].nic.self;
+    struct nic_address other = w->net.ports[(w->apart + 2) % WORLD_NODES].nic.self;
+    return (nic_address_equal(from, one) && nic_address_equal(to, other)) ||
+           (nic_address_equal(from, other) && nic_address_equal(to, one));
+}
+
+static void leader_yields_to_the_copy_that_it_cannot_reach(void **state)
+{
+    (void)state;
+    uint32_t leader;
+    struct world *w = world_of_large_records(&leader, SCRUB_EVERY_NS, true);
+    uint64_t index = world_commit_index(w, leader);
+    flip_bit(w, leader, read_header(w, leader, 20).position + 3ull * PAGE_BYTES, 300);
+    w->apart = leader;
+    w->net.lose = drops_one_link;
+    world_run_by(w, 3000, WORLD_MS);
+    assert_int_equal(world_leader(w), leader); /* No commit waits yet. */
+    world_send_record(w, leader, 1000, 100);
+    world_run_by(w, 3000, WORLD_MS);
+    assert_true(world_commit_index(w, (leader + 1) % WORLD_NODES) > index);
+    world_close(w);
+}
+
 static void damage_that_a_request_finds_is_repaired_before_the_next_pass(void **state)
 {
     (void)state;
@@ -504,6 +533,7 @@ int main(void)
         cmocka_unit_test(an_intact_log_is_read_repeatedly_and_never_written),
         cmocka_unit_test(a_pass_reads_at_its_rate),
         cmocka_unit_test(damage_that_a_catch_up_finds_is_repaired_before_the_next_pass),
+        cmocka_unit_test(leader_yields_to_the_copy_that_it_cannot_reach),
         cmocka_unit_test(damage_that_a_request_finds_is_repaired_before_the_next_pass),
         cmocka_unit_test(reads_for_other_nodes_keep_the_catch_up_rate),
         cmocka_unit_test(scrubbing_continues_behind_entries_that_no_node_has),
