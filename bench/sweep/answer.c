@@ -119,6 +119,9 @@ struct answer answer_of(const struct sweep *sweep, uint32_t curve)
     if (answer.first == NULL) {
         return answer;
     }
+    for (uint32_t i = 0; i < sweep->run_count; i++) {
+        answer.has_bad_records |= sweep->runs[i].measurement.has_bad_records;
+    }
     struct point point = answer.first->point;
     const struct search *search = plan->searches ? &sweep->searches[curve] : NULL;
     struct search_state state = search != NULL ? search_state(search) : list_state(sweep, point);
@@ -133,7 +136,8 @@ struct answer answer_of(const struct sweep *sweep, uint32_t curve)
         answer.limit = ANSWER_INCOMPLETE;
     } else if (state.failed_per_s == 0) {
         answer.limit = ANSWER_RANGE;
-    } else if ((plan->has_small_window && answer.limit <= ANSWER_CAPACITY) ||
+    } else if ((plan->has_small_window[answer.first - sweep->runs] &&
+                answer.limit <= ANSWER_CAPACITY) ||
                (search != NULL && search->is_generator_limited &&
                 answer.limit <= ANSWER_OBJECTIVE)) {
         answer.limit = ANSWER_GENERATOR;
@@ -178,6 +182,9 @@ void answer_print(const struct answer *answer, const struct plan *plan, FILE *ou
         &(answer->kept != NULL ? answer->kept : answer->first)->measurement;
     char rate[UNITS_TEXT_BYTES];
     char objective[OBJECTIVE_TEXT_BYTES];
+    if (answer->has_bad_records) {
+        fputs("INVALID: a run lost, doubled, reordered or damaged records. ", out);
+    }
     result_print_text(out, "", plan->options.name, ": ");
     result_print_text(out, "", input_text(run->config, "target", "thole"), "");
     fputs(" kept ", out);

@@ -26,6 +26,7 @@ struct answer {
     const struct sweep_run *kept;  /* The run with the median p50 at that rate; NULL: none. */
     uint64_t failed_per_s;         /* The next rate above it; 0: none. */
     enum answer_limit limit;
+    bool has_bad_records; /* In any run of the sweep. */
 };
 
 /* Return 0 if the rate does not vary. */

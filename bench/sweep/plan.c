@@ -1,6 +1,7 @@
 /* plan.c: see plan.h. */
 #include "bench/sweep/plan.h"
 
+#include "engine/base/min_max.h"
 #include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
@@ -83,7 +84,7 @@ bool plan_varies(const struct plan *plan, enum axis axis)
 
 struct point plan_point(const struct plan *plan, uint32_t number)
 {
-    struct point point = {.values[AXIS_RATE] = plan->search.first_per_s};
+    struct point point = {.values[AXIS_RATE] = plan->searches ? plan->first_per_s[number] : 0};
     for (uint32_t axis = AXIS_COUNT; axis-- > 0;) {
         const struct plan_list *list = &plan->lists[axis];
         if (list->count > 0) {
@@ -257,7 +258,11 @@ static int check_points(struct plan *plan, struct fault *fault)
             return fault_errno(fault);
         }
         plan->options = number == 0 ? options : plan->options;
-        plan->has_small_window |= has_small_window(options);
+        plan->has_small_window[number] = has_small_window(options);
+        /* Large records have a low default rate. */
+        plan->first_per_s[number] = options_has(&options, "rate")
+                                        ? options.rate_per_s
+                                        : min_u64(options.rate_per_s, SEARCH_FIRST_PER_S);
     }
     return 0;
 }
@@ -272,6 +277,12 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
             fault,
             "a closed loop has no rate to search: for the knee, leave out --closed, --clients and "
             "`--rate max`; for a table, give a list such as --clients 1,16 without --knee");
+    }
+    if (plan->finds_knee && options->config_path != NULL && flags_find(flags, "knee") == NULL &&
+        flags_find(flags, "up-to") == NULL) {
+        return option_refuse(fault,
+                             "a search for the knee overloads the running cluster: ask for it with "
+                             "--knee or --up-to, or give a list such as --rates 1k,10k");
     }
     plan->searches = (plan->finds_knee || plan->has_objective) &&
                      plan->lists[AXIS_RATE].count == 0 && !is_closed;
@@ -302,11 +313,11 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
                             "highest rate has fewer: give a longer one, or a higher --up-to",
                             plan->has_objective ? "--objective" : "a search", samples);
     }
-    double first = (double)options->rate_per_s; /* Large records have a low default. */
-    first = options_has(options, "rate") ? first : fmin(first, SEARCH_FIRST_PER_S);
     search->min_per_s = (uint64_t)min;
     search->max_per_s = (uint64_t)max;
-    search->first_per_s = (uint64_t)fmin(fmax(first, min), max);
+    for (uint32_t i = 0; i < plan->point_count; i++) {
+        plan->first_per_s[i] = (uint64_t)fmin(fmax((double)plan->first_per_s[i], min), max);
+    }
     search->precision = (double)plan->precision_ppm / 1e6;
     search->met_runs = plan->repeat;
     return 0;

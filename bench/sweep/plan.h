@@ -46,7 +46,9 @@ struct plan {
     uint64_t precision_ppm;
     struct objective objective;
     bool has_objective;
-    bool has_small_window; /* The user's --outstanding cannot keep thole's writers busy. */
+    /* At each point: the user's --outstanding cannot keep thole's writers busy. */
+    bool has_small_window[PLAN_RUNS_MAX];
+    uint64_t first_per_s[PLAN_RUNS_MAX]; /* Where the search at each point would begin. */
     bool finds_knee;
     bool searches; /* At each point, for the knee or the highest rate that meets the objective. */
     struct search_config search;

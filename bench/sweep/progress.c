@@ -46,7 +46,7 @@ void progress_draw(struct progress *progress)
                    progress->label[0] != '\0' ? ": " : "", progress->label);
     /* A line that wraps cannot be erased. */
     uint32_t columns = command_columns(stderr) - 1;
-    fprintf(stderr, ERASE_LINE "%.*s", (int)(min_u32(columns, LINE_BYTES)), line);
+    fprintf(stderr, ERASE_LINE "%.*s", (int)min_u32(columns, LINE_BYTES), line);
     progress->is_shown = true;
 }
 

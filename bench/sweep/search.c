@@ -111,7 +111,8 @@ uint64_t search_next(const struct search *search)
 static bool overloads_above(const struct search *search, uint64_t per_s)
 {
     for (uint32_t i = 0; i < search->count; i++) {
-        if (overloads(&search->rates[i]) && search->rates[i].per_s > per_s) {
+        const struct search_rate *rate = &search->rates[i];
+        if (overloads(rate) && rate->starved < rate->overloaded && rate->per_s > per_s) {
             return true;
         }
     }
@@ -129,7 +130,8 @@ void search_record(struct search *search, enum search_outcome outcome, double ac
     struct search_rate *rate = &search->rates[search->count - 1];
     rate->met += outcome == SEARCH_MET;
     rate->missed += outcome != SEARCH_MET;
-    rate->overloaded += outcome == SEARCH_OVERLOADED;
+    rate->overloaded += outcome == SEARCH_OVERLOADED || outcome == SEARCH_STARVED;
+    rate->starved += outcome == SEARCH_STARVED;
     if (achieved_per_s > (double)search->achieved_per_s) {
         search->achieved_per_s = (uint64_t)achieved_per_s;
     }

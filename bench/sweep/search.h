@@ -26,6 +26,7 @@ enum search_outcome {
     SEARCH_MET,
     SEARCH_MISSED,
     SEARCH_OVERLOADED, /* Missed, and the system did not keep up with the rate. */
+    SEARCH_STARVED,    /* The same, but because the machine paused. It shows no capacity. */
 };
 
 struct search_config {
@@ -39,8 +40,9 @@ struct search_config {
 struct search_rate {
     uint64_t per_s;
     uint32_t met;
-    uint32_t missed; /* Includes `overloaded`. */
-    uint32_t overloaded;
+    uint32_t missed;     /* Includes `overloaded`. */
+    uint32_t overloaded; /* Includes `starved`. */
+    uint32_t starved;
 };
 
 /* A search begins with only `config` set. */

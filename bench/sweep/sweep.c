@@ -113,6 +113,7 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
     ASSERT(plan->point_count > 0);
     for (uint32_t i = 0; i < plan->point_count; i++) {
         sweep->searches[i].config = plan->search;
+        sweep->searches[i].config.first_per_s = plan->first_per_s[i];
     }
     for (uint32_t i = 0; searches_runs_left(sweep) > 0; i = (i + 1) % plan->point_count) {
         struct point point = plan_point(plan, i);
@@ -126,7 +127,9 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
         }
         const struct measurement *found = &run->measurement;
         measurement_note_window(found, &sweep->searches[i]);
-        enum search_outcome miss = found->is_overloaded ? SEARCH_OVERLOADED : SEARCH_MISSED;
+        enum search_outcome miss = !found->is_overloaded ? SEARCH_MISSED
+                                   : found->is_starved   ? SEARCH_STARVED
+                                                         : SEARCH_OVERLOADED;
         search_record(&sweep->searches[i], run->is_met ? SEARCH_MET : miss,
                       found->figures[FIGURE_ACHIEVED] / found->groups);
     }

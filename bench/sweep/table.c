@@ -123,7 +123,7 @@ static void print_verdicts(const struct plan *plan, const struct sweep_row *row)
     }
     printf("  %-7s  %-*s", is_durable ? "yes" : "NO", plan->has_objective ? 10 : 0, valid);
     if (plan->has_objective) {
-        bool is_overload = row->invalid == NULL && row->overloaded_count > 0;
+        bool is_overload = row->overloaded_count == row->run_count - row->met_count;
         const char *why = is_overload ? "overload" : row->why;
         printf("  %s%s", row->is_met ? "met" : "missed: ", row->is_met ? "" : why);
         if (has_spread(plan)) {
@@ -225,6 +225,18 @@ static void print_floor_notes(const struct sweep *sweep, const char *gap)
     }
 }
 
+/* Why a row is overloaded, if the cause lies outside the system; else NULL. */
+static const char *outside_cause(const struct sweep_row *row)
+{
+    for (uint32_t i = 0; i < row->run_count; i++) {
+        const struct measurement *run = &row->runs[i]->measurement;
+        if (run->is_only_overloaded && (run->is_starved || run->is_generator_limited)) {
+            return run->invalid;
+        }
+    }
+    return NULL;
+}
+
 static void print_notes(const struct sweep *sweep)
 {
     const char *gap = "\n";
@@ -232,11 +244,13 @@ static void print_notes(const struct sweep *sweep)
     for (uint32_t i = 0; i < sweep_row_count(sweep); i++) {
         struct sweep_row row = sweep_row(sweep, i);
         is_untrusted |= row.is_untrusted;
-        if (row.invalid != NULL) {
+        const char *why = row.invalid != NULL ? row.invalid : outside_cause(&row);
+        if (why != NULL) {
             struct plan_label label =
                 plan_label(sweep->plan, &row.runs[0]->point, AXIS_COUNT, false);
-            printf("%sinvalid%s%s: ", gap, label.text[0] != '\0' ? " at " : "", label.text);
-            result_print_text(stdout, "", row.invalid, "\n");
+            printf("%s%s%s%s: ", gap, row.invalid != NULL ? "invalid" : "overloaded",
+                   label.text[0] != '\0' ? " at " : "", label.text);
+            result_print_text(stdout, "", why, "\n");
             gap = "";
         }
     }

@@ -24,6 +24,9 @@ class Refused(Case):
             (["--readers", "1", "--local", "3"], "--readers", "--nodes 3"),
             (["--target", " THOLE ", "-c", "c.ini", "--nodes", "3"], "configuration decides")])
 
+    def test_a_search_overloads_a_running_cluster_only_on_request(self):
+        self.assert_refused("sweep", [(["-c", "c.ini", "--rate", "20k"], "--knee", "--rates")])
+
     def test_another_target_takes_no_flag_that_only_thole_has(self):
         self.assert_refused("run", [
             (["--target", "redis", *flags], flags[0], "--target")

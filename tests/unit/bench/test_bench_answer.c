@@ -41,8 +41,11 @@ static struct answer search_up_to(uint64_t max_per_s, const struct measurement *
     for (uint64_t per_s = search_next(search); per_s != 0; per_s = search_next(search)) {
         assert_true(sweep.run_count == 0 || answer_of(&sweep, 0).limit == ANSWER_INCOMPLETE);
         bool is_met = add_run(per_s, per_s > CAPACITY_PER_S ? miss : NULL)->is_met;
-        search_record(search, is_met ? SEARCH_MET : SEARCH_OVERLOADED,
-                      fmin((double)per_s, CAPACITY_PER_S));
+        search_record(search,
+                      is_met             ? SEARCH_MET
+                      : miss->is_starved ? SEARCH_STARVED
+                                         : SEARCH_OVERLOADED,
+                      fmin((double)per_s, CAPACITY_PER_S - (miss->is_starved ? 50 : 0)));
     }
     return answer_of(&sweep, 0);
 }
@@ -61,7 +64,9 @@ static void knee_is_the_capacity_with_the_latency_of_that_rate(void **state)
     struct answer answer = search_up_to(LOAD_RATE_MAX, &overloaded);
     assert_int_equal(answer.limit, ANSWER_OVERLOAD);
     assert_int_equal(answer.failed_per_s, 135000);
-    assert_true(says("130k") && says("p50 130 us") && !says("at least"));
+    assert_true(says("130k") && says("p50 130 us") && !says("at least") && !says("INVALID"));
+    runs[sweep.run_count - 1].measurement.has_bad_records = true;
+    assert_true(says("INVALID"));
 }
 
 static void answer_is_a_lower_bound_unless_the_system_was_the_limit(void **state)
@@ -78,7 +83,7 @@ static void answer_is_a_lower_bound_unless_the_system_was_the_limit(void **state
     assert_int_equal(search_up_to(50000, &overloaded).limit, ANSWER_RANGE);
     assert_true(says("at least 50k"));
     (void)search_up_to(LOAD_RATE_MAX, &overloaded);
-    plan.has_small_window = true;
+    plan.has_small_window[0] = true;
     assert_int_equal(answer_of(&sweep, 0).limit, ANSWER_GENERATOR);
 }
 
