@@ -117,6 +117,16 @@ static void batch_that_a_transfer_or_restart_interrupts_is_appended_once(void **
     client_world_close(c);
 }
 
+/* A leader that waits for room is slow to simulate, so give up early. */
+static void append_without_stall(struct client_world *c, uint64_t count)
+{
+    for (uint32_t step = 0; c->clients[0].committed < count; step++) {
+        assert_true(step < 100000);
+        client_world_offer(c, count, BYTES);
+        client_world_step(c);
+    }
+}
+
 static void longest_retention_in_small_segments_keeps_whole_records(void **state)
 {
     (void)state;
@@ -125,11 +135,11 @@ static void longest_retention_in_small_segments_keeps_whole_records(void **state
     struct client_world *c = open_world(retention_bytes);
     c->w->checkpoint_every_bytes = PAGE_BYTES;
     world_restart(c->w, retention_bytes);
-    client_world_append(c, 12, BYTES);
+    append_without_stall(c, 12);
     (void)run_into_batch(c);
     run(c, 14);
     world_restart(c->w, retention_bytes);
-    client_world_append(c, 25, BYTES);
+    append_without_stall(c, 25);
     run(c, 2000);
     for (uint8_t node = 1; node <= WORLD_NODES; node++) {
         assert_in_range(read_all(c, node), 15, 18);
