@@ -124,7 +124,8 @@ static bool read_record(const struct piece_cutter *cutter, struct record_header 
     expected.continues = record->continues != 0;
     return memcmp(record, &expected, sizeof expected) == 0 && record->bytes <= rest_bytes &&
            record_body_bytes(record->bytes) <= rest_bytes &&
-           memcmp(from + sizeof *record + record->bytes, zeros, -record->bytes % sizeof zeros) == 0;
+           memcmp(from + sizeof *record + record->bytes, zeros,
+                  -(size_t)record->bytes % sizeof zeros) == 0;
 }
 
 /* Copy as much of the next record as fits. Returns the length of the slice; 0: it is invalid. */
