@@ -19,10 +19,10 @@ GOOD_TREE = {
                           '    return a + one;\n}\n',
     'engine/tools/main.c': '/* main.c: lists bench\'s commands. */\n#include "bench/cmd.h"\n',
     'engine/replica/replication/stream.h': '/* stream.h: a peer. */\n'
-                                   '#ifndef ENGINE_REPLICA_REPLICATION_STREAM_H\n'
-                                   '#define ENGINE_REPLICA_REPLICATION_STREAM_H\n'
-                                   '#include "engine/wire/wire.h"\n'
-                                   '#include "engine/log/log.h"\n#endif\n',
+                                           '#ifndef ENGINE_REPLICA_REPLICATION_STREAM_H\n'
+                                           '#define ENGINE_REPLICA_REPLICATION_STREAM_H\n'
+                                           '#include "engine/wire/wire.h"\n'
+                                           '#include "engine/log/log.h"\n#endif\n',
     'engine/replica/drain.c': '/* drain.c: out. */\n'
                               '#include "engine/replica/replication/stream.h"\n',
     'engine/replica/loop.c': '/* loop.c: in. */\nvoid replica_poll(void)\n{\n'
