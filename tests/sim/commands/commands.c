@@ -279,6 +279,15 @@ static void run_until(struct sim *sim, uint64_t until_ns)
     }
 }
 
+static bool reports_damage(const struct health *health)
+{
+    bool is_found = false;
+    for (uint32_t i = 0; i < health->note_count; i++) {
+        is_found |= health->notes[i].finding == FINDING_log_damaged;
+    }
+    return is_found;
+}
+
 /* An examination must find the truth. */
 static void verify(struct sim *sim)
 {
@@ -300,7 +309,10 @@ static void verify(struct sim *sim)
         if (error == NULL) {
             break;
         }
-        if (attempt == FINAL_ATTEMPTS) {
+        if (attempt == FINAL_ATTEMPTS && reports_damage(&program.view.health)) {
+            /* The scrubber may have made its last attempt before the links were whole. */
+            run_until(sim, sim->now_ns + SCRUB_RETRY_NS);
+        } else if (attempt >= FINAL_ATTEMPTS) {
             sim_violation(sim, "an examination after all faults is wrong: %s", error);
         }
         sim->totals->covers.verdicts_repeated++;

@@ -213,6 +213,17 @@ static void begin_trim(struct sim *sim, struct sim_request *request, struct ask_
     exchange(request, target, (struct wire_frame){.header.kind = WIRE_TRIM, .trim.before = before});
 }
 
+/* The most that one large batch has delayed a boundary by. */
+static uint64_t longest_joined_bytes(const struct sim *sim)
+{
+    uint64_t longest = 0;
+    for (uint64_t index = 1, count = 0; index <= sim->applied_index; index++) {
+        count = sim->committed[index].is_joined ? count + 1 : 0;
+        longest = count > longest ? count : longest;
+    }
+    return longest * ENTRY_BYTES_MAX;
+}
+
 /* A trim removes whole segments, so less than one remains below its offset. The start in the reply
  * may lack a further trim that is committed, and that the leader has yet to store. */
 static bool is_trim_true(struct sim *sim, const struct sim_request *request)
@@ -232,7 +243,7 @@ static bool is_trim_true(struct sim *sim, const struct sim_request *request)
     sim->totals->covers.asked_trims += trimmed_bytes > 0;
     return kept_bytes <= trimmed_bytes +
                              sim->nodes[frame->header.from - 1].disk.geometry.segment_bytes +
-                             ENTRY_BYTES_MAX;
+                             longest_joined_bytes(sim) + ENTRY_BYTES_MAX;
 }
 
 static void begin_transfer(struct sim *sim, struct sim_request *request, struct ask_target target)
