@@ -112,8 +112,8 @@ static void keep_reading_large(struct application *application)
     do {
         if (application->reader == NULL) {
             result = thole_reader_open(application->client, &all, &application->reader);
-            ASSERT(result == 0);
         }
+        ASSERT(application->reader != NULL);
         result = thole_reader_next(application->reader, &item, THOLE_NO_POLL);
         application->count += result == 1;
         if (result == 0) {
