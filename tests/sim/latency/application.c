@@ -113,7 +113,7 @@ static void keep_reading_large(struct application *application)
         if (application->reader == NULL) {
             result = thole_reader_open(application->client, &all, &application->reader);
         }
-        ASSERT(application->reader != NULL);
+        ASSERT(result >= 0);
         result = thole_reader_next(application->reader, &item, THOLE_NO_POLL);
         application->count += result == 1;
         if (result == 0) {
