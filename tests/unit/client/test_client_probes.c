@@ -141,6 +141,35 @@ static void quiet_writer_finds_a_successor_with_its_first_probe(void **state)
     client_world_close(c);
 }
 
+/* A leader refuses requests while it hands over, and held disks delay the election. The writer
+ * has several requests, and repeats only the oldest. After `refused_ns` its frames are lost. */
+static struct client_world *refuse_and_lose(uint64_t refused_ns)
+{
+    struct client_world *c = open_warm();
+    hold_disks(c, true);
+    replica_stop(c->w->replica[world_leader(c->w)]);
+    for (uint32_t i = 1; counters_of(c)->busy == 0; i++) {
+        assert_true(i < 100);
+        client_world_offer(c, WARM_RECORDS + 10 * i, 1000);
+        client_world_step(c);
+    }
+    run(c, refused_ns);
+    c->to_nodes_bytes = 0;
+    return c;
+}
+
+static void probes_follow_a_short_refusal_but_not_a_long_one(void **state)
+{
+    (void)state;
+    for (uint64_t refused_ms = 0; refused_ms <= 40; refused_ms += 40) {
+        struct client_world *c = refuse_and_lose(refused_ms * WORLD_MS);
+        uint64_t before = counters_of(c)->probes;
+        run(c, 30 * WORLD_MS);
+        assert_int_equal(counters_of(c)->probes - before, refused_ms == 0 ? PROBES_MAX : 0);
+        client_world_close(c);
+    }
+}
+
 static void ignore_record(void *context, const struct fetch_record *record)
 {
     (void)context;
@@ -188,6 +217,7 @@ int main(void)
         cmocka_unit_test(probes_end_when_commits_stay_slow),
         cmocka_unit_test(idle_writer_opens_its_session_again_only_if_that_may_have_expired),
         cmocka_unit_test(quiet_writer_finds_a_successor_with_its_first_probe),
+        cmocka_unit_test(probes_follow_a_short_refusal_but_not_a_long_one),
         cmocka_unit_test(read_needs_no_timeout_after_a_lost_frame_or_a_new_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
