@@ -145,6 +145,7 @@ static void reader_leaves_slow_sources(struct sim *sim)
         }
         latency_expect_ns(sim, "the time for 16 MiB", sim->now_ns - begin_ns, 400 * NS_PER_MS);
         application_stop(reader);
+        latency_run(sim, NS_PER_SEC); /* The slow links still have frames for this reader. */
     }
 }
 
