@@ -8,7 +8,7 @@ from typing import NamedTuple
 from peers_programs import Unavailable, find_server, output_of
 
 from . import (built, catch_up, commands, crowd, engine, failover, floor, keys, library, model,
-               overhead, ports, python, rust, start, storm, testpmd)
+               overhead, ports, python, rust, start, storm, switch, testpmd)
 from .setup import Setup
 from .table import Table
 
@@ -21,9 +21,16 @@ class Comparison(NamedTuple):
     targets: Sequence[str] = ()
     tools: Sequence[str] = ()
     servers: Sequence[str] = ()
+    has_switch: bool = False
 
 
 COMPARISONS = {
+    "peers": Comparison("thole beside libraft, etcd and Redis", commands.measure_peers,
+                        ["thole-libraft"], servers=["etcd", "redis"]),
+    "bypass": Comparison("a program on udp, AF_XDP, virtio and memif", commands.measure_bypass,
+                         [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"],
+                         has_switch=True),
+    "failover": Comparison("the outage after each kind of fault", failover.measure),
     "library": Comparison("writers and readers of libthole, beside fio and TCP", library.measure,
                           [built.LOAD, built.RELAY], ["fio", "ip", "tc"]),
     "library-xdp": Comparison("a writer and a reader of three nodes on AF_XDP",
@@ -31,28 +38,20 @@ COMPARISONS = {
     "python": Comparison("appends from Python's tasks and threads", python.measure, [built.LOAD]),
     "rust": Comparison("pipelined appends from Rust and from C", rust.measure, [built.LOAD],
                        ["cargo"]),
-    "model": Comparison("latencies in the simulator, in virtual time", model.measure,
-                        [built.SIMULATOR]),
-    "iterations": Comparison("the longest iterations of a replica", model.measure_iterations,
-                             [built.ITERATIONS]),
-    "bypass": Comparison("a program on udp, AF_XDP, virtio and memif", commands.measure_bypass,
-                         [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"]),
+    "readers": Comparison("a reader at the end of the log, and a late one", engine.measure_readers),
     "writers": Comparison("the same load from 1, 8 and 64 writers", engine.measure_writers),
     "crowd": Comparison("1 to 2,000 writers, up to twice the capacity", crowd.measure),
-    "peers": Comparison("thole beside libraft, etcd and Redis", commands.measure_peers,
-                        ["thole-libraft"], servers=["etcd", "redis"]),
+    "keys": Comparison("clusters with keys beside one without", keys.measure, [built.LOAD]),
     "engine": Comparison("three replicas in one process", engine.measure_one_process),
     "instructions": Comparison("the counts of bench/cost", commands.count_instructions,
                                [built.COMMIT_COST], ["valgrind"]),
-    "keys": Comparison("clusters with keys beside one without", keys.measure, [built.LOAD]),
     "groups": Comparison("two groups in one process beside two processes", engine.measure_groups),
-    "scrape": Comparison("a load with and without scrapes of the metrics", overhead.measure_scrape),
+    "slow-disk": Comparison("commits while one disk of three is slow", engine.measure_slow_disk),
     "catch-up": Comparison("an empty learner, and a client beside it", catch_up.measure,
                            [built.LOAD]),
-    "readers": Comparison("a reader at the end of the log, and a late one", engine.measure_readers),
-    "failover": Comparison("the outage after each kind of fault", failover.measure),
-    "slow-disk": Comparison("commits while one disk of three is slow", engine.measure_slow_disk),
+    "start": Comparison("the bytes that a node reads after a crash", start.measure, [built.LOAD]),
     "idle": Comparison("the CPU time of idle nodes", overhead.measure_idle),
+    "scrape": Comparison("a load with and without scrapes of the metrics", overhead.measure_scrape),
     "storm": Comparison("a client in a storm of invalid datagrams", storm.measure, [built.STORM],
                         ["ip"]),
     "ports": Comparison("echoes and commits over each kind of port", ports.measure),
@@ -60,17 +59,20 @@ COMPARISONS = {
                               tools=["ip"]),
     "testpmd": Comparison("a node's echo beside that of dpdk-testpmd", testpmd.measure,
                           tools=["ip"]),
+    "model": Comparison("latencies in the simulator, in virtual time", model.measure,
+                        [built.SIMULATOR]),
+    "iterations": Comparison("the longest iterations of a replica", model.measure_iterations,
+                             [built.ITERATIONS]),
     "floor": Comparison("thole beside its floor", floor.measure_thole),
     "floor-peers": Comparison("other systems beside their floors", floor.measure_peers,
                               ["thole-libraft", "thole-nats"], servers=["etcd", "redis", "nats"]),
     "fio": Comparison("the floor's writes beside fio's", floor.measure_disk, [built.FLOOR_PROBE],
                       ["fio"]),
-    "start": Comparison("the bytes that a node reads after a crash", start.measure, [built.LOAD]),
 }
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:
-    """Find or build the programs. A server may need a download, and so the host's network."""
+    """Find or build the programs. Downloads happen here, because they need the host's network."""
     for tool in comparison.tools:
         if shutil.which(tool) is None:
             raise Unavailable(f"{tool} is missing: run `apt install {PACKAGES.get(tool, tool)}`")
@@ -85,6 +87,8 @@ def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:
                 command = f"bench/peers --prepare {target.removeprefix('thole-')}"
             raise Unavailable(f"{setup.build / target} is missing: run `{command}`")
     setup.servers = {name: find_server(name) for name in comparison.servers}
+    if comparison.has_switch and setup.is_root:
+        switch.prepare()
 
 
 def is_known(build: pathlib.Path, target: str) -> bool:

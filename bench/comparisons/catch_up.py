@@ -94,7 +94,7 @@ def measure(setup: Setup) -> Table:
     cluster = Cluster(setup.build, log_mib=256, raft=f"{Cluster.raft}catchup = {RATE_MIB}MiB\n")
     with cluster.serving():
         rounds = [busy_round(setup, cluster, 4 + number) for number in range(setup.rounds())]
-    table.add(f"its gain on the log beside a client, with `catchup = {RATE_MIB}MiB`",
+    table.add(f"how fast its lag shrinks beside a client, with `catchup = {RATE_MIB}MiB`",
               Figure(numbers(rounds, "gain"), "MiB/s", Goal(0.75 * RATE_MIB, 1.1 * RATE_MIB)))
     for name, path, goal in ("rate", RATE, Goal(low=0.8)), ("p50", P50, Goal(high=1.2)):
         shares = ratios(numbers(rounds, f"beside.{path}"), numbers(rounds, f"alone.{path}"))

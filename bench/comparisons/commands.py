@@ -19,7 +19,7 @@ def result_of(command: str, *words: object) -> Any:
 
 def measure_bypass(setup: Setup) -> Table:
     table = Table(["row", "a commit, p50", "ratio to `udp`", "records of 1 KiB",
-                   "ratio to `udp`", "`af_xdp`, divided by it"])
+                   "ratio to `udp`", "AF_XDP's rate / this rate"])
     result = result_of("bypass", "--build", setup.build, "--seconds", 0.1, "--rounds",
                        setup.rounds(7))
     rows = result["rows"] + result["floor_rows"] + result["cluster_rows"]

@@ -63,7 +63,7 @@ def measure_readers(setup: Setup) -> Table:
     return Table(["a reader of three processes, at 20,000 records/s", "figure"], [
         ["p50 from a record's due time to its reader", in_us(tails, "readers.tail_latency_ns.p50")],
         ["the floor of a commit", in_us(tails, FLOOR)],
-        ["records that a late reader is behind", Figure(numbers(late, "readers.catch_up.backlog"))],
+        ["a late reader's backlog, in records", Figure(numbers(late, "readers.catch_up.backlog"))],
         ["its thousand records/s", Figure(numbers(late, "readers.catch_up.records_per_s", 1e3))]])
 
 
@@ -89,7 +89,7 @@ def measure_groups(setup: Setup) -> Table:
          ratio(both, apart, "rate", Goal(low=0.9))],
         ["their CPU time for a record, divided by that of one group",
          ratio(both, one, "cpu", Goal(high=1.1))],
-        ["the same of two separate processes", ratio(apart, one, "cpu")]])
+        ["that ratio for two separate processes", ratio(apart, one, "cpu")]])
 
 
 def measure_slow_disk(setup: Setup) -> Table:

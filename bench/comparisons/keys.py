@@ -89,8 +89,8 @@ def rounds_without_ipsec_mb(clusters: dict[str, Cluster], count: int) -> Rounds:
 LOADS: dict[str, tuple[str, str, Callable[[dict[str, Cluster], int], Rounds]]] = {
     "commit": ("p50 of one client", "us", latency_rounds),
     "writer": ("one writer, records of 1 KiB", "MB/s", throughput_rounds),
-    "one CPU": ("the same with all nodes on one CPU", "MB/s", rounds_on_one_cpu),
-    "libsodium": ("the same on all CPUs, without `libipsec-mb1`", "MB/s", rounds_without_ipsec_mb)}
+    "one CPU": ("one writer, all nodes on one CPU", "MB/s", rounds_on_one_cpu),
+    "libsodium": ("one writer, without `libipsec-mb1`", "MB/s", rounds_without_ipsec_mb)}
 # The load, the durability, the starts, the rounds after each, and the goals of the modes with keys.
 ROWS: list[tuple[str, str, int, int, list[Goal | None]]] = [
     ("commit", "dsync", 12, 600, [Goal(high=1.03), None]),

@@ -29,7 +29,7 @@ TITLES = {
     "zones_have_a_bulk_load": "16 bulk writers, with a round trip of 1.5 ms",
     "bulk_writers_stream": "16 bulk writers beside small ones; the disks take 10 us or 2 ms",
     "bulk_writers_fill_narrow_disks": "16 bulk writers, on disks of 1 ms and 250 MB/s",
-    "crowd_of_64": "64 writers on the hardware of the crowds",
+    "crowd_of_64": "64 writers, on the hardware of the next rows",
     "crowd_of_1000_writers": "1,000 writers",
     "crowd_of_10000_writers": "10,000 writers",
     "crowd_waits_for_disks": "1,000 writers offer 51 MB/s to disks of 25 MB/s",
@@ -50,10 +50,12 @@ def measure(setup: Setup) -> Table:
                 r"(?m)^    (.*?) +(\d+) (us|) +at (most|least) (\d+)$", lines):
             seen.setdefault((event, what, unit, kind), []).append((int(value), int(bound)))
     table = Table(["event", "figure", "seen", "bound"])
+    previous = None
     for (event, what, unit, kind), pairs in seen.items():
         value, bound = max(pairs) if kind == "most" else min(pairs)
-        table.add(TITLES.get(event, event.replace("_", " ")), what, Figure([value], unit),
-                  f"at {kind} {bound:,} {unit}".strip())
+        title = "" if event == previous else TITLES.get(event, event.replace("_", " "))
+        table.add(title, what, Figure([value], unit), f"at {kind} {bound:,} {unit}".strip())
+        previous = event
     return table
 
 
@@ -64,7 +66,7 @@ def measure_iterations(setup: Setup) -> Table:
                    "ratio to 60,000 bytes"])
     bases_us = numbers(runs, "records of 60,000 bytes.longest_ns", 1e3)
     for phase in runs[0]:
-        longest_us = numbers(runs, f"{phase}.longest_ns", 1e3)
+        longest_us = numbers([run[phase] for run in runs], "longest_ns", 1e3)
         table.add(phase, Figure(longest_us, "us"),
                   Figure(ratios(longest_us, bases_us), goal=Goal(high=2)))
     return table

@@ -15,10 +15,10 @@ from harness import REPOSITORY, Case
 PAGES = ["README.md", os.path.join("docs", "start.md")]
 
 
-def blocks(kind):
-    """The blocks of one kind in both pages."""
+def blocks(kind, pages=PAGES):
+    """The blocks of one kind in these pages."""
     found = []
-    for name in PAGES:
+    for name in pages:
         with open(os.path.join(REPOSITORY, name), encoding="utf-8") as page:
             found += re.findall(rf"```{kind}\n(.*?)```", page.read(), re.DOTALL)
     return found
@@ -38,8 +38,8 @@ def starts_processes(block):
     return re.search(r"&$", block, re.MULTILINE) is not None
 
 
-def script_with(text):
-    script, = (block for block in blocks("sh") if text in block)
+def script_with(text, pages=PAGES):
+    script, = (block for block in blocks("sh", pages) if text in block)
     return script
 
 
@@ -80,23 +80,29 @@ class Readme(Case):
         self.prepare(re.sub(r"(?m)^election = .*", "election = 1s-2s", small))
         self.run_cluster(script_with("thole append"))
 
-    def test_both_programs_append_and_read(self):
+    def run_hello(self, page, name, kind):
+        """Save the first program of a page, and run the page's commands for it."""
         os.symlink(os.path.dirname(harness.THOLE), self.path("build"))
         os.symlink(os.path.join(REPOSITORY, "engine"), self.path("engine"))
-        for name, kind in [("hello.c", "c"), ("hello.py", "python")]:
-            pathlib.Path(self.path(name)).write_text(*blocks(kind), encoding="utf-8")
-        script = script_with("hello.c").replace("ninja -C build", "unset THOLE_LIBRARY")
+        pathlib.Path(self.path(name)).write_text(blocks(kind, [page])[0], encoding="utf-8")
+        script = script_with(name, [page]).replace("ninja -C build", "unset THOLE_LIBRARY")
         script = script.replace("7001", str(harness.free_ports(1)[0]))
-        script = script.replace("hello-log", r"hello-log\n[storage]\nsize = 8MiB")
-        self.assertEqual(self.run_script(script).splitlines()[-3:],
-                         ["0 hello from Python", "0 hello from Python", "1 hello from C"])
+        script = script.replace("-log", r"-log\n[storage]\nsize = 8MiB")
+        return self.run_script(script).splitlines()[-1]
+
+    def test_the_program_appends_and_reads(self):
+        self.assertEqual(self.run_hello("README.md", "hello.py", "python"), "0 hello from Python")
+
+    def test_the_first_program_of_the_library_page_appends(self):
+        self.assertEqual(self.run_hello("docs/coding/library.md", "hello.c", "c"),
+                         "committed at offset 0")
 
     @harness.part("commands")
     def test_every_command_runs(self):
         self.prepare(blocks("ini")[0])
         self.run_cluster(script_with("thole append"))
         scripts = [block for block in blocks("sh") if starts_processes(block)]
-        self.assertEqual(scripts, [script_with("hello.c"), script_with("thole append")])
+        self.assertEqual(scripts, [script_with("hello.py"), script_with("thole append")])
         for block in set(blocks("sh")) - set(scripts):
             for line in commands(block):
                 self.assertTrue(os.access(os.path.join(REPOSITORY, line.split()[0]), os.X_OK), line)

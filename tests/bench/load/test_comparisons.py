@@ -9,10 +9,11 @@ import harness
 
 harness.import_file("bench", "peers_table.py")  # The next file imports it.
 table = harness.import_file("bench", "comparisons", "table.py")
+built = harness.import_file("bench", "comparisons", "built.py")
 SCRIPT = os.path.join(harness.REPOSITORY, "bench", "figures")
 MANUAL = Path(harness.REPOSITORY, "docs", "performance.md").read_text("utf-8")
 # Stands for thole: a run with a slow disk prints the next saved result.
-THOLE = """#!/bin/sh
+THOLE = """
 case "$*" in
 version) echo thole 9.9.9 ;;
 *--slow-disk*) head -n 1 "$0.saved" && sed -i 1d "$0.saved" ;;
@@ -28,10 +29,15 @@ def runs(*rates):
 class Figures(harness.Case):
     def setUp(self):
         self.build = Path(harness.scratch_folder(self.addCleanup))
-        (self.build / "thole").write_text(THOLE, "ascii")
-        (self.build / "thole").chmod(0o755)
+        self.add_program("thole", THOLE)
         self.page = self.build / "page.md"
         self.page.write_text(MANUAL, "utf-8")
+
+    def add_program(self, name, script):
+        program = self.build / name
+        program.parent.mkdir(parents=True, exist_ok=True)
+        program.write_text(f"#!/bin/sh\n{script}\n", "ascii")
+        program.chmod(0o755)
 
     def start(self, *words):
         return self.background("--build", self.build, "--write", "--page", self.page, *words,
@@ -99,6 +105,25 @@ class Figures(harness.Case):
         self.assertIn("-Dtests=true", printed)
         self.assertEqual(printed.splitlines()[-2:], ["ok: slow-disk", "SKIPPED: model"])
         self.assertIn("0.90", self.only_change("slow-disk"))
+
+    def test_the_name_of_a_phase_may_contain_a_dot(self):
+        phases = {"records of 60,000 bytes": {"longest_ns": 40000},
+                  "1.5 MiB": {"longest_ns": 20000}}
+        self.add_program(built.ITERATIONS, f"echo '{json.dumps(phases)}'")
+        self.figures(0, "iterations")
+        self.assertRegex(self.only_change("iterations"), r"1\.5 MiB \| 20.* \| 0\.50")
+
+    def test_the_switch_is_downloaded_outside_the_private_network(self):
+        if os.geteuid() != 0:
+            self.skipTest("the rows with a switch need root")
+        for name in "apt-get", built.LOAD, built.XDP_SOCKETS, built.DPDK_LIBRARY:
+            self.add_program(name, 'readlink /proc/self/ns/net >"$0.net"; exit 1')
+        done = self.finished(self.background(
+            f"PATH={self.build}:{os.environ['PATH']}", f"XDG_CACHE_HOME={self.build}", SCRIPT,
+            "--build", self.build, "bypass", "--quick", program="env"))
+        self.assertEqual((self.build / "apt-get.net").read_text("ascii").strip(),
+                         os.readlink("/proc/self/ns/net"))
+        self.assert_exit(done, 3)
 
     def test_wrong_arguments_and_markers_are_refused_before_any_run(self):
         manual = os.path.join(harness.REPOSITORY, "docs", "performance.md")
