@@ -101,7 +101,7 @@ static void bulk_writers_stream(struct sim *sim)
     struct crowd small = crowd_start(sim, WRITERS, config, 0);
     struct application *two_frames = application_start(
         sim, &(struct application_config){.kind = APPLICATION_WRITER, .record_bytes = 2000});
-    expect_bulk_rate(sim, bulk, 400 * NS_PER_MS, 1200); /* 32 small records exceed their p99.9. */
+    expect_bulk_rate(sim, bulk, 400 * NS_PER_MS, 1200); /* For 32 samples above the p99.9. */
     latency_expect_ns(sim, "p99.9 of the small writers", latency_tail_ns(small.writers),
                       450 * NS_PER_US);
     latency_expect_ns(sim, "the longest commit of two frames", two_frames->latency->max,
