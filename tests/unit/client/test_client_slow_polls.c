@@ -28,6 +28,7 @@ static struct fixture {
     bool loses_stats;             /* No further round confirms the number of groups. */
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
+    uint32_t lost_claims; /* So many further replies to MEMBERS are lost. */
 } f;
 
 int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
@@ -46,6 +47,10 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
     if (nic_address_equal(from, f.port->nic.self)) {
         f.sent[data[KIND_OFFSET]]++;
         return f.loses_stats && data[KIND_OFFSET] == WIRE_STATS;
+    }
+    if (f.lost_claims > 0 && data[KIND_OFFSET] == WIRE_MEMBERS_REPLY) {
+        f.lost_claims--;
+        return true;
     }
     return nic_address_equal(to, f.port->nic.self) &&
            (f.port->head - f.port->tail >= f.port_frames ||
@@ -333,10 +338,10 @@ static void failed_outcome_has_its_cause_after_other_calls(void **state)
 
 /* ---- Older nodes. ---- */
 
-static void first_batch_after_an_upgrade_keeps_its_marks(void **state)
+static void append_batch_after_upgrade(uint64_t gap_ns, uint32_t lost_claims)
 {
-    (void)state;
     open_client(0, 10);
+    f.gap_ns = gap_ns;
     append();
     poll_times(POLLS);
     memset(f.world->levels, 0, sizeof f.world->levels);
@@ -346,6 +351,8 @@ static void first_batch_after_an_upgrade_keeps_its_marks(void **state)
         (void)world_ask_upgrade(f.world, leader, LEVEL_BATCHES);
         world_run(f.world, 200);
     }
+    f.now_ns += NS_PER_SEC;
+    f.lost_claims = lost_claims;
     const struct thole_data batch[] = {{"debit", 5}, {"credit", 6}};
     assert_int_equal(thole_append_batch(f.client, batch, 2, THOLE_ANY_OFFSET, 0), 0);
     poll_times(4 * POLLS);
@@ -356,6 +363,19 @@ static void first_batch_after_an_upgrade_keeps_its_marks(void **state)
         assert_int_equal(thole_reader_next(tail, &item, THOLE_NO_POLL), 1);
         assert_int_equal(item->continues, offset == 1);
     }
+}
+
+static void first_batch_after_an_upgrade_keeps_its_marks(void **state)
+{
+    (void)state;
+    append_batch_after_upgrade(10 * WORLD_MS, 0);
+}
+
+/* Without the leader's claim the writer ignores its refusal, but uses its admission number. */
+static void probed_batch_after_an_upgrade_keeps_its_marks(void **state)
+{
+    (void)state;
+    append_batch_after_upgrade(WORLD_MS / 20, 1);
 }
 
 static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void **state)
@@ -406,6 +426,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(failed_outcome_has_its_cause_after_other_calls, open_world,
                                         close_world),
         cmocka_unit_test_prestate_setup_teardown(first_batch_after_an_upgrade_keeps_its_marks,
+                                                 open_world, close_world, unmarking),
+        cmocka_unit_test_prestate_setup_teardown(probed_batch_after_an_upgrade_keeps_its_marks,
                                                  open_world, close_world, unmarking),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
