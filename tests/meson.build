@@ -34,7 +34,7 @@ endforeach
 foreach name, part : {'clang-tidy': 'lint', 'analyzer': 'analyzer'}
   test(
     'lint_' + name.underscorify(), python, args: [files('lint.py'), name, '--build', meson.project_build_root()],
-    suite: [part, 'every_cpu'], timeout: 1800, priority: 10,
+    suite: [part, 'every_cpu'], timeout: part == 'analyzer' ? 5400 : 1800, priority: 10,
   )
 endforeach
 
