@@ -45,6 +45,8 @@ struct claim_requests {
     struct probes probes;           /* For the claim of the presumed leader. */
     struct round_trip trip;         /* Of the first reply in each round. */
     bool is_timed;                  /* That reply has not come yet. */
+    bool is_receiving;              /* A poll is reading the port, ... */
+    bool is_deferred;               /* ... and begins a round afterwards. */
 };
 
 /* Nodes that have said in their STATUS that they lead. */

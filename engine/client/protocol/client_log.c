@@ -102,6 +102,11 @@ void client_search(struct client *client, uint64_t now_ns)
     if (!client->config.watches_log || now_ns < claims->search_ns) {
         return;
     }
+    /* A new round may end the wait for a node whose reply is still in the port. */
+    if (claims->is_receiving && log_identity_is_deciding(&client->log)) {
+        claims->is_deferred = true;
+        return;
+    }
     uint64_t waited_ns = claims->search_ns == 0 ? 0 : now_ns - claims->round_ns;
     if (waited_ns > IDENTITY_PATIENCE_NS && client_has_conflict(client)) {
         log_identity_init(&client->log, client->log.listed); /* It may have ended meanwhile. */

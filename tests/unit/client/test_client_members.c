@@ -48,7 +48,7 @@ static raft_set receive_requests(uint8_t host)
     return asked;
 }
 
-static void reply(uint8_t node, uint8_t host)
+static void send_reply(uint8_t node, uint8_t host)
 {
     struct wire_member members[HOSTS + 1]; /* The address follows them. */
     struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS_REPLY,
@@ -77,6 +77,11 @@ static void reply(uint8_t node, uint8_t host)
                                   .body = frame.payload,
                                   .body_bytes = frame.payload_bytes};
     assert_int_equal(nic_tx_burst(nic_of(host), &send, 1), 1);
+}
+
+static void reply(uint8_t node, uint8_t host)
+{
+    send_reply(node, host);
     assert_int_not_equal(client_poll(client, now_ns), 0);
 }
 
@@ -367,6 +372,27 @@ static void member_does_not_count_as_silent_because_the_client_changes_its_id(vo
     assert_int_equal(client_log(client)->log.log_id, log_id);
 }
 
+/* Nodes 1 and 2 serve another log. Node 3 answers only in the last round, and behind them. */
+static void member_does_not_count_as_silent_while_its_reply_is_in_the_port(void **state)
+{
+    (void)state;
+    const uint32_t rounds = IDENTITY_PATIENCE_NS / IDENTITY_WAIT_MAX_NS;
+    for (uint32_t round = 0; round <= rounds; round++) {
+        client_set_leader(client, 1);
+        list.log_id++;
+        send_reply(1, 1);
+        send_reply(2, 2);
+        list.log_id--;
+        if (round == rounds) {
+            send_reply(3, 3);
+        }
+        (void)client_poll(client, now_ns);
+        assert_int_equal(client_log(client)->log.log_id, list.log_id);
+        assert_int_equal(receive_requests(3), round > 0 ? 1u << 3 : 0);
+        now_ns += IDENTITY_WAIT_MAX_NS;
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -400,6 +426,9 @@ int main(void)
             close_client),
         cmocka_unit_test_setup_teardown(
             member_does_not_count_as_silent_because_the_client_changes_its_id, open_client,
+            close_client),
+        cmocka_unit_test_setup_teardown(
+            member_does_not_count_as_silent_while_its_reply_is_in_the_port, open_confirmed,
             close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
