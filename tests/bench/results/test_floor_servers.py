@@ -2,6 +2,7 @@
 import configparser
 import json
 import os
+import select
 import signal
 import socket
 import struct
@@ -13,6 +14,7 @@ from harness.cluster import Light
 SHORT = ["--closed", "--duration", "300ms", "--warmup", "0s", "--idle", "block", "--json"]
 REQUEST, REPLY, FORWARD, ECHO, HELLO, TIME_WRITE, TIME_ECHO = 1, 2, 3, 5, 7, 9, 10
 REQUEST_BYTES, OTHER_BYTES = 128, 184  # The heads: bench/floor/floor_frame.c
+NUMBER = slice(8, 16)  # An answer has the number of its question.
 
 
 def free_addresses(count):
@@ -21,6 +23,19 @@ def free_addresses(count):
 
 def listed(addresses):
     return ",".join(f"{host}:{port}" for host, port in addresses)
+
+
+def next_answer(own, address, datagrams, answered):
+    """The next answer whose number is not in `answered`. The datagrams are sent until it comes,
+    because a server drops a request whose write takes more than 100 ms."""
+    def ask():
+        for datagram in datagrams:
+            own.sendto(datagram, address)
+        while select.select([own], [], [], 1)[0]:
+            if (answer := own.recv(65536))[NUMBER] not in answered:
+                return answer
+        return None
+    return harness.wait_for(ask, "an answer of the server")
 
 
 class Servers(Light):
@@ -73,7 +88,9 @@ class Servers(Light):
         process = self.serve(made, 1, listed([address]), "--dir", made.folder)
 
         def frame(kind, number, length, cluster=own_id, pages=1, payload=0):
-            head = struct.pack("<4sBBHQIIQ", b"THFL", kind, 1, pages, number, 0, payload, cluster)
+            records = int(kind == REQUEST)  # A request that ends no record gets no reply.
+            head = struct.pack("<4sBBHQIIQ", b"THFL", kind, 1, pages, number, records, payload,
+                               cluster)
             return head.ljust(length, b"\0")
         refused = [frame(ECHO, 1, OTHER_BYTES, cluster=own_id ^ 1), frame(ECHO, 1, OTHER_BYTES - 1),
                    frame(REQUEST, 1, REQUEST_BYTES + 8, payload=60000),
@@ -81,14 +98,13 @@ class Servers(Light):
                    frame(FORWARD, 1, OTHER_BYTES), frame(200, 1, OTHER_BYTES), b"THFL"]
         questions = [frame(REQUEST, 2, REQUEST_BYTES + 1, payload=1)] + [
             frame(kind, kind, OTHER_BYTES) for kind in [ECHO, HELLO, TIME_WRITE, TIME_ECHO]]
+        answered = []
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
-            own.settimeout(harness.PATIENCE_S)
             for question in questions:
-                for datagram in [*refused, question]:
-                    own.sendto(datagram, address)
-                answer = own.recv(65536)
-                self.assertEqual(answer[8:16], question[8:16])
+                answer = next_answer(own, address, [*refused, question], answered)
+                self.assertEqual(answer[NUMBER], question[NUMBER])
                 self.assertLessEqual(len(answer), len(question))
+                answered.append(answer[NUMBER])
         files = [path for fd in os.listdir(f"/proc/{process.pid}/fd")
                  if made.folder in os.readlink(path := f"/proc/{process.pid}/fd/{fd}")]
         self.assertEqual([(os.stat(path).st_size, os.stat(path).st_nlink) for path in files],
