@@ -1,4 +1,5 @@
 """Follows docs/benchmarking/machines.md with its own commands, in network namespaces."""
+import itertools
 import json
 import os
 import pathlib
@@ -73,9 +74,14 @@ class Machines(harness.Case):
 
     def set_up_cluster(self):
         """Steps 1 and 2. Returns the commands of steps 3 and 4."""
-        for kind, command in COMMANDS[:-2]:
+        *starts, check, (_, load), (_, report) = COMMANDS
+        for kind, command in starts:
             self.enter(kind, command)
-        return COMMANDS[-2][1], COMMANDS[-1][1]
+        # On a busy machine, six programs may take longer to start than the check waits.
+        for host, line in itertools.product(HOSTS["node"], ["serving node", "serving the floor"]):
+            harness.wait_for(lambda: line in self.messages(host), f"`{line}` from {host}")
+        self.enter(*check)
+        return load, report
 
     def measure(self, load, report):
         """Steps 3 and 4. Returns the run that the report shows. The records of a generator are
@@ -102,8 +108,6 @@ class Machines(harness.Case):
             sys.executable, os.path.join(HERE, "delay_switch.py"), *self.cables, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         commands = self.set_up_cluster()
-        for host in HOSTS["node"]:
-            harness.wait_for(lambda: "serving the floor" in self.messages(host), "the floor")
         print(DELAY_MS, file=switch.stdin, flush=True)
         switch.stdout.readline()
         run = self.measure(*commands)
