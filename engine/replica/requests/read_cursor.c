@@ -455,6 +455,7 @@ static bool pack_piece(struct walk *walk, uint64_t end_offset, struct read_packi
  * complete. */
 static bool pack_entry(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
 {
+    ASSERT(walk->entry != NULL); /* Only a search by time ends without an entry. */
     struct read_cursor *cursor = walk->cursor;
     const struct entry_header *header = entry_header_of(walk->entry);
     if (packing->record_count > 0 && header->term != packing->term) {
