@@ -26,7 +26,8 @@ PRODUCT = ['engine', 'net', 'storage', 'bench']
 FOLDERS = PRODUCT + ['tests', 'docs']
 TOP_LEVEL = FOLDERS + ['meson.build', 'meson_options.txt', 'README.md', 'LICENSE', 'pyproject.toml',
                        'CONTRIBUTING.md']
-TOP_LEVEL_MADE = ['build*', 'thole-*', '.*']  # What builds and runs leave behind; dotfiles.
+EXAMPLES_MADE = ['cluster.ini', 'hello*', '*-log', 'n[1-9]']  # By the manual's first examples.
+TOP_LEVEL_MADE = ['build*', 'thole-*', '.*', *EXAMPLES_MADE]  # Also by builds and runs; dotfiles.
 
 # Who may include which device library, and who must include it nowhere else.
 INCLUDE_GATES = [
@@ -214,6 +215,7 @@ class Tree:
             here = os.path.relpath(folder, root)
             if here == '.':
                 names[:] = [n for n in names if not matches(n, TOP_LEVEL_MADE) or n == '.ci']
+                files = [n for n in files if not matches(n, EXAMPLES_MADE)]
             names[:] = sorted(n for n in names if n != '__pycache__')
             for name in sorted(files):
                 self.add(os.path.normpath(os.path.join(here, name)))

@@ -10,6 +10,9 @@ from tidy import CHECKS, run
 # in which file, and what is put at that file's end (or, without a file, a new one's whole text).
 GOOD_TREE = {
     'README.md': '# good\n\nRead engine/raft/core.c and ./tests/a.c; `net/*.h` too.\n',
+    # What a reader of the manual leaves in the source folder.
+    **dict.fromkeys(['cluster.ini', 'hello', 'hello.c', 'hello.py', 'hello-log/log', 'c-log/log',
+                     'python-log/log', 'n1/log'], 'text\n'),
     'engine/base/a.h': '/* a.h: base. */\n#ifndef ENGINE_BASE_A_H\n#define ENGINE_BASE_A_H\n'
                        '#define SQUARE(a) ((a) * (a))\n#endif\n',
     'engine/raft/core.c': '/* core.c: pure. */\n#include "engine/base/a.h"\n\n'
