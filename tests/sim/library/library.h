@@ -43,7 +43,6 @@ struct library_query {
     uint64_t value;
     uint64_t timeout_ns;
     uint64_t begun_ns;
-    bool had_session; /* A session `name` was committed when the request began. */
 };
 
 struct library {

@@ -5,25 +5,11 @@
  */
 #include "tests/sim/library/library.h"
 
-#include "engine/client/thole_request.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #define NAMES 3u /* Of readers. */
-
-static bool has_session(const struct sim *sim, const char *name, bool ended)
-{
-    for (uint32_t i = 0; i < sim->ledger.stream_count; i++) {
-        const struct sim_stream *stream = &sim->ledger.streams[i];
-        if (stream->ended == ended &&
-            ledger_name_is(stream, (const uint8_t *)name, (uint32_t)strlen(name))) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static void begin(struct library *library, struct library_query *query, enum thole_verb verb)
 {
@@ -37,7 +23,6 @@ static void begin(struct library *library, struct library_query *query, enum tho
     if (verb == THOLE_END_SESSION && writing->name_bytes > 0) {
         memcpy(query->name, writing->name, sizeof query->name);
     }
-    query->had_session = has_session(library->sim, query->name, false);
     const struct thole_query given = {sizeof given, query->name, query->value, query->timeout_ns,
                                       verb};
     if (thole_request_begin(library->client, &given, &query->handle) != 0) {
@@ -132,14 +117,16 @@ static bool is_status_true(const struct sim *sim, const struct thole_status *sta
     return is_true;
 }
 
-/* A leader that cannot commit lists uncommitted sessions too. If a later leader drops such a one,
- * it answers the END as if an earlier copy had ended the session. */
-static bool has_found_dropped_session(const struct library *library,
-                                      const struct library_query *query)
+static bool has_ended_session(const struct sim *sim, const char *name)
 {
-    const struct wire_frame *sent = &query->handle->ask.request;
-    return !query->had_session && sent->header.kind == WIRE_END &&
-           ledger_session(library->sim, sent->end.session) == NULL;
+    for (uint32_t i = 0; i < sim->ledger.stream_count; i++) {
+        const struct sim_stream *stream = &sim->ledger.streams[i];
+        if (stream->ended &&
+            ledger_name_is(stream, (const uint8_t *)name, (uint32_t)strlen(name))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_session_true(const struct library *library)
@@ -171,7 +158,7 @@ static bool is_true(const struct library *library,
     case THOLE_CONNECT:
         return is_session_true(library);
     case THOLE_END_SESSION:
-        return has_session(sim, query->name, true) || has_found_dropped_session(library, query);
+        return has_ended_session(sim, query->name);
     default:
         return false;
     }
