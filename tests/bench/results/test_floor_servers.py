@@ -15,6 +15,7 @@ SHORT = ["--closed", "--duration", "300ms", "--warmup", "0s", "--idle", "block",
 REQUEST, REPLY, FORWARD, ECHO, HELLO, TIME_WRITE, TIME_ECHO = 1, 2, 3, 5, 7, 9, 10
 REQUEST_BYTES, OTHER_BYTES = 128, 184  # The heads: bench/floor/floor_frame.c
 NUMBER = slice(8, 16)  # An answer has the number of its question.
+REPEAT_S = 1
 
 
 def free_addresses(count):
@@ -25,14 +26,20 @@ def listed(addresses):
     return ",".join(f"{host}:{port}" for host, port in addresses)
 
 
-def next_answer(own, address, datagrams, answered):
-    """The next answer whose number is not in `answered`. The datagrams are sent until it comes,
-    because a server drops a request whose write takes more than 100 ms."""
+def next_answer(own, address, datagrams, unanswered):
+    """The answer to the last datagram. All are sent until it comes, because a server drops a
+    request whose write takes more than 100 ms. Each copy in `unanswered` may get one answer."""
+    number = datagrams[-1][NUMBER]
+
     def ask():
         for datagram in datagrams:
             own.sendto(datagram, address)
-        while select.select([own], [], [], 1)[0]:
-            if (answer := own.recv(65536))[NUMBER] not in answered:
+        unanswered.append(number)
+        while select.select([own], [], [], REPEAT_S)[0]:
+            answer = own.recv(65536)
+            assert answer[NUMBER] in unanswered, f"an answer without a question: {answer!r}"
+            unanswered.remove(answer[NUMBER])
+            if answer[NUMBER] == number:
                 return answer
         return None
     return harness.wait_for(ask, "an answer of the server")
@@ -98,13 +105,11 @@ class Servers(Light):
                    frame(FORWARD, 1, OTHER_BYTES), frame(200, 1, OTHER_BYTES), b"THFL"]
         questions = [frame(REQUEST, 2, REQUEST_BYTES + 1, payload=1)] + [
             frame(kind, kind, OTHER_BYTES) for kind in [ECHO, HELLO, TIME_WRITE, TIME_ECHO]]
-        answered = []
+        unanswered = []
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
             for question in questions:
-                answer = next_answer(own, address, [*refused, question], answered)
-                self.assertEqual(answer[NUMBER], question[NUMBER])
+                answer = next_answer(own, address, [*refused, question], unanswered)
                 self.assertLessEqual(len(answer), len(question))
-                answered.append(answer[NUMBER])
         files = [path for fd in os.listdir(f"/proc/{process.pid}/fd")
                  if made.folder in os.readlink(path := f"/proc/{process.pid}/fd/{fd}")]
         self.assertEqual([(os.stat(path).st_size, os.stat(path).st_nlink) for path in files],
