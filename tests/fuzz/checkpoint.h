@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 /* All checkpoints of a program together. Only the pages in use take memory. */
-#define SAVED_BYTES_MAX (512u * 1024 * 1024)
+#define SAVED_BYTES_MAX (1024u * 1024 * 1024)
 
 struct checkpoint {
     uint8_t *base; /* Aligned to pages, and zero at first. */
