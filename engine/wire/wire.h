@@ -439,7 +439,7 @@ _Static_assert(sizeof(struct wire_session) == 72, "no padding");
 /* END: end a session. The OPEN_REPLY is OK with the last state of the session, or FENCED with epoch
  * 0 if it does not exist. LEAVE has the same fields. */
 struct wire_end {
-    uint64_t session; /* Its id, which is never reused. */
+    uint64_t session; /* Its id. A committed one is never reused. */
 };
 
 /* A decoded frame, or one to encode. `payload` points into the received frame, or to bytes of the

@@ -47,6 +47,7 @@ class Cluster:
         self.ends = []  # For each END how it is answered: a status, or None. Then OK.
         self.asked = []  # What each END named.
         self.old = False  # Version 0.1.0.
+        self.knows_committed = True  # Otherwise the leader lists no sessions.
         self.facts = {b"port.mtu": 1500}
         self.lost_from = 256  # A STATS from this item on gets no reply.
         self.listed = 0  # How many SESSIONS came.
@@ -70,6 +71,8 @@ class Cluster:
     def page(self, node, after):
         if node != self.leader:
             return struct.pack("<IIIBBH", 0, 0, 0, self.leader, 0, 0)
+        if not self.knows_committed:
+            return None
         listed = [session for session in self.sessions if session.number > after][:PAGE]
         if self.changes_after is not None:
             self.changes_after -= 1
@@ -237,6 +240,14 @@ class Sessions(Commands):
         done = self.run_with(cluster)
         self.assert_exit(done, 4)
         self.assert_says(done, "node 1 leads and did not answer", "0.1.0")
+
+    @harness.part("faults")
+    def test_a_new_leader_that_cannot_commit_is_not_called_old(self):
+        cluster = Cluster(self.many(3))
+        cluster.knows_committed = False
+        done = self.run_with(cluster, "--end", "name 2")
+        self.assert_exit(done, 4, "node 1 leads, but did not list the committed sessions")
+        self.assertEqual(cluster.asked, [])
 
     def test_no_leader_is_said(self):
         cluster = Cluster()

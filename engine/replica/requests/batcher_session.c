@@ -230,6 +230,9 @@ bool batcher_end(struct batcher *batcher,
         status = WIRE_BUSY;
     }
     const struct session *session = sessions_find(context->sessions, frame->end.session);
+    if (status == WIRE_OK && session == NULL && frame->end.session >= context->log->end_position) {
+        status = WIRE_BUSY; /* A later leader may have registered the session. */
+    }
     if (status == WIRE_OK && session != NULL && batcher->slot == NULL) {
         status = batcher_open_entry(batcher, context);
     }

@@ -48,7 +48,7 @@ static struct wire_session describe(const struct session *session)
 
 /* The next leader may give the id of an uncommitted session to another one, which an END would then
  * hit. So remove those from the page. Returns false while a new leader does not know which they
- * are. One that cannot commit, such as that of a full log, must list what it has. */
+ * are. */
 static bool keep_committed(const struct replica *r, struct page *page)
 {
     const struct session_table *table = r->replicated.sessions.tail;
@@ -62,7 +62,7 @@ static bool keep_committed(const struct replica *r, struct page *page)
         page->count = count;
         return true;
     }
-    return r->was_leader && r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
+    return false;
 }
 
 /* A writer refuses large batches by the level of the reply. A new leader may not know yet that the

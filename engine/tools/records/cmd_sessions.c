@@ -1,8 +1,8 @@
 /* cmd_sessions.c: `thole sessions`: list the named sessions of a cluster, or end one.
  *
  * The leader sends the list in pages, ordered by session id, so the list stays complete when the
- * leader changes between two pages. The request to end a session contains its id. Ids are never
- * reused, so a repeated request cannot end a session that was opened later under the same name.
+ * leader changes between two pages. The request to end a session contains its id. Committed ids are
+ * never reused, so a repeated request cannot end a session that was opened later.
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
@@ -55,9 +55,18 @@ static void fault_no_answer(struct cluster_view *cluster)
     const struct health *health = &cluster->health;
     char line[HEALTH_LINE_BYTES];
     cluster_look(cluster, plan_status);
+    cluster_look(cluster, plan_facts);
     if (health->leader == 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE, "%s: %.300s", health_name_no_leader(health),
                   health_line(health, line));
+        return;
+    }
+    const struct node_answer *leader =
+        answers_find(&cluster->config, cluster->answers, health->leader);
+    if (leader != NULL && answer_level(leader, REPORT_level_known) >= LEVEL_SESSIONS) {
+        fault_set(&cluster->fault, FAULT_UNAVAILABLE,
+                  "node %u leads, but did not list the committed sessions within %u s: %.300s",
+                  health->leader, SESSIONS_TIMEOUT_S, health_line(health, line));
         return;
     }
     fault_set(&cluster->fault, FAULT_UNAVAILABLE,

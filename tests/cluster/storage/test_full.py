@@ -62,7 +62,8 @@ class Full(Records):
         made.format()
         made.start()
         made.wait_healthy()
-        count = self.append_until_refused(made, 200)
+        self.assert_exit(thole("append", "-c", made.path, "--session", "shop", input="a\n"), 0)
+        count = 1 + self.append_until_refused(made, 200)
         self.assert_exit(thole("position", "-c", made.path, "billing", str(count - 5)), 0)
         transfers = 0
         while thole("leader", "transfer", "-c", made.path).returncode == 0:
@@ -70,7 +71,14 @@ class Full(Records):
             self.assertLess(transfers, 200)
         trim = ["trim", "-c", made.path, "--before"]
         self.assert_exit(thole(*trim, str(count)), 1, "`billing`")
+        for node in made.nodes:
+            node.kill()
+        made.start()  # The next leader cannot commit. Its log says which sessions are committed.
+        sessions = ["sessions", "-c", made.path]
+        self.assertIn("shop", thole(*sessions).stdout)
+        self.assert_exit(thole(*sessions, "--end", "shop"), 4, "not confirmed")
         self.assert_exit(thole(*trim, str(count - 5)), 0)
+        self.assert_exit(thole(*sessions, "--end", "shop"), 0)
         self.assertEqual(self.append_until_refused(made, 5), 5)
         self.check_equal(made)
 

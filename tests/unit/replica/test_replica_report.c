@@ -165,6 +165,9 @@ static void session_is_listed_only_when_its_id_is_committed(void **state)
     w->net.lose = lose_entries;
     leader = world_wait_leader(w);
     assert_int_equal(list_sessions(w, leader), -1);
+    assert_int_equal(settled_leader(w), leader);
+    assert_int_equal(list_sessions(w, leader), -1); /* Time does not tell it either. */
+    w->net.lose = NULL;
     assert_int_equal(list_sessions(w, settled_leader(w)), 2);
     world_close(w);
 }

@@ -50,6 +50,17 @@ static void ended_session_is_removed_and_its_name_can_be_reused(void **state)
     assert_true(open_session(f, "a", BATCHER_CLIENT).session > session.session);
 }
 
+static void deposed_leader_confirms_no_end_of_a_later_session(void **state)
+{
+    struct batcher_fixture *f = *state;
+    (void)open_session(f, "a", BATCHER_CLIENT);
+    raise_level(f);
+    send_end(f, f->log.end_position);
+    assert_int_equal(receive_open_reply(f).status, WIRE_BUSY);
+    send_end(f, f->log.end_position - 8);
+    assert_int_equal(receive_open_reply(f).status, WIRE_FENCED);
+}
+
 static void name_beyond_the_limit_is_refused_and_known_names_are_not(void **state)
 {
     struct batcher_fixture *f = *state;
@@ -232,6 +243,8 @@ int main(void)
             entry_replaces_only_its_share_of_sessions_and_those_that_make_room, batcher_setup,
             batcher_teardown),
         cmocka_unit_test_setup_teardown(ended_session_is_removed_and_its_name_can_be_reused,
+                                        batcher_setup, batcher_teardown),
+        cmocka_unit_test_setup_teardown(deposed_leader_confirms_no_end_of_a_later_session,
                                         batcher_setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(name_beyond_the_limit_is_refused_and_known_names_are_not,
                                         batcher_setup, batcher_teardown),
