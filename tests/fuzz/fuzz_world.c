@@ -16,6 +16,7 @@
 #define FRAME_MAX         1472u
 #define STEPS_MAX         20000u
 #define KIND_AT           6u  /* Of `kind` in the frame header: docs/reference/wire.md. */
+#define TO_AT             9u  /* Of `to` in the frame header. */
 #define TO_INCARNATION_AT 48u /* Of `to_incarnation` in the frame header. */
 #define PORT              7000u
 #define RETENTION_BYTES   (3ull * SEGMENT_BYTES_MIN)
@@ -132,10 +133,12 @@ static void check_frame(struct fuzz_world *world, const struct nic_send *send)
     /* A node with an empty log queries the others as a client does, and they reply as to a client.
      */
     bool answers = bytes[KIND_AT] == WIRE_STATUS_REPLY || bytes[KIND_AT] == WIRE_STATS_REPLY;
+    /* An unknown sender is asked for the members under the id that it has claimed. */
+    uint8_t addressee = bytes[KIND_AT] == WIRE_MEMBERS && bytes[TO_AT] != 0 ? bytes[TO_AT] : node;
     const struct wire_self receiver = {
         .cluster = FUZZ_CLUSTER,
         .incarnation = incarnation,
-        .node = answers ? 0 : node,
+        .node = answers ? 0 : addressee,
         .peers = 1u << FUZZ_SELF,
     };
     struct wire_counters counters = {0};
