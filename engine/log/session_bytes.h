@@ -15,7 +15,7 @@
 
 /* Bodies of the records that are not appends. */
 struct session_register {
-    /* The id of a new session is the position of this record, so it is never reused. */
+    /* A new session's id is the position of this record, so a committed id is never reused. */
     uint64_t session;
     uint64_t owner; /* The client that may write from now on. */
     /* 1: a new session; otherwise one more than before, which fences older writers. */

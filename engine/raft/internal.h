@@ -250,7 +250,7 @@ void transfer_build(struct raft *r, struct raft_message *order);
 void transfer_on_timeout_now(struct raft *r, const struct raft_message *m);
 
 /* read.c */
-enum raft_result read_register(struct raft *r);
+enum raft_result read_register(struct raft *r, bool only_leadership);
 void read_on_answer(struct raft *r, uint8_t from, uint64_t token);
 void read_lose(struct raft *r);
 

@@ -448,7 +448,7 @@ enum raft_result raft_step(struct raft *r, const struct raft_event *event)
         result = leader_on_new_log(r, event->new_log.node, event->new_log.store);
         break;
     case RAFT_EVENT_READ:
-        result = read_register(r);
+        result = read_register(r, event->read.only_leadership);
         break;
     case RAFT_EVENT_REPORT:
         result = senders_on_report(r, event->report);

@@ -267,6 +267,11 @@ struct raft_event {
             raft_set to;
         } heartbeat;
         struct {
+            /* Confirm only the leadership, also before a commit in this term. The log then has all
+             * committed entries, but the commit index may be too low. */
+            bool only_leadership;
+        } read;
+        struct {
             uint8_t node;
             uint64_t store; /* Store id of its log. */
         } new_log;

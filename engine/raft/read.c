@@ -54,9 +54,12 @@ static void read_advance(struct raft *r)
 
 /* Register a read. A round confirms it if none of its heartbeats was sent before the read came:
  * that is the round under way as long as it has no token yet, and otherwise the next one. */
-enum raft_result read_register(struct raft *r)
+enum raft_result read_register(struct raft *r, bool only_leadership)
 {
-    if (!raft_accepts_proposals(r) || r->commit_index < r->term_first_index) {
+    bool is_ready = only_leadership
+                        ? r->role == RAFT_LEADER && r->transfer_to == RAFT_NO_NODE
+                        : raft_accepts_proposals(r) && r->commit_index >= r->term_first_index;
+    if (!is_ready) {
         return RAFT_REFUSED;
     }
     if (!read_round_under_way(r)) {

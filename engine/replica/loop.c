@@ -251,6 +251,7 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     work += replica_discovery_poll(r);
     work += replica_query_peers(r, wanted_reports(r));
     work += replica_paths_poll(r);
+    bool list_waits = replica_poll_session_list(r);
 
     /* Drain. Readers, the scrubber and checkpoints come last, because no commit waits for them. */
     work += replica_drain(r);
@@ -261,7 +262,9 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     work += replica_scrub(r);
     work += replica_write_checkpoint(r);
     work += replica_submit(r); /* A loop must not sleep while a read waits to be submitted. */
-    allow_short_iterations(r, work);
+    if (LIKELY(!list_waits)) {
+        allow_short_iterations(r, work);
+    }
     return work;
 }
 

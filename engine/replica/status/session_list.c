@@ -1,7 +1,10 @@
 /* session_list.c: list the named sessions for operators (SESSIONS).
  *
- * Each reply reads the ids of all names, so one iteration of the poll loop sends at most one. A
- * client without a reply repeats its request.
+ * A client ends a session by its listed id. A deposed leader could list an old id of that name, so
+ * a list waits until a quorum has confirmed the leadership.
+ *
+ * Each list reads the ids of all names, so only one request waits, and one iteration of the poll
+ * loop accepts at most one. A client without a reply repeats its request.
  */
 #include "engine/replica/status/status_internal.h"
 
@@ -73,15 +76,8 @@ static bool may_allow_large(const struct replica *r)
            replicated_last_level(&r->replicated) >= LEVEL_LARGE;
 }
 
-void replica_answer_sessions(struct replica *r,
-                             const struct wire_frame *frame,
-                             struct nic_address from)
+static void send_reply(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
-    if (r->status->sessions_answered_ns == r->context.now_ns) {
-        r->counters.frames_dropped++;
-        return;
-    }
-    r->status->sessions_answered_ns = r->context.now_ns;
     struct wire_frame reply = replica_reply(r, frame, WIRE_SESSIONS_REPLY);
     reply.sessions_reply.leader = raft_leader(r->raft);
     if (raft_is_leader(r->raft)) {
@@ -121,4 +117,48 @@ void replica_answer_sessions(struct replica *r,
         reply.payload_bytes = page.count * (uint32_t)sizeof *listed;
     }
     outbox_put(&r->outbox, from, &reply);
+}
+
+void replica_answer_sessions(struct replica *r,
+                             const struct wire_frame *frame,
+                             struct nic_address from)
+{
+    struct status_state *status = r->status;
+    bool must_wait = raft_is_leader(r->raft) && frame->sessions.after != WIRE_SESSIONS_NONE;
+    if (status->sessions_asked_ns == r->context.now_ns ||
+        (must_wait && status->pending_list.waits)) {
+        r->counters.frames_dropped++;
+        return;
+    }
+    status->sessions_asked_ns = r->context.now_ns;
+    if (must_wait) {
+        status->pending_list =
+            (struct pending_list){.waits = true, .request = *frame, .from = from};
+    } else {
+        send_reply(r, frame, from);
+    }
+}
+
+/* The leader of a full log may be unable to commit, so the confirmation must not need a commit. */
+static bool confirm_leadership(struct replica *r, struct pending_list *list)
+{
+    if (list->ticket == 0 || raft_read_state(r->raft, list->ticket) == RAFT_READ_LOST) {
+        const struct raft_event event = {
+            .kind = RAFT_EVENT_READ, .now_ns = r->context.now_ns, .read.only_leadership = true};
+        if (raft_step(r->raft, &event) != RAFT_ACCEPTED) {
+            return false;
+        }
+        list->ticket = raft_read_ticket(r->raft);
+    }
+    return raft_read_state(r->raft, list->ticket) == RAFT_READ_CONFIRMED;
+}
+
+bool replica_poll_session_list(struct replica *r)
+{
+    struct pending_list *list = &r->status->pending_list;
+    if (UNLIKELY(list->waits) && (!raft_is_leader(r->raft) || confirm_leadership(r, list))) {
+        list->waits = false;
+        send_reply(r, &list->request, list->from);
+    }
+    return list->waits;
 }

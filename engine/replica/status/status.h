@@ -35,6 +35,9 @@ void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from);
 
+/* Advance the SESSIONS that waits, before the core is drained. Returns whether one still waits. */
+bool replica_poll_session_list(struct replica *r);
+
 /* stages.c */
 
 /* A term of leadership begins or ends: forget the entries that are being timed. */

@@ -18,6 +18,14 @@ struct stage_times {
     uint64_t end_ns[STAGE_COUNT];
 };
 
+/* A SESSIONS that waits until a quorum has confirmed the leadership. */
+struct pending_list {
+    bool waits;
+    uint64_t ticket; /* Of the confirmation; 0: none yet. */
+    struct wire_frame request;
+    struct nic_address from;
+};
+
 struct status_state {
     /* Health. */
     uint64_t expected_ns; /* The next poll was due then. */
@@ -51,7 +59,8 @@ struct status_state {
 
     uint8_t stats[STATS_BYTES_MAX]; /* Items of a STATS_REPLY, until the outbox is flushed. */
     struct wire_session sessions_page[WIRE_SESSIONS_MAX]; /* The same for a SESSIONS_REPLY. */
-    uint64_t sessions_answered_ns;                        /* When that was sent. */
+    uint64_t sessions_asked_ns;                           /* When the last SESSIONS was accepted. */
+    struct pending_list pending_list;
 };
 
 /* health.c: bring `overload` up to date. */

@@ -92,7 +92,7 @@ static void begin_sessions(struct sim *sim, struct sim_request *request, struct 
 {
     const struct sim_stream *drawn = commands_draw(sim, 2) == 0 ? draw_session(sim) : NULL;
     uint64_t after = drawn != NULL ? drawn->session : 0;
-    bool is_certain = level_in_force(sim) >= LEVEL_SESSIONS && !has_deposed_leader(sim);
+    bool is_certain = level_in_force(sim) >= LEVEL_SESSIONS;
     request->floor = 0;
     for (uint32_t i = 0; i < sim->ledger.stream_count && is_certain && request->floor == 0; i++) {
         const struct sim_stream *stream = &sim->ledger.streams[i];

@@ -234,6 +234,11 @@ static void request_gets_one_frame_as_its_reply(void **state)
         w->now_ns++;
         world_ask(w, node, &sessions); /* Only one of two gets a reply. */
         request(w, node, sessions, ++token);
+        if (node == leader) { /* Its reply waits for a round of heartbeats. */
+            assert_int_equal(sent.to_client, 0);
+            assert_in_range(sent.to_nodes, 0, WORLD_NODES - 1);
+            continue;
+        }
         assert_int_equal(sent.to_client, 1);
         assert_in_range(sent.to_client_bytes, 1, FRAME_BYTES_USUAL);
         assert_int_equal(sent.to_nodes, 0);

@@ -5,6 +5,8 @@
 #include "tests/support/log_space.h"
 #include "tests/support/replica_world.h"
 
+#define ROUND_ITERATIONS 4u /* For a round of heartbeats and a reply. */
+
 static uint64_t sum_of(struct world *w, enum report_item item)
 {
     uint64_t sum = 0;
@@ -134,7 +136,7 @@ static void page_of_sessions_fits_into_the_smallest_frames(void **state)
     open_names(w, WIRE_SESSIONS_MAX);
     struct wire_frame request = {.header.kind = WIRE_SESSIONS};
     world_ask(w, leader, &request);
-    world_run(w, 1);
+    world_run(w, ROUND_ITERATIONS);
     assert_int_equal(w->sessions_reply.named, WIRE_SESSIONS_MAX);
     assert_in_range(w->sessions_reply.count, 1, WIRE_SESSIONS_MAX - 1);
     world_close(w);
@@ -145,7 +147,7 @@ static int list_sessions(struct world *w, uint32_t node)
 {
     w->sessions_reply.leads = false;
     world_ask(w, node, &(struct wire_frame){.header.kind = WIRE_SESSIONS});
-    world_run(w, 1);
+    world_run(w, ROUND_ITERATIONS);
     return w->sessions_reply.leads ? w->sessions_reply.count : -1;
 }
 
@@ -172,6 +174,26 @@ static void session_is_listed_only_when_its_id_is_committed(void **state)
     world_close(w);
 }
 
+static void isolated_leader_counts_sessions_but_lists_none(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    w->apart = settled_leader(w);
+    open_names(w, 1);
+    assert_int_equal(list_sessions(w, w->apart), 1);
+    w->net.lose = lose_apart;
+    w->net.context = w;
+    assert_int_equal(list_sessions(w, w->apart), -1);
+    struct wire_frame counts = {.header.kind = WIRE_SESSIONS, .sessions = {WIRE_SESSIONS_NONE}};
+    world_ask(w, w->apart, &counts);
+    world_run(w, 1);
+    assert_int_equal(w->sessions_reply.named, 1);
+    uint32_t successor = settled_leader(w);
+    assert_false(w->sessions_reply.leads); /* The reply to the request that has waited. */
+    assert_int_equal(list_sessions(w, successor), 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +204,7 @@ int main(void)
         cmocka_unit_test(pause_strains_one_interval_and_ends_an_overload),
         cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),
         cmocka_unit_test(session_is_listed_only_when_its_id_is_committed),
+        cmocka_unit_test(isolated_leader_counts_sessions_but_lists_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
