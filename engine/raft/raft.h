@@ -203,8 +203,8 @@ enum raft_event_kind {
     /* Requests to a leader. */
     RAFT_EVENT_TRANSFER,  /* Begin a leadership transfer if raft_transfer_check() allows it. */
     RAFT_EVENT_HEARTBEAT, /* Send an APPEND to these members now. */
-    /* A linearizable read of everything up to raft_commit_index(). If it is accepted,
-     * raft_read_ticket() returns its ticket. */
+    /* A linearizable read of everything up to raft_commit_index(), or only its confirmation of the
+     * leadership. If it is accepted, raft_read_ticket() returns its ticket. */
     RAFT_EVENT_READ,
     /* First start of a cluster: this voter's log was never opened, so the first entry can commit
      * without it. */

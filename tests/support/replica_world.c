@@ -305,6 +305,7 @@ static void client_receive(struct world *w)
             w->open_replies++;
         } else if (frame.header.kind == WIRE_SESSIONS_REPLY) {
             w->sessions_reply = frame.sessions_reply;
+            w->sessions_replies++;
         } else if (frame.header.kind == WIRE_PATH_REPLY) {
             w->path_reply = frame.path_reply;
         } else if (frame.header.kind == WIRE_STATS_REPLY) {

@@ -68,6 +68,7 @@ struct world {
     struct wire_position_reply position_reply;
     uint32_t open_replies;
     struct wire_sessions_reply sessions_reply;
+    uint32_t sessions_replies;
     struct wire_path_reply path_reply;
     struct report report;
 

@@ -3,8 +3,8 @@
  * A client ends a session by its listed id. A deposed leader could list an old id of that name, so
  * a list waits until a quorum has confirmed the leadership.
  *
- * Each list reads the ids of all names, so only one request waits, and one iteration of the poll
- * loop accepts at most one. A client without a reply repeats its request.
+ * Each list reads the ids of all names, so one iteration of the poll loop sends at most one. A
+ * client without a reply repeats its request.
  */
 #include "engine/replica/status/status_internal.h"
 
@@ -119,46 +119,70 @@ static void send_reply(struct replica *r, const struct wire_frame *frame, struct
     outbox_put(&r->outbox, from, &reply);
 }
 
+/* ---- Waiting for the confirmation. ---- */
+
+static struct pending_list *pending_at(struct status_state *status, uint32_t at)
+{
+    return &status->lists[(status->list_head + at) % PENDING_LISTS_MAX];
+}
+
+static bool is_pending(struct status_state *status, uint64_t token, struct nic_address from)
+{
+    for (uint32_t i = 0; i < status->list_count; i++) {
+        const struct pending_list *list = pending_at(status, i);
+        if (list->request.header.token == token && nic_address_equal(list->from, from)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns 0 if the core refuses. The leader of a full log may be unable to commit, so the
+ * confirmation must not need a commit. */
+static uint64_t take_ticket(struct replica *r)
+{
+    const struct raft_event event = {
+        .kind = RAFT_EVENT_READ, .now_ns = r->context.now_ns, .read.only_leadership = true};
+    return raft_step(r->raft, &event) == RAFT_ACCEPTED ? raft_read_ticket(r->raft) : 0;
+}
+
 void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from)
 {
     struct status_state *status = r->status;
     bool must_wait = raft_is_leader(r->raft) && frame->sessions.after != WIRE_SESSIONS_NONE;
-    if (status->sessions_asked_ns == r->context.now_ns ||
-        (must_wait && status->pending_list.waits)) {
-        r->counters.frames_dropped++;
-        return;
-    }
-    status->sessions_asked_ns = r->context.now_ns;
-    if (must_wait) {
-        status->pending_list =
-            (struct pending_list){.waits = true, .request = *frame, .from = from};
-    } else {
+    if (!must_wait && status->sessions_answered_ns != r->context.now_ns) {
+        status->sessions_answered_ns = r->context.now_ns;
         send_reply(r, frame, from);
+    } else if (!must_wait || status->list_count == PENDING_LISTS_MAX) {
+        r->counters.frames_dropped++;
+    } else if (!is_pending(status, frame->header.token, from)) {
+        *pending_at(status, status->list_count++) =
+            (struct pending_list){.ticket = take_ticket(r), .request = *frame, .from = from};
     }
 }
 
-/* The leader of a full log may be unable to commit, so the confirmation must not need a commit. */
 static bool confirm_leadership(struct replica *r, struct pending_list *list)
 {
     if (list->ticket == 0 || raft_read_state(r->raft, list->ticket) == RAFT_READ_LOST) {
-        const struct raft_event event = {
-            .kind = RAFT_EVENT_READ, .now_ns = r->context.now_ns, .read.only_leadership = true};
-        if (raft_step(r->raft, &event) != RAFT_ACCEPTED) {
-            return false;
-        }
-        list->ticket = raft_read_ticket(r->raft);
+        list->ticket = take_ticket(r);
     }
-    return raft_read_state(r->raft, list->ticket) == RAFT_READ_CONFIRMED;
+    return list->ticket != 0 && raft_read_state(r->raft, list->ticket) == RAFT_READ_CONFIRMED;
 }
 
-bool replica_poll_session_list(struct replica *r)
+bool replica_poll_session_list(struct replica *r, uint32_t *work)
 {
-    struct pending_list *list = &r->status->pending_list;
-    if (UNLIKELY(list->waits) && (!raft_is_leader(r->raft) || confirm_leadership(r, list))) {
-        list->waits = false;
-        send_reply(r, &list->request, list->from);
+    struct status_state *status = r->status;
+    if (LIKELY(status->list_count == 0)) {
+        return false;
     }
-    return list->waits;
+    struct pending_list *list = pending_at(status, 0);
+    if (!raft_is_leader(r->raft) || confirm_leadership(r, list)) {
+        send_reply(r, &list->request, list->from);
+        status->list_head = (status->list_head + 1) % PENDING_LISTS_MAX;
+        status->list_count--;
+        ++*work;
+    }
+    return status->list_count > 0;
 }

@@ -35,8 +35,9 @@ void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from);
 
-/* Advance the SESSIONS that waits, before the core is drained. Returns whether one still waits. */
-bool replica_poll_session_list(struct replica *r);
+/* Answer the oldest waiting SESSIONS if it is confirmed, and add that to `work`. Call it before the
+ * core is drained. Returns whether any still waits. */
+bool replica_poll_session_list(struct replica *r, uint32_t *work);
 
 /* stages.c */
 

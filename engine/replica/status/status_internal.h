@@ -18,9 +18,10 @@ struct stage_times {
     uint64_t end_ns[STAGE_COUNT];
 };
 
+#define PENDING_LISTS_MAX 64u
+
 /* A SESSIONS that waits until a quorum has confirmed the leadership. */
 struct pending_list {
-    bool waits;
     uint64_t ticket; /* Of the confirmation; 0: none yet. */
     struct wire_frame request;
     struct nic_address from;
@@ -59,8 +60,10 @@ struct status_state {
 
     uint8_t stats[STATS_BYTES_MAX]; /* Items of a STATS_REPLY, until the outbox is flushed. */
     struct wire_session sessions_page[WIRE_SESSIONS_MAX]; /* The same for a SESSIONS_REPLY. */
-    uint64_t sessions_asked_ns;                           /* When the last SESSIONS was accepted. */
-    struct pending_list pending_list;
+    uint64_t sessions_answered_ns; /* When a SESSIONS was last answered without waiting. */
+    uint32_t list_head;
+    uint32_t list_count;
+    struct pending_list lists[PENDING_LISTS_MAX]; /* A ring, in the order of arrival. */
 };
 
 /* health.c: bring `overload` up to date. */

@@ -159,6 +159,26 @@ static void read_is_refused_until_an_entry_of_the_own_term_is_committed(void **s
     assert_int_equal(request_read(), RAFT_ACCEPTED);
 }
 
+static void leadership_is_confirmed_without_a_commit_but_not_in_a_transfer(void **state)
+{
+    (void)state;
+    struct raft_event event = {
+        .kind = RAFT_EVENT_READ, .now_ns = core.now_ns, .read.only_leadership = true};
+    assert_int_equal(core_step(&event), RAFT_REFUSED); /* A follower. */
+    core_lead();
+    event.now_ns = core.now_ns;
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
+    uint64_t ticket = raft_read_ticket(core.raft);
+    core_drain();
+    assert_state(ticket, RAFT_READ_PENDING);
+    core_acknowledge(2, 3);
+    assert_state(ticket, RAFT_READ_CONFIRMED);
+    assert_int_equal(request_read(), RAFT_REFUSED);
+    (void)core_step(
+        &(struct raft_event){.kind = RAFT_EVENT_TRANSFER, .now_ns = core.now_ns, .transfer.to = 2});
+    assert_int_equal(core_step(&event), RAFT_REFUSED);
+}
+
 static void only_voter_confirms_reads_alone(void **state)
 {
     (void)state;
@@ -280,6 +300,7 @@ int main(void)
         CORE_TEST(repeated_reply_counts_once_for_a_read, core_five_nodes),
         CORE_TEST(lost_round_is_repeated_by_the_next_heartbeat, core_three_nodes),
         CORE_TEST(read_is_refused_until_an_entry_of_the_own_term_is_committed, core_three_nodes),
+        CORE_TEST(leadership_is_confirmed_without_a_commit_but_not_in_a_transfer, core_three_nodes),
         CORE_TEST(only_voter_confirms_reads_alone, core_one_node),
         CORE_TEST(joint_configuration_confirms_reads_by_both_halves, core_joint_nodes),
         CORE_TEST(learner_confirms_no_read, core_five_nodes),

@@ -194,6 +194,24 @@ static void isolated_leader_counts_sessions_but_lists_none(void **state)
     world_close(w);
 }
 
+static void concurrent_lists_share_a_round_and_get_one_reply_each(void **state)
+{
+    (void)state;
+    enum { CLIENTS = 8 };
+    struct world *w = world_open(8192, 0);
+    uint32_t leader = settled_leader(w);
+    open_names(w, 1);
+    uint64_t rounds = sum_of(w, REPORT_raft_read_rounds);
+    for (uint32_t i = 0; i < 2 * CLIENTS; i++) {
+        struct wire_frame request = {.header = {.kind = WIRE_SESSIONS, .token = 1 + i % CLIENTS}};
+        world_ask(w, leader, &request);
+    }
+    world_run(w, ROUND_ITERATIONS + 2 * CLIENTS);
+    assert_int_equal(w->sessions_replies, CLIENTS);
+    assert_int_equal(sum_of(w, REPORT_raft_read_rounds), rounds + 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +223,7 @@ int main(void)
         cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),
         cmocka_unit_test(session_is_listed_only_when_its_id_is_committed),
         cmocka_unit_test(isolated_leader_counts_sessions_but_lists_none),
+        cmocka_unit_test(concurrent_lists_share_a_round_and_get_one_reply_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
