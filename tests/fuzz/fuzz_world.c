@@ -16,6 +16,7 @@
 #define FRAME_MAX         1472u
 #define STEPS_MAX         20000u
 #define KIND_AT           6u  /* Of `kind` in the frame header: docs/reference/wire.md. */
+#define FROM_AT           8u  /* Of `from` in the frame header. */
 #define TO_AT             9u  /* Of `to` in the frame header. */
 #define TO_INCARNATION_AT 48u /* Of `to_incarnation` in the frame header. */
 #define PORT              7000u
@@ -153,12 +154,15 @@ static void check_frame(struct fuzz_world *world, const struct nic_send *send)
     if (world->cluster_nic != NULL) {
         return;
     }
-    if (node == 0) {
+    if (addressee != node) {
+        ASSERT(world->queries_allowed[addressee] > 0);
+        world->queries_allowed[addressee]--;
+    } else if (node == 0) {
         check_client_frame(world, send->to);
-        return;
+    } else {
+        world->sent_to_peers++;
+        check_promise(world, &frame);
     }
-    world->sent_to_peers++;
-    check_promise(world, &frame);
 }
 
 static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
@@ -592,6 +596,7 @@ bool fuzz_world_deliver(struct fuzz_world *world,
     ASSERT(copy != NULL);
     memcpy(copy, data, bytes);
     replies_allow(world, from, data, bytes);
+    world->queries_allowed[bytes > FROM_AT ? data[FROM_AT] : 0]++;
     world->frames[world->frame_count++] =
         (struct fuzz_frame){.data = copy, .bytes = bytes, .from = from};
     return true;

@@ -75,7 +75,8 @@ struct fuzz_world {
     struct replica_status status;
     uint32_t received; /* Frames in this poll. */
     uint32_t sent_to_peers;
-    uint32_t replies_allowed[FUZZ_CLIENTS]; /* Frames that node 2 may still send to each client. */
+    uint32_t replies_allowed[FUZZ_CLIENTS];  /* Frames that node 2 may still send to each client. */
+    uint32_t queries_allowed[UINT8_MAX + 1]; /* One for each frame that has claimed this node id. */
     uint64_t acked_index;
     uint64_t promised_term;
     uint8_t promised_vote;
