@@ -33,6 +33,9 @@ static void ask(struct replica *r, uint8_t node, struct nic_address address)
 
 void replica_discover(struct replica *r, uint8_t node, struct nic_address address)
 {
+    if (nic_address_equal(address, r->nic->self)) {
+        return; /* No other node can answer there. */
+    }
     uint64_t *query_ns = &r->members->discovery.query_ns[node];
     bool is_needed =
         r->context.leader == RAFT_NO_NODE || has_empty_log(r) || (r->opened && replica_is_alone(r));
