@@ -273,7 +273,11 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     if (UNLIKELY(frame_bytes < stream->frame_bytes)) {
         /* Most frames in flight are lost, and a node of 0.3.0 keeps the first size of a stream. */
         pace_restart(&stream->pace);
-        read_stream_open(stream, stream->node, delivered, stream->end, now_ns);
+        if (client_node_is_current(stream->client, stream->node)) {
+            read_stream_open(stream, stream->node, delivered, stream->end, now_ns);
+        } else {
+            read_stream_close(stream); /* The node has restarted, and its version sets the flags. */
+        }
         return 1;
     }
     stream->frame_bytes = frame_bytes;

@@ -66,7 +66,8 @@ void read_stream_put(struct read_stream *stream,
                      const struct client_read_result *result,
                      struct read_point delivered);
 
-/* Send the credit, repairs and questions that are due. Returns how many. */
+/* Send the credit, repairs and questions that are due. Returns how many. It may close the stream.
+ */
 uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivered, uint64_t now_ns);
 
 /* When to call read_stream_poll() at the latest. */

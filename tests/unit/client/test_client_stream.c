@@ -1,5 +1,6 @@
 /* test_client_stream.c: a fetch that gets its records as a stream, from real replicas. */
 #include "engine/base/level.h"
+#include "engine/client/protocol/client_internal.h"
 #include "engine/client/reader/fetch.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
@@ -174,6 +175,27 @@ static void fetch_continues_at_an_older_leader(void **state)
     client_world_close(r.c);
 }
 
+static void stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks(void **state)
+{
+    (void)state;
+    struct reading r;
+    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 1, 200);
+    struct client *client = r.fetch.client;
+    fetch_range(&r.fetch, 0, 200);
+    for (uint32_t steps = 0; r.next_offset == 0; steps++) {
+        assert_true(steps < STEPS_MAX);
+        step(&r);
+    }
+    assert_false(fetch_is_done(&r.fetch));
+    uint32_t slot = client_slot(client, 1);
+    client->versions[slot] = (struct node_version){0}; /* As after a frame of a new incarnation. */
+    path_size_begin(&client->paths[slot].size, ENTRY_FRAME_BYTES_MIN, UINT64_MAX);
+    finish(&r);
+    assert_int_equal(r.fetch.stream.frame_bytes, ENTRY_FRAME_BYTES_MIN);
+    assert_true(r.fetch.stream.has_batches && r.fetch.stream.takes_large);
+    client_world_close(r.c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +205,7 @@ int main(void)
         cmocka_unit_test(paused_fetch_continues_without_reading_again),
         cmocka_unit_test(tailing_fetch_gets_records_without_asking_for_each),
         cmocka_unit_test(fetch_continues_at_an_older_leader),
+        cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
