@@ -8,6 +8,7 @@
 #include "tests/sim/sim.h"
 
 #include "engine/raft/quorum.h"
+#include "engine/replica/shared/shared.h"
 
 #include <string.h>
 
@@ -144,11 +145,11 @@ static bool has_threshold(const struct sim_node *node, struct entry_id acked)
         return false;
     }
     const struct raft *raft = replica_raft(node->replica);
-    const struct superblock *superblock = &node->disk.superblock;
+    /* One copy of the superblock is not enough, because that copy may decay next. */
+    const struct entry_id stored = wal_hard_durable(node->replica->wal).vote_threshold;
     struct entry_id threshold = raft_vote_threshold(raft);
     bool knows = set_has(raft_rolled_back(raft), (uint8_t)(node->disk.node + 1));
-    bool durable = superblock->threshold_index == threshold.index &&
-                   superblock->threshold_term == threshold.term;
+    bool durable = stored.index == threshold.index && stored.term == threshold.term;
     bool covers = threshold.term > acked.term ||
                   (threshold.term == acked.term && threshold.index >= acked.index);
     return threshold.index == 0 ? knows : durable && covers;
