@@ -150,10 +150,15 @@ void staging_reset(struct staging *staging)
     ASSERT(staging->count == 0);
 }
 
-/* Remove the request if there is one, and it is silent. Returns whether it did. */
-static bool remove_silent(struct staging *staging, struct staging_request *staged, uint64_t now_ns)
+/* Remove the request if there is one, and it is silent. Returns whether it did. Its writer may only
+ * be paced, and would then never finish. So a newcomer that `is_ahead` has more patience. */
+static bool remove_silent(struct staging *staging,
+                          struct staging_request *staged,
+                          bool is_ahead,
+                          uint64_t now_ns)
 {
-    bool is_silent = staged != NULL && now_ns - staged->updated_ns >= STAGING_IDLE_NS;
+    bool is_silent = staged != NULL &&
+                     now_ns - staged->updated_ns >= (is_ahead ? STAGING_HOLD_NS : STAGING_IDLE_NS);
     if (is_silent) {
         staging_remove(staging, staged);
     }
@@ -225,12 +230,12 @@ struct staging_request *staging_begin(struct staging *staging,
     struct staging_pool *pool = pool_for(staging, &request->head);
     uint32_t quarters = is_ahead ? 3 : 4;
     if (pool->used_count >= pool->slot_count / 4 * quarters &&
-        !remove_silent(staging, TAILQ_FIRST(&pool->waiting), now_ns)) {
+        !remove_silent(staging, TAILQ_FIRST(&pool->waiting), is_ahead, now_ns)) {
         return NULL;
     }
     const struct neighbours neighbours = neighbours_of(staging, request);
     if (neighbours.count >= BUCKET_REQUESTS_MAX / 4 * quarters &&
-        !remove_silent(staging, neighbours.oldest, now_ns)) {
+        !remove_silent(staging, neighbours.oldest, is_ahead, now_ns)) {
         return NULL;
     }
     struct staging_request *staged = take_slot(pool);

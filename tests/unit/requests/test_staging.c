@@ -98,6 +98,19 @@ static void one_client_cannot_take_all_slots(void **state)
     assert_in_range(staging.count, SESSION_REQUESTS_MAX, 128);
 }
 
+static void paced_request_keeps_its_slot_against_those_that_are_ahead(void **state)
+{
+    (void)state;
+    const struct client_request partial = request_of(1, 1);
+    assert_non_null(staging_begin(&staging, &partial, false, 0));
+    uint64_t client = 2;
+    while (hold(request_of(client, 2), STAGING_HOLD_NS - 1)) {
+        client++;
+    }
+    assert_non_null(staging_find(&staging, &partial));
+    assert_true(hold(request_of(client, 2), STAGING_HOLD_NS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +120,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(request_is_ready_again_when_the_one_before_it_is_decided,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(one_client_cannot_take_all_slots, setup, teardown),
+        cmocka_unit_test_setup_teardown(paced_request_keeps_its_slot_against_those_that_are_ahead,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
