@@ -26,6 +26,13 @@ void round_trip_add(struct round_trip *trip, uint64_t took_ns)
     trip->smoothed_ns = (trip->smoothed_ns * 7 + took_ns) / 8;
 }
 
+void round_trip_correct(struct round_trip *trip, uint64_t exact_ns)
+{
+    if (exact_ns > 0 && trip->smoothed_ns / OUTLIER_FACTOR > exact_ns) {
+        *trip = (struct round_trip){exact_ns, exact_ns / 2};
+    }
+}
+
 uint64_t round_trip_timeout_ns(const struct round_trip *trip, uint64_t min_ns)
 {
     /* A steady round trip has no spread, but a little jitter must not cause a timeout. */

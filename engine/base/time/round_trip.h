@@ -24,6 +24,10 @@ struct round_trip {
  * ones, and a sender cannot probe every request of a path that has become slow. */
 void round_trip_add(struct round_trip *trip, uint64_t took_ns);
 
+/* On a lossy path the times of probed and repeated requests raise the estimate, which makes the
+ * next ones longer still. An exact time that is far shorter replaces it. */
+void round_trip_correct(struct round_trip *trip, uint64_t exact_ns);
+
 /* A wait that is `usual_ns` on a short path, and three round trips on a long one. */
 static inline uint64_t round_trip_patience_ns(const struct round_trip *trip, uint64_t usual_ns)
 {

@@ -26,6 +26,7 @@
  * size at which it shrank, so the path has changed, and it doubles again. */
 #define GROWTH_PARTS      8u
 #define GROWTHS_TO_DOUBLE 12u
+#define ROUND_GROWTHS_MAX 8u
 
 /* The pace lasts for this many rounds after heavy loss. Frames then leave in bursts of at most this
  * size, or of a quarter of the window. */
@@ -46,6 +47,7 @@ void window_init(struct window *window, struct window_limits limits)
     *window = (struct window){.limits = limits,
                               .doubling_bytes = UINT32_MAX,
                               .base_ns = UINT64_MAX,
+                              .missed_ns = UINT64_MAX,
                               .shortest_ns = UINT64_MAX};
     resize(window, limits.bytes_first);
 }
@@ -63,6 +65,7 @@ static void begin_round(struct window *window, uint64_t now_ns)
     window->round_ns = now_ns;
     window->shortest_ns = UINT64_MAX;
     window->was_full = false;
+    window->round_bytes = 0;
 }
 
 /* ---- Shrinking. ---- */
@@ -184,6 +187,18 @@ static void grow(struct window *window, uint64_t last_ns)
     }
 }
 
+/* A paced request may be many windows long, and only its end is answered. Each window counts. */
+static void grow_for_round(struct window *window, uint64_t last_ns)
+{
+    uint64_t counted_bytes = 0;
+    uint32_t count = 0;
+    do {
+        counted_bytes += window->bytes;
+        grow(window, last_ns);
+    } while (++count < ROUND_GROWTHS_MAX &&
+             counted_bytes + 2ull * window->bytes <= window->round_bytes);
+}
+
 /* If half of the window meets the same delay, the disk or the path has become slower. */
 static void drain_queue(struct window *window, uint64_t now_ns)
 {
@@ -220,7 +235,7 @@ static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
     if (shows_queue) {
         drain_queue(window, now_ns);
     } else if (window->was_full && (window->lost_frames < 2 || !loses_much(window))) {
-        grow(window, last_ns);
+        grow_for_round(window, last_ns);
     }
     if (window->sent_frames > 2 * RECENT_FRAMES) {
         window->sent_frames /= 2;
@@ -254,12 +269,18 @@ uint32_t window_paced_frames(struct window *window, uint32_t frame_bytes, uint64
         window->was_full = true;
         return 0;
     }
-    window->late_ns = window->waits ? now_ns - window->paced_ns : window->late_ns;
+    if (window->waits) {
+        window->late_ns = min_u64(now_ns - window->paced_ns, window->missed_ns);
+        window->missed_ns = now_ns - window->paced_ns;
+    }
     window->waits = false;
     relax(window, now_ns);
     window->paced_ns = now_ns - min_u64(now_ns - window->paced_ns, window->late_ns);
     uint64_t missed = (now_ns - window->paced_ns) / cost_ns(window, frame_bytes);
-    uint32_t burst = min_u32(window->bytes / 4, BURST_BYTES_MAX) / frame_bytes + 1;
+    /* A policer that others keep empty passes at most one frame of a burst. */
+    bool is_stretched = window->stretch_ns > window->trip_ns;
+    uint32_t burst =
+        is_stretched ? 1 : min_u32(window->bytes / 4, BURST_BYTES_MAX) / frame_bytes + 1;
     return burst + (uint32_t)min_u64(missed, window->bytes / frame_bytes);
 }
 
@@ -267,6 +288,7 @@ void window_charge(struct window *window, uint32_t bytes)
 {
     window->paced_ns += cost_ns(window, bytes);
     window->paced_bytes += bytes;
+    window->round_bytes += bytes;
 }
 
 void window_take_back(struct window *window, uint32_t frames, uint32_t frame_bytes)

@@ -50,7 +50,9 @@ struct window {
     uint64_t relaxed_ns;   /* When the stretch last changed. */
     uint64_t paced_ns;     /* The bytes so far have used up the pace until then. */
     uint64_t paced_bytes;  /* That have left since the window last shrank. */
-    uint64_t late_ns;      /* By how much the sender has last missed its time. */
+    uint64_t round_bytes;  /* That have left at the pace in this round. */
+    uint64_t missed_ns;    /* By how much the sender has last missed its time, ... */
+    uint64_t late_ns; /* ... and the lesser of the last two times, so that one pause is no habit. */
 };
 
 void window_init(struct window *window, struct window_limits limits);

@@ -18,7 +18,7 @@
 
 void pace_init(struct pace *pace, uint32_t bytes_min, uint32_t bytes_max, uint64_t seed)
 {
-    *pace = (struct pace){.backoff.seed = seed};
+    *pace = (struct pace){.shortest_ns = UINT64_MAX, .backoff.seed = seed};
     window_init(&pace->window, (struct window_limits){bytes_min, WINDOW_FIRST_BYTES, bytes_max});
 }
 
@@ -29,8 +29,10 @@ void pace_restart(struct pace *pace)
         return;
     }
     const struct window_limits limits = pace->window.limits;
-    *pace = (struct pace){
-        .trip = pace->trip, .backoff.seed = pace->backoff.seed, .has_restarted = true};
+    *pace = (struct pace){.trip = pace->trip,
+                          .shortest_ns = pace->shortest_ns,
+                          .backoff.seed = pace->backoff.seed,
+                          .has_restarted = true};
     window_init(&pace->window, limits);
 }
 

@@ -20,6 +20,7 @@
 
 struct pace {
     struct round_trip trip;
+    uint64_t shortest_ns;   /* Of the requests that were sent once; UINT64_MAX: none. */
     uint64_t outlier_ns;    /* When a very long round trip last ended. */
     struct backoff backoff; /* Its min_ns is the delay. */
     uint64_t faded_ns;      /* When the delay last changed. */

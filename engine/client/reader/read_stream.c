@@ -297,11 +297,12 @@ static bool repair(struct read_stream *stream,
     if (room < (frames + 1) / 2 && in_flight > 0 && (frames > 1 || stream->repair_frames > 0)) {
         return false;
     }
-    if (window_burst(window, stream->frame_bytes, now_ns) == 0) {
+    const uint32_t burst = window_burst(window, stream->frame_bytes, now_ns);
+    if (burst == 0) {
         stream->repair_ns = min_u64(window_due_ns(window), stream->repair_ns);
         return false;
     }
-    frames = min_u32(frames, max_u32(room, 1));
+    frames = min_u32(frames, burst == 1 ? 1 : max_u32(room, 1));
     uint64_t token = client_new_token(stream->client);
     *hole = (struct read_hole){now_ns, hole->frames,  (uint16_t)token, (uint8_t)frames,
                                0,      hole->timeouts};

@@ -83,9 +83,25 @@ static bool has_fragments_due(const struct writer *writer, const struct writer_r
     return request->upload.lost != 0 || request->upload.sent < window_end(writer, request);
 }
 
+/* Each fragment counts once, and not at all if it was sent before the window shrank. It counts only
+ * when its repeat is due, because a later receipt may show that it was merely late. */
+static void count_lost(struct writer *writer, struct writer_upload *upload)
+{
+    uint32_t known = upload->counted > upload->arrived ? upload->counted - upload->arrived : 0;
+    if (known >= RECEIPT_BITS || upload->lost >> known == 0) {
+        return;
+    }
+    uint32_t count = (uint32_t)__builtin_popcountll(upload->lost >> known);
+    upload->counted = (uint16_t)(upload->arrived + 64 - __builtin_clzll(upload->lost));
+    if (window_lost(&writer->pace.window, count, writer->now_ns, writer->now_ns)) {
+        upload->counted = upload->sent;
+    }
+}
+
 static void repeat_lost(struct writer *writer, struct writer_request *request)
 {
     struct writer_upload *upload = &request->upload;
+    count_lost(writer, upload);
     while (upload->lost != 0 && writer_burst(writer) > 0) {
         uint32_t number = upload->arrived + (uint32_t)__builtin_ctzll(upload->lost);
         uint64_t others = upload->lost & (upload->lost - 1);
@@ -169,20 +185,6 @@ static uint64_t find_lost(const struct writer *writer,
     return lost;
 }
 
-/* Each fragment counts once, and not at all if it was sent before the window shrank. */
-static void count_lost(struct writer *writer, struct writer_upload *upload)
-{
-    uint32_t known = upload->counted > upload->arrived ? upload->counted - upload->arrived : 0;
-    if (known >= RECEIPT_BITS || upload->lost >> known == 0) {
-        return;
-    }
-    uint32_t count = (uint32_t)__builtin_popcountll(upload->lost >> known);
-    upload->counted = (uint16_t)(upload->arrived + 64 - __builtin_clzll(upload->lost));
-    if (window_lost(&writer->pace.window, count, writer->now_ns, writer->now_ns)) {
-        upload->counted = upload->sent;
-    }
-}
-
 static void note_fragments(struct writer *writer,
                            struct writer_request *request,
                            const struct wire_receipt *receipt,
@@ -201,7 +203,6 @@ static void note_fragments(struct writer *writer,
     upload->sent = upload->sent > arrived ? upload->sent : arrived;
     upload->reported = upload->reported > asked_end ? upload->reported : (uint16_t)asked_end;
     upload->lost = find_lost(writer, request, receipt);
-    count_lost(writer, upload);
 }
 
 __attribute__((noinline)) void writer_note_upload(struct writer *writer,

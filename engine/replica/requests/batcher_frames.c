@@ -206,8 +206,9 @@ __attribute__((noinline)) static void receive_large(struct batcher *batcher,
     if (staging_upload(staged, frame)) {
         staging_make_ready(&batcher->staging, staged);
     }
-    if (request->head.asks) {
-        report_upload(batcher, context, staged, request->head.offset + frame->payload_bytes);
+    uint32_t asked_end = staging_receipt_due(staged, frame);
+    if (asked_end != 0) {
+        report_upload(batcher, context, staged, asked_end);
     }
 }
 

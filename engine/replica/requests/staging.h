@@ -3,7 +3,8 @@
  *
  * Fragments may arrive in any order. A request keeps its slot while its client sends, so requests
  * whose frames interleave do not displace each other. A further request gets a slot only if one is
- * free, or if another request that cannot be accepted yet was silent for STAGING_IDLE_NS.
+ * free, or if another request that cannot be accepted yet was silent for STAGING_IDLE_NS. A
+ * request that must itself wait for an earlier one needs a silence of STAGING_HOLD_NS.
  *
  * Requests wait in the order of fair queueing (Demers, Keshav and Shenker, 1989), with the share of
  * an entry as their length. So clients take turns, and a small request passes the large ones.
@@ -51,6 +52,7 @@ struct upload {
     struct staging_request *owner; /* NULL: it is free. */
     uint8_t *bytes;                /* LARGE_BATCH_BYTES_MAX. */
     uint32_t first_missing;        /* The number of a fragment. */
+    uint32_t asked_end; /* Of the last receipt that showed a gap, in bytes; 0: none is open. */
     /* Bit i: fragment i. The last fragment has no bit, and the last word stays empty. */
     uint64_t arrived[LARGE_BATCH_BYTES_MAX / FRAGMENT_BYTES_MIN / 64 + 1];
 };
@@ -198,5 +200,9 @@ bool staging_upload(struct staging_request *staged, const struct wire_frame *fra
 
 /* The members of a receipt that say what has arrived. */
 struct wire_receipt staging_describe_upload(const struct staging_request *staged);
+
+/* Call this after staging_upload(). A receipt is due if the frame asks for one, or if it was late
+ * and closes the gaps of the last one. Returns the receipt's `asked_end`; 0: none is due. */
+uint32_t staging_receipt_due(struct staging_request *staged, const struct wire_frame *frame);
 
 #endif

@@ -142,3 +142,17 @@ struct wire_receipt staging_describe_upload(const struct staging_request *staged
     }
     return receipt;
 }
+
+uint32_t staging_receipt_due(struct staging_request *staged, const struct wire_frame *frame)
+{
+    struct upload *upload = staged->upload;
+    const uint32_t own_end = frame->request.asks ? frame->request.offset + frame->payload_bytes : 0;
+    if (upload == NULL) {
+        return own_end;
+    }
+    const uint32_t end = max_u32(own_end, upload->asked_end);
+    bool has_gap =
+        staged->state == STAGED_PARTIAL && upload->first_missing * staged->fragment_bytes < end;
+    upload->asked_end = has_gap ? end : 0;
+    return own_end != 0 || has_gap ? own_end : end;
+}

@@ -1,5 +1,7 @@
 /* test_client_pipeline.c: writers whose requests span frames, against real replicas. */
 #include "engine/base/level.h"
+#include "engine/base/time/units.h"
+#include "engine/client/writer/writer_internal.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
 
@@ -339,6 +341,81 @@ static void older_leader_gets_the_records_before_a_batch_and_no_part_of_it(void 
     client_world_close(c);
 }
 
+/* Only a probe shows what each request lacks, and the probes leave after the window has shrunk. */
+static void losses_of_one_burst_slow_the_writer_once(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 100, 50000);
+    client_world_offer(c, 108, 50000);
+    run(c, 1);
+    c->clients[0].out.head = c->clients[0].out.tail - 1;
+    while (c->clients[0].committed < 108) {
+        run(c, 1);
+        assert_true(c->clients[0].writer->pace.window.bytes >= WRITER_WINDOW_BYTES_MAX / 2);
+    }
+    client_world_close(c);
+}
+
+/* The writer gets the replies of all these steps together, like a program that polls seldom. */
+static void run_between_polls(struct client_world *c, uint32_t steps)
+{
+    struct link_queue *replies = &c->clients[0].in;
+    const uint32_t head = replies->head;
+    for (uint32_t i = 0; i < steps; i++) {
+        replies->head = replies->tail;
+        run(c, 1);
+    }
+    replies->head = head;
+}
+
+static void late_fragments_of_an_upload_are_not_repeated(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    struct link_queue *queue = &c->clients[0].out;
+    client_world_append(c, 1, 1024);
+    const uint64_t before = sum_of(c).frames_repeated;
+    client_world_offer(c, 2, 100000);
+    while (c->clients[0].committed < 2) {
+        c->frames_per_step = 0;
+        run(c, 1);
+        if (queue->tail - queue->head >= 2) { /* The frame that asks overtakes the one before it. */
+            struct link_frame *last = &queue->frames[(queue->tail - 1) % LINK_QUEUE_FRAMES];
+            struct link_frame *other = &queue->frames[(queue->tail - 2) % LINK_QUEUE_FRAMES];
+            const struct link_frame kept = *last;
+            *last = *other;
+            *other = kept;
+        }
+        c->frames_per_step = RX_BURST_MAX;
+        run_between_polls(c, queue->tail - queue->head + 3);
+    }
+    assert_int_equal(sum_of(c).frames_repeated, before);
+    client_world_close(c);
+}
+
+/* Returns the time until a record is committed whose first frame is lost. */
+static uint64_t append_with_loss(struct client_world *c, uint32_t bytes)
+{
+    const uint64_t begin_ns = c->w->now_ns;
+    c->lost_kind = WIRE_REQUEST;
+    client_world_append(c, c->clients[0].committed + 1, bytes);
+    return c->w->now_ns - begin_ns;
+}
+
+static void repair_corrects_a_round_trip_that_losses_have_raised(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 20, 100);
+    for (uint32_t i = 0; append_with_loss(c, 100) < 10 * NS_PER_MS; i++) {
+        assert_true(i < 100);
+    }
+    (void)append_with_loss(c, 4096);
+    assert_in_range(append_with_loss(c, 100), 1, 2 * NS_PER_MS);
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -357,6 +434,9 @@ int main(void)
         cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
         cmocka_unit_test(batch_beyond_the_window_is_one_request_and_small_ones_share_requests),
         cmocka_unit_test(older_leader_gets_the_records_before_a_batch_and_no_part_of_it),
+        cmocka_unit_test(losses_of_one_burst_slow_the_writer_once),
+        cmocka_unit_test(late_fragments_of_an_upload_are_not_repeated),
+        cmocka_unit_test(repair_corrects_a_round_trip_that_losses_have_raised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

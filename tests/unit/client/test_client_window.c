@@ -387,6 +387,47 @@ static void timeout_exceeds_a_long_round_trip(void **state)
     assert_in_range(round_trip_timeout_ns(&trip, NS_PER_MS), 700 * NS_PER_MS, 900 * NS_PER_MS);
 }
 
+/* The smallest window, paced, after the answer to a request of so many frames. */
+static uint32_t window_after_request(uint32_t frames)
+{
+    struct window window;
+    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
+    assert_true(window_lost(&window, 8, 1, 2));
+    window_sent(&window, frames, FRAME_BYTES);
+    window.was_full = true;
+    window_answered(&window, NS_PER_MS, 2 * NS_PER_MS);
+    return window.bytes;
+}
+
+static void paced_window_grows_for_each_window_of_a_long_request(void **state)
+{
+    (void)state;
+    assert_int_equal(window_after_request(4), 5 * KIB);
+    assert_in_range(window_after_request(60), 10 * KIB, 14 * KIB);
+}
+
+/* The frames that a paced sender may send if it comes so late. */
+static uint32_t burst_after(struct window *window, uint64_t late_ns)
+{
+    window_sent(window, 16, FRAME_BYTES);
+    assert_int_equal(window_burst(window, FRAME_BYTES, window_due_ns(window) - 1), 0);
+    return window_burst(window, FRAME_BYTES, window_due_ns(window) + late_ns);
+}
+
+static void paced_sender_makes_up_for_late_polls_but_not_for_one_pause(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, (struct window_limits){BYTES_MIN, MIB, BYTES_MAX});
+    window_answered(&window, 0, 50 * NS_PER_MS);
+    assert_true(window_lost(&window, 8, 1, 50 * NS_PER_MS));
+    const uint32_t usual = burst_after(&window, 0);
+    assert_int_equal(burst_after(&window, 30 * NS_PER_MS), usual);
+    assert_true(burst_after(&window, 30 * NS_PER_MS) > 10 * usual);
+    window.stretch_ns = 2 * NS_PER_SEC;
+    assert_int_equal(burst_after(&window, 0), 1);
+}
+
 int main(void)
 {
     printf("seed %u\n", SEED);
@@ -411,6 +452,8 @@ int main(void)
         cmocka_unit_test(failover_leaves_no_delay),
         cmocka_unit_test(timeouts_of_one_request_halve_the_window_once_and_for_one_round),
         cmocka_unit_test(timeout_exceeds_a_long_round_trip),
+        cmocka_unit_test(paced_window_grows_for_each_window_of_a_long_request),
+        cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

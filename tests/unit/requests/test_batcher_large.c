@@ -131,6 +131,7 @@ static void pieces_follow_the_whole_upload_and_only_the_last_one_appends(void **
     assert_null(iterate(f));
     requests[0].request.asks = false;
     send_fragments(f, 0, 20, FRAGMENTS - 1);
+    assert_int_equal(next_frame(f, 0, WIRE_RECEIPT).receipt.first_missing, FRAGMENTS - 1);
     assert_pieces(f, PIECES);
     assert_reply(f, 0, WIRE_OK, 0);
     assert_int_equal(f->log.next_offset, 1);
