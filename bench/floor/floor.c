@@ -382,6 +382,12 @@ static uint64_t node_outstanding(const void *context)
     return node->outstanding;
 }
 
+static uint64_t node_writing_bytes(const void *context)
+{
+    const struct floor_node *node = context;
+    return node->disk != NULL ? floor_disk_awaitable_bytes(node->disk) : 0;
+}
+
 static bool node_is_working(const void *context)
 {
     const struct floor_node *node = context;
@@ -417,6 +423,7 @@ struct poll_loop_task floor_task(struct floor_node *node)
         .poll = node_poll,
         .is_working = node_is_working,
         .outstanding = node_outstanding,
+        .writing_bytes = node_writing_bytes,
         .deadline_ns = node_deadline_ns,
         .leads = node_leads,
         .close = node_close,

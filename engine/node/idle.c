@@ -151,6 +151,9 @@ void idle_take_turns(struct idle *idle, uint64_t now_ns)
 static void idle_block(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
 {
     if (now_ns - idle->last_work_ns < IDLE_SPIN_NS) {
+        if (!idle->exclusive_core && now_ns >= idle->crowded_until_ns) {
+            idle_yield(idle); /* The receiver of the last frame may wait for this CPU. */
+        }
         return;
     }
     idle_wait(idle, now_ns, deadline_ns, idle->lacks_fd ? IDLE_NAP_NS : UINT64_MAX);
@@ -240,7 +243,8 @@ static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
     }
     idle_account(idle, now_ns);
     bool scarce = cpu_budget_is_overdrawn(&idle->budget) || now_ns < idle->crowded_until_ns;
-    if (scarce && now_ns < deadline_ns) {
+    bool sleeps = scarce || (!owns_cpu && now_ns < idle->sleeps_until_ns);
+    if (sleeps && now_ns < deadline_ns) {
         /* A nap that ends without work takes CPU time from a thread that has some. */
         idle_wait(idle, now_ns, deadline_ns, idle->lacks_fd ? IDLE_SHORT_NAP_NS : UINT64_MAX);
     } else if (!owns_cpu || cpu_claim_is_contested(&idle->claim)) {

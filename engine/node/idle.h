@@ -34,6 +34,12 @@
 #define IDLE_CROWDED_NS 1000000000u
 #define IDLE_ACCOUNT_NS 500000u /* Between two checks of pauses and CPU times. */
 
+/* Writes of so many bytes are *long* if the loop has waited IDLE_SPIN_NS for them. Waking up then
+ * adds little to a commit, so the loop sleeps. It keeps doing so for IDLE_LONG_WRITE_NS, while the
+ * other nodes finish the same writes. */
+#define IDLE_LONG_WRITE_BYTES (96u * 1024u)
+#define IDLE_LONG_WRITE_NS    5000000u
+
 #define IDLE_SHORT_NAP_NS 50000u /* A sleep between commits, if a device has no descriptor. */
 
 _Static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,
@@ -45,7 +51,7 @@ enum idle_mode {
     IDLE_AUTO,
     IDLE_SPIN,  /* Poll again at once. */
     IDLE_YIELD, /* sched_yield() on every empty poll. */
-    IDLE_BLOCK, /* Spin IDLE_SPIN_NS, then wait for a descriptor or the deadline. */
+    IDLE_BLOCK, /* Poll for IDLE_SPIN_NS, then wait for a descriptor or the deadline. */
     IDLE_SLEEP, /* Sleep for up to IDLE_NAP_NS: on some hosts a guest's yield has no effect. */
 };
 
@@ -61,7 +67,8 @@ struct idle {
     uint64_t last_client_work_ns; /* When the last poll did log or client work. */
 
     /* For `auto`. */
-    struct cpu_claim claim; /* Only with `exclusive_core`. */
+    uint64_t sleeps_until_ns; /* Until then it does not poll on a shared CPU. */
+    struct cpu_claim claim;   /* Only with `exclusive_core`. */
     struct cpu_budget budget;
     int common_cpu; /* The CPU that the loops can share; -1: none. */
     struct cpu_sharing sharing;
@@ -101,6 +108,22 @@ void idle_share_cpu(struct idle *idle, int cpu);
 static inline void idle_note_load(struct idle *idle, uint64_t now_ns, uint64_t count)
 {
     cpu_sharing_load(&idle->sharing, now_ns, count);
+}
+
+/* Report after an empty poll how many bytes a disk is writing. A loop with a device that has no
+ * descriptor goes on polling, because naps would delay its frames. */
+static inline void idle_note_writes(struct idle *idle, uint64_t now_ns, uint64_t bytes)
+{
+    bool is_long = now_ns - idle->last_work_ns >= IDLE_SPIN_NS;
+    if (bytes >= IDLE_LONG_WRITE_BYTES && is_long && !idle->lacks_fd) {
+        idle->sleeps_until_ns = now_ns + IDLE_LONG_WRITE_NS;
+    }
+}
+
+/* Let `auto` sleep after every empty poll on a shared CPU, or end that. */
+static inline void idle_prefer_sleep(struct idle *idle, bool prefers)
+{
+    idle->sleeps_until_ns = prefers ? UINT64_MAX : 0;
 }
 
 /* Call this if the thread did something else since the last step, so that the time does not count

@@ -61,6 +61,12 @@ static uint64_t task_outstanding(const void *context)
     return replica_outstanding(node->replica);
 }
 
+static uint64_t task_writing_bytes(const void *context)
+{
+    const struct node *node = context;
+    return replica_writing_bytes(node->replica);
+}
+
 static bool task_is_working(const void *context)
 {
     const struct node *node = context;
@@ -261,6 +267,7 @@ static void open_loop(struct node *node)
             .poll = task_poll,
             .is_working = task_is_working,
             .outstanding = task_outstanding,
+            .writing_bytes = task_writing_bytes,
             .deadline_ns = task_deadline_ns,
             .prepare_stop = task_prepare_stop,
             .stop = task_stop,

@@ -219,6 +219,9 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
         ASSERT(task->deadline_ns != NULL);
         uint64_t wanted_ns = task->deadline_ns(task->context);
         deadline_ns = min_u64(wanted_ns, deadline_ns);
+        if (task->writing_bytes != NULL) {
+            idle_note_writes(idle, now_ns, task->writing_bytes(task->context));
+        }
     }
     if (deadline_ns < UINT64_MAX - stopped_ns) {
         deadline_ns += stopped_ns;

@@ -33,6 +33,8 @@ struct poll_loop_task {
     uint64_t (*deadline_ns)(const void *context);     /* In the set's time; UINT64_MAX: none. */
     /* The records that wait for their commit, for idle_note_load(). May be NULL. */
     uint64_t (*outstanding)(const void *context);
+    /* The bytes of its log that are on their way to the disk. May be NULL. */
+    uint64_t (*writing_bytes)(const void *context);
     /* Whether this task waits for the others of its set, as a leader waits for its followers. It is
      * polled after each of them that did little work. May be NULL. */
     bool (*leads)(const void *context);

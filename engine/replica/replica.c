@@ -144,6 +144,11 @@ uint64_t replica_outstanding(const struct replica *r)
     return r->log.next_offset - r->context.committed_offset;
 }
 
+uint64_t replica_writing_bytes(const struct replica *r)
+{
+    return wal_bytes_in_flight(r->wal);
+}
+
 void replica_on_apply(struct replica *r, replica_apply_hook hook, void *context)
 {
     r->apply_hook = hook;

@@ -649,6 +649,11 @@ uint64_t wal_oldest_write_ns(const struct wal *wal)
     return oldest_ns;
 }
 
+uint64_t wal_bytes_in_flight(const struct wal *wal)
+{
+    return wal->next_position - min_u64(wal->durable_position, wal->next_position);
+}
+
 uint32_t wal_writes_in_flight(const struct wal *wal)
 {
     return (uint32_t)(wal->flight_tail - wal->flight_head);

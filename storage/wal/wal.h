@@ -251,6 +251,7 @@ uint64_t wal_segment_bytes(const struct wal *wal);
 bool wal_is_idle(const struct wal *wal);
 /* Log writes that are queued or in flight. */
 uint32_t wal_writes_in_flight(const struct wal *wal);
+uint64_t wal_bytes_in_flight(const struct wal *wal);
 /* Since when the oldest write is under way, or the oldest read of a snapshot check; UINT64_MAX:
  * there is none. Requests are timed from the first attempt to submit them. */
 uint64_t wal_oldest_write_ns(const struct wal *wal);

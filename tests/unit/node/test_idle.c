@@ -36,7 +36,7 @@ static void yield_mode_yields_only_after_an_empty_poll(void **state)
     assert_int_equal(idle.wait_count, 0);
 }
 
-static void block_mode_spins_first_and_then_waits(void **state)
+static void block_mode_yields_first_and_then_waits(void **state)
 {
     (void)state;
     struct idle idle;
@@ -47,7 +47,7 @@ static void block_mode_spins_first_and_then_waits(void **state)
     assert_int_equal(idle.wait_count, 0);
     idle_step(&idle, START_NS + IDLE_SPIN_NS, 0, false, UINT64_MAX);
     assert_int_equal(idle.wait_count, 1);
-    assert_int_equal(idle.yield_count, 0);
+    assert_int_equal(idle.yield_count, 1);
 }
 
 static void a_readable_descriptor_ends_a_wait_without_deadline(void **state)
@@ -487,12 +487,42 @@ static void auto_spends_no_quota_on_spinning_without_clients(void **state)
     assert_int_equal(idle.wait_count, STEPS_PER_CHECK);
 }
 
+/* Whether a loop sleeps that has found no work for a time, while its disk writes these bytes. */
+static bool sleeps_after(struct idle *idle, uint64_t work_ns, uint64_t gap_ns, uint64_t bytes)
+{
+    const uint64_t wait_count = idle->wait_count;
+    idle_step(idle, work_ns, 1, true, UINT64_MAX);
+    idle_note_writes(idle, work_ns + gap_ns, bytes);
+    idle_step(idle, work_ns + gap_ns, 0, false, work_ns + gap_ns + 1);
+    return idle->wait_count > wait_count;
+}
+
+static void auto_sleeps_through_long_writes_only_on_a_shared_cpu(void **state)
+{
+    (void)state;
+    struct idle idle;
+    begin_waiting(&idle);
+    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
+    idle_set_fds(&idle, NULL, 0); /* No device lacks a descriptor now. */
+    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, PAGE_BYTES));
+    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS - 1, IDLE_LONG_WRITE_BYTES));
+    const uint64_t yield_count = idle.yield_count;
+    assert_true(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
+    assert_true(sleeps_after(&idle, START_NS + IDLE_LONG_WRITE_NS, 1, 0));
+    assert_int_equal(idle.yield_count, yield_count);
+    assert_false(sleeps_after(&idle, START_NS + IDLE_LONG_WRITE_NS + IDLE_SPIN_NS, 1, 0));
+
+    begin_pinned(&idle, CPU_BUDGET_NONE);
+    idle_set_fds(&idle, NULL, 0);
+    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(spin_mode_never_yields_or_sleeps),
         cmocka_unit_test(yield_mode_yields_only_after_an_empty_poll),
-        cmocka_unit_test(block_mode_spins_first_and_then_waits),
+        cmocka_unit_test(block_mode_yields_first_and_then_waits),
         cmocka_unit_test(a_readable_descriptor_ends_a_wait_without_deadline),
         cmocka_unit_test(a_deadline_ends_a_wait_and_a_past_deadline_prevents_it),
         cmocka_unit_test(auto_yields_after_client_work_and_blocks_later),
@@ -515,6 +545,7 @@ int main(void)
         cmocka_unit_test(auto_spins_on_a_cpu_of_its_own_except_while_another_thread_runs),
         cmocka_unit_test(auto_leaves_its_cpu_to_a_thread_that_keeps_running_there),
         cmocka_unit_test(auto_spends_no_quota_on_spinning_without_clients),
+        cmocka_unit_test(auto_sleeps_through_long_writes_only_on_a_shared_cpu),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
