@@ -89,7 +89,10 @@ static int pages_populate(struct rte_mempool *pool, int socket)
     return count;
 }
 
-/* A card reads buffers by physical address, so only its objects must not cross pages. */
+/* A card reads buffers by physical address, so only its objects must not cross pages.
+ *
+ * A stack hands out the buffer that was freed last, which is still in the cache of the CPU. With a
+ * ring, a client would cycle through all buffers, because its threads have no cache of the pool. */
 struct rte_mempool *pool_open(const struct pool_plan *plan, uint32_t number, int socket)
 {
     char name[24];
@@ -106,7 +109,7 @@ struct rte_mempool *pool_open(const struct pool_plan *plan, uint32_t number, int
     }
     struct rte_pktmbuf_pool_private private = {.mbuf_data_room_size = (uint16_t)plan->data_room};
     rte_pktmbuf_pool_init(pool, &private);
-    if (rte_mempool_set_ops_byname(pool, "ring_mp_mc", NULL) != 0 ||
+    if (rte_mempool_set_ops_byname(pool, "stack", NULL) != 0 ||
         (is_xdp ? pages_populate(pool, socket) : rte_mempool_populate_default(pool)) !=
             (int)plan->count) {
         rte_mempool_free(pool);

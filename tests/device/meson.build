@@ -20,6 +20,7 @@ device_tests = {
   'nic_socket_runs': [[net_socket, refusing_runs], []],
   'nic_cards': [[net, threads], []],
   'nic_eal': [[net], []],
+  'nic_pool': [[net, dpdk], []],
   'free_ports': [[], ['../../bench/ports/free_ports.c']],
   'inbox': [[net, threads], []],
   'nic_capture': [[net, threads], []],

@@ -85,6 +85,7 @@ unit_tests = {
     'client_writer': [engine],
     'client_writer_session': [engine],
     'client_writer_faults': [engine],
+    'writer_queue': [engine],
     'path_size': [engine],
   },
   'config': {

@@ -19,8 +19,8 @@ from harness.platforms.debian_packages import CACHE, output
 HERE = pathlib.Path(__file__).resolve().parent
 DRIVERS = pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk")
 # Ports of thole, the buses that find their devices, and the pool of their buffers.
-DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "net_virtio", "net_e1000", "net_vmxnet3",
-                "net_af_xdp", "net_af_packet"]
+DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "mempool_stack", "net_virtio", "net_e1000",
+                "net_vmxnet3", "net_af_xdp", "net_af_packet"]
 LIBSODIUM = "/usr/lib/x86_64-linux-gnu/libsodium.so.23"  # A node with keys loads it.
 # A kernel may have some of them built in, or lack those of cards.
 MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic", "vfio_pci",

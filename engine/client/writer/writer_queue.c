@@ -3,10 +3,20 @@
  * Invariant: the records are in the bytes from `at` of the first one up to end_at, which may wrap
  * around at the end of the ring. If there are no records, end_at is 0. An element of `spans` at
  * which no span begins has a count of 0.
+ *
+ * A queue that holds little wraps *early*, and so reuses bytes that are still in the CPU's cache.
+ * If the new records then reach the older ones, they continue behind these. So a burst or an outage
+ * still finds the rest of the ring. The bytes of those older records, at most an eighth of the
+ * ring, are then reused one turn later.
  */
 #include "engine/client/writer/writer_queue.h"
 
 #include "engine/base/min_max.h"
+
+/* An early wrap needs so many free bytes at the front, and records in at most this part of the
+ * ring. */
+#define EARLY_FREE_BYTES (512u * 1024u)
+#define EARLY_PARTS      8u
 
 static uint32_t slot_count(uint32_t records_max)
 {
@@ -38,6 +48,19 @@ void writer_queue_init(struct writer_queue *queue,
     queue->bytes = mem_alloc(mem, "writer's bytes", 1, bytes_max, 64);
 }
 
+/* The offset for the next `bytes`, if they fit at all. The oldest record is at `begin`. */
+static uint32_t find_place(const struct writer_queue *queue, uint32_t begin, uint32_t bytes)
+{
+    const uint32_t at = queue->end_at;
+    if (queue->head < queue->wrapped) { /* The front of the ring is in use. */
+        return at <= begin && bytes > begin - at ? queue->wrapped_at : at;
+    }
+    ASSERT(at > begin);
+    bool is_early =
+        begin >= EARLY_FREE_BYTES + bytes && at - begin <= queue->bytes_max / EARLY_PARTS;
+    return is_early || bytes > queue->bytes_max - at ? 0 : at;
+}
+
 struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_extent room)
 {
     uint32_t at = queue->end_at;
@@ -46,11 +69,15 @@ struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_
         ASSERT(at == 0);
     } else {
         uint32_t begin = writer_queue_span(queue, queue->head)->at;
-        at = at > begin && room.bytes > limit_at - at ? 0 : at; /* It wraps around. */
+        at = find_place(queue, begin, room.bytes);
         limit_at = at <= begin ? begin : limit_at;
     }
     if (queue->tail - queue->head + room.count > queue->records_max || room.bytes > limit_at - at) {
         return NULL;
+    }
+    if (at < queue->end_at) {
+        queue->wrapped = queue->tail;
+        queue->wrapped_at = queue->end_at;
     }
     queue->end_at = at;
     queue->limit_at = limit_at;
@@ -218,6 +245,7 @@ bool writer_queue_truncate(struct writer_queue *queue, uint64_t number)
     writer_queue_close(queue);
     queue->end_at = end_at;
     queue->tail = number;
+    queue->wrapped = queue->wrapped < number ? queue->wrapped : 0;
     queue->marked = min_u64(queue->marked, number);
     return true;
 }

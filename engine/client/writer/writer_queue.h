@@ -59,8 +59,10 @@ struct writer_queue {
     uint32_t records_max;
     uint8_t *bytes;
     uint32_t bytes_max;
-    uint32_t end_at;   /* The offset of the next record, if it fits there. */
-    uint32_t limit_at; /* The bytes from end_at up to here are free, while a span is open. */
+    uint32_t end_at;     /* The offset of the next record, if it fits there. */
+    uint32_t limit_at;   /* The bytes from end_at up to here are free, while a span is open. */
+    uint32_t wrapped_at; /* The value of end_at before the last wrap, ... */
+    uint64_t wrapped;    /* ... and the first record after it. */
     uint64_t head;
     uint64_t sent;
     uint64_t marked; /* The spans from this record on have no mark. */
