@@ -4,6 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/os/process.h"
+#include "net/kernel/bridge.h"
 #include "net/kernel/interface.h"
 
 #include <errno.h>
@@ -113,6 +114,7 @@ int veth_open(uint32_t veth_count, uint32_t mtu, bool needs_root, struct fault *
         (void)close(output_fd);
     }
     if (result == 0) {
+        bridge_skip_firewall();
         await_carriers(veth_count);
     }
     return result;

@@ -111,12 +111,8 @@ static const struct option_row heal_options[] = {
 
 static int heal(struct lab *lab, const void *arguments, struct fault *fault)
 {
-    int result = switch_heal(lab, fault);
-    if (result != 0 || ((const struct net_arguments *)arguments)->cuts_only) {
-        return result;
-    }
-    result = switch_lose(lab, 0, fault);
-    return result == 0 ? switch_repeat(lab, 0, fault) : result;
+    bool cuts_only = ((const struct net_arguments *)arguments)->cuts_only;
+    return cuts_only ? switch_heal(lab, fault) : switch_heal_all(lab, fault);
 }
 
 const struct command command_lab_cut = {

@@ -8,6 +8,7 @@
 #include "engine/tools/lab/lab.h"
 
 #include "engine/os/file.h"
+#include "net/kernel/bridge.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -86,6 +87,8 @@ static void run_keeper(const struct lab *lab, int pipe_fd, const uid_t ids[2], b
         failed = "creating a network namespace";
     } else if (!detach()) {
         failed = "leaving its terminal";
+    } else {
+        bridge_skip_firewall();
     }
     struct report report = {.error = failed != NULL ? errno : 0};
     (void)snprintf(report.step, sizeof report.step, "%s", failed != NULL ? failed : "");

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -132,6 +133,17 @@ void nodes_last_line(const struct lab *lab, uint32_t number, char line[NODES_LIN
 
 /* ---- Starting a node. ---- */
 
+/* The node stays in the caller's session. With autogroups a session is a group of the scheduler,
+ * and a yield gives the CPU only to threads of the same group (docs/operating/cpu.md). */
+static void leave_terminal(void)
+{
+    (void)setpgid(0, 0);
+    int terminal = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+    if (terminal >= 0) {
+        (void)ioctl(terminal, TIOCNOTTY);
+    }
+}
+
 /* In the child: run the node's program; does not return. */
 static void exec_node(const struct lab *lab, uint32_t number, int output)
 {
@@ -145,7 +157,7 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
         _exit(FAULT_ENVIRONMENT);
     }
     (void)close_range(3, ~0u, CLOSE_RANGE_CLOEXEC); /* The caller's open files. */
-    (void)setsid();
+    leave_terminal();
     (void)snprintf(node, sizeof node, "%u", number);
     (void)snprintf(slow, sizeof slow, "0,file=n%u.slow", number);
     (void)execl(program, "thole", "start", "-c", LAB_CONFIG, "--node", node, "--idle", lab->idle,

@@ -83,6 +83,7 @@ set_up_host(const struct lab *lab, uint32_t number, bool with_address, struct fa
     return ip(lab, number, &text, fault);
 }
 
+/* The tables have no hooks without a fault, because each packet would pay for them. */
 static int create_fault_tables(const struct lab *lab, struct fault *fault)
 {
     struct lab_text text = empty_input();
@@ -90,20 +91,8 @@ static int create_fault_tables(const struct lab *lab, struct fault *fault)
                         "counter cut { }\ncounter one_way_cut { }\ncounter lost { }\n"
                         "set cuts { type ifname . ifname; }\n"
                         "set one_way_cuts { type ifname . ifname; }\n"
-                        "chain loss { }\n"
-                        "chain forward {\n"
-                        "type filter hook forward priority 0; policy accept;\n"
-                        "iifname . oifname @cuts counter name cut drop\n"
-                        "ether type ip iifname . oifname @one_way_cuts counter name one_way_cut "
-                        "drop\n"
-                        "ether type ip jump loss\n}\n}\n"
-                        "table netdev copies {\ncounter repeated { }\n");
-    for (uint32_t i = 0; i < lab->host_count; i++) {
-        const char *name = lab->hosts[i].name;
-        lab_text_add(&text, "chain %s {\ntype filter hook egress device \"%s\" priority 0;\n}\n",
-                     name, name);
-    }
-    lab_text_add(&text, "}\n");
+                        "chain loss { }\n}\n"
+                        "table netdev copies {\ncounter repeated { }\n}\n");
     return nft(lab, &text, fault);
 }
 
@@ -159,6 +148,19 @@ int switch_make(const struct lab *lab, uint64_t without_address, struct fault *f
 
 /* ---- Faults. ---- */
 
+static struct lab_text input_with_hook(void)
+{
+    struct lab_text text = empty_input();
+    lab_text_add(&text,
+                 "add chain bridge faults forward { type filter hook forward priority 0; }\n"
+                 "flush chain bridge faults forward\n"
+                 "add rule bridge faults forward iifname . oifname @cuts counter name cut drop\n"
+                 "add rule bridge faults forward ether type ip iifname . oifname @one_way_cuts "
+                 "counter name one_way_cut drop\n"
+                 "add rule bridge faults forward ether type ip jump loss\n");
+    return text;
+}
+
 /* Add all pairs of a source and a target. */
 static void
 add_pairs(const struct lab *lab, struct lab_text *text, uint64_t sources, uint64_t targets)
@@ -174,7 +176,7 @@ add_pairs(const struct lab *lab, struct lab_text *text, uint64_t sources, uint64
 
 int switch_cut(const struct lab *lab, uint64_t ones, uint64_t others, struct fault *fault)
 {
-    struct lab_text text = empty_input();
+    struct lab_text text = input_with_hook();
     lab_text_add(&text, "add element bridge faults cuts { ");
     add_pairs(lab, &text, ones, others);
     add_pairs(lab, &text, others, ones);
@@ -187,7 +189,7 @@ int switch_cut_one_way(const struct lab *lab,
                        uint64_t targets,
                        struct fault *fault)
 {
-    struct lab_text text = empty_input();
+    struct lab_text text = input_with_hook();
     lab_text_add(&text, "add element bridge faults one_way_cuts { ");
     add_pairs(lab, &text, sources, targets);
     lab_text_add(&text, "}\n");
@@ -198,6 +200,20 @@ int switch_heal(const struct lab *lab, struct fault *fault)
 {
     struct lab_text text = empty_input();
     lab_text_add(&text, "flush set bridge faults cuts\nflush set bridge faults one_way_cuts\n");
+    return nft(lab, &text, fault);
+}
+
+int switch_heal_all(const struct lab *lab, struct fault *fault)
+{
+    if (switch_heal(lab, fault) != 0 || switch_lose(lab, 0, fault) != 0 ||
+        switch_repeat(lab, 0, fault) != 0) {
+        return fault_errno(fault);
+    }
+    struct lab_text text = empty_input();
+    lab_text_add(&text, "flush chain bridge faults forward\ndelete chain bridge faults forward\n");
+    for (uint32_t i = 0; i < lab->host_count; i++) {
+        lab_text_add(&text, "delete chain netdev copies %s\n", lab->hosts[i].name);
+    }
     return nft(lab, &text, fault);
 }
 
@@ -212,7 +228,7 @@ static void add_random_match(struct lab_text *text, uint64_t ppm)
 
 int switch_lose(const struct lab *lab, uint64_t ppm, struct fault *fault)
 {
-    struct lab_text text = empty_input();
+    struct lab_text text = input_with_hook();
     lab_text_add(&text, "flush chain bridge faults loss\n");
     if (ppm > 0) {
         lab_text_add(&text, "add rule bridge faults loss ");
@@ -227,6 +243,10 @@ int switch_repeat(const struct lab *lab, uint64_t ppm, struct fault *fault)
     struct lab_text text = empty_input();
     for (uint32_t i = 0; i < lab->host_count; i++) {
         const char *name = lab->hosts[i].name;
+        lab_text_add(
+            &text,
+            "add chain netdev copies %s { type filter hook egress device \"%s\" priority 0; }\n",
+            name, name);
         lab_text_add(&text, "flush chain netdev copies %s\n", name);
         if (ppm > 0) {
             lab_text_add(&text, "add rule netdev copies %s ", name);

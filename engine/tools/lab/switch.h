@@ -28,6 +28,9 @@ switch_cut_one_way(const struct lab *lab, uint64_t sources, uint64_t targets, st
 /* Remove all partitions. Loss and repetition stay. */
 MUST_USE int switch_heal(const struct lab *lab, struct fault *fault);
 
+/* Remove all faults, and their hooks. */
+MUST_USE int switch_heal_all(const struct lab *lab, struct fault *fault);
+
 /* Drop IP packets between hosts at random, `ppm` of a million; 0 ends it. */
 MUST_USE int switch_lose(const struct lab *lab, uint64_t ppm, struct fault *fault);
 

@@ -306,6 +306,21 @@ class AsRoot(LabCase):
                             "--no-floor", *more).stdout
 
     @harness.part("measure")
+    def test_nodes_share_a_scheduler_group_and_a_switch_without_faults_filters_nothing(self):
+        self.lab("up", *SIZE)
+        self.lab("stop", "2")
+        self.lab("start", "2")
+        state = self.state()
+        self.assertEqual(len({os.getsid(node["pid"]) for node in state["nodes"]}), 1)
+        at_switch = ["nsenter", f"--net={state['switch']['namespace']}"]
+        self.assertNotIn(b"hook", subprocess.check_output([*at_switch, "nft", "list", "ruleset"]))
+        self.lab("lose", "1")
+        self.lab("heal")
+        self.assertNotIn(b"hook", subprocess.check_output([*at_switch, "nft", "list", "ruleset"]))
+        setting = "/proc/sys/net/bridge/bridge-nf-call-iptables"
+        if os.path.exists(setting):
+            self.assertEqual(subprocess.check_output([*at_switch, "cat", setting]), b"0\n")
+
     def test_results_against_a_slow_disk_say_so(self):
         self.lab("up", "--size", "32MiB", "--net", "udp")  # Room for a page a record.
         found = json.loads(self.bench("100ms", "--json"))
