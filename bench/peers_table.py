@@ -66,9 +66,11 @@ def spread_of(values: Sequence[float | None]) -> Json | None:
 
 
 def trusted_ns(result: Json, percentile: str) -> Any:
-    """None after an election, or if pauses have raised this percentile or a lower one."""
+    """None after an election or too short a warm-up, or if pauses have raised this percentile or a
+    lower one."""
     paused = set(value_at(result, "pauses", "included_in") or [])
-    if result.get("elections") or paused & set(PERCENTILES[:PERCENTILES.index(percentile) + 1]):
+    if (result.get("elections") or result.get("warmup_too_short") or
+            paused & set(PERCENTILES[:PERCENTILES.index(percentile) + 1])):
         return None
     return value_at(result, "latency_ns", "response", percentile)
 

@@ -145,6 +145,22 @@ uint64_t intervals_lasted_ns(const struct intervals *intervals, uint32_t number)
     return number + 1 < intervals->count ? intervals->length_ns : intervals->end_ns - begin_ns;
 }
 
+bool intervals_end_refusing(const struct intervals *intervals)
+{
+    bool has_refused = false;
+    for (uint32_t i = intervals != NULL ? intervals->count : 0; i-- > 0;) {
+        const struct interval_counts *counts = &intervals->slots[i].counts;
+        if (counts->acked > 0) {
+            return false;
+        }
+        if (counts->refused > 0 && 10 * (intervals->count - i) > intervals->count) {
+            return true;
+        }
+        has_refused |= counts->refused > 0;
+    }
+    return has_refused;
+}
+
 void interval_histogram(const struct interval *interval, struct histogram *response)
 {
     response->count = interval->counts.acked + interval->counts.unanswered;

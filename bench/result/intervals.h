@@ -75,6 +75,10 @@ void intervals_finish(struct intervals *intervals, uint64_t now_ns);
 /* After intervals_finish(): return how long an interval lasted. */
 uint64_t intervals_lasted_ns(const struct intervals *intervals, uint32_t number);
 
+/* After intervals_finish(): whether the system has answered only with refusals for the last tenth
+ * of the time, as one does whose storage is full. `intervals` may be NULL. */
+bool intervals_end_refusing(const struct intervals *intervals);
+
 void interval_histogram(const struct interval *interval, struct histogram *response);
 
 /* ---- hlog.c ---- */

@@ -1,6 +1,7 @@
 /* result.c: the verdicts on a run. result_json.c and report.c print them. */
 #include "bench/result/result.h"
 
+#include "bench/result/warmup.h"
 #include "engine/base/assert.h"
 
 #include <inttypes.h>
@@ -293,9 +294,19 @@ bool result_includes_pauses(const struct result *result, double at)
 void result_judge_latencies(struct result *result)
 {
     result->latency_why[0] = '\0';
+    result->warmup_too_short = false;
     if (result->reason_count > 0) {
         (void)snprintf(result->latency_why, sizeof(result->latency_why), "the run is %s",
                        result_is_overloaded(result) ? "overloaded" : "invalid");
+        return;
+    }
+    const struct warmup_fall fall = warmup_find_fall(result->intervals);
+    if (fall.percentile != 0) {
+        result->warmup_too_short = true;
+        (void)snprintf(result->latency_why, sizeof(result->latency_why),
+                       "the warm-up was too short: p%g fell from %.1f to %.1f us during the load; "
+                       "give a longer --warmup",
+                       fall.percentile, (double)fall.first_ns / 1e3, (double)fall.last_ns / 1e3);
         return;
     }
     uint32_t number = 0;

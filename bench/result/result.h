@@ -182,8 +182,9 @@ struct result {
     /* Whether `--idle auto` had a replica on the common CPU when the load ended (cpu_sharing.h). */
     bool knows_move;
     bool has_moved;
-    bool waits_known; /* The kernel counts waits for a CPU. */
-    bool strict;      /* Untrusted latencies fail the run. */
+    bool waits_known;      /* The kernel counts waits for a CPU. */
+    bool warmup_too_short; /* The latency of a valid run was still falling. */
+    bool strict;           /* Untrusted latencies fail the run. */
     char latency_why[2 *
                      RESULT_TEXT_BYTES]; /* Why the latencies are not trusted; empty: they are. */
     bool ended_early;                    /* By `failure`, or by an interrupt. */

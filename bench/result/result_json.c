@@ -384,6 +384,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "date", json_string(result_date_text(result, date)));
     json_object_set_new(object, "cluster", cluster_json(&result->cluster));
     json_object_set_new(object, "refused_share", json_real(result_refused_share(result)));
+    json_object_set_new(object, "ends_refusing",
+                        json_boolean(intervals_end_refusing(result->intervals)));
     json_object_set_new(object, "backlog_grows", json_boolean(result->backlog_grows));
     json_object_set_new(object, "overloaded", json_boolean(result_is_overloaded(result)));
     json_object_set_new(object, "starved", json_boolean(result_is_starved(result)));
@@ -397,6 +399,7 @@ static json_t *one_json(const struct result *result)
         or_null(result->floors.commit != NULL, json_boolean(!result_beats_floor(result))));
     json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
     json_object_set_new(object, "latency_why", text(result->latency_why));
+    json_object_set_new(object, "warmup_too_short", json_boolean(result->warmup_too_short));
     json_object_set_new(object, "pauses", pauses_json(result));
     json_object_set_new(object, "stages_ns", stages_json(result));
     json_object_set_new(object, "floors_ns", floors_json(result));

@@ -19,6 +19,7 @@ static const struct {
     [ANSWER_REFUSALS] = {"refusals", "made the system refuse records"},
     [ANSWER_PAUSES] = {"pauses", "failed because the machine paused"},
     [ANSWER_GENERATOR] = {"generator", "may need a higher --outstanding"},
+    [ANSWER_WARMUP] = {"warmup", "needs a longer --warmup"},
     [ANSWER_INVALID] = {"invalid", "gave an invalid run"},
     [ANSWER_RANGE] = {"range", "no higher rate was tried"},
     [ANSWER_INCOMPLETE] = {"incomplete", "the sweep is incomplete"},
@@ -47,6 +48,7 @@ static enum answer_limit limit_of(const struct measurement *run)
                                            : ANSWER_OVERLOAD;
     }
     return run->refused > 0       ? ANSWER_REFUSALS
+           : run->was_warming_up  ? ANSWER_WARMUP
            : run->invalid != NULL ? ANSWER_INVALID
                                   : ANSWER_OBJECTIVE;
 }

@@ -16,6 +16,7 @@ enum answer_limit {
     ANSWER_REFUSALS,
     ANSWER_PAUSES, /* From here on, the system may reach more. */
     ANSWER_GENERATOR,
+    ANSWER_WARMUP,
     ANSWER_INVALID,
     ANSWER_RANGE,
     ANSWER_INCOMPLETE,

@@ -32,6 +32,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
         .is_only_overloaded = json_is_true(input_at(result, "overloaded")),
         .is_starved = json_is_true(input_at(result, "starved")),
         .is_generator_limited = json_is_true(input_at(result, "generator_limited")),
+        .was_warming_up = json_is_true(input_at(result, "warmup_too_short")),
     };
     if (strict && measurement->invalid == NULL) {
         measurement->invalid = measurement->untrusted;
@@ -56,6 +57,23 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
         measurement->refused += (uint64_t)json_integer_value(json_object_iter_value(at));
     }
     return true;
+}
+
+int measurement_check_space(const struct measurement *run, struct fault *fault)
+{
+    if (number(run->result, "counts.refused.full") > 0) {
+        return fault_set(
+            fault, FAULT_FAILED,
+            "the log is full, which says nothing about the rate. Give it a retention that leaves "
+            "room: "
+            "`[storage] retention` for running nodes, or else --retention and --log-size");
+    }
+    if (json_is_true(input_at(run->result, "ends_refusing"))) {
+        return fault_set(fault, FAULT_FAILED,
+                         "from some point on the system refused every record. Its storage may be "
+                         "full: give it more, or give a shorter --duration");
+    }
+    return 0;
 }
 
 /* A single run cannot tell varying service times from a queue, but a search can: a system without

@@ -8,6 +8,7 @@
 #include "bench/compare/metrics.h"
 #include "bench/result/statistics.h"
 #include "engine/base/assert.h"
+#include "engine/base/fault.h"
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -45,12 +46,17 @@ struct measurement {
     bool is_only_overloaded;      /* That alone makes the run invalid. */
     bool is_starved;              /* Pauses of the machine explain the overload. */
     bool is_generator_limited;    /* Its own window bounded the rate. */
+    bool was_warming_up;          /* Its latency was still falling. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
 };
 
 /* Read `result` and keep the reference to it. With `strict` untrusted latencies make the run
  * invalid. Returns false if the object is not the result of a run. */
 MUST_USE bool measurement_read(struct measurement *measurement, json_t *result, bool strict);
+
+/* Check that the system still takes records, because further runs would otherwise measure only its
+ * lack of space. Returns 0, or -errno with `fault` set. */
+MUST_USE int measurement_check_space(const struct measurement *run, struct fault *fault);
 
 /* Note in a search whether the generator's window, and not the system, has limited this run. */
 struct search;

@@ -73,6 +73,9 @@ measure(struct sweep *sweep, const struct runner *runner, struct point point, ui
         result = NULL;
         code = fault_set(&fault, FAULT_INTERNAL, "`bench run` printed an object that is no result");
     }
+    if (code == 0) {
+        code = measurement_check_space(&run->measurement, &fault);
+    }
     if (code != 0) {
         fault_set(&sweep->stopped, fault.code, "the sweep stopped in run %u%s%s: %s",
                   sweep->run_count + 1, label.text[0] != '\0' ? " at " : "", label.text,

@@ -255,8 +255,8 @@ static void print_notes(const struct sweep *sweep)
         }
     }
     if (is_untrusted) {
-        printf("%s* not trusted: percentiles up to p99 include pauses of the machine or an "
-               "election, or lack samples\n",
+        printf("%s* not trusted: percentiles up to p99 include pauses of the machine, an "
+               "election or a warm-up, or lack samples\n",
                gap);
     }
     print_floor_notes(sweep, is_untrusted ? "" : gap);

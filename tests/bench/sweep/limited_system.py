@@ -1,4 +1,4 @@
-"""A target that answers 20 ms late, and refuses each record from a given sequence number on.
+"""A target that answers 20 ms late, and refuses every other record from a given number on.
 
 With uniform arrivals that number decides which rates pass, however fast the machine is.
 """
@@ -23,7 +23,8 @@ def main():
     for line in sys.stdin:
         word, *rest = line.split()
         if word == "append":
-            text = f"{'ok' if int(rest[0]) < int(sys.argv[1]) else 'refused'} {rest[0]}"
+            beyond = int(rest[0]) - int(sys.argv[1])
+            text = f"{'ok' if beyond < 0 or beyond % 2 else 'refused'} {rest[0]}"
         else:
             text = "ready limited" if word == "start" else "count unknown"
         due.put((time.monotonic() + DELAY_S, text))

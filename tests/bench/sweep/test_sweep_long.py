@@ -27,6 +27,13 @@ class Sweeps(CommandCase):
         self.assert_exit(process, 1 if reasons else 0)
         return found
 
+    def test_a_search_stops_at_a_full_log(self):
+        process = thole("bench", "sweep", "--knee", "--rate", "2k", "--size", "32KiB", "--nodes",
+                        "1", "--log-size", "16MiB", "--retention", "0", "--duration", "1s",
+                        "--warmup", "0", "--no-floor", "--json", cwd=self.folder)
+        self.assert_exit(process, 1, "stopped in run 1", "the log is full", "retention")
+        self.assertEqual(self.object_of(process)["answers"][0]["limited_by"], "incomplete")
+
     def test_searches_alternate_and_find_the_rate_above_which_records_are_refused(self):
         process = thole("bench", "sweep", "--target", f"exec:{LIMITED} 300", "--objective",
                         "p50<1min", "--rate", "1k", "--sizes", "8,16", "--precision", "10",

@@ -72,11 +72,15 @@ static void knee_is_the_capacity_with_the_latency_of_that_rate(void **state)
 static void answer_is_a_lower_bound_unless_the_system_was_the_limit(void **state)
 {
     (void)state;
-    struct measurement misses[] = {overloaded, overloaded, {.invalid = "an election"}};
-    const enum answer_limit limits[] = {ANSWER_PAUSES, ANSWER_GENERATOR, ANSWER_INVALID};
+    struct measurement misses[] = {overloaded,
+                                   overloaded,
+                                   {.invalid = "an election"},
+                                   {.invalid = "--strict", .was_warming_up = true}};
+    const enum answer_limit limits[] = {ANSWER_PAUSES, ANSWER_GENERATOR, ANSWER_INVALID,
+                                        ANSWER_WARMUP};
     misses[0].is_starved = true;
     misses[1].is_generator_limited = true;
-    for (uint32_t i = 0; i < 3; i++) {
+    for (uint32_t i = 0; i < 4; i++) {
         assert_int_equal(search_up_to(LOAD_RATE_MAX, &misses[i]).limit, limits[i]);
         assert_true(says("at least 130k"));
     }

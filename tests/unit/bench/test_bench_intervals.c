@@ -1,7 +1,11 @@
 /* test_bench_intervals.c: the interval to which a load assigns each answer and each pause. */
 #include "bench/load/load.h"
+#include "bench/result/result.h"
+#include "bench/result/warmup.h"
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
+
+#include <string.h>
 
 static struct mem mem;
 static struct load load;
@@ -145,6 +149,36 @@ static void pause_counts_once_and_its_time_is_divided(void **state)
     }
 }
 
+/* A load whose responses take these times in its five parts. With `tail` only every 50th does. */
+static double falling_percentile(const uint32_t parts_us[5], bool tail)
+{
+    load_begin(&load, 0, NS_PER_SEC);
+    for (uint64_t now_ns = 0, i = 0; now_ns < NS_PER_SEC; i++) {
+        send_at(now_ns);
+        now_ns += (tail && i % 50 != 0 ? 50 : parts_us[now_ns * 5 / NS_PER_SEC]) * NS_PER_US;
+        answer_at(now_ns);
+    }
+    stop_at(NS_PER_SEC + 4 * NS_PER_MS);
+    return warmup_find_fall(&load.intervals).percentile;
+}
+
+static void falling_latency_shows_a_short_warm_up_but_noise_and_stalls_do_not(void **state)
+{
+    (void)state;
+    assert_true(falling_percentile((uint32_t[]){2000, 1500, 900, 950, 800}, false) == 50);
+    assert_true(falling_percentile((uint32_t[]){3000, 800, 800, 800, 800}, false) == 0);
+    assert_true(falling_percentile((uint32_t[]){2000, 1500, 800, 1900, 800}, false) == 0);
+    assert_true(falling_percentile((uint32_t[]){1000, 950, 900, 850, 800}, false) == 0);
+    assert_true(falling_percentile((uint32_t[]){3000, 2000, 1000, 500, 300}, true) == 99);
+
+    static struct result result;
+    load_result(&load, &result);
+    result_judge_latencies(&result);
+    assert_true(result.warmup_too_short && strstr(result.latency_why, "--warmup") != NULL);
+    intervals_add_pause(&load.intervals, 0, 400 * NS_PER_MS, 1);
+    assert_true(warmup_find_fall(&load.intervals).percentile == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -160,6 +194,9 @@ int main(void)
                                         close_load),
         cmocka_unit_test_setup_teardown(pause_counts_once_and_its_time_is_divided, open_load,
                                         close_load),
+        cmocka_unit_test_setup_teardown(
+            falling_latency_shows_a_short_warm_up_but_noise_and_stalls_do_not, open_load,
+            close_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
