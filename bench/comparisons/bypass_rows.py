@@ -13,7 +13,9 @@ from .processes import PATIENCE_S, Failed, call, call_json, running
 from .switch import Switch
 
 LOOPBACK = "127.0.0.1"
-CLIENT = f"address={network.SEGMENT}.9"
+CLIENT_IPV4 = f"{network.SEGMENT}.9"
+CLIENT = f"address={CLIENT_IPV4}"
+PAIR = ["node", "client"]  # The ends of the veth pair of a single node.
 ENDS = ["n1", "n2", "n3", "program"]  # The ports of the bridge, and of the switch.
 LOADS = {"commit": (256, 1), "small": (64, 8192), "large": (1024, 1024)}  # Bytes, and outstanding.
 
@@ -28,6 +30,8 @@ class Row:
     nodes: int = 1  # 0: bare sockets.
     durability: str = ""  # "": that of the command line.
     splits_runs: bool = False  # The kernel carries each frame as a packet of its own.
+    on_veth: bool = False  # Its kernel sockets use the interfaces of AF_XDP.
+    xdp_mode: str | None = None  # As the kernel reports it.
     baseline: str = "udp-polling"  # For the ratio of p50.
     is_goal_of: str = ""  # The row on AF_XDP whose rate is compared with this one.
     left_out: str | None = None
@@ -38,12 +42,24 @@ class Row:
     def has_switch(self) -> bool:
         return self.node_net.startswith("virtio")
 
+    @property
+    def interfaces(self) -> list[str]:
+        """Those of the nodes and, last, of the program."""
+        return ENDS if self.nodes > 1 else PAIR
+
+    @property
+    def title(self) -> str:
+        return self.name + (f", {self.xdp_mode}" if self.xdp_mode else "")
+
 
 def cluster_rows(durability: str, suffix: str) -> list[Row]:
     rows = [Row("udp", "udp", "udp"),
             Row("udp-1500", "udp", "udp", needs_root=True, splits_runs=True,
                 is_goal_of=f"3-af_xdp{suffix}"),
-            Row("af_xdp", "af_xdp:n{}", f"af_xdp:program,{CLIENT}", needs_root=True),
+            Row("udp-veth", "udp", "udp", needs_root=True, on_veth=True,
+                is_goal_of=f"3-af_xdp{suffix}"),
+            Row("af_xdp", "af_xdp:n{},generic", f"af_xdp:program,generic,{CLIENT}",
+                needs_root=True),
             Row("virtio", "virtio:n{}", f"virtio:program,{CLIENT}", needs_root=True)]
     return [dataclasses.replace(row, name=f"3-{row.name}{suffix}", polls=True, nodes=3,
                                 durability=durability, baseline=f"3-udp{suffix}") for row in rows]
@@ -54,6 +70,7 @@ ROWS = [
     Row("udp-polling", "udp", "udp", polls=True),
     Row("udp-1500", "udp", "udp", polls=True, needs_root=True, splits_runs=True,
         is_goal_of="af_xdp"),
+    Row("udp-veth", "udp", "udp", polls=True, needs_root=True, on_veth=True, is_goal_of="af_xdp"),
     Row("af_xdp", "af_xdp:node", f"af_xdp:client,{CLIENT}", polls=True, needs_root=True),
     Row("vhost", "vhost:link", "vhost:link"),
     Row("memif", "memif:link", "memif:link"),
@@ -64,10 +81,17 @@ ROWS = [
 ]
 
 
+def choose_baselines(rows: list[Row]) -> None:
+    """AF_XDP is compared with UDP on the same interfaces, if that is among the rows."""
+    on_veth = {row.is_goal_of: row.name for row in rows if row.on_veth}
+    for row in rows:
+        row.baseline = on_veth.get(row.name, row.baseline)
+
+
 def make_links() -> None:
-    for one, other in ("node", "client"), ("sender", "receiver"):
+    for one, other in PAIR, ["sender", "receiver"]:
         call("ip", "-batch", "-", stdin=f"link add {one} type veth peer name {other}\n"
-             f"link set {one} up\nlink set {other} up\n")
+             f"link set {one} gso_max_segs 1 up\nlink set {other} gso_max_segs 1 up\n")
     network.make_segment(ENDS)
 
 
@@ -99,8 +123,17 @@ def path_of(row: Row, options: argparse.Namespace) -> Iterator[list[int]]:
         yield []
 
 
+@contextlib.contextmanager
+def hosts_of(row: Row) -> Iterator[list[list[str]]]:
+    """Yield the words that run a command on the host of each node and, last, of the program."""
+    addresses = [*(f"{network.SEGMENT}.{number + 1}" for number in range(row.nodes)), CLIENT_IPV4]
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(network.host_with(interface, address)) if row.on_veth else []
+               for interface, address in zip(row.interfaces, addresses, strict=True)]
+
+
 def write_config(row: Row, port: int, durability: str) -> None:
-    subnet = "127.0.0" if row.node_net == "udp" else network.SEGMENT
+    subnet = "127.0.0" if row.node_net == "udp" and not row.on_veth else network.SEGMENT
     nodes = "".join(f"[node {number}]\naddress = {subnet}.{number}:{port}\ndata = logs/n{number}\n"
                     for number in range(1, row.nodes + 1))
     pathlib.Path("cluster.ini").write_text(
@@ -109,10 +142,10 @@ def write_config(row: Row, port: int, durability: str) -> None:
 
 
 @contextlib.contextmanager
-def node_of(thole: pathlib.Path, number: int, *flags: object) -> Iterator[int]:
+def node_of(thole: list[object], number: int, *flags: object) -> Iterator[int]:
     """Run a node, and yield its process id once it serves."""
     said = pathlib.Path(f"node{number}.err")
-    with said.open("wb") as errors, running(thole, "start", "-c", "cluster.ini", "--node", number,
+    with said.open("wb") as errors, running(*thole, "start", "-c", "cluster.ini", "--node", number,
                                             *flags, stderr=errors) as node:
         end = time.monotonic() + PATIENCE_S
         while b"serving node" not in said.read_bytes():
@@ -133,11 +166,14 @@ def run_loads(row: Row, options: argparse.Namespace) -> str:
     write_config(row, options.port, durability)
     for number in numbers if durability == "dsync" else []:
         call(thole, "format", "-c", "cluster.ini", "--node", number, "--force")
-    with path_of(row, options) as pids, contextlib.ExitStack() as nodes:
-        for number, cpu in zip(numbers, cpus):
+    with path_of(row, options) as pids, hosts_of(row) as hosts, contextlib.ExitStack() as nodes:
+        for number, cpu, host in zip(numbers, cpus, hosts):
             pids.append(nodes.enter_context(node_of(
-                thole, number, "--net", row.node_net.format(number), "--cpu", cpu, "--idle", idle)))
-        client = ["env", f"THOLE_NET={row.client_net}"]
+                [*host, thole], number, "--net", row.node_net.format(number), "--cpu", cpu,
+                "--idle", idle)))
+        if row.node_net.startswith("af_xdp"):
+            row.xdp_mode = network.xdp_mode(row.interfaces[0])
+        client = [*hosts[-1], "env", f"THOLE_NET={row.client_net}"]
         if row.nodes > 1:  # The leader then has the same CPU in every round.
             call(*client, thole, "leader", "transfer", 1, "-c", "cluster.ini")
         output = call(*client, "taskset", "-c", cpus[-1], options.build / LOAD, "cluster.ini",
@@ -147,17 +183,18 @@ def run_loads(row: Row, options: argparse.Namespace) -> str:
     return output
 
 
-def measure_sockets(options: argparse.Namespace) -> dict[str, float]:
+def measure_sockets(row: Row, options: argparse.Namespace) -> dict[str, float]:
     program = options.build / XDP_SOCKETS
     with running("taskset", "-c", options.cpus[1], program, "sender"):
         found = call_json("taskset", "-c", options.cpus[0], program, "receiver",
                           int(options.seconds * 1000))
+        row.xdp_mode = network.xdp_mode("sender")
     return {"large_per_s": found["bytes"] / LOADS["large"][0] * 1e9 / found["ns"]}
 
 
 def measure(row: Row, options: argparse.Namespace) -> dict[str, float]:
     if row.nodes == 0:
-        return measure_sockets(options)
+        return measure_sockets(row, options)
     figures = {}
     for name, line in zip(LOADS, run_loads(row, options).splitlines(), strict=True):
         found = json.loads(line)

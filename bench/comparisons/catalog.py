@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from peers_programs import Unavailable, find_server, output_of
 
-from . import (built, catch_up, commands, crowd, engine, failover, floor, keys, library, model,
-               overhead, ports, python, rust, start, storm, switch, testpmd)
+from . import (built, catch_up, commands, crowd, engine, failover, floor, instrument, keys, library,
+               model, overhead, ports, python, rust, start, storm, switch, testpmd)
 from .setup import Setup
 from .table import Table
 
@@ -27,6 +27,8 @@ class Comparison(NamedTuple):
 COMPARISONS = {
     "peers": Comparison("thole beside libraft, etcd and Redis", commands.measure_peers,
                         ["thole-libraft"], servers=["etcd", "redis"]),
+    "instrument": Comparison("thole through a driver, and an empty driver", instrument.measure,
+                             [built.DRIVER]),
     "bypass": Comparison("a program on udp, AF_XDP, virtio and memif", commands.measure_bypass,
                          [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"],
                          has_switch=True),

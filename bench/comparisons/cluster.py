@@ -23,6 +23,7 @@ class Cluster:
     log_mib: int = 128
     host: str = "127.0.0.1"
     port_base: int = PORT_BASE
+    like_services: bool = False  # Each node has its own session.
     raft: str = "election = 1s-2s\nheartbeat = 15ms\n"  # A pause of the host causes no election.
 
     def __post_init__(self) -> None:
@@ -52,7 +53,8 @@ class Cluster:
         with contextlib.ExitStack() as stack, messages.open("wb") as file:
             started = [stack.enter_context(running(
                 *before, self.thole, "start", "-c", self.config, "--node", node,
-                *flags.format(node).split(), stderr=file)) for node in self.nodes]
+                *flags.format(node).split(), stderr=file, own_session=self.like_services))
+                for node in self.nodes]
 
             def require(holds: bool) -> None:
                 if not holds or any(process.poll() is not None for process in started):

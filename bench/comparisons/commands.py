@@ -7,10 +7,13 @@ from typing import Any
 from peers_programs import REPOSITORY
 from peers_table import notes_on_moves
 
-from .bypass_rows import ROWS
 from .processes import call_json
 from .setup import FLOOR, P50, RATE, Setup
 from .table import Figure, Goal, Table, numbers, ratios
+
+P50_GOALS = {"memif": Goal(high=0.5), "3-af_xdp": Goal(high=0.8)}
+XDP_GOALS = {"udp-veth": Goal(low=0.7), "xdp-sockets": Goal(low=0.7), "3-udp-veth": Goal(low=0.9),
+             "3-udp-veth-durable": Goal(low=0.7)}
 
 
 def result_of(command: str, *words: object) -> Any:
@@ -25,7 +28,7 @@ def measure_bypass(setup: Setup) -> Table:
     rows = result["rows"] + result["floor_rows"] + result["cluster_rows"]
     rates = {row["name"]: row["figures"]["large_per_s"] for row in rows
              if not row["failure"] and not row["left_out"]}
-    bases = {row.name: rates[row.baseline] for row in ROWS if row.baseline in rates}
+    bases = {row["name"]: rates[row["baseline"]] for row in rows if row["baseline"] in rates}
     for row in rows:
         name, found = row["name"], row["figures"]
         if row["failure"]:
@@ -34,12 +37,13 @@ def measure_bypass(setup: Setup) -> Table:
             setup.left_out.append(f"{name}: {row['left_out']}")
         else:
             p50_us = [ns / 1e3 for ns in found.get("commit_p50_ns", [])]
-            goal = Goal(high=0.5) if name == "memif" else None
-            table.add(f"`{name}`", Figure(p50_us, "us") if p50_us else "",
+            goal = P50_GOALS.get(name)
+            table.add(f"`{name}`" + (f", {row['xdp_mode']}" if row["xdp_mode"] else ""),
+                      Figure(p50_us, "us") if p50_us else "",
                       Figure(found.get("commit_p50_ratio", []), goal=goal) if p50_us else "",
                       Figure([per_s * 1024 / 1e6 for per_s in found["large_per_s"]], "MB/s"),
                       Figure(ratios(rates[name], bases[name])) if name in bases else "",
-                      Figure(found["xdp_ratio"], goal=Goal(low=0.7))
+                      Figure(found["xdp_ratio"], goal=XDP_GOALS.get(name))
                       if "xdp_ratio" in found else "")
     return table
 

@@ -28,6 +28,8 @@ ONE_WAY_NS = 500000
 # seconds later, and its disk may stall meanwhile.
 SETTLE_S = 3
 MIB = 1 << 20
+GOALS = {"share of fio": Goal(low=0.8),
+         f"readers of {TAIL_READERS} that kept up": Goal(low=TAIL_READERS)}
 
 Figures = dict[str, float]
 
@@ -131,7 +133,11 @@ def one_writer(loads: Loads) -> Figures:
                      f"--runtime={int(loads.seconds * 1000)}ms", "--output-format=json")
     fio = statistics.mean(job["write"]["bw_bytes"] for job in jobs["jobs"]) / 1e6
     rate = result["achieved_per_s"] * 1024 / 1e6
-    return {"MB/s": rate, "fio, MB/s for each of three logs": fio, "share of fio": rate / fio}
+    few = loads.cluster.load(loads.seconds / 2, "wait", ",".join(map(str, loads.pids)), 1024, 256)
+    return {"MB/s": rate, "fio, MB/s for each of three logs": fio, "share of fio": rate / fio,
+            "256 outstanding, MB/s": few["records"] * 1024 * 1000 / few["ns"],
+            "256 outstanding, us of the nodes' CPU for a record":
+                few["node_cpu_ns"] / few["records"] / 1000}
 
 
 def one_reader(loads: Loads) -> Figures:
@@ -179,7 +185,7 @@ def run_scenarios(setup: Setup, scenarios: Iterable[str], *, rounds: int, second
                   log_mib: int, seed: int = 1) -> dict[str, list[float]]:
     call("ip", "address", "replace", f"{NEAR}/32", "dev", "lo")
     rows: dict[str, list[float]] = {}
-    cluster = Cluster(setup.build, log_mib=log_mib, host=NEAR)
+    cluster = Cluster(setup.build, log_mib=log_mib, host=NEAR, like_services=True)
     with cluster.serving() as pids:
         for number in range(rounds):
             loads = Loads(setup, cluster, pids, seconds, seed + number)
@@ -213,6 +219,5 @@ def measure(setup: Setup) -> Table:
     table = Table(["scenario", "measures", "figure"])
     for name, values in rows.items():
         scenario, what = name.split(": ")
-        table.add(f"`{scenario}`", what,
-                  Figure(values, goal=Goal(low=TAIL_READERS) if "kept up" in what else None))
+        table.add(f"`{scenario}`", what, Figure(values, goal=GOALS.get(what)))
     return table

@@ -40,12 +40,14 @@ def call_json(*command: object, good: tuple[int, ...] = (0,)) -> Any:
 
 
 @contextlib.contextmanager
-def running(*command: object, stdin: int | None = None,
+def running(*command: object, stdin: int = subprocess.DEVNULL, own_session: bool = False,
             stderr: int | IO[bytes] = subprocess.DEVNULL) -> Iterator[subprocess.Popen[bytes]]:
-    """The process gets one SIGTERM when the block or this program ends, and no Ctrl-C besides."""
+    """The process gets one SIGTERM when the block or this program ends, and no Ctrl-C besides.
+    A session of its own is also a scheduler group of its own (docs/operating/cpu.md)."""
     with subprocess.Popen(["setpriv", "--pdeathsig", "TERM", "--", *map(str, command)],
                           stdin=stdin, stdout=subprocess.PIPE, stderr=stderr,
-                          start_new_session=True) as process:
+                          process_group=None if own_session else 0,
+                          start_new_session=own_session) as process:
         try:
             yield process
         finally:

@@ -111,7 +111,9 @@ int driver_run(struct driver *driver,
     driver_wait_for(driver, plan->sender.descriptor);
     uint64_t now_ns = clock_now_ns();
     pauses_begin(&driver->pauses, &plan->load->effect, now_ns);
+    idle_prefer_sleep(&driver->idle, plan->sender.is_foreign);
     int result = load_loop_run(plan, &host, &now_ns, fault);
+    idle_prefer_sleep(&driver->idle, false);
     settle_pauses(driver, now_ns);
     return result;
 }

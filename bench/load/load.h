@@ -111,6 +111,9 @@ bool load_is_due(const struct load *load, uint64_t now_ns);
 /* Return the span of a record that is under way, or NULL. Valid until the load changes. */
 const struct load_span *load_find(const struct load *load, uint64_t sequence);
 
+/* How many consecutive records from this one on are under way, up to `count_max`. */
+uint32_t load_count_open(const struct load *load, uint64_t first_sequence, uint32_t count_max);
+
 static inline const struct load_span *load_oldest(const struct load *load)
 {
     return load->first < load->end ? &load->spans[load->first] : NULL;

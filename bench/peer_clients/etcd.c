@@ -1,14 +1,15 @@
 /* etcd.c: etcd as a target of the benchmark.
  *
- * Each record is one Put of a new key, sent to the leader. All records under way are streams of one
- * connection, or of one for each writer. Keys ascend, which is the cheapest order for etcd's B+
- * tree.
+ * Each record is one Put of a new key, sent to the leader. Records that are due together share a
+ * transaction. All calls under way are streams of one connection, or of one for each writer. Keys
+ * ascend, which is the cheapest order for etcd's B+ tree.
  */
 #define _GNU_SOURCE /* environ, htobe64 */
 #include "bench/load/record_payload.h"
 #include "bench/peer_clients/grpc.h"
 #include "bench/peer_clients/peer_group.h"
 #include "bench/ports/free_ports.h"
+#include "engine/base/min_max.h"
 #include "engine/os/file.h"
 
 #include <endian.h>
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 #define METHOD_PUT    "/etcdserverpb.KV/Put"
+#define METHOD_TXN    "/etcdserverpb.KV/Txn"
 #define METHOD_RANGE  "/etcdserverpb.KV/Range"
 #define METHOD_STATUS "/etcdserverpb.Maintenance/Status"
 
@@ -25,6 +27,8 @@
 enum {
     PUT_KEY = 1,
     PUT_VALUE = 2,
+    TXN_SUCCESS = 2,
+    OPERATION_PUT = 2,
     RANGE_KEY = 1,
     RANGE_END = 2,
     RANGE_COUNT_ONLY = 9,
@@ -36,16 +40,18 @@ enum {
     STATUS_RESPONSE_LEADER = 4,
 };
 
-#define REQUEST_OVERHEAD_BYTES (3 * PROTOBUF_FIELD_BYTES_MAX + 8) /* Three fields and a key. */
-#define URL_BYTES              32u
-#define MEMBER_BYTES           (URL_BYTES + 16u)
-#define NO_FSYNC_FLAG          "-unsafe-no-fsync"
+#define TXN_OPERATIONS_MAX    128u /* The default of etcd's --max-txn-ops. */
+#define RECORD_OVERHEAD_BYTES (4 * PROTOBUF_FIELD_BYTES_MAX + 8) /* Four fields and a key. */
+#define QUERY_BYTES           64u
+#define URL_BYTES             32u
+#define MEMBER_BYTES          (URL_BYTES + 16u)
+#define NO_FSYNC_FLAG         "-unsafe-no-fsync"
 
 struct etcd {
     struct peer_group group;
     uint16_t ports[2 * VOTERS_MAX];                 /* For clients, then for peers. */
     struct grpc_channel channels[LOAD_WRITERS_MAX]; /* Queries use the first. */
-    uint32_t writer;                                /* Of the last record. */
+    uint32_t writer;                                /* Of the last call. */
     uint64_t term;                                  /* In which the run began. */
     struct fault failure;                           /* An answer that ends the run. */
     /* While a query waits: */
@@ -81,7 +87,9 @@ static void on_finished(void *context, const struct grpc_call *call)
                   "etcd held an election during the run, because its leader stalled. Repeat the "
                   "run with less load, or on a quieter machine");
     } else {
-        etcd->group.config.answered(etcd->group.config.context, call->id, call->status == GRPC_OK);
+        etcd->group.config.answered(etcd->group.config.context,
+                                    (struct target_range){call->id, call->item_count},
+                                    call->status == GRPC_OK);
     }
 }
 
@@ -113,20 +121,47 @@ static int query(struct etcd *etcd,
 
 /* ---- The target. ---- */
 
-static void etcd_send(struct target *target, uint64_t sequence, const uint8_t *payload)
+static void send_call(struct etcd *etcd, struct target_range records, const uint8_t *payloads)
 {
-    struct etcd *etcd = (struct etcd *)target;
-    uint64_t big_endian = htobe64(sequence);
-    struct protobuf_bytes key = {(const uint8_t *)&big_endian, sizeof big_endian};
-    struct protobuf_bytes value = {payload, etcd->group.config.record_bytes};
     do { /* The writers take turns, as far as they have room. */
         etcd->writer = (etcd->writer + 1) % etcd->group.config.writer_count;
     } while (etcd->channels[etcd->writer].first_free == NULL);
-    struct grpc_call *call = grpc_begin(&etcd->channels[etcd->writer]);
-    call->id = sequence;
-    uint8_t *end = protobuf_put_bytes(call->request, PUT_KEY, key);
-    end = protobuf_put_bytes(end, PUT_VALUE, value);
-    grpc_submit(&etcd->channels[etcd->writer], call, METHOD_PUT, end);
+    struct grpc_call *call = grpc_begin(
+        &etcd->channels[etcd->writer],
+        (size_t)records.count * (etcd->group.config.record_bytes + RECORD_OVERHEAD_BYTES));
+    call->id = records.first_sequence;
+    call->item_count = records.count;
+
+    uint64_t big_endian = 0;
+    const struct protobuf_bytes key = {(const uint8_t *)&big_endian, sizeof big_endian};
+    struct protobuf_bytes value = {payloads, etcd->group.config.record_bytes};
+    const size_t put_bytes =
+        protobuf_field_bytes(PUT_KEY, key.bytes) + protobuf_field_bytes(PUT_VALUE, value.bytes);
+    uint8_t *end = call->request;
+    for (uint32_t i = 0; i < records.count; i++, value.data += value.bytes) {
+        if (records.count > 1) {
+            end = protobuf_put_length(end, TXN_SUCCESS,
+                                      protobuf_field_bytes(OPERATION_PUT, put_bytes));
+            end = protobuf_put_length(end, OPERATION_PUT, put_bytes);
+        }
+        big_endian = htobe64(records.first_sequence + i);
+        end = protobuf_put_bytes(end, PUT_KEY, key);
+        end = protobuf_put_bytes(end, PUT_VALUE, value);
+    }
+    grpc_submit(&etcd->channels[etcd->writer], call, records.count > 1 ? METHOD_TXN : METHOD_PUT,
+                end);
+}
+
+static void etcd_send(struct target *target, struct target_range batch, const uint8_t *payloads)
+{
+    struct etcd *etcd = (struct etcd *)target;
+    const struct target_config *config = &etcd->group.config;
+    const uint32_t count_max = min_u32(TXN_OPERATIONS_MAX, target_writer_share(config));
+    for (uint32_t sent = 0; sent < batch.count; sent += count_max) {
+        const struct target_range records = {batch.first_sequence + sent,
+                                             min_u32(batch.count - sent, count_max)};
+        send_call(etcd, records, payloads + (size_t)sent * config->record_bytes);
+    }
 }
 
 static int exchange(struct target *target, struct connection *connection, struct fault *fault)
@@ -158,7 +193,7 @@ static int etcd_count(struct target *target, uint64_t *record_count, struct faul
     struct etcd *etcd = (struct etcd *)target;
     /* One zero byte is the lowest key. As the end of a range it means "no end". */
     struct protobuf_bytes zero = {(const uint8_t *)"", 1};
-    struct grpc_call *call = grpc_begin(&etcd->channels[0]);
+    struct grpc_call *call = grpc_begin(&etcd->channels[0], QUERY_BYTES);
     uint8_t *end = protobuf_put_bytes(call->request, RANGE_KEY, zero);
     end = protobuf_put_bytes(end, RANGE_END, zero);
     end = protobuf_put_number(end, RANGE_COUNT_ONLY, 1);
@@ -243,8 +278,7 @@ open_channel(struct etcd *etcd, struct grpc_channel *channel, uint32_t server, s
 {
     const struct target_config *config = &etcd->group.config;
     struct grpc_config calls = {
-        .call_count = (config->outstanding_max + config->writer_count - 1) / config->writer_count,
-        .request_bytes_max = config->record_bytes + REQUEST_OVERHEAD_BYTES,
+        .call_count = target_writer_share(config),
         .finished = on_finished,
         .context = etcd,
     };
@@ -259,7 +293,7 @@ static int ask_server(struct etcd *etcd, uint32_t server, bool *leads, struct fa
     if (open_channel(etcd, &etcd->channels[0], server, fault) != 0) {
         return fault_errno(fault);
     }
-    struct grpc_call *call = grpc_begin(&etcd->channels[0]);
+    struct grpc_call *call = grpc_begin(&etcd->channels[0], QUERY_BYTES);
     if (query(etcd, call, METHOD_STATUS, call->request, fault) != 0) {
         return fault_errno(fault);
     }
@@ -339,9 +373,10 @@ int target_open_etcd(struct target **target,
         return fault_errno(fault);
     }
     etcd->term = header_field(&etcd->reply, HEADER_RAFT_TERM);
-    (void)snprintf(etcd->group.target.settings, TARGET_TEXT_BYTES,
-                   "one Put for each record, over gRPC to the leader; %s",
-                   config->durable ? "acknowledged when flushed at a quorum and applied"
-                                   : "-" NO_FSYNC_FLAG ": nothing is flushed");
+    (void)snprintf(
+        etcd->group.target.settings, TARGET_TEXT_BYTES,
+        "one Put for each record, in one Txn if due together, over gRPC to the leader; %s",
+        config->durable ? "acknowledged when flushed at a quorum and applied"
+                        : "-" NO_FSYNC_FLAG ": nothing is flushed");
     return 0;
 }

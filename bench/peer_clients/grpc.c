@@ -29,7 +29,7 @@ static ssize_t read_request(nghttp2_session *session,
     (void)context;
     struct grpc_call *call = source->ptr;
     size_t bytes = min_u64(call->request_bytes - call->sent_bytes, bytes_max);
-    memcpy(data, call->request - GRPC_PREFIX_BYTES + call->sent_bytes, bytes);
+    memcpy(data, call->buffer + call->sent_bytes, bytes);
     call->sent_bytes += bytes;
     if (call->sent_bytes == call->request_bytes) {
         *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -139,16 +139,13 @@ static int open_session(struct grpc_channel *channel)
 int grpc_open(struct grpc_channel *channel, const struct grpc_config *config, struct fault *fault)
 {
     ASSERT(channel->connection.open);
-    size_t slot_bytes = GRPC_PREFIX_BYTES + config->request_bytes_max;
     channel->config = *config;
     channel->calls = calloc(config->call_count, sizeof *channel->calls);
-    channel->requests = calloc(config->call_count, slot_bytes);
-    if (channel->calls == NULL || channel->requests == NULL || open_session(channel) != 0) {
+    if (channel->calls == NULL || open_session(channel) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "out of memory for %u gRPC calls",
                          config->call_count);
     }
     for (uint32_t i = 0; i < config->call_count; i++) {
-        channel->calls[i].request = channel->requests + i * slot_bytes + GRPC_PREFIX_BYTES;
         channel->calls[i].next_free = channel->first_free;
         channel->first_free = &channel->calls[i];
     }
@@ -157,13 +154,22 @@ int grpc_open(struct grpc_channel *channel, const struct grpc_config *config, st
     return 0;
 }
 
-struct grpc_call *grpc_begin(struct grpc_channel *channel)
+struct grpc_call *grpc_begin(struct grpc_channel *channel, size_t message_bytes_max)
 {
     struct grpc_call *call = channel->first_free;
     ASSERT(call != NULL);
     channel->first_free = call->next_free;
+    if (call->buffer_bytes < GRPC_PREFIX_BYTES + message_bytes_max) {
+        free(call->buffer);
+        call->buffer_bytes = GRPC_PREFIX_BYTES + message_bytes_max;
+        call->buffer = calloc(1, call->buffer_bytes);
+        ASSERT(call->buffer != NULL);
+    }
     /* A stream that ends without a status has failed. */
-    *call = (struct grpc_call){.request = call->request, .status = GRPC_UNKNOWN};
+    *call = (struct grpc_call){.request = call->buffer + GRPC_PREFIX_BYTES,
+                               .status = GRPC_UNKNOWN,
+                               .buffer = call->buffer,
+                               .buffer_bytes = call->buffer_bytes};
     return call;
 }
 
@@ -180,7 +186,7 @@ void grpc_submit(struct grpc_channel *channel,
                  const uint8_t *end)
 {
     size_t message_bytes = (size_t)(end - call->request);
-    ASSERT(message_bytes <= channel->config.request_bytes_max);
+    ASSERT(GRPC_PREFIX_BYTES + message_bytes <= call->buffer_bytes);
     uint32_t length = htonl((uint32_t)message_bytes);
     memcpy(call->request - sizeof length, &length, sizeof length); /* The flag before it stays 0. */
     call->request_bytes = GRPC_PREFIX_BYTES + message_bytes;
@@ -243,7 +249,9 @@ void grpc_close(struct grpc_channel *channel)
 {
     nghttp2_session_del(channel->session);
     connection_close(&channel->connection);
+    for (uint32_t i = 0; channel->calls != NULL && i < channel->config.call_count; i++) {
+        free(channel->calls[i].buffer);
+    }
     free(channel->calls);
-    free(channel->requests);
     *channel = (struct grpc_channel){0};
 }

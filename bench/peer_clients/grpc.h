@@ -23,11 +23,14 @@ enum grpc_status {
 };
 
 struct grpc_call {
-    uint64_t id;                  /* The caller's. */
+    uint64_t id; /* The caller sets this and the next. */
+    uint32_t item_count;
     uint8_t *request;             /* The caller writes its message here. */
     uint32_t status;              /* Of a finished call. */
     char error[GRPC_ERROR_BYTES]; /* Printable ASCII, if the status is not GRPC_OK. */
     /* The rest belongs to the channel. Counts of bytes include the prefix. */
+    uint8_t *buffer;
+    size_t buffer_bytes;
     size_t request_bytes;
     size_t sent_bytes;
     size_t response_bytes;
@@ -40,7 +43,6 @@ typedef void (*grpc_finished)(void *context, const struct grpc_call *call);
 
 struct grpc_config {
     uint32_t call_count; /* Calls under way at once. */
-    uint32_t request_bytes_max;
     grpc_finished finished;
     void *context;
 };
@@ -52,7 +54,6 @@ struct grpc_channel {
     struct nghttp2_session *session;
     struct grpc_call *calls;
     struct grpc_call *first_free;
-    uint8_t *requests;
     int error; /* Of libnghttp2, from a grpc_submit() that failed. */
     char authority[sizeof "127.0.0.1:65535"];
 };
@@ -61,8 +62,8 @@ struct grpc_channel {
 MUST_USE int
 grpc_open(struct grpc_channel *channel, const struct grpc_config *config, struct fault *fault);
 
-/* Return a free call. Fewer than call_count are under way. */
-struct grpc_call *grpc_begin(struct grpc_channel *channel);
+/* Return a free call with room for such a message. Fewer than call_count are under way. */
+struct grpc_call *grpc_begin(struct grpc_channel *channel, size_t message_bytes_max);
 
 /* Queue the call, whose message ends at `end`. `method` is "/package.Service/Method". */
 void grpc_submit(struct grpc_channel *channel,

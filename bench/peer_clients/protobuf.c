@@ -38,9 +38,20 @@ uint8_t *protobuf_put_number(uint8_t *at, uint32_t field, uint64_t value)
     return put_varint(put_varint(at, tag_of(field, TYPE_VARINT)), value);
 }
 
+uint8_t *protobuf_put_length(uint8_t *at, uint32_t field, size_t bytes)
+{
+    return put_varint(put_varint(at, tag_of(field, TYPE_BYTES)), bytes);
+}
+
+size_t protobuf_field_bytes(uint32_t field, size_t bytes)
+{
+    uint8_t start[PROTOBUF_FIELD_BYTES_MAX];
+    return (size_t)(protobuf_put_length(start, field, bytes) - start) + bytes;
+}
+
 uint8_t *protobuf_put_bytes(uint8_t *at, uint32_t field, struct protobuf_bytes value)
 {
-    at = put_varint(put_varint(at, tag_of(field, TYPE_BYTES)), value.bytes);
+    at = protobuf_put_length(at, field, value.bytes);
     if (value.bytes > 0) {
         memcpy(at, value.data, value.bytes);
     }

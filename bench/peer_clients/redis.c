@@ -1,9 +1,8 @@
 /* redis.c: Redis or Valkey as a target of the benchmark: a primary and its replicas.
  *
- * Each record is one RPUSH to a list. It is acknowledged when a WAIT behind it on its connection
- * reports that a quorum has it. WAIT covers all earlier writes of its connection, and blocks that
- * connection. So the records that are queued at a poll form pipelined batches with one WAIT each,
- * and a pool of connections keeps several batches under way. No record waits for a batch to fill.
+ * The records that are queued at a poll form batches, each of which is one RPUSH to a list. A batch
+ * is acknowledged when the WAIT behind it reports that a quorum has it. WAIT blocks its connection,
+ * so a pool of connections keeps several batches under way. No record waits for a batch to fill.
  */
 #include "bench/load/record_payload.h"
 #include "bench/peer_clients/peer_group.h"
@@ -27,29 +26,24 @@
 #define COMMAND_BYTES 64u
 #define LIST_KEY      "log"
 
-struct batch {
-    uint64_t first_sequence;
-    uint32_t record_count;
-};
-
 struct client {
     struct connection connection; /* First, so that a ready connection is its client. */
     redisReader *reader;
-    struct batch batch;   /* Under way. */
-    uint32_t reply_count; /* To that batch so far. */
+    struct target_range batch; /* Under way. */
+    uint32_t reply_count;      /* To that batch so far. */
 };
 
 struct redis {
     struct peer_group group;
-    uint16_t ports[VOTERS_MAX];       /* The primary's first. */
-    uint32_t replica_quorum;          /* Replicas that make a quorum together with the primary. */
-    char push_command[COMMAND_BYTES]; /* Up to the payload. */
+    uint16_t ports[VOTERS_MAX];     /* The primary's first. */
+    uint32_t replica_quorum;        /* Replicas that make a quorum together with the primary. */
+    char value_head[COMMAND_BYTES]; /* It precedes each payload. */
     char wait_command[COMMAND_BYTES];
     struct client clients[LOAD_WRITERS_MAX];
     struct client *idle[LOAD_WRITERS_MAX];
     uint32_t idle_count;
-    struct batch queued;
-    struct byte_buffer queued_commands;
+    struct target_range queued;
+    struct byte_buffer queued_values;
 };
 
 /* ---- One connection. ---- */
@@ -151,61 +145,63 @@ query_number(struct redis *redis, const char *command, uint64_t *number, struct 
 
 /* ---- The target. ---- */
 
-static void redis_send(struct target *target, uint64_t sequence, const uint8_t *payload)
+static void redis_send(struct target *target, struct target_range batch, const uint8_t *payloads)
 {
     struct redis *redis = (struct redis *)target;
-    ASSERT(sequence == redis->queued.first_sequence + redis->queued.record_count);
-    redis->queued.record_count++;
-    append_text(&redis->queued_commands, redis->push_command);
-    byte_buffer_append(&redis->queued_commands, payload, redis->group.config.record_bytes);
-    append_text(&redis->queued_commands, "\r\n");
+    const size_t bytes = redis->group.config.record_bytes;
+    ASSERT(batch.first_sequence == redis->queued.first_sequence + redis->queued.count);
+    redis->queued.count += batch.count;
+    for (uint32_t i = 0; i < batch.count; i++) {
+        append_text(&redis->queued_values, redis->value_head);
+        byte_buffer_append(&redis->queued_values, payloads + i * bytes, bytes);
+        append_text(&redis->queued_values, "\r\n");
+    }
 }
 
 /* Send the queued records, as far as there are idle connections. Returns 0 or -errno. */
 static int send_batches(struct redis *redis, struct fault *fault)
 {
-    struct batch *queued = &redis->queued;
-    struct byte_buffer *commands = &redis->queued_commands;
-    if (queued->record_count == 0 || redis->idle_count == 0) {
+    struct target_range *queued = &redis->queued;
+    struct byte_buffer *values = &redis->queued_values;
+    if (queued->count == 0 || redis->idle_count == 0) {
         return 0;
     }
-    size_t command_bytes = commands->used_bytes / queued->record_count; /* All are equally long. */
-    size_t fitting = (BATCH_BYTES_MAX - strlen(redis->wait_command)) / command_bytes;
-    uint32_t count_max = fitting > 0 ? (uint32_t)fitting : 1;
-    const struct target_config *config = &redis->group.config;
-    uint32_t share = (config->outstanding_max + config->writer_count - 1) / config->writer_count;
-    count_max = min_u32(share, count_max);
+    size_t value_bytes = values->used_bytes / queued->count; /* All are equally long. */
+    uint32_t fitting = (uint32_t)((BATCH_BYTES_MAX - COMMAND_BYTES) / value_bytes);
+    uint32_t count_max = min_u32(target_writer_share(&redis->group.config), max_u32(fitting, 1));
     size_t sent_bytes = 0;
-    while (queued->record_count > 0 && redis->idle_count > 0) {
+    while (queued->count > 0 && redis->idle_count > 0) {
         struct client *client = redis->idle[--redis->idle_count];
-        uint32_t count = min_u32(queued->record_count, count_max);
-        client->batch = (struct batch){queued->first_sequence, count};
+        uint32_t count = min_u32(queued->count, count_max);
+        client->batch = (struct target_range){queued->first_sequence, count};
         client->reply_count = 0;
-        *queued = (struct batch){queued->first_sequence + count, queued->record_count - count};
+        *queued = (struct target_range){queued->first_sequence + count, queued->count - count};
+        char push[COMMAND_BYTES];
+        (void)snprintf(push, sizeof push, "*%u\r\n$5\r\nRPUSH\r\n$%zu\r\n%s\r\n", 2 + count,
+                       strlen(LIST_KEY), LIST_KEY);
         struct byte_buffer *output = &client->connection.output;
-        byte_buffer_append(output, commands->data + sent_bytes, count * command_bytes);
+        append_text(output, push);
+        byte_buffer_append(output, values->data + sent_bytes, count * value_bytes);
         append_text(output, redis->wait_command);
-        sent_bytes += count * command_bytes;
+        sent_bytes += count * value_bytes;
         if (connection_flush(&client->connection, fault) != 0) {
             return -EIO;
         }
     }
-    commands->used_bytes -= sent_bytes;
-    memmove(commands->data, commands->data + sent_bytes, commands->used_bytes);
+    values->used_bytes -= sent_bytes;
+    memmove(values->data, values->data + sent_bytes, values->used_bytes);
     return 0;
 }
 
 static void acknowledge_batch(struct redis *redis, struct client *client)
 {
     const struct target_config *config = &redis->group.config;
-    for (uint32_t record = 0; record < client->batch.record_count; record++) {
-        config->answered(config->context, client->batch.first_sequence + record, true);
-    }
-    client->batch = (struct batch){0};
+    config->answered(config->context, client->batch, true);
+    client->batch = (struct target_range){0};
     redis->idle[redis->idle_count++] = client;
 }
 
-/* Read the replies to a client's batch: one to each RPUSH, then the one to WAIT. */
+/* Read the replies to a client's batch: that to RPUSH, then that to WAIT. */
 static int read_batch(struct target *target, struct connection *connection, struct fault *fault)
 {
     struct redis *redis = (struct redis *)target;
@@ -223,8 +219,8 @@ static int read_batch(struct target *target, struct connection *connection, stru
         }
         long long number = reply->type == REDIS_REPLY_INTEGER ? reply->integer : -1;
         freeReplyObject(reply);
-        bool ends_batch = client->reply_count++ == client->batch.record_count;
-        if (client->batch.record_count == 0 || number < (ends_batch ? redis->replica_quorum : 1)) {
+        bool ends_batch = client->reply_count++ == 1;
+        if (client->batch.count == 0 || number < (ends_batch ? redis->replica_quorum : 1)) {
             return fault_set(fault, FAULT_FAILED, "Redis sent an unexpected reply to %s",
                              ends_batch ? "WAIT" : "RPUSH");
         }
@@ -260,7 +256,7 @@ static void redis_close(struct target *target)
         client_close(&redis->clients[i]);
     }
     peer_group_close(&redis->group);
-    byte_buffer_fini(&redis->queued_commands);
+    byte_buffer_fini(&redis->queued_values);
     free(redis);
 }
 
@@ -393,12 +389,12 @@ int target_open_redis(struct target **target,
         return fault_errno(fault);
     }
     redis->replica_quorum = config->node_count / 2;
-    (void)snprintf(redis->push_command, COMMAND_BYTES, "*3\r\n$5\r\nRPUSH\r\n$%zu\r\n%s\r\n$%u\r\n",
-                   strlen(LIST_KEY), LIST_KEY, config->record_bytes);
+    (void)snprintf(redis->value_head, COMMAND_BYTES, "$%u\r\n", config->record_bytes);
     (void)snprintf(redis->wait_command, COMMAND_BYTES, "WAIT %u 0\r\n", redis->replica_quorum);
     peer_group_serve(&redis->group, 0);
     (void)snprintf(redis->group.target.settings, TARGET_TEXT_BYTES,
-                   "pipelined RPUSH, then WAIT %u; no consensus; %s", redis->replica_quorum,
+                   "one RPUSH for records that are due together, then WAIT %u; no consensus; %s",
+                   redis->replica_quorum,
                    config->durable
                        ? "appendfsync always, but WAIT does not promise a replica's flush"
                        : "appendonly no: nothing is written");

@@ -7,6 +7,7 @@
 #include "engine/base/histogram.h"
 #include "engine/base/min_max.h"
 #include "engine/client/thole.h"
+#include "engine/node/polling_thread.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -318,6 +319,9 @@ static void run_closed_loops(const char *path, uint64_t length_ns, char **words)
     static struct closed_loop loop; /* Large. */
     loop.timeout_ms = strcmp(words[0], "wait") == 0 ? WAIT_MS : 0;
     loop.shares_cpu = strcmp(words[0], "yield") == 0;
+    if (loop.shares_cpu) {
+        polling_thread_init(); /* With longer time slices than the nodes, each yield loses turns. */
+    }
     for (char *pid = strtok(words[1], ","); pid != NULL; pid = strtok(NULL, ",")) {
         if (loop.node_count == PIDS_MAX ||
             clock_getcpuclockid((pid_t)strtol(pid, NULL, 10),

@@ -1,8 +1,12 @@
 # The programs of bench/figures and bench/bypass.
 speed_programs = [
   executable(
-    'library-load', 'library_load.c', include_directories: root, dependencies: base,
-    link_with: libthole, build_by_default: get_option('tests'),
+    'library-load', 'library_load.c', '../../engine/node/polling_thread.c', include_directories: root,
+    dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
+  ),
+  executable(
+    'library-driver', '../targets/library_driver.c', '../targets/line_driver.c', include_directories: root,
+    dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
   ),
   executable(
     'tun-relay', 'tun_relay.c', include_directories: root, dependencies: base,

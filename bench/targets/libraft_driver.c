@@ -4,7 +4,7 @@
  * libraft is a library, so it needs a server around it. This process is the leader, and forks the
  * followers, which end with it. The records of one read become one entry, as in thole.
  */
-#define _GNU_SOURCE /* memrchr, rawmemchr */
+#define _DEFAULT_SOURCE /* libuv needs it. */
 #include "bench/ports/free_ports.h"
 #include "bench/targets/libraft_node.h"
 #include "bench/targets/line_driver.h"
@@ -18,12 +18,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define INPUT_BYTES    (1024u * 1024u)
-#define ANSWER_BYTES   32u /* "refused SEQUENCE", the line's end, and a NUL. */
+#define ANSWER_BYTES   48u /* "ok FIRST COUNT", the line's end, and a NUL. */
 #define READY_CHECK_MS 5u
 #define USAGE          "this is a driver for `thole bench run --target libraft`, which starts it"
-
-_Static_assert(INPUT_BYTES > 2 * RECORD_BYTES_MAX + ANSWER_BYTES, "the input holds any line");
 
 /* An entry under way. The protocol numbers records consecutively. */
 struct batch {
@@ -34,7 +31,7 @@ struct batch {
 
 struct output {
     uv_write_t request;
-    char text[];
+    char text[ANSWER_BYTES];
 };
 
 static struct {
@@ -45,8 +42,7 @@ static struct {
     uv_pipe_t requests;
     uv_pipe_t answers;
     uv_timer_t ready_check;
-    size_t input_bytes;
-    char input[INPUT_BYTES];
+    struct line_input input;
 } driver;
 
 static void check(int error, const char *what)
@@ -75,11 +71,6 @@ static _Noreturn void finish(void)
 
 /* ---- Answers. ---- */
 
-static struct output *output_create(size_t line_count)
-{
-    return require(malloc(sizeof(struct output) + line_count * ANSWER_BYTES));
-}
-
 static void output_written(uv_write_t *request, int status)
 {
     free(request->data);
@@ -101,19 +92,16 @@ static void answer_batch(struct raft_apply *request, int status, void *result)
     if (status != 0) {
         libraft_fail("an entry was not committed", raft_strerror(status));
     }
-    struct output *output = output_create(batch->record_count);
-    size_t bytes = 0;
-    for (uint64_t i = 0; i < batch->record_count; i++) {
-        bytes += (size_t)snprintf(output->text + bytes, ANSWER_BYTES, "ok %" PRIu64 "\n",
-                                  batch->first_sequence + i);
-    }
-    output_send(output, bytes);
+    struct output *output = require(malloc(sizeof(*output)));
+    int bytes = snprintf(output->text, ANSWER_BYTES, "ok %" PRIu64 " %" PRIu64 "\n",
+                         batch->first_sequence, batch->record_count);
+    output_send(output, (size_t)bytes);
     free(batch);
 }
 
 static void answer_count(void)
 {
-    struct output *output = output_create(1);
+    struct output *output = require(malloc(sizeof(*output)));
     int bytes =
         snprintf(output->text, ANSWER_BYTES, "count %" PRIu64 "\n", driver.node.record_count);
     output_send(output, (size_t)bytes);
@@ -121,30 +109,25 @@ static void answer_count(void)
 
 /* ---- Requests. ---- */
 
-/* Propose the appends in [lines, end) as one entry. */
-static void propose(const char *lines, const char *end)
+/* Propose this batch and the further complete ones as one entry. No `count` is among them, because
+ * that comes only while nothing is under way. */
+static void propose(struct line_request *request)
 {
-    uint64_t count = 0;
-    for (const char *line = lines; line < end; line = (char *)rawmemchr(line, '\n') + 1) {
-        count++;
-    }
-    /* libraft requires a multiple of 8 bytes, and takes the memory over. */
-    struct raft_buffer entry = {.len = sizeof(count) + (count * driver.record_bytes + 7) / 8 * 8};
-    uint8_t *bytes = entry.base = require(raft_malloc(entry.len));
-    memset(bytes + entry.len - 8, 0, 8);
-    memcpy(bytes, &count, sizeof(count));
     struct batch *batch = require(malloc(sizeof(*batch)));
-    *batch = (struct batch){.request.data = batch, .record_count = count};
-    for (uint64_t i = 0; i < count; i++) {
-        const char *line_end = rawmemchr(lines, '\n');
-        uint8_t *record = bytes + sizeof(count) + i * driver.record_bytes;
-        if (!line_parse_append(lines, line_end, driver.record_bytes, record,
-                               &batch->first_sequence)) {
-            libraft_fail("stdin", LINE_UNKNOWN);
-        }
-        batch->first_sequence -= i;
-        lines = line_end + 1;
-    }
+    *batch = (struct batch){.request.data = batch, .first_sequence = request->first_sequence};
+    /* libraft requires a multiple of 8 bytes, and takes the memory over. */
+    size_t input_bytes = (size_t)(driver.input.bytes + driver.input.tail - request->records);
+    size_t used = sizeof(batch->record_count);
+    uint8_t *bytes = require(raft_malloc(used + input_bytes + 8));
+    do {
+        size_t more = (size_t)request->record_count * driver.record_bytes;
+        memcpy(bytes + used, request->records, more);
+        used += more;
+        batch->record_count += request->record_count;
+    } while (line_input_next(&driver.input, driver.record_bytes, request));
+    memcpy(bytes, &batch->record_count, sizeof(batch->record_count));
+    memset(bytes + used, 0, 8);
+    struct raft_buffer entry = {.base = bytes, .len = (used + 7) / 8 * 8};
     if (raft_apply(&driver.node.raft, &batch->request, &entry, 1, answer_batch) != 0) {
         libraft_fail("raft_apply", raft_errmsg(&driver.node.raft));
     }
@@ -154,32 +137,27 @@ static void offer_input(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *b
 {
     (void)handle;
     (void)suggested_bytes;
-    *buffer = (uv_buf_t){.base = driver.input + driver.input_bytes,
-                         .len = sizeof(driver.input) - driver.input_bytes};
+    buffer->len = line_input_make_room(&driver.input);
+    buffer->base = driver.input.bytes + driver.input.tail;
 }
 
 static void receive_input(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buffer)
 {
-    static const char count[] = "count\n"; /* It comes alone: nothing is under way then. */
     (void)stream;
     (void)buffer;
     if (bytes == UV_EOF) {
         finish();
     }
     check((int)bytes, "stdin");
-    driver.input_bytes += (size_t)bytes;
-    const char *last = memrchr(driver.input, '\n', driver.input_bytes);
-    if (last == NULL) {
-        return;
+    driver.input.tail += (size_t)bytes;
+    struct line_request request;
+    while (line_input_next(&driver.input, driver.record_bytes, &request)) {
+        if (request.is_count) {
+            answer_count();
+        } else {
+            propose(&request);
+        }
     }
-    size_t lines_bytes = (size_t)(last + 1 - driver.input);
-    if (lines_bytes == strlen(count) && memcmp(driver.input, count, lines_bytes) == 0) {
-        answer_count();
-    } else {
-        propose(driver.input, last + 1);
-    }
-    driver.input_bytes -= lines_bytes;
-    memmove(driver.input, last + 1, driver.input_bytes);
 }
 
 /* ---- Starting. ---- */
@@ -200,7 +178,7 @@ static void greet_if_ready(uv_timer_t *timer)
     }
     printf("settings committed and applied at the leader; O_DSYNC, TCP_NODELAY, records that "
            "arrive together share an entry\n"
-           "ready libraft " LIBRAFT_VERSION "\n");
+           "batches\nready libraft " LIBRAFT_VERSION "\n");
     (void)fflush(stdout);
     check(uv_pipe_init(&driver.node.loop, &driver.requests, 0), "stdin");
     check(uv_pipe_init(&driver.node.loop, &driver.answers, 0), "stdout");

@@ -16,7 +16,7 @@
 #define REPLY_WAIT_S       30u /* For the greeting, and for the count. */
 #define WAIT_STEP_MS       100
 #define EXIT_WAIT_NS       1000000000u /* From the end of its output to the program's exit. */
-#define APPEND_HEAD_BYTES  32u         /* "append SEQUENCE ", the line's end, and a NUL. */
+#define APPEND_HEAD_BYTES  40u         /* A line `append` or `batch` without payloads, and a NUL. */
 #define CONTROL_LINE_BYTES (PATH_MAX + 64u)
 #define MESSAGES_FILE      "messages.log"
 #define BLANKS             " \t"
@@ -25,8 +25,8 @@
 enum phase { PHASE_GREETING, PHASE_RECORDS, PHASE_COUNT };
 
 static const char *const expected_lines[] = {
-    [PHASE_GREETING] = "`server PID`, `settings TEXT` or `ready NAME VERSION`",
-    [PHASE_RECORDS] = "`ok SEQUENCE` or `refused SEQUENCE`",
+    [PHASE_GREETING] = "`server PID`, `settings TEXT`, `batches` or `ready NAME VERSION`",
+    [PHASE_RECORDS] = "`ok SEQUENCE` or `refused SEQUENCE`, with an optional COUNT",
     [PHASE_COUNT] = "`count NUMBER` or `count unknown`",
 };
 
@@ -36,6 +36,7 @@ struct line_client {
     struct child program;
     struct line_stream stream;
     enum phase phase;
+    bool takes_batches;
     bool failed;
     bool overrun;          /* The program has answered records that it has not read. */
     uint64_t writer_count; /* As the program confirms it. */
@@ -56,15 +57,22 @@ static const char *after_word(const char *line, const char *word)
     return line + bytes + strspn(line + bytes, BLANKS);
 }
 
-static bool parse_number(const char *text, uint64_t *number)
+/* The same for a number. `text` may be NULL. */
+static const char *after_number(const char *text, uint64_t *number)
 {
     if (text == NULL || text[0] < '0' || text[0] > '9') {
-        return false;
+        return NULL;
     }
     char *end = NULL;
     errno = 0;
     *number = strtoull(text, &end, 10);
-    return errno == 0 && *end == '\0';
+    return errno == 0 ? end + strspn(end, BLANKS) : NULL;
+}
+
+static bool parse_number(const char *text, uint64_t *number)
+{
+    const char *rest = after_number(text, number);
+    return rest != NULL && rest[0] == '\0';
 }
 
 /* Results go to terminals and into JSON, so all but printable ASCII becomes `?`. */
@@ -110,6 +118,11 @@ static const char *receive_greeting(struct line_client *client, const char *line
     if (parse_number(after_word(line, "writers"), &client->writer_count)) {
         return NULL;
     }
+    if (strcasecmp(line, "batches") == 0) {
+        client->takes_batches = true;
+        line_stream_widen(&client->stream);
+        return NULL;
+    }
     if (settings != NULL) {
         copy_text(target->settings, settings, strlen(settings));
         return NULL;
@@ -128,14 +141,20 @@ static const char *receive_greeting(struct line_client *client, const char *line
 static const char *receive_answer(struct line_client *client, const char *line)
 {
     uint64_t sequence = 0;
-    bool acknowledged = parse_number(after_word(line, "ok"), &sequence);
-    if (!acknowledged && !parse_number(after_word(line, "refused"), &sequence)) {
+    uint64_t count = 1;
+    const char *ok = after_word(line, "ok");
+    const char *rest = after_number(ok != NULL ? ok : after_word(line, "refused"), &sequence);
+    if (rest == NULL || (rest[0] != '\0' && !parse_number(rest, &count))) {
         return unexpected;
+    }
+    if (count == 0 || count > UINT32_MAX) {
+        return "has no valid COUNT: give the number of records, from 1 on";
     }
     if (!client->is_polling) {
         return "answers a record that is not under way";
     }
-    client->config.answered(client->config.context, sequence, acknowledged);
+    client->config.answered(client->config.context,
+                            (struct target_range){sequence, (uint32_t)count}, ok != NULL);
     return NULL;
 }
 
@@ -319,6 +338,7 @@ static int start(struct line_client *client,
     char text[CONTROL_LINE_BYTES];
     (void)snprintf(text, sizeof(text), "%u", config->writer_count);
     (void)setenv("THOLE_WRITERS", text, 1);
+    (void)setenv("THOLE_BATCHES", "1", 1);
     client->writer_count = 1;
     (void)snprintf(text, sizeof(text), "%s/" MESSAGES_FILE, config->folder);
     struct child_config program = {.argv = argv,
@@ -342,10 +362,24 @@ static int start(struct line_client *client,
     return error;
 }
 
-static void line_client_send(struct target *target, uint64_t sequence, const uint8_t *payload)
+static void
+queue_batch(struct line_client *client, struct target_range batch, const uint8_t *payloads)
+{
+    size_t bytes = (size_t)batch.count * client->config.record_bytes;
+    char *line = line_stream_reserve(&client->stream, APPEND_HEAD_BYTES + bytes);
+    if (line == NULL) {
+        client->overrun = true;
+        return;
+    }
+    size_t head_bytes = (size_t)snprintf(line, APPEND_HEAD_BYTES, "batch %" PRIu64 " %u\n",
+                                         batch.first_sequence, batch.count);
+    memcpy(line + head_bytes, payloads, bytes);
+    line_stream_queue(&client->stream, head_bytes + bytes);
+}
+
+static void queue_append(struct line_client *client, uint64_t sequence, const uint8_t *payload)
 {
     static const char digits[] = "0123456789abcdef";
-    struct line_client *client = (struct line_client *)target;
     char *line = line_stream_reserve(&client->stream, append_bytes(&client->config));
     if (line == NULL) {
         client->overrun = true;
@@ -358,6 +392,19 @@ static void line_client_send(struct target *target, uint64_t sequence, const uin
     }
     *end++ = '\n';
     line_stream_queue(&client->stream, (size_t)(end - line));
+}
+
+static void
+line_client_send(struct target *target, struct target_range batch, const uint8_t *payloads)
+{
+    struct line_client *client = (struct line_client *)target;
+    if (client->takes_batches) {
+        queue_batch(client, batch, payloads);
+        return;
+    }
+    for (size_t i = 0; i < batch.count; i++) {
+        queue_append(client, batch.first_sequence + i, payloads + i * client->config.record_bytes);
+    }
 }
 
 static int line_client_poll(struct target *target, struct fault *fault)

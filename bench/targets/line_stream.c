@@ -15,6 +15,8 @@
 /* The queue is so many times as large as what may wait, so that waiting output is rarely moved. */
 #define QUEUE_FACTOR 2u
 
+#define PIPE_BYTES (1 << 20) /* By default the most for an ordinary user. */
+
 static void close_descriptor(int *descriptor)
 {
     if (*descriptor >= 0) {
@@ -95,6 +97,11 @@ void line_stream_hand_over(struct line_stream *stream)
 {
     close_descriptor(&stream->program_input);
     close_descriptor(&stream->program_output);
+}
+
+void line_stream_widen(struct line_stream *stream)
+{
+    (void)fcntl(stream->output, F_SETPIPE_SZ, PIPE_BYTES); /* A socket grows by itself. */
 }
 
 void line_stream_end_output(struct line_stream *stream)

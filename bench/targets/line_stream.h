@@ -44,6 +44,9 @@ line_stream_open(struct line_stream *stream, enum line_channel channel, size_t w
 /* Close the program's ends here, after the program has started with them. */
 void line_stream_hand_over(struct line_stream *stream);
 
+/* Let the pipe to the program hold several batches, as far as the kernel allows that. */
+void line_stream_widen(struct line_stream *stream);
+
 /* Return where the caller may put `bytes` of output, or NULL if that would exceed `waiting_bytes`.
  * line_stream_queue() then queues as many of them as were used. */
 char *line_stream_reserve(struct line_stream *stream, size_t bytes);

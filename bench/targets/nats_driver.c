@@ -3,7 +3,7 @@
  *
  * It starts the servers, creates one stream with a replica on each, and publishes to the stream's
  * leader. The subject for each acknowledgement has the record's sequence, so the driver keeps
- * nothing about a record. Threads of libnats receive the acknowledgements.
+ * nothing about a record. One thread of libnats receives the acknowledgements.
  */
 #define _GNU_SOURCE /* strverscmp() */
 #include "bench/load/record_payload.h"
@@ -36,15 +36,15 @@ static struct {
     jsCtx *streams;
     uint32_t writer_count;
     natsConnection *writers[LOAD_WRITERS_MAX];
+    struct line_answers answers; /* Only for the thread of libnats. */
+    struct line_input input;
 } driver;
 
 /* The kernel ends the servers with this process. */
 static void require(bool holds, const char *what, const char *why)
 {
     if (!holds) {
-        printf("error %s: %.400s\n", what, why);
-        (void)fflush(stdout);
-        _Exit(EXIT_FAILURE);
+        line_fail(what, why);
     }
 }
 
@@ -99,7 +99,13 @@ static void start_server(uint32_t server)
     run_program(server, "--config", path);
 }
 
-/* By default libnats holds a message back for 1 ms, to join it with others. */
+/* By default libnats holds a message back for 1 ms, to join it with others. A flush ends that, but
+ * waits for the server. That pays only if one connection has several records under way. */
+static bool joins_records(void)
+{
+    return driver.writer_count == 1 && driver.start.outstanding_max > 1;
+}
+
 static natsStatus connect_to(uint32_t server, natsConnection **connection)
 {
     char url[NAME_BYTES];
@@ -107,7 +113,7 @@ static natsStatus connect_to(uint32_t server, natsConnection **connection)
     (void)snprintf(url, sizeof(url), "nats://127.0.0.1:%u", driver.ports[server]);
     check(natsOptions_Create(&options), "options");
     check(natsOptions_SetURL(options, url), "options");
-    check(natsOptions_SetSendAsap(options, true), "options");
+    check(natsOptions_SetSendAsap(options, !joins_records()), "options");
     check(natsOptions_SetAllowReconnect(options, false), "options");
     check(natsOptions_UseGlobalMessageDelivery(options, true), "options");
     natsStatus status = natsConnection_Connect(connection, options);
@@ -179,12 +185,16 @@ static void
 answer(natsConnection *writer, natsSubscription *answers, natsMsg *message, void *unused)
 {
     (void)writer;
-    (void)answers;
     (void)unused;
     bool is_stored =
         natsMsg_GetDataLength(message) > 0 && strstr(natsMsg_GetData(message), "\"error\"") == NULL;
-    printf("%s %s\n", is_stored ? "ok" : "refused", strrchr(natsMsg_GetSubject(message), '.') + 1);
-    (void)fflush(stdout);
+    uint64_t sequence = strtoull(strrchr(natsMsg_GetSubject(message), '.') + 1, NULL, 10);
+    line_answers_add(&driver.answers, (struct line_answers){sequence, 1, is_stored});
+    int waiting_count = 0;
+    if (natsSubscription_GetPending(answers, &waiting_count, NULL) != NATS_OK ||
+        waiting_count == 0) {
+        line_answers_flush(&driver.answers);
+    }
     natsMsg_Destroy(message);
 }
 
@@ -201,18 +211,8 @@ static void connect_writers(void)
     }
 }
 
-static void publish(const char *line)
+static void check_sent(natsStatus status)
 {
-    static uint8_t record[RECORD_BYTES_MAX];
-    char reply[NAME_BYTES];
-    uint64_t sequence = 0;
-    require(line_parse_append(line, strchrnul(line, '\n'), driver.start.record_bytes, record,
-                              &sequence),
-            "stdin", LINE_UNKNOWN);
-    uint32_t writer = (uint32_t)(sequence % driver.writer_count);
-    (void)snprintf(reply, sizeof(reply), "ack.%u.%" PRIu64, writer, sequence);
-    natsStatus status = natsConnection_PublishRequest(driver.writers[writer], STREAM, reply, record,
-                                                      (int)driver.start.record_bytes);
     struct child *leader = &driver.servers[driver.leader];
     if (status != NATS_OK && child_wait(leader, CHILD_STOP_NS)) { /* The run reports an outage. */
         char end[CHILD_TEXT_BYTES];
@@ -220,6 +220,16 @@ static void publish(const char *line)
         _Exit(EXIT_FAILURE);
     }
     check(status, "publish");
+}
+
+static void publish(uint64_t sequence, const char *record)
+{
+    char reply[NAME_BYTES];
+    uint32_t writer = (uint32_t)(sequence % driver.writer_count);
+    (void)snprintf(reply, sizeof(reply), "ack.%u.%" PRIu64, writer, sequence);
+    natsStatus status = natsConnection_PublishRequest(driver.writers[writer], STREAM, reply, record,
+                                                      (int)driver.start.record_bytes);
+    check_sent(status);
 }
 
 static void count_records(void)
@@ -232,9 +242,18 @@ static void count_records(void)
     jsStreamInfo_Destroy(info);
 }
 
+static void serve(const struct line_request *request)
+{
+    if (request->is_count) {
+        count_records();
+    }
+    for (size_t i = 0; i < request->record_count; i++) {
+        publish(request->first_sequence + i, request->records + i * driver.start.record_bytes);
+    }
+}
+
 int main(int argc, char **argv)
 {
-    static char line[2 * RECORD_BYTES_MAX + NAME_BYTES];
     const char *writers = getenv("THOLE_WRITERS");
     driver.writer_count = writers != NULL ? (uint32_t)strtoul(writers, NULL, 10) : 0;
     require(argc == 2 && driver.writer_count >= 1 && driver.writer_count <= LOAD_WRITERS_MAX &&
@@ -246,19 +265,21 @@ int main(int argc, char **argv)
     for (uint32_t i = 0, count = driver.start.node_count; i < count; i++) {
         printf("server %ld\n", (long)driver.servers[(driver.leader + i) % count].pid);
     }
-    printf("writers %u\nsettings JetStream, one publish for each record, to the leader; %s\nready "
-           "nats %s\n",
+    printf("batches\nwriters %u\nsettings JetStream, one publish for each record, to the leader; "
+           "%s\nready nats %s\n",
            driver.writer_count,
            driver.flushes         ? "file storage, sync_interval always"
            : driver.start.durable ? "file storage; sync_interval needs nats-server 2.10"
                                   : "memory storage",
            driver.version);
     (void)fflush(stdout);
-    while (fgets(line, sizeof(line), stdin) != NULL) {
-        if (strcmp(line, "count\n") == 0) {
-            count_records();
-        } else {
-            publish(line);
+    while (line_input_read(&driver.input)) {
+        struct line_request request;
+        while (line_input_next(&driver.input, driver.start.record_bytes, &request)) {
+            serve(&request);
+        }
+        if (joins_records()) {
+            check_sent(natsConnection_Flush(driver.writers[0]));
         }
     }
     child_stop_all(driver.servers, VOTERS_MAX, 0);

@@ -18,6 +18,15 @@
 #define TARGET_TEXT_BYTES    160u
 #define TARGET_COUNT_UNKNOWN UINT64_MAX /* From count(): this time the system cannot tell. */
 
+#define TARGET_BATCH_BYTES_MAX 65536u /* Of the payloads of one batch. */
+_Static_assert(TARGET_BATCH_BYTES_MAX >= RECORD_BYTES_MAX, "a batch holds any record");
+
+/* Consecutive records. Sequences count up from 0. */
+struct target_range {
+    uint64_t first_sequence;
+    uint32_t count;
+};
+
 struct target_config {
     const char *system;   /* The name of its kind. */
     const char *folder;   /* For the servers' data and messages. It exists and is empty. */
@@ -28,10 +37,16 @@ struct target_config {
     uint32_t writer_count;    /* Connections that share them; 1: as many as suit the system. */
     bool durable;             /* False: ask the system not to flush. */
     const volatile sig_atomic_t *interrupted;
-    /* Receives the answer to one record. `acknowledged` is false if the system refused it. */
-    void (*answered)(void *context, uint64_t sequence, bool acknowledged);
+    /* Receives the answer to records. `acknowledged` is false if the system refused them. */
+    void (*answered)(void *context, struct target_range range, bool acknowledged);
     void *context;
 };
+
+/* The most records that one message may carry: a writer's share of those under way. */
+static inline uint32_t target_writer_share(const struct target_config *config)
+{
+    return (config->outstanding_max + config->writer_count - 1) / config->writer_count;
+}
 
 /* The first member of each kind's own state. */
 struct target {
@@ -46,8 +61,9 @@ struct target {
 
 /* Functions with a fault return 0, or -errno with `fault` set. */
 struct target_ops {
-    /* Queue one record; `payload` has record_bytes and is copied. Sequences count up from 0. */
-    void (*send)(struct target *target, uint64_t sequence, const uint8_t *payload);
+    /* Queue a *batch*: records that are due together. Their payloads are adjacent, and are copied.
+     */
+    void (*send)(struct target *target, struct target_range batch, const uint8_t *payloads);
     /* Write what is queued and report the answers that arrived, without blocking. Fails if a
      * connection or a server is gone. It may call child_has_ended() only after a connection has
      * failed: the proof of durability traces the servers, and a traced server that is stopped looks

@@ -3,6 +3,7 @@
 
 #include "bench/load/record_payload.h"
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -19,40 +20,62 @@ static void send_records(void *context, uint64_t first_sequence, uint32_t count,
         sender->answered_ns = now_ns;
     }
     sender->outstanding += count;
-    for (uint32_t i = 0; i < count; i++) {
-        record_payload_fill(sender->payload_seed, sender->sent, sender->payload,
-                            sender->config.record_bytes);
-        sender->target->ops->send(sender->target, sender->sent++, sender->payload);
+    const uint32_t bytes = sender->config.record_bytes;
+    while (count > 0) {
+        const struct target_range batch = {
+            sender->sent, min_u32(count, TARGET_BATCH_BYTES_MAX / max_u32(bytes, 1))};
+        record_payload_fill_many(sender->payload_seed, batch.first_sequence, batch.count,
+                                 sender->payloads, bytes);
+        sender->target->ops->send(sender->target, batch, sender->payloads);
+        sender->sent += batch.count;
+        count -= batch.count;
     }
 }
 
-static void receive_answer(void *context, uint64_t sequence, bool acknowledged)
+/* An answer to a record that is not under way. */
+static void receive_late(struct target_sender *sender, uint64_t sequence, bool acknowledged)
 {
-    struct target_sender *sender = context;
-    sender->answer_count++;
-    bool is_under_way = sender->load != NULL
-                            ? load_find(sender->load, sequence) != NULL
-                            : sender->outstanding == 1 && sequence == sender->sent - 1;
-    if (!is_under_way && sender->given_up > 0 && sequence < sender->given_up_end) {
-        sender->given_up--;
-        sender->acked += acknowledged;
-        if (sender->load != NULL) {
-            sender->load->counts.late++;
-        }
-        return;
-    }
-    if (!is_under_way) {
-        sender->stray_sequence = sender->has_stray ? sender->stray_sequence : sequence;
+    if (sender->given_up == 0 || sequence >= sender->given_up_end) {
+        sender->stray_sequence = sequence;
         sender->has_stray = true;
         return;
     }
-    sender->answered_ns = clock_now_ns();
-    sender->answered_end = sequence < sender->answered_end ? sender->answered_end : sequence + 1;
-    sender->outstanding--;
+    sender->given_up--;
     sender->acked += acknowledged;
     if (sender->load != NULL) {
-        load_answered(sender->load, sequence, 1, acknowledged ? WIRE_OK : WIRE_BUSY,
+        sender->load->counts.late++;
+    }
+}
+
+/* Take the answer to the first records of a range. Returns their number. */
+static uint32_t
+receive_first(struct target_sender *sender, struct target_range range, bool acknowledged)
+{
+    const uint64_t first = range.first_sequence;
+    uint32_t count = sender->load != NULL ? load_count_open(sender->load, first, range.count)
+                                          : sender->outstanding == 1 && first == sender->sent - 1;
+    if (count == 0) {
+        receive_late(sender, first, acknowledged);
+        return 1;
+    }
+    sender->answered_ns = clock_now_ns();
+    sender->answered_end = max_u64(first + count, sender->answered_end);
+    sender->outstanding -= count;
+    sender->acked += acknowledged ? count : 0;
+    if (sender->load != NULL) {
+        load_answered(sender->load, first, count, acknowledged ? WIRE_OK : WIRE_BUSY,
                       sender->answered_ns);
+    }
+    return count;
+}
+
+static void receive_answer(void *context, struct target_range range, bool acknowledged)
+{
+    struct target_sender *sender = context;
+    sender->answer_count++;
+    while (range.count > 0 && !sender->has_stray) {
+        uint32_t count = receive_first(sender, range, acknowledged);
+        range = (struct target_range){range.first_sequence + count, range.count - count};
     }
 }
 
@@ -115,7 +138,7 @@ int target_sender_open(struct target_sender *sender,
                        struct sender *out,
                        struct fault *fault)
 {
-    ASSERT(sender->config.record_bytes <= sizeof(sender->payload));
+    ASSERT(sender->config.record_bytes <= sizeof(sender->payloads));
     sender->config.answered = receive_answer;
     sender->config.context = sender;
     if (open(&sender->target, &sender->config, fault) != 0) {
@@ -124,7 +147,8 @@ int target_sender_open(struct target_sender *sender,
     const struct target *target = sender->target;
     servers_init(&sender->servers, target,
                  target->name[0] != '\0' ? target->name : sender->config.system);
-    *out = (struct sender){sender, target->descriptor, send_records, poll_target};
+    *out =
+        (struct sender){sender, target->descriptor, send_records, poll_target, .is_foreign = true};
     return 0;
 }
 

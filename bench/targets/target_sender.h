@@ -20,7 +20,7 @@ struct target_sender {
     struct target *target; /* NULL: there is none to close. */
     struct servers servers;
     int answer_count; /* Of the last poll. */
-    uint8_t payload[RECORD_BYTES_MAX];
+    uint8_t payloads[TARGET_BATCH_BYTES_MAX];
     struct load *load; /* That gets the answers; NULL: they are to target_sender_one(). */
     uint64_t sent;     /* Since the start, as the next: also in the warm-up and one at a time. */
     uint64_t acked;

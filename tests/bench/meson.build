@@ -27,6 +27,7 @@ foreach name, parts : {
   'slow_disk': ['results/test_slow_disk.py', ['ci', 'asan']],
   'sweep': ['sweep/test_sweep.py', ['ci', 'asan']],
   'sweep_long': ['sweep/test_sweep_long.py', ['measure']],
+  'target_batches': ['targets/test_batches.py', ['measure']],
   'target_libraft': ['targets/test_libraft.py', ['peers']],
   'target_proof': ['targets/test_proof.py', ['ci', 'asan', 'tsan']],
   'target_run': ['targets/test_run.py', ['ci', 'asan']],
@@ -39,7 +40,7 @@ foreach name, parts : {
   python_tests += {
     'bench_' + name: {
       'file': files(parts[0]), 'suite': parts[1],
-      'depends': name == 'library_speed' ? speed_programs : drivers,
+      'depends': name in ['library_speed', 'target_batches'] ? speed_programs : drivers,
     },
   }
 endforeach

@@ -1,9 +1,11 @@
 """bench/bypass: its rows, its failures, and what it leaves behind."""
+import contextlib
 import glob
 import os
 import re
 import shutil
 import signal
+import subprocess
 from pathlib import Path
 
 import harness
@@ -39,6 +41,39 @@ class Bypass(harness.Case):
         network.need()
         for name in "3-udp-1500", "3-af_xdp-durable", "3-virtio":
             self.assertEqual(self.measure(name)[name]["nodes"], 3)
+
+    def test_the_baseline_of_af_xdp_is_udp_on_the_same_interfaces(self):
+        network.need()
+        for udp, xdp, mode in [("udp-veth", "af_xdp", "native"),
+                               ("3-udp-veth", "3-af_xdp", "generic")]:
+            rows = self.measure(udp, xdp)
+            self.assertEqual([rows[udp]["xdp_mode"], rows[xdp]["xdp_mode"]], [None, mode])
+            udp_ns, xdp_ns = (row["figures"]["commit_p50_ns"][0] for row in rows.values())
+            self.assertEqual(rows[xdp]["figures"]["commit_p50_ratio"], [xdp_ns / udp_ns])
+
+    def test_nodes_and_program_take_equal_turns_and_the_bridge_has_no_firewall(self):
+        network.need()
+        process = self.background("-c", str(min(os.sched_getaffinity(0))), SCRIPT, "--build",
+                                  harness.BUILD, "3-udp-1500", "--seconds", "100",
+                                  program="taskset")
+
+        def pollers():
+            children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text("ascii")
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # A tool has ended.
+                found = [thread for pid in children.split()
+                         for thread in Path(f"/proc/{pid}/task").iterdir()
+                         if (thread / "comm").read_bytes() in (b"thole-core\n", b"library-load\n")]
+                return found if len(found) == 4 else None
+        threads = harness.wait_for(pollers, "three nodes and the program")
+        self.assertEqual({os.getsid(int(one.name)) for one in threads}, {os.getsid(process.pid)})
+        harness.wait_for(lambda: len({
+            line for one in threads for file in one.glob("sched")
+            for line in re.findall(r"se\.slice.*", file.read_text("ascii"))}) <= 1, "equal slices")
+        for setting in glob.glob("/proc/sys/net/bridge/bridge-nf-call-iptables"):
+            self.assertEqual(subprocess.check_output(
+                ["nsenter", f"--net=/proc/{process.pid}/ns/net", "cat", setting]), b"0\n")
+        process.send_signal(signal.SIGINT)
+        self.assert_exit(self.finished(process), 130)
 
     def measure(self, *names):
         rows = self.rows_of(self.finished(

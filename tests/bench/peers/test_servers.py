@@ -118,6 +118,11 @@ class Server:
 class Etcd(Server, PeersCase):
     system = "etcd"
 
+    def test_records_that_are_due_together_share_a_transaction(self):
+        strict = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --max-txn-ops 9')
+        process = self.finished(self.start(self.command("--clients", "10", program=strict)))
+        self.assert_exit(process, 1, "too many operations")
+
     def test_a_put_that_etcd_rejects_fails_the_run_with_its_reason(self):
         strict = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --max-request-bytes 1000')
         process = self.finished(self.start(self.command("--size", "2000", program=strict)))
@@ -155,6 +160,10 @@ class Nats(Server, PeersCase):
 
 class Redis(Server, PeersCase):
     system = "redis"
+
+    def test_records_that_are_due_together_share_a_command(self):
+        result = self.valid_run("--nodes", "1", "--size", "0", "--clients", "100")
+        self.assertLess(result["cost_per_record"]["wire_bytes"], len("$0\r\n\r\nRPUSH"))
 
     def test_no_record_is_acknowledged_while_all_replicas_are_stopped(self):
         process, servers = self.start_long_run()

@@ -17,9 +17,9 @@ class Libraft(TargetCase):
         self.assertTrue(result["durable"], result["durability_proof"])
         self.assertEqual(result["verify"]["records"], result["verify"]["acked"])
         self.assertGreater(cost["follower_cpu_ns"], 0)
-        # A payload goes to the leader as two digits a byte, and from there to two followers.
-        self.assertGreater(cost["wire_bytes"], 4 * 256)
-        self.assertLess(cost["wire_bytes"], 8 * 256)
+        # A payload goes to the leader, and from there to two followers.
+        self.assertGreater(cost["wire_bytes"], 2.9 * 256)
+        self.assertLess(cost["wire_bytes"], 3.5 * 256)
         self.assert_nothing_is_left()
 
     def test_other_sizes_and_numbers_of_servers_work(self):
