@@ -162,7 +162,8 @@ void writer_reopen(struct writer *writer, uint64_t id);
 
 /* In a copy of the client: leave the epoch of the session to the original. That may still send
  * every pending record, so `done` gets those without an answer as WRITER_UNKNOWN. Then the writer
- * acts like writer_reopen(), unless it `stops`, repeats numbers, or had stopped before. */
+ * acts like writer_reopen(), unless it `stops`, repeats numbers, or had stopped before. But it
+ * opens a named session only while the original owns it. */
 void writer_abandon(
     struct writer *writer, uint64_t id, bool stops, writer_done done, void *context);
 

@@ -18,6 +18,8 @@
 #define CHILD_COUNT  4
 #define RECORD_COUNT 20
 
+static struct thole_settings settings = {.size = sizeof settings};
+
 static void require(struct thole *client, bool holds, const char *what)
 {
     if (!holds) {
@@ -88,6 +90,39 @@ static void await_children(struct thole *client)
     }
 }
 
+static void put_in_grandchild(struct thole *client)
+{
+    require(client, thole_poll(client, 0) == 0, "a poll");
+    start_child(client, put_one);
+    await_children(client);
+}
+
+static void put_after_reopen(struct thole *client)
+{
+    put(client, "sibling");
+    require(client, thole_reopen(client) == 0, "a new epoch");
+    put(client, "reopened");
+}
+
+/* The client does not notice that it loses its session. After an end the epochs are equal. */
+static void lose_session(struct thole *client, bool ends)
+{
+    const struct thole_query end = {
+        .size = sizeof end, .verb = THOLE_END_SESSION, .name = settings.session};
+    struct thole *standby = thole_client_open(&settings, NULL);
+    require(client, standby != NULL, "a standby");
+    if (ends) {
+        require(standby, thole_ask(standby, &end, NULL) == 0, "the end of the session");
+        put_in_grandchild(client);
+    }
+    put(standby, "standby");
+    start_child(client, put_one);
+    start_child(client, put_in_grandchild);
+    await_children(client);
+    put(standby, "standby-again");
+    thole_close(standby);
+}
+
 static void run_scenario(struct thole *client, const char *scenario)
 {
     if (strcmp(scenario, "workers") == 0) {
@@ -106,6 +141,12 @@ static void run_scenario(struct thole *client, const char *scenario)
     } else if (strcmp(scenario, "lock") == 0) {
         require(client, thole_lock(client, "job", THOLE_LEASE_MAX_NS, -1) == 0, "the lock");
         start_child(client, inherit_lock);
+    } else if (strcmp(scenario, "fenced") == 0 || strcmp(scenario, "ended") == 0) {
+        lose_session(client, strcmp(scenario, "ended") == 0);
+    } else if (strcmp(scenario, "siblings") == 0) {
+        start_child(client, put_in_grandchild);
+        await_children(client);
+        start_child(client, put_after_reopen);
     } else {
         require(client, daemon(1, 1) == 0, "a daemon");
     }
@@ -117,8 +158,8 @@ int main(int argc, char **argv)
     if (argc < 3) {
         return 2;
     }
-    const struct thole_settings settings = {
-        .size = sizeof settings, .config_path = argv[1], .session = argv[3]};
+    settings.config_path = argv[1];
+    settings.session = argv[3];
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
     if (client == NULL) {

@@ -15,10 +15,10 @@ class Forks(keys.Case):
         self.assert_exit(done, 0)
         lines = [line.split() for line in done.stdout.splitlines()]
         self.assertEqual(lines[-1][0], "last", done.stderr)
-        stored = thole("read", "-c", made.path, "--linearizable").stdout.split()
+        self.stored = thole("read", "-c", made.path, "--linearizable").stdout.split()
         self.assertCountEqual(
             [(int(offset), text) for text, outcome, offset in lines if outcome == "committed"],
-            enumerate(stored))
+            enumerate(self.stored))
         return {text: outcome for text, outcome, _ in lines if outcome != "committed"}
 
     def test_parent_and_children_append_at_the_same_time(self):
@@ -28,6 +28,17 @@ class Forks(keys.Case):
     def test_a_daemon_goes_on_with_or_without_a_name(self):
         self.assertEqual(self.failures("daemon"), {})
         self.assertEqual(self.failures("daemon", "orders"), {})
+
+    @harness.part("commands")
+    def test_no_descendant_of_a_writer_that_has_lost_its_session_appends(self):
+        for scenario in "fenced", "ended":
+            self.assertEqual(self.failures(scenario, "orders").get("child"), "refused")
+            self.assertEqual(self.stored, ["first", "standby", "standby-again"])
+
+    @harness.part("commands")
+    def test_a_second_child_takes_the_session_only_by_reopening_it(self):
+        self.failures("siblings", "orders")
+        self.assertEqual(self.stored, ["first", "child", "reopened"])
 
     def test_only_the_parent_sends_a_record_from_before_the_fork(self):
         self.assertEqual(self.failures("pending"), {"inherited": "unknown"})
