@@ -69,7 +69,8 @@ extern "C" {
 #define THOLE_BATCH_HEADER_BYTES      24u
 
 /* A record or batch above one of these is *large*. It needs feature level 6, and readers with
- * range.large. */
+ * range.large. Its append returns -EMSGSIZE if the nodes have last reported a lower level, or if
+ * the client was opened with THOLE_LARGE=off in the environment. */
 #define THOLE_RECORD_BYTES_MAX  60000u
 #define THOLE_BATCH_RECORDS_MAX 1024u
 #define THOLE_BATCH_BYTES_MAX   65120u
@@ -125,8 +126,8 @@ enum thole_reason {
      * is the number that the session expects. */
     THOLE_GAP,
 
-    /* The client had to send a batch to a node of a version before 0.3.0, or a large one below
-     * feature level 6. */
+    /* The client had to send a batch to a node of a version before 0.3.0, or has accepted a large
+     * one before it knew that the feature level is below 6. */
     THOLE_UNSUPPORTED,
 
     /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second, or if
@@ -179,7 +180,7 @@ struct thole_settings {
      * progress. 0: 30 s. */
     uint64_t timeout_ns;
     /* Limit of appends without an outcome, and of outcomes that thole_next() has not returned yet,
-     * both together. 0: 16384, or 8192 if memory_bytes is below 8 MiB. */
+     * both together. 0: 16384, or 8192 if memory_bytes is below 8 MiB or with THOLE_LARGE=off. */
     uint32_t records_max;
 
     /* The Raft group, in a cluster with several. Each group is a log with its own order, offsets,
@@ -258,8 +259,9 @@ void thole_close(struct thole *client);
  * same `tag`.
  *
  * Returns 0; -EAGAIN if records_max or the memory is reached: call thole_poll() and try again;
- * -EMSGSIZE if the record is too long, also for settings.memory_bytes; -ESHUTDOWN if the session
- * has stopped: see thole_reopen(); -ENOLCK: see thole_lock().
+ * -EMSGSIZE if the record is too long, also for settings.memory_bytes, the feature level or
+ * THOLE_LARGE; -ESHUTDOWN if the session has stopped: see thole_reopen(); -ENOLCK: see
+ * thole_lock().
  */
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag);
 

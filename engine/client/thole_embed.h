@@ -81,6 +81,9 @@ struct thole_burst {
  * like thole_append() and thole_append_batch(). */
 int thole_append_burst(struct thole *client, const struct thole_burst *burst);
 
+/* Whether THOLE_LARGE forbids large records and batches. thole_append_burst() ignores that. */
+bool thole_large_is_off(const struct thole *client);
+
 /* The outcome that a further record would have, after the session has stopped. Sets the error like
  * an append. */
 struct thole_completion thole_refusal(struct thole *client);

@@ -92,7 +92,8 @@ static void finish_at_large(struct thole_reader *reader)
     const struct record_queue *queue = &reader->queue;
     fault_set(&reader->fault, FAULT_FAILED,
               "the record or batch at offset %" PRIu64 " is too large for this program. Let it "
-              "call thole_reader_open() with range.large, or upgrade its binding of thole",
+              "call thole_reader_open() with range.large, or upgrade its binding of thole. "
+              "THOLE_LARGE=off keeps a writer from appending such records",
               reader->fetch.offset - 1 - (queue->count - queue->whole));
     finish(reader, -EMSGSIZE);
 }

@@ -57,6 +57,18 @@ class Readers(cluster.Light):
                                   capture_output=True, text=True, timeout=harness.PATIENCE_S)
             self.assertEqual(done.stdout, f"{first}\n")
             self.assertRegex(done.stderr, rf"^{errno.EMSGSIZE} .*offset {first + 1}\b")
+            self.assertIn("THOLE_LARGE=off", done.stderr)
+
+    def test_its_nodes_let_the_new_library_refuse_a_long_record_at_once(self):
+        made = self.cluster(1)
+        made[1].program = self.release.build().thole
+        made.format()
+        made.start()
+        with thole.Client(made.path) as log:
+            log.append(b"before")
+            with self.assertRaises(thole.Error) as caught:
+                log.submit(bytes(60001))
+            self.assertEqual((caught.exception.errno, log.append(b"after")), (errno.EMSGSIZE, 1))
 
 
 @released.each_of(released.since(released.V0_5_0))

@@ -164,6 +164,9 @@ void client_doubt_node(struct client *client, uint8_t node, uint64_t now_ns);
 /* The feature level by the latest list of members. It may have risen since; 0: not known. */
 uint32_t client_level(const struct client *client);
 
+/* Whether the latest replies have shown a feature level below LEVEL_LARGE. */
+bool client_lacks_large(const struct client *client);
+
 /* Whether the cluster removes an unnamed session only after SESSION_IDLE_NS. */
 bool client_sessions_last(const struct client *client);
 

@@ -16,8 +16,9 @@ struct listener {
 
 /* What nodes have reported about the members. */
 struct known_members {
-    uint32_t log;   /* client_log_number() when the list came. */
-    uint32_t level; /* The feature level of the newest committed list. */
+    uint32_t log;          /* client_log_number() when the list came. */
+    uint32_t level;        /* The feature level of the newest committed list. */
+    uint32_t newest_level; /* That of the newest list, committed or not. */
     raft_set learners;
     raft_set retired; /* Nodes of the client that the list lacks. */
     raft_set heard;   /* Nodes that have sent a frame since the last search. */

@@ -44,6 +44,15 @@ uint32_t client_level(const struct client *client)
     return client->members.level;
 }
 
+bool client_lacks_large(const struct client *client)
+{
+    const struct known_members *members = &client->members;
+    if (members->log == 0 || members->log != client->log.number) {
+        return !client_node_lists_members(client, client_leader(client));
+    }
+    return members->newest_level < LEVEL_LARGE;
+}
+
 bool client_sessions_last(const struct client *client)
 {
     return client->members.level >= LEVEL_SESSIONS &&
@@ -124,6 +133,7 @@ static void accept_list(struct client *client, const struct log_report *report)
     if (list->committed) {
         accept_level(client, list->level);
     }
+    client->members.newest_level = list->level;
     client->members.learners = list->learners;
     client->members.log = client->log.number;
     if (!client->config.follows_members) {

@@ -26,6 +26,7 @@ struct upgrade {
     bool confirmed;              /* By --yes, or for a lower group. */
     struct wire_upgrade request; /* With level 0 it only asks whether the level can be raised. */
     struct wire_upgrade_reply reply; /* The latest; level 0: none was received. */
+    bool has_noted_large;            /* For a lower group. */
     bool raised;                     /* By this command. */
 };
 
@@ -179,10 +180,23 @@ static bool request_level(struct cluster_view *cluster, struct upgrade *upgrade,
     return false;
 }
 
+static void note_large(struct upgrade *upgrade)
+{
+    if (upgrade->reply.level < LEVEL_LARGE && upgrade->reply.wanted >= LEVEL_LARGE &&
+        !upgrade->has_noted_large) {
+        upgrade->has_noted_large = true;
+        fprintf(stderr,
+                "note: level %u allows large records and batches, which programs for 0.4.0 and "
+                "earlier cannot read. Run a writer that relies on EMSGSIZE with THOLE_LARGE=off\n",
+                LEVEL_LARGE);
+    }
+}
+
 /* Ask the user for a confirmation, unless --yes gave it. False: the fault is set. */
 static bool confirm(struct cluster_view *cluster, struct upgrade *upgrade)
 {
     const struct wire_upgrade_reply *reply = &upgrade->reply;
+    note_large(upgrade);
     if (upgrade->confirmed) {
         return true;
     }

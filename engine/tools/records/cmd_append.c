@@ -8,6 +8,7 @@
 #include "engine/tools/records/append.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/piece.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -64,9 +65,36 @@ static bool has_lines(const struct append *append)
     return append->record_next < append->record_count;
 }
 
+static bool input_is_refused(const struct append *append)
+{
+    return append->lines.too_long || append->wrong != NULL || append->large_number != 0;
+}
+
 static bool input_is_over(const struct append *append)
 {
-    return append->lines.ended || append->lines.too_long || append->wrong != NULL;
+    return append->lines.ended || input_is_refused(append);
+}
+
+static bool lines_are_batch(const struct append *append)
+{
+    return append->atomic || (append->from_json && append->record_count > 1);
+}
+
+/* With THOLE_LARGE=off, end the input before a large line or batch. */
+static void stop_before_large(struct append *append)
+{
+    if (!thole_large_is_off(append->client)) {
+        return;
+    }
+    bool is_batch = lines_are_batch(append);
+    for (uint32_t i = 0, bytes = 0; i < append->record_count; i++) {
+        uint32_t line_bytes = append->records[i].bytes;
+        bytes += record_body_bytes(line_bytes);
+        if (is_batch ? batch_is_large(i + 1, bytes, line_bytes) : line_bytes > RECORD_BYTES_MAX) {
+            append->record_count = is_batch ? 0 : i;
+            append->large_number = append->accepted + i + 1;
+        }
+    }
 }
 
 /* Each of several files that were joined may begin with one. */
@@ -126,11 +154,12 @@ static uint32_t decode_batch(struct append *append)
 /* Get further lines if none are left. Never blocks. Returns 0 or -errno. */
 static int refill(struct append *append, struct fault *fault)
 {
-    while (!has_lines(append)) {
+    while (!has_lines(append) && append->large_number == 0) {
         append->record_count = append->from_json
                                    ? decode_batch(append)
                                    : lines_next(&append->lines, append->records, APPEND_LINES_MAX);
         append->record_next = 0;
+        stop_before_large(append);
         if (has_lines(append) || input_is_over(append) || !lines_ready(&append->lines)) {
             break;
         }
@@ -187,7 +216,7 @@ static uint32_t pass_lines(struct append *append, struct fault *fault)
             .records = append->records + append->record_next,
             .count = append->record_count - append->record_next,
             .expected_offset = append->expects ? &expected : NULL,
-            .is_batch = append->atomic || (append->from_json && append->record_count > 1),
+            .is_batch = lines_are_batch(append),
         };
         int result = thole_append_burst(append->client, &burst);
         if (result == -ESHUTDOWN && append->settled == append->accepted) {
@@ -255,6 +284,7 @@ static int append_run(void *arguments)
         connect_open(&append->settings, &setup, &append->client, &fault) != 0) {
         return command_fail(&fault);
     }
+    stop_before_large(append);
     if (append->first != 0) {
         int result = thole_set_first(append->client, append->first);
         ASSERT(result == 0);
@@ -267,8 +297,7 @@ static int append_run(void *arguments)
                   "cannot write to stdout: the offsets of lines up to %" PRIu64
                   " are lost, but these lines are in the log; later ones may be",
                   append_line_of(append, append->acked));
-    } else if (fault.code == 0 &&
-               (append->failed || append->lines.too_long || append->wrong != NULL)) {
+    } else if (fault.code == 0 && (append->failed || input_is_refused(append))) {
         append_fault(append, &fault);
     }
     thole_close(append->client);
@@ -288,7 +317,8 @@ const struct command command_append = {
         "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
         "another writer has opened the session, the log is full, the cluster remembers no further "
         "session name, the line is longer than 1572840 bytes, or the input is too large for "
-        "--atomic); 4 a line was not acknowledged in time. A message on stderr says which lines "
+        "--atomic or for THOLE_LARGE=off); 4 a line was not acknowledged in time. A message on "
+        "stderr says which lines "
         "are in the log, which are not, and which may "
         "be. With --session the same lines can be repeated with the same numbers: for those in the "
         "log it prints their old offsets.\n\n"

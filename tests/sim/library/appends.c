@@ -3,6 +3,7 @@
 #include "tests/sim/library/library.h"
 
 #include "engine/base/clock.h"
+#include "engine/client/thole_embed.h"
 
 #include <errno.h>
 
@@ -45,6 +46,10 @@ static void append(struct library *library, struct sim_call call)
                    : writer_is_stopped(writing->writer) ? -ESHUTDOWN
                                                         : 0;
     int result = call_library(library, &call);
+    if ((library->program->next_payload & SIM_PAYLOAD_LARGE) != 0 &&
+        client_lacks_large(thole_core(library->client))) {
+        expected = -EMSGSIZE;
+    }
     if (result != expected && (result != -EAGAIN || writing->accepted == writing->reported)) {
         sim_violation(library->sim, "an append of the library returns %d instead of %d", result,
                       expected);
