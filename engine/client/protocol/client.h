@@ -202,6 +202,9 @@ bool client_defers(const struct client *client, uint64_t begun_ns);
 bool client_heard_leader(const struct client *client, uint64_t now_ns);
 void client_request_leader_status(struct client *client);
 
+/* When any node of the log in use was last heard; 0: never. */
+uint64_t client_heard_ns(const struct client *client);
+
 /* ---- For the modules that use this client, such as writer.h. ---- */
 
 /* Called with a validated frame. Its payload is valid only during the call. */

@@ -242,6 +242,17 @@ bool client_heard_leader(const struct client *client, uint64_t now_ns)
            now_ns - client->claims.heard_ns[client->leader_slot] <= IDENTITY_WINDOW_NS;
 }
 
+uint64_t client_heard_ns(const struct client *client)
+{
+    uint64_t heard_ns = 0;
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        if (set_has(client->log.current, client->config.nodes[slot].id)) {
+            heard_ns = max_u64(client->claims.heard_ns[slot], heard_ns);
+        }
+    }
+    return heard_ns;
+}
+
 void client_request_leader_status(struct client *client)
 {
     client_request_status(client, client->leader_slot);

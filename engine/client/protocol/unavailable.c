@@ -159,6 +159,42 @@ static void explain_silence(const struct unavailable *unavailable,
     }
 }
 
+/* No node has refused anything, so the cause is what has arrived, and what has not. */
+static void explain_replies(const struct config *config,
+                            const char *path,
+                            const struct unavailable *unavailable,
+                            const char *addresses,
+                            struct fault *fault)
+{
+    char waited[UNITS_TEXT_BYTES];
+    const char *file = path == NULL ? "FILE" : path;
+    units_format_duration(unavailable->waited_ns, waited);
+    if (unavailable->is_committing &&
+        (unavailable->node == 0 || unavailable->node == find_named_leader(unavailable->log))) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the cluster at %.200s has just committed for this client, but has not completed "
+                  "all of its requests within %s. Allow more time, or keep fewer records in "
+                  "flight. `thole check -c %.100s` finds slow disks",
+                  addresses, waited, file);
+    } else if (unavailable->any_reply && unavailable->node != 0) {
+        fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "node %u at %s answers, but has been without the requested records for %s: it has "
+            "not caught up, or its disk is slow. Choose no node, and the leader answers",
+            unavailable->node, addresses, waited);
+    } else if (unavailable->any_reply && unavailable->unknown_leader != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u leads, according to the nodes at %s, but %.200s has no [node %u]: add "
+                  "it, with its address",
+                  unavailable->unknown_leader, addresses,
+                  path == NULL ? "the list of addresses" : path, unavailable->unknown_leader);
+    } else if (unavailable->any_reply) {
+        explain_leader(config, unavailable, file, fault);
+    } else {
+        explain_silence(unavailable, addresses, file, fault);
+    }
+}
+
 void unavailable_explain(const struct config *config,
                          const char *path,
                          const struct unavailable *unavailable,
@@ -208,21 +244,7 @@ void unavailable_explain(const struct config *config,
                   "its disk, or the node is overloaded. See `thole check -c %.100s`",
                   unavailable->busy_node, (unsigned long long)unavailable->busy_offset, waited,
                   file);
-    } else if (unavailable->any_reply && unavailable->node != 0) {
-        fault_set(
-            fault, FAULT_UNAVAILABLE,
-            "node %u at %s answers, but has been without the requested records for %s: it has "
-            "not caught up, or its disk is slow. Choose no node, and the leader answers",
-            unavailable->node, addresses, waited);
-    } else if (unavailable->any_reply && unavailable->unknown_leader != 0) {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "node %u leads, according to the nodes at %s, but %.200s has no [node %u]: add "
-                  "it, with its address",
-                  unavailable->unknown_leader, addresses,
-                  path == NULL ? "the list of addresses" : path, unavailable->unknown_leader);
-    } else if (unavailable->any_reply) {
-        explain_leader(config, unavailable, file, fault);
     } else {
-        explain_silence(unavailable, addresses, file, fault);
+        explain_replies(config, path, unavailable, addresses, fault);
     }
 }

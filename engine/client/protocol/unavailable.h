@@ -15,6 +15,7 @@ struct unavailable {
     uint8_t
         unknown_leader; /* A leader that nodes named, but that the client does not know; 0: none. */
     bool any_reply;     /* Some node replied. */
+    bool is_committing; /* The leader has just settled a request of this client's writer. */
     struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
     bool is_outsider;           /* `node` is not a member. */
     bool has_key;               /* Nodes without keys do not answer such a client. */

@@ -202,6 +202,11 @@ uint32_t writer_epoch(const struct writer *writer);
 bool writer_got_reply(const struct writer *writer);
 uint64_t writer_reply_count(const struct writer *writer); /* Since writer_init(). */
 
+/* For messages: how long before the last poll a request or the session was settled, and any node
+ * was heard. UINT64_MAX: never. */
+uint64_t writer_since_progress_ns(const struct writer *writer);
+uint64_t writer_since_heard_ns(const struct writer *writer);
+
 /* Stop, because the nodes refuse the client's key. */
 void writer_deny(struct writer *writer);
 

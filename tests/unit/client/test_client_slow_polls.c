@@ -413,6 +413,35 @@ static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void
     assert_int_equal(next_record(tail), 1);
 }
 
+static bool advises_a_start(const char *text)
+{
+    return strstr(text, "thole start") != NULL;
+}
+
+static void timeout_advises_a_start_only_when_commits_have_ended(void **state)
+{
+    (void)state;
+    open_client(0, 10);
+    append();
+    poll_times(POLLS);
+    assert_int_equal(f.committed, 1);
+    assert_false(advises_a_start(thole_explain_wait(f.client, 2 * NS_PER_SEC)));
+
+    f.port_frames = 0;
+    const struct thole_query query = {
+        .size = sizeof query, .verb = THOLE_GET_GROUP_COUNT, .timeout_ns = f.gap_ns};
+    struct thole_request *request;
+    assert_int_equal(thole_request_begin(f.client, &query, &request), 0);
+    poll_times(POLLS);
+    assert_int_equal(thole_request_wait(request, NULL, THOLE_NO_POLL), -ETIMEDOUT);
+    assert_false(advises_a_start(thole_error_text(f.client)));
+
+    append();
+    f.gap_ns = NS_PER_SEC / 2;
+    poll_times(POLLS);
+    assert_true(advises_a_start(thole_explain_wait(f.client, 20 * NS_PER_SEC)));
+}
+
 int main(void)
 {
     static uint32_t older[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
@@ -451,6 +480,8 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(probed_batch_after_an_upgrade_keeps_its_marks,
                                                  open_world, close_world, unmarking),
         cmocka_unit_test_setup_teardown(writer_that_seeks_a_leader_finds_its_narrow_path,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(timeout_advises_a_start_only_when_commits_have_ended,
                                         open_world, close_world),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
