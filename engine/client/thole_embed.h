@@ -84,6 +84,10 @@ int thole_append_burst(struct thole *client, const struct thole_burst *burst);
 /* Whether THOLE_LARGE forbids large records and batches. thole_append_burst() ignores that. */
 bool thole_large_is_off(const struct thole *client);
 
+/* Let the time limit of all appends begin again. A command calls this after each outcome, so that
+ * no line times out behind others that commit. */
+void thole_renew_timeout(struct thole *client);
+
 /* The outcome that a further record would have, after the session has stopped. Sets the error like
  * an append. */
 struct thole_completion thole_refusal(struct thole *client);

@@ -138,6 +138,9 @@ MUST_USE bool writer_append_batch(struct writer *writer,
 MUST_USE bool writer_withdraw(struct writer *writer, uint32_t count);
 uint32_t writer_unsent(const struct writer *writer);
 
+/* Let the time limit of all records begin again at the last poll. */
+void writer_renew_timeout(struct writer *writer);
+
 /* Stop opening the session, unless a record waits for it. */
 void writer_cancel_open(struct writer *writer);
 

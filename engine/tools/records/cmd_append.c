@@ -44,7 +44,7 @@ static const struct option_row append_options[] = {
     {"from-json", NULL,
      "Each line is blank, or an object of `thole read --json`: append its data, and keep its batch",
      OPTION_SWITCH(struct append, from_json)},
-    {"timeout", "DURATION", "Give up when a line is not acknowledged within this time (30s)",
+    {"timeout", "DURATION", "Give up when lines wait, and none is acknowledged for this time (30s)",
      OPTION_DURATION(struct append, settings.timeout_ns, 1, UINT64_MAX)},
     {"json", NULL, "Print {\"offset\":N} for each line", OPTION_SWITCH(struct append, json),
      .letter = 'j'},
@@ -242,7 +242,11 @@ static bool is_done(const struct append *append)
 static void append_lines(struct append *append, struct fault *fault)
 {
     for (;;) {
+        uint32_t pending = thole_pending(append->client);
         uint32_t work = thole_step(append->client, clock_now_ns());
+        if (thole_pending(append->client) < pending) {
+            thole_renew_timeout(append->client);
+        }
         work += append_settle(append);
         bool accepts = !append->failed && !append->needs_search;
         if (accepts) {
@@ -313,7 +317,8 @@ const struct command command_append = {
         "record. Prints the offset of each record once it is durable at a quorum, in the order of "
         "the lines. Each line is appended exactly once, also when frames are lost or the leader "
         "changes. A request that is not answered, or that a busy leader refuses, is repeated until "
-        "the --timeout of a line has passed. Stops at the first line that is refused, and names it."
+        "no line was acknowledged for --timeout. Stops at the first line that is refused, and "
+        "names it."
         "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
         "another writer has opened the session, the log is full, the cluster remembers no further "
         "session name, the line is longer than 1572840 bytes, or the input is too large for "

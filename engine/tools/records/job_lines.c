@@ -1,6 +1,8 @@
 /* job_lines.c: see job_lines.h. */
 #include "engine/tools/records/job_lines.h"
 
+#include "engine/client/thole_embed.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -36,6 +38,7 @@ static uint32_t print_offsets(struct job_lines *relay, struct fault *fault)
             /* A session appends in order, so the lines before this one are in the log too. */
             relay->committed_count = done[i].tag;
             relay->unknown_count = 0;
+            thole_renew_timeout(relay->client);
             if (fault->code == 0) {
                 printf("%" PRIu64 "\n", done[i].offset);
             }
@@ -59,7 +62,10 @@ static uint32_t append_lines(struct job_lines *relay, struct fault *fault)
         int result = thole_append(relay->client, relay->line.payload, relay->line.bytes,
                                   relay->accepted_count + 1);
         relay->has_line = result != 0;
-        if (result != 0 && result != -EAGAIN) {
+        if (result == -EMSGSIZE) {
+            fault_set(fault, FAULT_FAILED, "line %" PRIu64 " is longer than the limit: %s",
+                      relay->accepted_count + 1, thole_error_text(relay->client));
+        } else if (result != 0 && result != -EAGAIN) {
             fault_set(fault, FAULT_FAILED, "%s", thole_error_text(relay->client));
         }
         if (result != 0) {

@@ -1,8 +1,11 @@
 """An incomplete read never ends like a complete one, and each failure names its cause."""
+import asyncio
 import concurrent.futures
 import errno
 import os
 import select
+import socket
+from pathlib import Path
 
 import harness
 from harness.library import thole
@@ -10,6 +13,23 @@ from harness.one_node import on_a_loop
 from harness.records import Records, Stream, run
 
 COUNT = 120  # So many large records fit neither a reader's buffers nor a node's memory.
+
+
+class LongPath(asyncio.DatagramProtocol):
+    """Stands between one client and the node, and delays each frame by 50 ms."""
+
+    def __init__(self, address):
+        host, port = address.split(":")
+        self.node = socket.gethostbyname(host), int(port)
+
+    def connection_made(self, transport):
+        self.transport = transport
+
+    def datagram_received(self, data, sender):
+        if sender != self.node:
+            self.client = sender
+        asyncio.get_running_loop().call_later(0.05, self.transport.sendto, data,
+                                              self.client if sender == self.node else self.node)
 
 
 class Causes(Records):
@@ -67,6 +87,20 @@ class Causes(Records):
         self.assertIn(self.node.address, command.end()[1])
         with self.assertRaisesRegex(thole.Unknown, self.node.address):
             thole.Client(self.made.path).append(b"lost", timeout=0.1)
+
+    @on_a_loop
+    async def test_the_command_outlasts_its_timeout_while_lines_commit(self):
+        """Each line has a condition, and so takes a round trip of its own."""
+        path, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+            lambda: LongPath(self.node.address), ("127.0.0.1", 0))
+        far = Path(self.path("far.ini"))
+        far.write_text(Path(self.made.path).read_text().replace(
+            self.node.address, "%s:%d" % path.get_extra_info("sockname")))
+        done = await asyncio.to_thread(run, "append", "-c", far, "--timeout", "5s", "--expect", "0",
+                                       "--from-json", stdin=b'{"data":""}\n' * 60)
+        path.close()
+        self.assert_ran(done, 0)
+        self.assertEqual(len(done.stdout.split()), 60)
 
     def test_a_second_thread_may_reopen_after_the_first_has_continued(self):
         log = self.client(session="orders")

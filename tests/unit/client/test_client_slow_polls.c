@@ -442,6 +442,31 @@ static void timeout_advises_a_start_only_when_commits_have_ended(void **state)
     assert_true(advises_a_start(thole_explain_wait(f.client, 20 * NS_PER_SEC)));
 }
 
+/* Records with a condition commit one after the other. Half of them take twice the timeout. */
+static void renewed_limit_passes_only_when_commits_have_ended(void **state)
+{
+    (void)state;
+    const uint32_t count = 60;
+    open_client(0, 1000);
+    for (uint32_t offset = 0; offset < 2 * count; offset++) {
+        assert_int_equal(thole_append_at(f.client, "x", 1, offset, 0), 0);
+    }
+    while (f.committed < count) {
+        uint32_t before = f.committed;
+        poll_times(1);
+        if (f.committed > before) {
+            thole_renew_timeout(f.client);
+        }
+    }
+    f.port_frames = 0;
+    for (uint32_t i = 0; i < count; i++, f.now_ns += f.gap_ns) {
+        assert_true(thole_poll(f.client, 0) >= 0);
+    }
+    struct thole_session session;
+    thole_session(f.client, &session);
+    assert_int_equal(session.stopped, THOLE_TIMED_OUT);
+}
+
 int main(void)
 {
     static uint32_t older[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
@@ -482,6 +507,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(writer_that_seeks_a_leader_finds_its_narrow_path,
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(timeout_advises_a_start_only_when_commits_have_ended,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(renewed_limit_passes_only_when_commits_have_ended,
                                         open_world, close_world),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
