@@ -40,7 +40,8 @@ thole_soversion = '0'
 thole_sources = files(
   'thole.c', 'thole_append.c', 'thole_compat.c', 'thole_fork.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
   'thole_net.c', 'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_reader.c',
-  'thole_request.c', 'thole_session.c', 'thole_settings.c', 'thole_status.c', 'thole_wait.c', 'wakeup.c',
+  'thole_request.c', 'thole_session.c', 'thole_settings.c', 'thole_status.c', 'thole_trim.c', 'thole_wait.c',
+  'wakeup.c',
 )
 thole_objects = static_library(
   'thole_objects', thole_sources, 'thole_version.c',

@@ -659,6 +659,15 @@ enum thole_verb {
 
     /* As thole_unlock(). If it is cancelled, the release no longer waits for appends. */
     THOLE_UNLOCK,
+
+    /* As `thole trim`: remove the whole segments below the offset `value` from all nodes, for good.
+     * The answer is the offset at which the log then begins. With keys it needs the role admin.
+     *
+     * -EBUSY: a reader has stored a lower position, which only FORCE passes. -ERANGE: the log ends
+     * below `value`. -ENOTSUP: the cluster is too old. After -ETIMEDOUT the trim may still happen.
+     */
+    THOLE_TRIM,
+    THOLE_FORCE_TRIM,
 };
 
 /* What to request. It grows like struct thole_settings, so the caller sets `size`. */

@@ -84,6 +84,7 @@ static void reload_file(struct thole *client)
         client_set_nic(client->core, client->nic);
         denial_clear(&client->keys.any);
         denial_clear(&client->keys.writes);
+        denial_clear(&client->keys.admin);
     }
 }
 
@@ -95,6 +96,28 @@ static bool is_writing(const struct thole *client)
            (writer_pending(writer) > 0 || writer_state(writer) == WRITER_OPENING);
 }
 
+/* A writer that is refused as an admin keeps its appends and its lock, and their replies do not end
+ * that series. */
+__attribute__((cold, noinline)) static void note_refusal(struct thole *client, uint64_t now_ns)
+{
+    struct thole_keys *keys = &client->keys;
+    const struct seal_refusal *refusal = &keys->any.refusal;
+    bool may_write = refusal->cause == SEAL_ROLE_TOO_LOW && refusal->granted >= NIC_ROLE_WRITER;
+    if (keys->admin_reply_count != asks_admin_reply_count(client->core)) {
+        keys->admin_reply_count = asks_admin_reply_count(client->core);
+        denial_clear(&keys->admin);
+    }
+    (void)denial_poll(may_write ? &keys->admin : &keys->writes, client->nic,
+                      client_wire_counters(client->core), now_ns);
+    asks_note_refusal(client->core, refusal->node);
+    reload_file(client);
+    if (denial_is_final(&keys->admin)) {
+        keys->final = keys->admin;
+        denial_clear(&keys->admin);
+        asks_deny_admin(client->core);
+    }
+}
+
 /* A node may answer a client as a reader and refuse it as a writer. So replies end the series
  * `writes` only if they are for the writer. No node answers an unknown key at all. */
 static void follow_refusals(struct thole *client, uint64_t now_ns)
@@ -104,9 +127,7 @@ static void follow_refusals(struct thole *client, uint64_t now_ns)
     uint64_t write_reply_count =
         writer_reply_count(client->writer) + client_counters(client->core)->replies_privileged;
     if (denial_poll(&keys->any, client->nic, counters, now_ns)) {
-        (void)denial_poll(&keys->writes, client->nic, counters, now_ns);
-        asks_note_refusal(client->core, keys->any.refusal.node);
-        reload_file(client);
+        note_refusal(client, now_ns);
     }
     if (counters->ok != keys->reply_count || keys->any.refusal.needed > NIC_ROLE_READER) {
         denial_clear(&keys->any);

@@ -17,6 +17,8 @@ static int (*const steps[])(struct thole_request *) = {
     [THOLE_END_SESSION] = request_end_session,
     [THOLE_LOCK] = request_lock,
     [THOLE_UNLOCK] = request_unlock,
+    [THOLE_TRIM] = request_trim,
+    [THOLE_FORCE_TRIM] = request_trim,
 };
 
 static int advance(struct thole_request *request)

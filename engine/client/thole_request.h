@@ -49,5 +49,6 @@ int request_connect(struct thole_request *request);
 int request_end_session(struct thole_request *request);
 int request_lock(struct thole_request *request);
 int request_unlock(struct thole_request *request);
+int request_trim(struct thole_request *request);
 
 #endif

@@ -173,6 +173,7 @@ static void accept_reply(struct ask *ask, const struct wire_frame *reply, uint64
     ask->page_node =
         progress == ASK_NEXT_PAGE && reply->header.from == ask->sent_to ? ask->sent_to : 0;
     client->counters.replies_privileged += ask->is_privileged;
+    client->asks.admin_reply_count += ask->is_of_admin;
     if (progress == ASK_NEXT_PAGE) {
         wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
         backoff_end(&ask->backoff);
@@ -226,6 +227,20 @@ void asks_note_refusal(struct client *client, struct nic_address node)
         ask->is_refused = true;
         if (ask->is_privileged && ask->limit.limit_ns < DENIAL_GAP_NS) {
             ask->limit.limit_ns += DENIAL_GAP_NS;
+        }
+    }
+}
+
+uint64_t asks_admin_reply_count(const struct client *client)
+{
+    return client->asks.admin_reply_count;
+}
+
+void asks_deny_admin(struct client *client)
+{
+    for (struct ask *ask = client->asks.first; ask != NULL; ask = ask->next) {
+        if (ask->is_of_admin) {
+            finish(ask, ASK_DENIED);
         }
     }
 }

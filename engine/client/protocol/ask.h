@@ -91,7 +91,13 @@ bool asks_are_privileged(const struct client *client); /* Whether any is. */
 /* The node at this address has refused the key. A privileged ask then lasts until that is final. */
 void asks_note_refusal(struct client *client, struct nic_address node);
 
+/* The replies that asks with `is_of_admin` have got. */
+uint64_t asks_admin_reply_count(const struct client *client);
+
 /* End all asks with ASK_DENIED, or only the privileged ones. Returns how many. */
 uint32_t asks_deny(struct client *client, bool all);
+
+/* The same for those with `is_of_admin`. */
+void asks_deny_admin(struct client *client);
 
 #endif

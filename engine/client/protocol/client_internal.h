@@ -91,6 +91,7 @@ struct pending_asks {
     struct ask *first;
     uint64_t first_token;
     uint64_t token_count;
+    uint64_t admin_reply_count;
 };
 
 struct client {

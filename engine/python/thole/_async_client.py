@@ -296,6 +296,12 @@ class AsyncClient:
         request = await self._ask(_native.GET_POSITION, timeout, name)
         return request.value if request.has_found else None
 
+    async def trim(self, before: int, timeout: Optional[float] = None, *,
+                   force: bool = False) -> int:
+        """Remove the whole segments below the offset `before`. Returns where the log begins."""
+        verb = _native.FORCE_TRIM if flag_of("force", force) else _native.TRIM
+        return (await self._ask(verb, timeout, value=number_of("before", before))).value
+
     async def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
         seconds = seconds_or_forever("timeout", timeout)

@@ -406,6 +406,13 @@ class Client:
         request = self._ask(_native.GET_POSITION, timeout, name)
         return request.value if request.has_found else None
 
+    def trim(self, before: int, timeout: Optional[float] = None, *, force: bool = False) -> int:
+        """Remove the whole segments below the offset `before` from all nodes, for good. Returns the
+        offset at which the log then begins. Without `force` it raises Error with errno.EBUSY if a
+        reader has stored a lower position. With keys it needs the role admin."""
+        verb = _native.FORCE_TRIM if flag_of("force", force) else _native.TRIM
+        return self._ask(verb, timeout, value=number_of("before", before)).value
+
     def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
         return self._ask(_native.GET_STATUS, seconds_or_forever("timeout", timeout)).status()

@@ -27,7 +27,7 @@ class Options(ctypes.Structure):
 GROUPS_OF_FILE = 0xffffffff
 NO_POLL = -2
 (GET_STATUS, GET_GROUP_COUNT, GET_POSITION, SET_POSITION, REWIND_POSITION, FORGET_POSITION, CONNECT,
- END_SESSION, LOCK, UNLOCK) = range(1, 11)
+ END_SESSION, LOCK, UNLOCK, TRIM, FORCE_TRIM) = range(1, 13)
 
 
 class Settings(ctypes.Structure):

@@ -1,10 +1,14 @@
 """Positions of readers: `thole position`, the Python binding, and the warnings about trims."""
+import asyncio
 import errno
 import json
 
 import harness
+from harness import keys
 from harness.changing import Case
 from harness.library import thole as binding
+from harness.one_node import on_a_loop
+from harness.records import Level
 
 LINE = b"x" * 50000
 READERS_MAX = 64
@@ -141,6 +145,44 @@ class Warnings(Positions):
                      if words in said]
         self.assertEqual(seen[0], "soon")
         self.assertGreater(self.start_offset(made), 8)
+
+
+@harness.part("commands")
+class Trims(keys.Case, Level):
+    assert_error = Positions.assert_error
+
+    def test_a_program_passes_a_position_only_by_force(self):
+        made = self.keyed(count=7, groups=2, size="32MiB", storage="retention_age = 1h\n")
+        log = self.enterContext(binding.Client(made.path, group=1, key=keys.LINES["admin"]))
+        for _ in range(80):
+            log.append(LINE)
+        for number in range(READERS_MAX - 1):  # The lowest one is on the last page.
+            log.set_position(f"audit {number}", 80)
+        log.set_position("billing", 30)
+        self.assertRaisesRegex(binding.Error, "`billing` at offset 30", log.trim, 31)
+        self.assert_error(errno.ERANGE, log.trim, 81)
+        self.assert_error(errno.ERANGE, lambda: log.trim(81, force=True))
+        self.assertEqual(log.trim(0), 0)
+        self.assertTrue(0 < log.trim(30) <= 30)
+        start = log.trim(60, force=True)
+        self.assertTrue(30 < start <= 60)
+        self.assert_error(errno.EBUSY, log.trim, 80)
+        self.assertEqual((log.trim(start), log.read().bounds().start), (start, start))
+
+    @on_a_loop
+    async def test_a_busy_writer_is_denied_the_trim_and_keeps_its_lock(self):
+        made = self.keyed(count=1, storage="retention = 2MiB\n")
+        async with binding.AsyncClient(made.path, key=keys.LINES["writer"]) as log, log.lock("job"):
+            trim = asyncio.create_task(log.trim(0))
+            while not trim.done():
+                await log.append(b"meanwhile")
+            self.assert_error(errno.EACCES, trim.result)
+            self.assertIn("admin", str(trim.exception()))
+            await log.append(b"afterwards")
+
+    def test_the_first_level_has_no_trims(self):
+        with binding.Client(self.first_level().path) as log:
+            self.assert_error(errno.ENOTSUP, log.trim, 0)
 
 
 if __name__ == "__main__":
