@@ -38,12 +38,15 @@ packages_part_faults=("${packages_processes[@]}" xfsprogs)
 packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk dpdk-dev fio valgrind)
 packages_part_key_cost=("${packages_processes[@]}")
-packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
+packages_part_compat=(
+    "${packages_processes[@]}" git libinih-dev libssl-dev
+    cargo cmake ethtool g++ golang-go mypy python3-gevent
+)
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
     tshark xfsprogs zsh
     cmake git patchelf python3-gevent python3-mesonpy python3-venv python3-wheel
-    golang-go
+    cargo golang-go librust-tokio-dev
 )
 packages_part_peers=(
     chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"

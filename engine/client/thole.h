@@ -645,7 +645,8 @@ enum thole_verb {
     THOLE_REWIND_POSITION,
     THOLE_FORGET_POSITION,
 
-    /* As thole_connect(). If it fails or is cancelled, the client stops opening the session. */
+    /* As thole_connect(). If it fails or is cancelled, the client stops opening the session. The
+     * answer is `next` of the session when its epoch began, whatever was appended since. */
     THOLE_CONNECT,
 
     /* End the session `name`: its writer stops, and its numbers begin at 1 again. -ENOENT: there is

@@ -231,6 +231,7 @@ int request_connect(struct thole_request *request)
     if (result != 0) {
         return result;
     }
+    request->answer.value = writer_first_sequence(client->writer);
     bool has_ended = connect_finished(client, 0) || wait_limit_is_over(&request->limit, 0);
     return has_ended ? result_of_open(client, request->limit.limit_ns) : -EINPROGRESS;
 }

@@ -196,6 +196,9 @@ uint64_t writer_accepted(const struct writer *writer);
  * session is not open yet. */
 uint64_t writer_next_sequence(const struct writer *writer);
 
+/* The number that the open session expected when its epoch began. */
+uint64_t writer_first_sequence(const struct writer *writer);
+
 /* The id and the epoch of the session; 0 before it is open. */
 uint64_t writer_session(const struct writer *writer);
 uint32_t writer_epoch(const struct writer *writer);

@@ -56,6 +56,14 @@ enum Kind {
     Unknown,
 }
 
+/// Where a shared client has sent a record.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Origin {
+    pub session: u64,
+    pub epoch: u32,
+    pub has_condition: bool,
+}
+
 /// A failure, whose text names the cause.
 ///
 /// After an append the record is not in the log, unless [`is_unknown`](Self::is_unknown) or
@@ -65,6 +73,8 @@ pub struct Error {
     kind: Kind,
     reason: Option<Reason>,
     detail: u64,
+    sequence: u64,
+    pub(crate) origin: Option<Origin>,
     text: Cow<'static, str>,
 }
 
@@ -74,6 +84,8 @@ impl Error {
             kind: Kind::Errno(errno),
             reason: None,
             detail: 0,
+            sequence: 0,
+            origin: None,
             text: text.into(),
         }
     }
@@ -91,7 +103,16 @@ impl Error {
             kind,
             reason: Reason::from_raw(done.reason),
             detail: done.detail,
+            sequence: done.sequence,
+            origin: None,
             text: text.into(),
+        }
+    }
+
+    pub(crate) fn unknown(text: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            kind: Kind::Unknown,
+            ..Self::of_call(0, text)
         }
     }
 
@@ -110,7 +131,8 @@ impl Error {
         self.kind == Kind::Committed
     }
 
-    /// There is no room for the record, or a reader has no result yet. A later call may succeed.
+    /// There is no room for the record, a reader has no result yet, or a lock has another holder.
+    /// A later call may succeed.
     pub fn would_block(&self) -> bool {
         matches!(self.kind, Kind::Errno(sys::EAGAIN | sys::EINPROGRESS))
     }
@@ -126,6 +148,11 @@ impl Error {
     /// The reason of an outcome, or why the session had stopped before an append.
     pub fn reason(&self) -> Option<Reason> {
         self.reason
+    }
+
+    /// The number in the session of the record, or of the first one of a batch, if it got one.
+    pub fn sequence(&self) -> Option<u64> {
+        (self.sequence != 0).then_some(self.sequence)
     }
 
     /// The number that belongs to some [reasons](Reason).

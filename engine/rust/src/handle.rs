@@ -64,7 +64,10 @@ impl Handle {
     pub fn error_text(&self) -> String {
         // SAFETY: the text stays valid until the next call.
         let text = unsafe { CStr::from_ptr(sys::thole_error_text(self.raw)) };
-        text.to_string_lossy().replace("thole_reopen()", "reopen()")
+        let rename = |text: String, call| text.replace(&format!("thole_{call}"), call);
+        ["reopen()", "lock()", "unlock()", "flush()"]
+            .into_iter()
+            .fold(text.to_string_lossy().into(), rename)
     }
 
     #[inline]

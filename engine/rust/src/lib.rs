@@ -10,13 +10,12 @@
 //!     println!("{:?}", record?);
 //! }
 //!
-//! let log = client.share(); // Any thread or task may append now.
-//! log.append(b"shipped").wait()?; // Or `.await`, on any executor.
+//! let log = client.share(); // Any thread or task may use it now.
+//! log.send(b"shipped").wait()?; // Or `.await`, on any executor.
 //! # Ok::<(), thole::Error>(())
 //! ```
 #![warn(missing_docs)]
 
-mod append;
 mod client;
 mod error;
 mod handle;
@@ -26,9 +25,8 @@ mod settings;
 mod shared;
 mod sys;
 
-pub use append::Append;
 pub use client::{Client, Outcome, Session};
 pub use error::{Error, Reason, Result};
 pub use reader::{Bounds, Range, Reader, Record};
 pub use settings::Settings;
-pub use shared::Shared;
+pub use shared::{Append, Call, Lock, Records, Shared};

@@ -144,13 +144,19 @@ impl Client {
 impl Reader<'_> {
     /// Waits until the read has begun.
     pub fn bounds(&mut self) -> Result<Bounds> {
+        self.take_bounds(true)
+    }
+
+    pub(crate) fn take_bounds(&mut self, polls: bool) -> Result<Bounds> {
         let mut raw = sys::thole_bounds {
             size: mem::size_of::<sys::thole_bounds>(),
             ..Default::default()
         };
-        // SAFETY: the reader is open, here and below.
-        let bounds = |ms| unsafe { sys::thole_reader_bounds(self.raw, &mut raw, ms) };
-        self.client.handle.wait(None, bounds)?;
+        self.client.handle.wait(None, |ms| {
+            let ms = if polls { ms } else { sys::THOLE_NO_POLL };
+            // SAFETY: the reader is open, here and below.
+            unsafe { sys::thole_reader_bounds(self.raw, &mut raw, ms) }
+        })?;
         Ok(Bounds {
             log: raw.start..raw.end,
             period: raw.period_start..raw.period_end,
@@ -170,7 +176,7 @@ impl Reader<'_> {
         self.take_record(None, false)
     }
 
-    fn take_record<'a, Data: From<&'a [u8]>>(
+    pub(crate) fn take_record<'a, Data: From<&'a [u8]>>(
         &'a mut self,
         timeout: Option<Duration>,
         polls: bool,

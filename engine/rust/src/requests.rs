@@ -1,7 +1,10 @@
-//! Requests about positions, sessions and groups.
+//! Requests about positions, sessions, groups, trims and locks.
 
-use crate::handle::c_string;
-use crate::{sys, Client, Result, Session};
+use crate::handle::{c_string, nanoseconds, Handle};
+use crate::{sys, Client, Error, Result, Session};
+use std::ffi::CString;
+use std::os::raw::c_int;
+use std::time::Duration;
 use std::{mem, ptr};
 
 impl Client {
@@ -41,34 +44,130 @@ impl Client {
         Ok(self.find(sys::THOLE_FORGET_POSITION, name)?.is_some())
     }
 
+    /// Removes the whole segments below the offset `before` from all nodes, for good. Returns the
+    /// offset at which the log then begins. It fails with `EBUSY` if a reader has stored a lower
+    /// position. With keys it needs the role admin.
+    pub fn trim(&self, before: u64) -> Result<u64> {
+        self.ask(sys::THOLE_TRIM, "", before)
+    }
+
+    /// Like [`trim`](Self::trim), but it also passes the positions of readers.
+    pub fn force_trim(&self, before: u64) -> Result<u64> {
+        self.ask(sys::THOLE_FORCE_TRIM, "", before)
+    }
+
+    /// Waits for a lock, and returns its fencing token. It fails with [`Error::would_block`] if
+    /// another holder is alive after `wait`.
+    ///
+    /// From now on the client appends only while it holds a lock, and otherwise fails with
+    /// `ENOLCK`. Calls that wait renew the lease. A busy program polls twenty times in a lease.
+    pub fn lock(&self, name: &str, lease: Duration, wait: Option<Duration>) -> Result<u64> {
+        let result = self.begin(&Query::lock(name, lease, wait))?.wait();
+        result.map_err(|error| match error.errno() {
+            Some(sys::EAGAIN) => Error::of_call(sys::EAGAIN, self.handle.error_text()),
+            _ => error,
+        })
+    }
+
+    /// The rest of the lease. It fails with `ENOLCK` if the client holds no lock.
+    pub fn lease_left(&self) -> Result<Duration> {
+        // SAFETY: the client is open.
+        let left_ms = unsafe { sys::thole_lock_left_ms(self.handle.raw) };
+        Ok(Duration::from_millis(self.handle.check(left_ms)?.into()))
+    }
+
+    /// Waits for all outcomes, and releases the lock. Dropping the client does not release it.
+    pub fn unlock(&self) -> Result<()> {
+        self.ask(sys::THOLE_UNLOCK, "", 0).map(drop)
+    }
+
     fn find(&self, verb: u32, name: &str) -> Result<Option<u64>> {
-        match self.ask(verb, name, 0) {
-            Err(error) if error.errno() == Some(sys::ENOENT) => Ok(None),
-            other => other.map(Some),
-        }
+        found(self.ask(verb, name, 0))
     }
 
     /// With `thole_ask()`, each signal would begin the request and its timeout again.
     fn ask(&self, verb: u32, name: &str, value: u64) -> Result<u64> {
-        let name = c_string("name", name.as_bytes())?;
+        self.begin(&Query::new(verb, name, value))?.wait()
+    }
+
+    pub(crate) fn begin(&self, query: &Query) -> Result<Request<'_>> {
         let query = sys::thole_query {
             size: mem::size_of::<sys::thole_query>(),
-            name: name.as_ptr(),
-            value,
-            verb,
+            name: query.name.as_ref().map_err(Error::clone)?.as_ptr(),
+            value: query.value,
+            timeout_ns: query.timeout.map_or(0, nanoseconds),
+            verb: query.verb,
             ..Default::default()
         };
+        let (handle, mut raw) = (&self.handle, ptr::null_mut());
+        // SAFETY: the request borrows the client, so it stays on its thread and closes before it.
+        handle.check(unsafe { sys::thole_request_begin(handle.raw, &query, &mut raw) })?;
+        Ok(Request { handle, raw })
+    }
+}
+
+pub fn found(result: Result<u64>) -> Result<Option<u64>> {
+    match result {
+        Err(error) if error.errno() == Some(sys::ENOENT) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub struct Query {
+    pub verb: u32,
+    pub name: Result<CString>,
+    pub value: u64,
+    pub timeout: Option<Duration>,
+}
+
+impl Query {
+    pub fn new(verb: u32, name: &str, value: u64) -> Self {
+        Self {
+            verb,
+            name: c_string("name", name.as_bytes()),
+            value,
+            timeout: None,
+        }
+    }
+
+    pub fn lock(name: &str, lease: Duration, wait: Option<Duration>) -> Self {
+        Self {
+            timeout: wait,
+            ..Self::new(sys::THOLE_LOCK, name, nanoseconds(lease))
+        }
+    }
+}
+
+/// Dropping it cancels the request.
+pub struct Request<'client> {
+    handle: &'client Handle,
+    raw: *mut sys::thole_request,
+}
+
+impl Request<'_> {
+    fn wait(&self) -> Result<u64> {
+        self.take_answer(-1)
+    }
+
+    /// It fails with `EINPROGRESS` until a poll has ended the request.
+    pub fn try_wait(&self) -> Result<u64> {
+        self.take_answer(sys::THOLE_NO_POLL)
+    }
+
+    fn take_answer(&self, timeout_ms: c_int) -> Result<u64> {
         let mut answer = sys::thole_answer {
             size: mem::size_of::<sys::thole_answer>(),
             ..Default::default()
         };
-        let (handle, mut request) = (&self.handle, ptr::null_mut());
-        // SAFETY: the request lives only within this block.
-        unsafe {
-            handle.check(sys::thole_request_begin(handle.raw, &query, &mut request))?;
-            let result = handle.wait(None, |ms| sys::thole_request_wait(request, &mut answer, ms));
-            sys::thole_request_close(request);
-            result.map(|_| answer.value)
-        }
+        // SAFETY: the request is open.
+        let wait = |_| unsafe { sys::thole_request_wait(self.raw, &mut answer, timeout_ms) };
+        self.handle.wait(None, wait).map(|_| answer.value)
+    }
+}
+
+impl Drop for Request<'_> {
+    fn drop(&mut self) {
+        // SAFETY: the client is still open.
+        unsafe { sys::thole_request_close(self.raw) }
     }
 }

@@ -44,7 +44,9 @@ header! {
     const ENOENT: c_int = 2;
     const EINTR: c_int = 4;
     const EAGAIN: c_int = 11;
+    const EBUSY: c_int = 16;
     const EINVAL: c_int = 22;
+    const ENOLCK: c_int = 37;
     const ESHUTDOWN: c_int = 108;
     const EINPROGRESS: c_int = 115;
 
@@ -57,7 +59,6 @@ header! {
 
     const THOLE_COMMITTED: u32 = 0;
     const THOLE_REFUSED: u32 = 1;
-    const THOLE_UNKNOWN: u32 = 2;
 
     const THOLE_NONE: u32 = 0;
     const THOLE_TIMED_OUT: u32 = 1;
@@ -76,6 +77,10 @@ header! {
     const THOLE_FORGET_POSITION: u32 = 6;
     const THOLE_CONNECT: u32 = 7;
     const THOLE_END_SESSION: u32 = 8;
+    const THOLE_LOCK: u32 = 9;
+    const THOLE_UNLOCK: u32 = 10;
+    const THOLE_TRIM: u32 = 11;
+    const THOLE_FORCE_TRIM: u32 = 12;
 
     struct thole_settings {
         size: usize,
@@ -214,6 +219,7 @@ extern "C" {
     pub fn thole_session(client: *mut thole, session: &mut thole_session);
     pub fn thole_set_first(client: *mut thole, sequence: u64) -> c_int;
     pub fn thole_reopen(client: *mut thole) -> c_int;
+    pub fn thole_lock_left_ms(client: *mut thole) -> c_int;
 
     pub fn thole_reader_open(
         client: *mut thole,

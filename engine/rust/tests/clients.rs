@@ -139,6 +139,25 @@ fn a_named_session_repeats_a_record_and_fences_its_predecessor() -> thole::Resul
 }
 
 #[test]
+fn a_lock_admits_one_client_and_a_position_stops_its_trim() -> thole::Result<()> {
+    let node = Node::running();
+    let (first, second) = (node.client(), node.client());
+    let lease = Duration::from_secs(3600);
+    let token = first.lock("job", lease, None)?;
+    assert!(first.lease_left()? <= lease && second.lease_left().is_err());
+    for _ in 0..4 {
+        first.append(&vec![0; 1 << 20])?;
+    }
+    first.set_position("audit", 0)?;
+    assert!(first.trim(3).unwrap_err().to_string().contains("audit"));
+    assert!((1..=3).contains(&first.force_trim(3)?));
+    first.unlock()?;
+    assert!(second.lock("job", lease, None)? > token);
+    assert!(first.append(b"late").is_err());
+    Ok(())
+}
+
+#[test]
 fn wrong_arguments_are_errors() {
     let node = Node::new();
     let error = Client::open(Settings::file("missing.ini")).unwrap_err();

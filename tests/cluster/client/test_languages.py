@@ -24,6 +24,30 @@ int main() try {
     thole_flush(log.get());
 } catch (int) {}
 """
+TOKIO_PACKAGE = f"""
+[package]
+name = "service"
+version = "0.1.0"
+edition = "2021"
+[dependencies]
+thole = {{ path = "{ENGINE}/rust" }}
+tokio = {{ version = "1", features = ["macros", "rt", "time"] }}
+[[test]]
+name = "service"
+path = "{ENGINE}/rust/tests/tokio/service.rs"
+"""
+DEBIAN_CRATES = """
+source.crates-io.replace-with = "debian"
+source.debian.directory = "/usr/share/cargo/registry"
+"""
+TOKIO_MAIN = """
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> thole::Result<()> {
+    let log = thole::Client::open(thole::Settings::file("cluster.ini"))?.share();
+    send_once(&log, b"ordered").await?;
+    serve(log).await
+}
+"""
 
 
 class Language(keys.Case):
@@ -66,6 +90,19 @@ class Rust(Language):
                 '[package]\nname = "user"\nversion = "0.1.0"\nedition = "2021"\n'
                 f"[dependencies]\nthole = {{ {source} }}\n")
             self.assertIn(f"{offset} paid\n", self.shell("cargo run").stdout)
+
+
+class Tokio(Language):
+    def test_the_shared_client_and_the_manuals_functions_run_on_one_thread(self):
+        page = Path(harness.REPOSITORY, "docs/coding/rust.md").read_text()
+        functions = "".join(re.findall("(?s)```rust\n(async .*?)```", page))
+        for name, text in [("Cargo.toml", TOKIO_PACKAGE), ("cargo/config.toml", DEBIAN_CRATES),
+                           ("src/main.rs", functions + TOKIO_MAIN)]:
+            os.makedirs(os.path.dirname(self.path(name)), exist_ok=True)
+            Path(self.path(name)).write_text(text)
+        print(self.shell("cargo test --offline --test service").stdout)
+        shutil.copy(self.healthy(count=1)[0].path, self.folder)
+        self.assertIn("offset: 1,", self.shell("cargo run --offline").stdout)
 
 
 class Examples(Language):

@@ -2,7 +2,7 @@
 
 use std::process::{self, Child, Command, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::{env, fs, path::PathBuf, time::Duration};
+use std::{env, fs, io, path::PathBuf, thread, time::Duration};
 use thole::{Client, Settings};
 
 pub struct Node {
@@ -46,6 +46,7 @@ impl Node {
         self.client().connect().unwrap();
     }
 
+    /// After STOP it waits until all threads have stopped.
     pub fn signal(&self, name: &str) {
         let id = self.process.as_ref().unwrap().id().to_string();
         assert!(Command::new("kill")
@@ -53,6 +54,13 @@ impl Node {
             .status()
             .unwrap()
             .success());
+        let runs = |task: io::Result<fs::DirEntry>| {
+            fs::read_to_string(task.unwrap().path().join("stat"))
+                .map_or(false, |stat| !stat.contains(") T "))
+        };
+        while name == "STOP" && fs::read_dir(format!("/proc/{id}/task")).unwrap().any(runs) {
+            thread::yield_now();
+        }
     }
 
     pub fn settings(&self) -> Settings {

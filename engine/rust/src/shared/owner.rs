@@ -1,0 +1,200 @@
+//! The thread that owns a shared client. It carries out the jobs in their order.
+
+use super::promise::{lock, Promise, PANICKED};
+use super::queue::{Job, Queue, CLOSED};
+use super::tasks::Tasks;
+use crate::error::Origin;
+use crate::requests::Query;
+use crate::{sys, Client, Error, Result};
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::{mem, thread};
+
+struct Sent {
+    promise: Promise<u64>,
+    has_condition: bool,
+}
+
+pub struct Owner<'client> {
+    client: &'client Client,
+    queue: &'client Mutex<Queue>,
+    tasks: Tasks<'client>,
+    /// Jobs that wait for room in libthole, or for the outcomes of earlier ones.
+    backlog: VecDeque<Job>,
+    /// Appends without an outcome. They have adjacent tags.
+    sent: VecDeque<Sent>,
+    oldest_tag: u64,
+    is_stopped: bool,
+    /// The result of `close()`.
+    end: Result<()>,
+}
+
+impl<'client> Owner<'client> {
+    pub fn new(client: &'client Client, queue: &'client Mutex<Queue>) -> Self {
+        Self {
+            client,
+            queue,
+            tasks: Tasks::new(client),
+            backlog: VecDeque::new(),
+            sent: VecDeque::new(),
+            oldest_tag: 0,
+            is_stopped: client.session().stopped.is_some(),
+            end: Ok(()),
+        }
+    }
+
+    pub fn run(mut self) {
+        loop {
+            let mut queue = lock(self.queue);
+            self.backlog.append(&mut queue.jobs);
+            self.tasks.waiting.append(&mut queue.tasks);
+            let has_all_jobs = queue.closed.is_some() && queue.waiting.is_empty();
+            if !queue.closers.is_empty() && !queue.closers.iter().any(Promise::is_awaited) {
+                return;
+            }
+            drop(queue);
+            self.submit_backlog();
+            let is_over = has_all_jobs && self.sent.is_empty() && self.backlog.is_empty();
+            if let Some(id) = self.tasks.tenure.filter(|_| is_over) {
+                self.tasks.unlock(id, None);
+            }
+            self.tasks.advance();
+            if is_over && !self.tasks.is_asking(sys::THOLE_UNLOCK) {
+                return;
+            }
+            // SAFETY: this thread has the handle. The only error is that of a wake or a signal.
+            unsafe { sys::thole_serve(self.client.handle.raw, -1) };
+            self.note_stop(); // Before any caller sees a failure, and reopens.
+            self.hand_out();
+        }
+    }
+
+    fn submit_backlog(&mut self) {
+        let mut freed_bytes = 0;
+        while let Some(job) = self.backlog.pop_front() {
+            match job {
+                Job::Append(payload, offset, promise) => {
+                    let tag = self.oldest_tag + self.sent.len() as u64;
+                    match payload.submit(self.client, offset, tag) {
+                        Ok(()) => self.sent.push_back(Sent {
+                            promise,
+                            has_condition: offset.is_some(),
+                        }),
+                        Err(error) if error.would_block() => {
+                            self.backlog
+                                .push_front(Job::Append(payload, offset, promise));
+                            break;
+                        }
+                        Err(error) => {
+                            self.free(payload.bytes()); // The caller may try again.
+                            self.fail(promise, error);
+                            continue;
+                        }
+                    }
+                    freed_bytes += payload.bytes();
+                }
+                Job::Lock(..) | Job::Unlock(..) if !self.sent.is_empty() => {
+                    self.backlog.push_front(job);
+                    break;
+                }
+                Job::Lock(id, query, promise) => self.tasks.lock(id, &query, promise),
+                Job::Unlock(id, promise) => self.tasks.unlock(id, promise),
+                Job::Connect(promise) => self
+                    .tasks
+                    .ask(&Query::new(sys::THOLE_CONNECT, "", 0), Some(promise)),
+                Job::Reopen => self.reopen(),
+            }
+        }
+        self.free(freed_bytes);
+    }
+
+    /// Jobs that have waited for this room need another turn of the loop.
+    fn free(&self, bytes: usize) {
+        let mut queue = lock(self.queue);
+        if bytes > 0 && queue.is_full() {
+            self.client.handle.waker().wake();
+        }
+        queue.free(bytes);
+    }
+
+    fn fail(&mut self, promise: Promise<u64>, error: Error) {
+        if self.end.is_ok() && lock(self.queue).closed.is_some() {
+            self.end = Err(error.clone());
+        }
+        promise.settle(Err(error));
+    }
+
+    /// The first record of a batch has the outcome of all.
+    fn hand_out(&mut self) {
+        for outcome in self.client.outcomes() {
+            if outcome.tag != self.oldest_tag {
+                continue;
+            }
+            self.oldest_tag += 1;
+            let sent = self.sent.pop_front().expect("each tag has a promise");
+            match outcome.offset {
+                Ok(offset) => sent.promise.settle(Ok(offset)),
+                Err(mut error) => {
+                    let session = self.client.session();
+                    error.origin = Some(Origin {
+                        session: session.id,
+                        epoch: session.epoch,
+                        has_condition: sent.has_condition,
+                    });
+                    self.fail(sent.promise, error);
+                }
+            }
+        }
+    }
+
+    fn note_stop(&mut self) {
+        if !self.is_stopped && self.client.session().stopped.is_some() {
+            self.is_stopped = true;
+            lock(self.queue).needs_reopen = true;
+        }
+    }
+
+    fn reopen(&mut self) {
+        self.client.flush().expect("only a signal ends a flush");
+        self.client.handle.waker().wake(); // The flush may have consumed a wake.
+        self.hand_out();
+        self.tasks.advance(); // An answer must come with the session that it is about.
+        match self.client.reopen() {
+            Ok(()) => self.is_stopped = false,
+            Err(error) => assert_eq!(error.errno(), Some(sys::EINVAL), "only a lock prevents it"),
+        }
+    }
+}
+
+impl Drop for Owner<'_> {
+    /// No caller may wait on, also after a panic or if `close()` has given up.
+    fn drop(&mut self) {
+        let why = if thread::panicking() {
+            PANICKED
+        } else {
+            CLOSED
+        };
+        let refusal = Error::of_call(sys::ESHUTDOWN, why);
+        let mut queue = lock(self.queue);
+        self.backlog.append(&mut queue.jobs);
+        self.backlog
+            .extend(mem::take(&mut queue.waiting).into_values());
+        self.tasks.waiting.append(&mut queue.tasks);
+        if thread::panicking() || !self.sent.is_empty() || !self.backlog.is_empty() {
+            self.end = Err(Error::unknown(why));
+        }
+        (queue.closed, queue.end) = (Some(why), Some(self.end.clone()));
+        let closers = mem::take(&mut queue.closers);
+        drop(queue);
+        for sent in self.sent.drain(..) {
+            sent.promise.settle(Err(Error::unknown(why)));
+        }
+        for job in self.backlog.drain(..) {
+            job.fail(refusal.clone());
+        }
+        self.tasks.fail_all(&refusal);
+        for closer in closers {
+            closer.settle(self.end.clone());
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Hands one result from the client's thread to another thread or a task.
+
+use crate::{Error, Result};
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread;
+
+pub const PANICKED: &str = "the client's thread has panicked";
+
+/// The crate changes its shared state only in steps that a panic cannot leave half done.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Debug)]
+struct Slot<T> {
+    result: Option<Result<T>>,
+    waker: Option<Waker>,
+}
+
+#[derive(Debug)]
+pub struct Reply<T>(Arc<Mutex<Slot<T>>>);
+
+/// The other end of a [`Reply`]. Dropping it ends the wait, also during a panic. That runs code of
+/// the executor, so the queue must not be locked if the reply was polled.
+pub struct Promise<T>(Arc<Mutex<Slot<T>>>);
+
+pub fn promise<T>() -> (Promise<T>, Reply<T>) {
+    let slot = Arc::new(Mutex::new(Slot {
+        result: None,
+        waker: None,
+    }));
+    (Promise(Arc::clone(&slot)), Reply(slot))
+}
+
+impl<T> Promise<T> {
+    pub fn settle(self, result: Result<T>) {
+        lock(&self.0).result = Some(result);
+    }
+
+    /// Whether its reply still exists.
+    pub fn is_awaited(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+}
+
+impl<T> Drop for Promise<T> {
+    fn drop(&mut self) {
+        let mut slot = lock(&self.0);
+        slot.result
+            .get_or_insert_with(|| Err(Error::unknown(PANICKED)));
+        let waker = slot.waker.take();
+        drop(slot); // An executor may poll within the wake.
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+}
+
+impl<T> Reply<T> {
+    /// `get` takes or copies the result.
+    pub fn poll_with(
+        &self,
+        context: &Context<'_>,
+        get: impl FnOnce(&mut Option<Result<T>>) -> Option<Result<T>>,
+    ) -> Poll<Result<T>> {
+        let mut slot = lock(&self.0);
+        if let Some(result) = get(&mut slot.result) {
+            return Poll::Ready(result);
+        }
+        let _earlier = slot.waker.replace(context.waker().clone());
+        drop(slot); // Dropping a waker runs code of the executor.
+        Poll::Pending
+    }
+}
+
+impl<T> Future for Reply<T> {
+    type Output = Result<T>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        self.poll_with(context, Option::take)
+    }
+}
+
+struct Unpark(thread::Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+pub fn block_on<F: Future + Unpin>(mut future: F) -> F::Output {
+    let waker = Arc::new(Unpark(thread::current())).into();
+    loop {
+        match Pin::new(&mut future).poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(output) => return output,
+            Poll::Pending => thread::park(),
+        }
+    }
+}
