@@ -352,6 +352,7 @@ class Source(CommandCase):
                                      "thole_compat.h", "thole-config.cmake",
                                      "thole-config-version.cmake",
                                      "example.c", "example_kv.c", "example_kv.py",
+                                     "example_service.py",
                                      "threads.cpp", "threads.go", "Threads.java"})
 
     def test_a_client_without_libsodium_refuses_keys(self):

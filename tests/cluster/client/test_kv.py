@@ -1,16 +1,20 @@
-"""The key-value examples in C and Python, with killed nodes and killed applications."""
+"""The examples of state machines, with killed nodes and killed applications."""
+import json
 import os
+import signal
+import socket
 import subprocess
 import sys
 from pathlib import Path
 
 import harness
-from harness import BUILD
+from harness import BUILD, keys
 from harness.cluster import Light
 from harness.library import CLIENT, thole
 
 PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
             "python": [sys.executable, os.path.join(CLIENT, "example_kv.py")]}
+SERVICE = os.path.join(harness.REPOSITORY, "engine", "examples", "example_service.py")
 ROUNDS = 12 if harness.LONG else 2
 
 
@@ -110,6 +114,74 @@ class KeyValue(Light):
             self.assertIn("`put a 1`", self.finish(self.start(language, language), "put a 1\n", 2))
             state.write_text(state.read_text()[:-2])
             self.assertIn("not a complete", self.finish(self.start(language, language), "", 1))
+
+
+class Copy:
+    """A process of the service, and a connection to it."""
+
+    def __init__(self, case, name):
+        self.process = case.background(SERVICE, case.made.path, name, program=sys.executable,
+                                       stderr=None)
+        link = case.enterContext(socket.socket(socket.AF_UNIX))
+        path = f"/proc/{self.process.pid}/cwd/{name}"  # The folder's own path may be too long.
+        harness.wait_for(lambda: link.connect_ex(path) == 0, "the service listens")
+        link.settimeout(2 * harness.PATIENCE_S)
+        self.send = link.sendall
+        self.replies = case.enterContext(link.makefile())
+
+    def ask(self, command):
+        self.send(command.encode() + b"\n")
+        return self.replies.readline().strip()
+
+
+@harness.part("faults")
+class Service(keys.Case):
+    def holder(self):
+        return self.made.wait(
+            lambda: [copy for copy in self.copies if copy.ask("add empty -1") == "overdrawn"],
+            "a copy holds the lock")[0]
+
+    def write_until_trimmed(self):
+        """Each write has an account of its own. All earlier records leave the log."""
+        end = self.log.read(linearizable=True).bounds().end
+
+        def write():
+            holder = self.holder()
+            for _ in range(20):
+                account = str(len(self.replies))
+                self.replies[account] = holder.ask(f"add {account} 1")
+            return self.log.read().bounds().start > end
+        self.made.wait(write, "the service trims")
+
+    def test_the_copies_agree_after_kills_of_holder_and_leader_and_after_a_pause(self):
+        self.made = self.keyed(size="16MiB", segment="256KiB")
+        self.log = self.enterContext(thole.Client(self.made.path))
+        self.copies, self.replies = [Copy(self, name) for name in "abc"], {}
+        self.write_until_trimmed()
+
+        killed, leader = self.holder(), self.made[self.made.wait_healthy()["leader"]]
+        killed.send(b"add burst 1\n" * 1000)
+        acknowledged = [killed.replies.readline() for _ in range(10)].count("ok\n")
+        leader.kill()
+        killed.process.kill()
+        self.copies.remove(killed)
+        self.write_until_trimmed()
+        leader.start()
+
+        paused = self.holder()
+        paused.process.send_signal(signal.SIGSTOP)
+        self.copies.remove(paused)
+        self.write_until_trimmed()
+        paused.send(b"add stale 1\n")
+        paused.process.send_signal(signal.SIGCONT)
+        self.assertEqual(paused.replies.readline(), "standby\n")
+
+        (shown,) = {copy.ask("show") for copy in [*self.copies, paused, Copy(self, "new")]}
+        balances = json.loads(shown)
+        self.assertIn(balances.pop("burst", 0), range(acknowledged, 1001))
+        self.assertIn("ok", self.replies.values())
+        self.assertEqual(balances, {account: 1 for account, reply in self.replies.items()
+                                    if reply == "ok" or reply == "unknown" and account in balances})
 
 
 if __name__ == "__main__":
