@@ -7,6 +7,9 @@ python_tests += {
   'compat_stored': {'file': files('test_stored.py'), 'suite': ['default']},
   'compat_upgrade': {'file': files('test_upgrade.py'), 'suite': ['compat', 'heavy'], 'timeout': 1200},
   'compat_batches': {'file': files('test_batches.py'), 'suite': ['compat'], 'timeout': 1200},
+  'compat_clients': {
+    'file': files('test_clients.py'), 'depends': installed_targets, 'suite': ['compat'], 'timeout': 1200,
+  },
   'compat_groups': {'file': files('test_groups.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_keys': {'file': files('test_keys.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_results': {'file': files('test_results.py'), 'suite': ['compat'], 'timeout': 1200},

@@ -4,7 +4,7 @@ Every later version works with their logs, backups, nodes and clients. An archiv
 named after the commit, has what a release stored, sent and offered, so that the default run needs
 no build of it; make_archive.py makes it. The part `compat` builds each release once.
 
-A new release needs a row in RELEASES and its archive.
+A new release needs a row in RELEASES, its archive, and its files in test_clients.py.
 """
 import dataclasses
 import fcntl
@@ -139,14 +139,21 @@ class Release:
                 run("ninja", "-C", self.built, *more)
         return self
 
+    def check_out(self, folder):
+        """Write its source into a new folder. Skips the test where that cannot be."""
+        reason = self.why_not()
+        if reason is not None:
+            raise unittest.SkipTest(reason)
+        packed = f"{folder}.tar"
+        run(*GIT, "archive", "-o", packed, self.commit)
+        with tarfile.open(packed) as archive:
+            archive.extractall(folder)
+        os.remove(packed)
+
     def configure(self):
         for path in (self.source, self.built):
             shutil.rmtree(path, ignore_errors=True)
-        packed = os.path.join(self.folder, "source.tar")
-        run(*GIT, "archive", "-o", packed, self.commit)
-        with tarfile.open(packed) as archive:
-            archive.extractall(self.source)
-        os.remove(packed)
+        self.check_out(self.source)
         # The tests put little load on these programs, so optimizing costs more than it saves.
         run("meson", "setup", "-Dwerror=false", "-Doptimization=0", "-Ddebug=false", self.built,
             self.source)
