@@ -87,8 +87,11 @@ __attribute__((cold, noinline)) static int fail_large(struct thole *client)
 {
     char text[FAULT_TEXT_BYTES];
     thole_explain_large(client, text, sizeof text);
-    return thole_fail(client, -ESHUTDOWN, "%s. Then continue with %s", text,
-                      client->lock.state == LOCK_UNUSED ? "thole_reopen()" : "thole_lock()");
+    return thole_fail(client, -ESHUTDOWN, "%s. Then continue with %s%s", text,
+                      client->lock.state == LOCK_UNUSED ? "thole_reopen()" : "thole_lock()",
+                      writer_state(client->writer) == WRITER_UNSUPPORTED
+                          ? ". Run a program that relies on EMSGSIZE with THOLE_LARGE=off"
+                          : "");
 }
 
 int thole_fail_stopped(struct thole *client)

@@ -143,6 +143,13 @@ class Large(Records, Level):
         self.assertEqual(made.wait(submit, "the client accepts a large record").result(), 1027)
         self.assertEqual(log.session.epoch, 1)
 
+    def test_a_large_first_append_below_the_level_names_the_variable_that_helps(self):
+        made = self.first_level()
+        with thole.Client(made.path) as log:
+            self.assertRaisesRegex(thole.Error, "THOLE_LARGE=off", log.append, bytes(60001))
+        with mock.patch.dict(os.environ, THOLE_LARGE="off"), thole.Client(made.path) as log:
+            self.assert_small_limits(log, "THOLE_LARGE")
+
     def test_the_variable_restores_the_small_limits_only_for_writers(self):
         made = self.filled()
         self.enterContext(mock.patch.dict(os.environ, THOLE_LARGE="of"))
