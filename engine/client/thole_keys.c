@@ -96,25 +96,43 @@ static bool is_writing(const struct thole *client)
            (writer_pending(writer) > 0 || writer_state(writer) == WRITER_OPENING);
 }
 
+/* These asks may have caused all refusals. A contender for a lock gets too few replies to show
+ * that, so the other series begin again. */
+static void deny_admin(struct thole *client)
+{
+    struct thole_keys *keys = &client->keys;
+    if (asks_deny_admin(client->core) > 0) {
+        keys->final = keys->admin;
+        if (!is_writing(client)) {
+            denial_clear(&keys->any);
+            denial_clear(&keys->writes);
+        }
+    }
+    denial_clear(&keys->admin);
+}
+
 /* A writer that is refused as an admin keeps its appends and its lock, and their replies do not end
- * that series. */
+ * that series. The refusal of a plain frame names no role, so it counts in both series. */
 __attribute__((cold, noinline)) static void note_refusal(struct thole *client, uint64_t now_ns)
 {
     struct thole_keys *keys = &client->keys;
     const struct seal_refusal *refusal = &keys->any.refusal;
+    const struct wire_counters *counters = client_wire_counters(client->core);
     bool may_write = refusal->cause == SEAL_ROLE_TOO_LOW && refusal->granted >= NIC_ROLE_WRITER;
     if (keys->admin_reply_count != asks_admin_reply_count(client->core)) {
         keys->admin_reply_count = asks_admin_reply_count(client->core);
         denial_clear(&keys->admin);
     }
-    (void)denial_poll(may_write ? &keys->admin : &keys->writes, client->nic,
-                      client_wire_counters(client->core), now_ns);
+    if (!may_write) {
+        (void)denial_poll(&keys->writes, client->nic, counters, now_ns);
+    }
+    if (may_write || refusal->cause == SEAL_KEY_REQUIRED) {
+        (void)denial_poll(&keys->admin, client->nic, counters, now_ns);
+    }
     asks_note_refusal(client->core, refusal->node);
     reload_file(client);
     if (denial_is_final(&keys->admin)) {
-        keys->final = keys->admin;
-        denial_clear(&keys->admin);
-        asks_deny_admin(client->core);
+        deny_admin(client);
     }
 }
 

@@ -236,13 +236,16 @@ uint64_t asks_admin_reply_count(const struct client *client)
     return client->asks.admin_reply_count;
 }
 
-void asks_deny_admin(struct client *client)
+uint32_t asks_deny_admin(struct client *client)
 {
+    uint32_t count = 0;
     for (struct ask *ask = client->asks.first; ask != NULL; ask = ask->next) {
         if (ask->is_of_admin) {
             finish(ask, ASK_DENIED);
+            count++;
         }
     }
+    return count;
 }
 
 uint32_t asks_deny(struct client *client, bool all)

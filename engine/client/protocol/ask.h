@@ -98,6 +98,6 @@ uint64_t asks_admin_reply_count(const struct client *client);
 uint32_t asks_deny(struct client *client, bool all);
 
 /* The same for those with `is_of_admin`. */
-void asks_deny_admin(struct client *client);
+uint32_t asks_deny_admin(struct client *client);
 
 #endif

@@ -180,6 +180,35 @@ class Trims(keys.Case, Level):
             self.assertIn("admin", str(trim.exception()))
             await log.append(b"afterwards")
 
+    @on_a_loop
+    async def test_a_busy_writer_without_a_key_is_denied_the_trim(self):
+        made = self.keyed([*keys.ALL, "accept plain writer"], count=1, storage="retention = 2MiB\n")
+        async with binding.AsyncClient(made.plain_path) as log, log.lock("job"):
+            trim = asyncio.create_task(log.trim(0))
+            while not trim.done():
+                await log.append(b"meanwhile")
+            self.assert_error(errno.EACCES, trim.result)
+            await log.append(b"afterwards")
+
+    @on_a_loop
+    async def test_a_standby_without_a_key_contends_on_after_its_denied_trim(self):
+        made = self.keyed([*keys.ALL, "accept plain writer"], count=1)
+        async with binding.AsyncClient(made.plain_path) as log:
+            async def contend():
+                async with log.lock("job", lease=3600):
+                    pass
+            with binding.Client(made.path) as holder, holder.lock("job", lease=3600):
+                standby = asyncio.create_task(contend())
+                for _ in range(3):
+                    with self.assertRaisesRegex(binding.Error, "missing key"):
+                        await log.trim(0)
+                self.assertTrue(standby.cancel(), standby)
+
+    def test_an_idle_client_without_a_key_is_denied_with_any_lower_role(self):
+        for plain in [], ["accept plain reader"], ["accept plain writer"]:
+            with binding.Client(self.keyed([*keys.ALL, *plain], count=1).plain_path) as log:
+                self.assert_error(errno.EACCES, lambda: log.trim(0, force=True))
+
     def test_the_first_level_has_no_trims(self):
         with binding.Client(self.first_level().path) as log:
             self.assert_error(errno.ENOTSUP, log.trim, 0)
