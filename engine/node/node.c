@@ -16,6 +16,7 @@
 
 #define NODE_LOG_MEMORY_BYTES (4u * 1024u * 1024u)
 #define FAILED_WAKE_NS        10000000u
+#define CHORES_NS             50000000u
 
 _Static_assert(NODE_LOG_MEMORY_BYTES >= LOG_MEMORY_MIN, "the log's slots fit");
 _Static_assert(NODE_LOG_MEMORY_BYTES <= LOG_MEMORY_MAX, "the log's slots are bounded");
@@ -36,6 +37,13 @@ static int task_open(void *context, uint64_t now_ns, struct fault *fault)
     return result;
 }
 
+__attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_ns)
+{
+    node->chores_ns = now_ns + CHORES_NS;
+    peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
+    node_report_leader(node, now_ns);
+}
+
 static uint32_t task_poll(void *context, uint64_t now_ns)
 {
     struct node *node = context;
@@ -43,8 +51,10 @@ static uint32_t task_poll(void *context, uint64_t now_ns)
         replica_add_protection(node->replica, node->keyed.required_protection);
     }
     uint32_t work = replica_poll(node->replica, now_ns);
-    peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
     node_report_poll(node, now_ns, work);
+    if (UNLIKELY(now_ns >= node->chores_ns)) {
+        do_chores(node, now_ns);
+    }
     return work;
 }
 

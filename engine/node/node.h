@@ -9,6 +9,7 @@
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
 #include "engine/node/key_watch.h"
+#include "engine/node/leaders/leader_report.h"
 #include "engine/node/leaders/successors.h"
 #include "engine/node/node_stats.h"
 #include "engine/node/peer_hosts.h"
@@ -101,6 +102,8 @@ struct node {
     struct poll_loop loop;
     struct node_stats stats;
     struct succession succession;
+    struct leader_report leaders;
+    uint64_t chores_ns; /* When the loop next does the work that no commit waits for. */
     bool has_thread;
     uint32_t log_protection; /* What the log required when the replica opened or refused it. */
     _Atomic bool was_opened; /* The replica has read its log. */

@@ -11,25 +11,7 @@
 #include <unistd.h>
 
 #define MISSING_REPORT_NS 1000000000u /* Between two reports of silent voters. */
-
-/* "2, 3" */
-static void print_ids(FILE *out, raft_set nodes)
-{
-    const char *before = "";
-    for (uint32_t id = 1; id <= NODE_ID_MAX; id++) {
-        if ((nodes >> id & 1) != 0) {
-            fprintf(out, "%s%u", before, id);
-            before = ", ";
-        }
-    }
-}
-
-/* "node 2", "nodes 2, 3" */
-static void print_nodes(FILE *out, raft_set nodes)
-{
-    fputs((nodes & (nodes - 1)) != 0 ? "nodes " : "node ", out);
-    print_ids(out, nodes);
-}
+#define FIRST_LEADER_NS   2000000000u /* To find a leader, in addition to two elections. */
 
 static void call_look(const struct node *node)
 {
@@ -96,13 +78,19 @@ static void report_members(const struct node *node)
     if (others != 0 && raft_last(raft).index > 0) {
         fprintf(node->out, "node %u: in the configuration and not a member of the cluster: ",
                 node->config.self->id);
-        print_nodes(node->out, others);
+        node_print_set(node->out, others);
         fputc('\n', node->out);
     }
 }
 
 void node_report_open(struct node *node, uint64_t now_ns)
 {
+    node->leaders = (struct leader_report){
+        .out = node->out,
+        .self = node->config.self->id,
+        .udp_port = node->config.self->address.port,
+        .overdue_ns = now_ns + FIRST_LEADER_NS + 2 * node->config.cluster->election_max_ns,
+    };
     report_geometry(node);
     if (replica_found(node->replica)->hard.bootstrapped) {
         note_begun(node);
@@ -135,7 +123,7 @@ static void report_repairing(const struct node *node, const struct replica_repai
             (unsigned long long)repair->wanted.index, (unsigned long long)repair->wanted.term);
     if (repair->waits_for != 0) {
         fputs(", waits for node ", node->out);
-        print_ids(node->out, repair->waits_for);
+        node_print_ids(node->out, repair->waits_for);
     }
     fputc('\n', node->out);
 }
@@ -298,13 +286,13 @@ static void watch_dispute(struct node *node)
         fprintf(out, "node %u: no node names other members any more\n", id);
     } else {
         fprintf(out, "node %u takes no appends: its members are ", id);
-        print_nodes(out, dispute.own);
+        node_print_set(out, dispute.own);
         if (dispute.peer != 0) {
             fprintf(out, ", those of node %u are ", dispute.peer);
-            print_nodes(out, dispute.listed);
+            node_print_set(out, dispute.listed);
         } else {
             fputs(", and it is also a member for ", out);
-            print_nodes(out, dispute.outsiders);
+            node_print_set(out, dispute.outsiders);
         }
         fputs(". Every node's configuration needs the same [node] sections", out);
         fputs(dispute.peer == 0 ? ", or add the others with `thole member add`\n" : "\n", out);
@@ -367,6 +355,34 @@ static void report_overload_change(struct node *node)
                 "node %u cannot open the Unix socket that shows this to `thole check`: %s\n", id,
                 strerror(-node->overload_mark));
     }
+}
+
+/* ---- Leaders. ---- */
+
+void node_report_leader(struct node *node, uint64_t now_ns)
+{
+    uint64_t silence_ns = 2 * node->config.cluster->election_max_ns;
+    struct replica_status status;
+    if (atomic_load_explicit(&node->repairing, memory_order_relaxed)) {
+        node->leaders.overdue_ns = now_ns + FIRST_LEADER_NS + silence_ns;
+        return;
+    }
+    replica_status(node->replica, &status);
+    if (status.failed != 0) {
+        return;
+    }
+    const struct raft *raft = replica_raft(node->replica);
+    const struct raft_configuration *members = raft_configuration(raft);
+    const struct leader_sample sample = {
+        .leader = status.leader,
+        .term = status.term,
+        .members = members->voters | members->outgoing | members->learners,
+        .silent = raft_silent_members(raft, silence_ns),
+        .quorums_lost = raft_counters(raft)->quorum_lost,
+        .is_excused =
+            status.is_waiting || status.is_removed || status.is_superseded || status.is_diverged,
+    };
+    leader_report_update(&node->leaders, &sample, now_ns);
 }
 
 /* ---- In every iteration. ---- */

@@ -18,8 +18,8 @@ struct peer_hosts {
     raft_set members;            /* Whose replicated addresses were passed to the watch. */
 };
 
-/* Call this once an iteration on the thread that polls the replica, after host_watch_start(). Never
- * blocks. */
+/* Call this many times a second on the thread that polls the replica, after host_watch_start().
+ * Never blocks. */
 void peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint64_t now_ns);
 
 #endif

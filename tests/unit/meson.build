@@ -119,6 +119,7 @@ unit_tests = {
     'cpu_budget': [engine],
     'cpu_sharing': [engine],
     'idle': [engine, waits_known],
+    'leader_report': [engine],
     'poll_loop': [engine],
     'polling_thread': [engine, cpus_known],
   },

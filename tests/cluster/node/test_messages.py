@@ -1,10 +1,43 @@
-"""Nodes whose messages nothing reads: stderr is a full pipe. They start, serve, repair and end."""
+"""What nodes print about an outage, and that they work while nothing reads their messages."""
 import os
+import re
 import time
 
 import harness
 from harness import cluster, thole
 from harness.disks.logfile import LogFile, dump
+
+
+@harness.part("faults")
+class Outage(cluster.Light):
+    def expect(self, node, pattern):
+        """Until this is the last line of both groups."""
+        def is_last(group):
+            return re.search(pattern, re.findall(f"(?m)^group {group}: .*", node.said())[-1])
+        node.cluster.wait(lambda: is_last(0) and is_last(1), pattern)
+
+    def test_the_last_line_of_each_group_describes_each_stage_of_an_outage(self):
+        made = self.cluster(groups=2)
+        made.format()
+        made[1].start()
+        self.expect(made[1], "no leader.*firewall")
+        made[2].start()
+        made[3].start()
+        made.wait_healthy()
+        for group in made.groups:
+            self.assert_exit(thole("leader", "transfer", "1", "-c", group.path), 0)
+        self.expect(made[1], "leads in term")
+        self.expect(made[2], "follows node 1")
+        made[3].pause()
+        self.expect(made[1], "node 3.*silent")
+        made[3].resume()
+        self.expect(made[1], "node 3.*returned")
+        made[2].pause()
+        made[3].kill()
+        self.expect(made[1], "no leader.*quorum")
+        made[1].kill()
+        made[2].resume()
+        self.expect(made[2], "no leader: node 1")
 
 
 class Unread(cluster.Light):
