@@ -68,6 +68,22 @@ class Level(cluster.Case):
         made.start()  # And has changed nothing.
         made.wait_healthy()
 
+    def test_status_shows_differing_versions_and_then_that_the_upgrade_is_due(self):
+        self.old = released.V0_4_0.build().thole
+        made = self.old_cluster()
+        today = thole("version").stdout.split()[1]
+        for count in 1, 2, 3:
+            self.change(made, count, harness.THOLE)
+            found, table = made.status(), thole("status", "-c", made.path).stdout
+            self.assertEqual([node["version"] for node in found["nodes"]],
+                             [today] * count + ["0.4.0"] * (3 - count))
+            self.assertEqual([found["upgrade_due"], "thole upgrade" in table, "0.4.0" not in table],
+                             [count == 3] * 3, table)
+        self.assert_exit(self.upgrade(made), 0)
+        self.assertIs(made.wait_healthy()["upgrade_due"], False)
+        made[3].kill()
+        self.assertIsNone(made.status()["upgrade_due"])
+
     def test_a_node_of_500b0a7_that_the_upgrade_removes_does_not_count(self):
         made = self.old_cluster()
         self.change(made, 1, harness.THOLE)

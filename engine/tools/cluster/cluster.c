@@ -129,6 +129,7 @@ static bool examine_first_members(struct cluster_view *view)
 view_step *const plan_listed[] = {examine_listed, NULL};
 view_step *const plan_status[] = {examine_members, NULL};
 view_step *const plan_facts[] = {examine_facts, NULL};
+view_step *const plan_versions[] = {examine_versions, NULL};
 view_step *const plan_trends[] = {EXAMINE_TRENDS, NULL};
 view_step *const plan_examination[] = {
     examine_members,

@@ -25,7 +25,8 @@ extern view_step *const plan_listed[];      /* Only the status of the configurat
 extern view_step *const plan_status[];      /* The members and their status. */
 extern view_step *const plan_facts[];       /* After one of these: the nodes' facts. */
 extern view_step *const plan_examination[]; /* All but the trends of lags. */
-extern view_step *const plan_trends[];      /* After that one. */
+extern view_step *const plan_trends[];      /* After that one, like the next. */
+extern view_step *const plan_versions[];
 
 /* Run a plan to its end. */
 void cluster_look(struct cluster_view *cluster, view_step *const *plan);

@@ -72,6 +72,24 @@ bool examine_facts(struct cluster_view *view)
     return view->round > 0;
 }
 
+bool examine_versions(struct cluster_view *view)
+{
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        struct node_answer *answer = &view->answers[i];
+        struct report *report = &view->notes[i].report;
+        if (!answer->reachable || answer->lacks_facts) {
+            continue;
+        }
+        if (view->round == 0) {
+            ask_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), REPORT_ALL, report);
+        } else if (report_state(report, REPORT_program_version) == REPORT_PRESENT) {
+            (void)snprintf(answer->version, sizeof answer->version, "%s",
+                           report_text(report, REPORT_program_version));
+        }
+    }
+    return view->round > 0;
+}
+
 /* A leader hears such a node up to a heartbeat later than this command does. */
 bool examine_unheard(struct cluster_view *view)
 {

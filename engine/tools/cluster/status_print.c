@@ -67,6 +67,40 @@ static void print_node(const struct config_node *node,
            set_has(health->diverged, node->id) ? "  diverged" : "");
 }
 
+/* The newest feature level that all members know; 0: one of them has not said. */
+static uint32_t common_level(const struct config *config, const struct node_answer *answers)
+{
+    uint32_t level = UINT32_MAX;
+    for (const struct node_answer *answer = answers; answer < answers + config->node_count;
+         answer++) {
+        if (answer->member != ANSWER_OUTSIDER) {
+            level = min_u32(
+                level, answer_is_of_member(answer) ? answer_level(answer, REPORT_level_known) : 0);
+        }
+    }
+    return level == UINT32_MAX ? 0 : level;
+}
+
+/* Print the members by their versions, unless they have the same. */
+static void print_versions(const struct config *config, const struct node_answer *answers)
+{
+    const raft_set all = answers_select(config, answers, answer_is_of_member);
+    char names[HEALTH_NAMES_BYTES];
+    for (raft_set rest = all, same = 0; rest != 0; rest &= ~same) {
+        const char *version = answers[answers_slot_of(config, set_first(rest))].version;
+        same = 0;
+        for (uint32_t i = 0; i < config->node_count; i++) {
+            same |=
+                strcmp(answers[i].version, version) == 0 ? rest & set_of(config->nodes[i].id) : 0;
+        }
+        if (same != all) {
+            printf("%s%s on %s%s", rest == all ? "versions: " : "; ",
+                   version[0] != '\0' ? version : "not reported", health_name_nodes(same, names),
+                   same == rest ? "\n" : "");
+        }
+    }
+}
+
 void status_print_notes(const struct health *health, FILE *out)
 {
     for (uint32_t i = 0; i < health->note_count; i++) {
@@ -104,6 +138,14 @@ void status_print_table(const struct config *config,
     uint32_t count = sort_nodes(config, slots);
     for (uint32_t i = 0; i < count; i++) {
         print_node(&config->nodes[slots[i]], &answers[slots[i]], health, narrow);
+    }
+    print_versions(config, answers);
+    uint32_t level = common_level(config, answers);
+    if (health->level != 0 && level > health->level) {
+        printf(
+            "an upgrade is due: all members know feature level %u. Run `thole upgrade` when none "
+            "has to go back to an older version\n",
+            level);
     }
     status_print_notes(health, stdout);
 }
@@ -154,6 +196,7 @@ static json_t *node_object(const struct config_node *node,
         {"lag_persists", boolean_if(known && answer->tests.trend != LAG_UNKNOWN,
                                     answer->tests.trend == LAG_PERSISTS)},
         {"overloaded", boolean_if(answer_shows_load(answer), answer_is_overloaded(answer))},
+        {"version", output_string(known && answer->version[0] != '\0' ? answer->version : NULL)},
         {"level_known", output_number_if(level_known != 0, level_known)},
         {"member",
          boolean_if(answer->member != ANSWER_UNDECIDED, answer->member != ANSWER_OUTSIDER)},
@@ -191,6 +234,7 @@ json_t *status_object(const struct config *config,
                       const struct health *health)
 {
     json_t *nodes = json_array();
+    uint32_t level = common_level(config, answers);
     uint32_t slots[NODES_MAX];
     uint32_t count = sort_nodes(config, slots);
     for (uint32_t i = 0; i < count; i++) {
@@ -200,6 +244,7 @@ json_t *status_object(const struct config *config,
     return output_object((struct output_member[]){
         {"cluster", output_id(config->cluster)},
         {"level", output_number_if(health->level != 0, health->level)},
+        {"upgrade_due", boolean_if(health->level != 0 && level != 0, level > health->level)},
         {"leader", output_number_if(health->leader != 0, health->leader)},
         {"available", json_boolean(health->available)},
         {"healthy", json_boolean(health->healthy)},

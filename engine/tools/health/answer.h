@@ -72,6 +72,7 @@ struct node_answer {
     struct nic_address member_address; /* Replicated; port 0: not examined, or a host name. */
     struct report report;
     bool lacks_facts; /* The node was asked for its report, and that has not arrived. */
+    char version[STATS_TEXT_MAX + 1]; /* Of its program; "": not asked for, or not reported. */
     struct answer_tests tests;
 
     /* Of a leader: */

@@ -31,7 +31,7 @@ class Election(Light):
                 "id", "address", "reachable", "role", "term", "commit_index", "durable_index",
                 "log_start_offset", "log_end_offset", "durability", "behind", "faulty", "bounded",
                 "slow_disk", "posix_disk", "unmended", "full", "diverged", "lags",
-                "log_room_bytes", "log_used_bytes", "level_known", "has_vote_threshold",
+                "log_room_bytes", "log_used_bytes", "level_known", "version", "has_vote_threshold",
                 "unrepaired", "member", "lag_persists", "overloaded"})
             self.assertIs(node["member"], True)
             self.assertIs(node["lags"], False)
