@@ -272,7 +272,7 @@ int main(int argc, char **argv)
         print_help(stderr);
         return FAULT_USAGE;
     }
-    if (argc > 2 && strcmp(argv[1], "help") == 0) {
+    if (argc > 2 && is_help(argv[1])) {
         move_help(argc, argv);
     }
     if (is_help(argv[1])) {
@@ -280,6 +280,9 @@ int main(int argc, char **argv)
         return 0;
     }
     if (strcmp(argv[1], "--version") == 0) {
+        if (argc > 2) {
+            option_warn("what follows --version has no effect: see `thole version --help`");
+        }
         return run(&command_version, 1, argv);
     }
     for (uint32_t i = 0; i < command_count; i++) {
@@ -297,6 +300,7 @@ int main(int argc, char **argv)
     if (is_group(argv[1])) {
         return run_group(argv[1], argc > 2 ? argv[2] : NULL);
     }
-    fprintf(stderr, "thole: no command `%s` (`thole --help` lists all)\n", argv[1]);
+    fprintf(stderr, "thole: no command `%s`%s (`thole --help` lists all)\n", argv[1],
+            argv[1][0] == '-' ? ": the command comes first, and then its flags" : "");
     return FAULT_USAGE;
 }

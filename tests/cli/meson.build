@@ -5,6 +5,7 @@ foreach name, suite : {
   'contract': ['default', 'asan', 'tsan'],
   'doctor': ['default', 'asan'],
   'examples': ['peers'],
+  'flags': ['commands', 'asan'],
   'install': ['default', 'shipped'],
   'key': ['default', 'asan'],
   'memory': ['commands'],

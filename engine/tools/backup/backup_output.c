@@ -53,6 +53,9 @@ int backup_check_flags(void *arguments, struct fault *fault)
         return option_refuse(
             fault, "--json: the backup goes to stdout; write it to a file with --output FILE");
     }
+    if (flags->replace && strcmp(flags->path, "-") == 0) {
+        option_warn("--replace has no effect without --output FILE");
+    }
     return 0;
 }
 

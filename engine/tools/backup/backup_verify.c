@@ -109,7 +109,7 @@ static uint32_t count_files(const char *name)
 
 /* A cluster that has gained groups leaves its last single file beside the set. But BACKUP.1 without
  * BACKUP.0 may be a rotated file. */
-int backup_verify(const char *name, bool json)
+static int verify_name(const char *name, bool json)
 {
     char first[NAME_BYTES];
     uint32_t count = count_files(name);
@@ -118,4 +118,14 @@ int backup_verify(const char *name, bool json)
     bool is_file = !is_set || access(name, F_OK) == 0;
     int code = is_file ? verify_file(name, json) : 0;
     return code == 0 && is_set ? verify_set(name, json, count) : code;
+}
+
+int backup_verify(struct option_texts names, bool json)
+{
+    int worst = 0;
+    for (uint32_t i = 0; i < names.count; i++) {
+        int code = verify_name(names.list[i], json);
+        worst = code > worst ? code : worst;
+    }
+    return worst;
 }

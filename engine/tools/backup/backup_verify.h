@@ -2,12 +2,12 @@
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_VERIFY_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_VERIFY_H
 
-#include "engine/base/assert.h"
+#include "engine/tools/common/option.h"
 
 #include <stdbool.h>
 
-/* Check the file or the set of this name, or stdin for "-", and print a line for each file. It
- * reads a file once, so that may be a pipe. Returns the exit code. */
-MUST_USE int backup_verify(const char *name, bool json);
+/* Check the file or the set of each name, or stdin for "-", and print a line for each file. It
+ * reads a file once, so that may be a pipe. Returns the highest exit code. */
+MUST_USE int backup_verify(struct option_texts names, bool json);
 
 #endif

@@ -32,7 +32,7 @@
 
 struct backup {
     struct backup_flags flags; /* First: the shared flags fill it. */
-    const char *verify_path;
+    struct option_texts verify_paths;
     struct record_reader reader;
     const struct config *config;
     const struct fetch *fetch;
@@ -58,7 +58,7 @@ struct backup {
 static const struct option_row backup_options[] = {
     {"config", "FILE",
      "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")",
-     OPTION_TEXT(struct backup, reader.path), .letter = 'c'},
+     OPTION_TEXT(struct backup, reader.path), .letter = 'c', .void_with = {"verify"}},
     OPTION_GROUP,
     {"node", "N", "Copy from this node (the leader, and a follower for old records)",
      OPTION_NODE(struct backup, reader.range.node)},
@@ -67,9 +67,9 @@ static const struct option_row backup_options[] = {
      "says where the log ends (what the node knows to be committed)",
      OPTION_SWITCH(struct backup, reader.range.linearizable)},
     {"timeout", "DURATION", "Give up after this time without an answer (5s)",
-     OPTION_DURATION(struct backup, reader.timeout_ns, 1, UINT64_MAX)},
-    {"verify", "FILE", "Only check whether this backup is whole; - for stdin",
-     OPTION_TEXT(struct backup, verify_path)},
+     OPTION_DURATION(struct backup, reader.timeout_ns, 1, UINT64_MAX), .void_with = {"verify"}},
+    {"verify", "FILE", "Only check whether this backup is whole; - for stdin. May be repeated",
+     OPTION_TEXTS(struct backup, verify_paths, 0, UINT64_MAX)},
     OPTION_TABLE(backup_output_options),
     {0},
 };
@@ -422,7 +422,7 @@ static int back_up_group(void *arguments)
 static int check_flags(void *arguments, struct fault *fault)
 {
     struct backup *backup = arguments;
-    if (backup->verify_path == NULL) {
+    if (backup->verify_paths.count == 0) {
         int result = option_default_config(NULL, NULL, &backup->reader.path, fault);
         return result != 0 ? result : backup_check_flags(arguments, fault);
     }
@@ -437,8 +437,8 @@ static int backup_run(void *arguments)
 {
     struct backup *backup = arguments;
     struct fault fault = {0};
-    if (backup->verify_path != NULL) {
-        return backup_verify(backup->verify_path, backup->flags.json);
+    if (backup->verify_paths.count > 0) {
+        return backup_verify(backup->verify_paths, backup->flags.json);
     }
     if (group_agreement_load(backup->reader.path, &backup->group_count, &fault) != 0) {
         return command_fail(&fault);

@@ -18,6 +18,7 @@ struct parser {
     const struct command *command;
     struct option_list list;
     bool given[OPTIONS_MAX];
+    const char *texts[OPTIONS_MAX]; /* The latest values. */
     struct fault fault;
 };
 
@@ -33,10 +34,76 @@ static struct option_words *words_of(const struct parser *parser, const struct o
                                    entry->row->at);
 }
 
+/* ---- Flags that are dropped. Released scripts may have them, so they are no errors. ---- */
+
+/* Whether a flag names what a command acts on. A script repeats the other flags on purpose, to
+ * override its own settings. A name means the same in every command. */
+static bool names_target(const struct option_row *row)
+{
+    static const char *const names[] = {
+        "address",    "before",   "config",        "cpu",       "dir",
+        "expect",     "fault",    "fault-command", "floor-ns",  "from",
+        "group",      "group-by", "heal-command",  "hosts",     "listen",
+        "net",        "node",     "out",           "output",    "pcap",
+        "restore-id", "session",  "since",         "slow-disk", "target",
+        "to",         "until",    "workload",
+    };
+    bool is_target = strcmp(row->value, "LIST") == 0;
+    for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        is_target |= strcmp(row->name, names[i]) == 0;
+    }
+    return is_target;
+}
+
+/* Whether two switches set one member to different values. */
+static bool contradict(const struct option_entry *a, const struct option_entry *b)
+{
+    return a->row->read == option_read_constant && b->row->read == option_read_constant &&
+           a->base + a->row->at == b->base + b->row->at && a->row->max != b->row->max;
+}
+
+static void warn_overridden(const struct parser *parser, uint32_t place, const char *text)
+{
+    const struct option_entry *entries = parser->list.entries;
+    const struct option_row *row = entries[place].row;
+    const char *earlier = parser->texts[place];
+    if (earlier != NULL && strcmp(earlier, text) != 0 && names_target(row)) {
+        option_warn("--%s was given more than once: only its last value counts", row->name);
+    }
+    for (uint32_t i = 0; i < parser->list.count; i++) {
+        if (parser->given[i] && contradict(&entries[i], &entries[place])) {
+            option_warn("--%s has no effect before --%s", entries[i].row->name, row->name);
+        }
+    }
+}
+
+static bool is_given(const struct parser *parser, const char *name)
+{
+    const struct option_entry *entry = option_find(&parser->list, name);
+    ASSERT(entry != NULL);
+    return parser->given[entry - parser->list.entries];
+}
+
+static void warn_without_effect(const struct parser *parser, const struct option_row *row)
+{
+    if (row->needs != NULL && !is_given(parser, row->needs)) {
+        option_warn("--%s has no effect without --%s", row->name, row->needs);
+    }
+    for (uint32_t i = 0; i < sizeof row->void_with / sizeof row->void_with[0]; i++) {
+        if (row->void_with[i] != NULL && is_given(parser, row->void_with[i])) {
+            option_warn("--%s has no effect with --%s", row->name, row->void_with[i]);
+        }
+    }
+}
+
+/* ---- Parsing. ---- */
+
 static int take_value(struct parser *parser, uint32_t place, const char *text)
 {
     const struct command *command = parser->command;
+    warn_overridden(parser, place, text);
     parser->given[place] = true;
+    parser->texts[place] = text;
     return (command->collect != NULL ? command->collect : option_apply)(
         &parser->list.entries[place], text, command->arguments, &parser->fault);
 }
@@ -91,7 +158,9 @@ static int finish(struct parser *parser)
     int code = command->check == NULL ? 0 : command->check(command->arguments, &parser->fault);
     for (uint32_t i = 0; i < parser->list.count && code == 0; i++) {
         const struct option_entry *entry = &parser->list.entries[i];
-        if (entry->row->if_absent != NULL && !parser->given[i]) {
+        if (parser->given[i]) {
+            warn_without_effect(parser, entry->row);
+        } else if (entry->row->if_absent != NULL) {
             void *member = (char *)command->arguments + entry->base + entry->row->at;
             code = entry->row->if_absent(entry->row, NULL, member, &parser->fault);
         }
@@ -109,6 +178,8 @@ static error_t parse_key(int key, char *text, struct argp_state *state)
         state->next = state->argc;
     } else if (key == ARGP_KEY_END) {
         result = finish(parser);
+    } else if (key == 'h') {
+        argp_state_help(state, stdout, ARGP_HELP_STD_HELP);
     } else {
         uint32_t place = 0;
         while (place < parser->list.count && key_of(&parser->list, place) != key) {
@@ -170,7 +241,7 @@ char *const *command_typed_words(void)
 int command_run(const struct command *command, int argc, char **argv)
 {
     struct parser parser = {.command = command};
-    struct argp_option flags[OPTIONS_MAX + 1] = {0};
+    struct argp_option flags[OPTIONS_MAX + 2] = {0};
     uint32_t count = 0;
     keep_typed_words(argc, argv);
     option_list_init(&parser.list, command->options);
@@ -185,11 +256,9 @@ int command_run(const struct command *command, int argc, char **argv)
             *words_of(&parser, &parser.list.entries[i]) = split_rest(&argc, argv);
         }
     }
-    /* glibc leaks memory when it prints the help of an empty table. */
-    const struct argp argp = {.options = count > 0 ? flags : NULL,
-                              .parser = parse_key,
-                              .args_doc = command->usage,
-                              .doc = command->help};
+    flags[count] = (struct argp_option){.key = 'h', .flags = OPTION_HIDDEN}; /* Argp has only -?. */
+    const struct argp argp = {
+        .options = flags, .parser = parse_key, .args_doc = command->usage, .doc = command->help};
     argp_err_exit_status = FAULT_USAGE;
     return argp_parse(&argp, argc, argv, 0, NULL, &parser) == 0 ? command->run(command->arguments)
                                                                 : FAULT_USAGE;

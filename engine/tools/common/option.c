@@ -25,6 +25,16 @@ int option_refuse(struct fault *fault, const char *format, ...)
     return fault_set(fault, FAULT_USAGE, "%s", text);
 }
 
+void option_warn(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    fputs("warning: ", stderr);
+    (void)vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+}
+
 bool option_is_word(const char *text, const char *word)
 {
     char plain[VALUE_BYTES];
@@ -174,6 +184,26 @@ int option_read_text(const struct option_row *row,
     }
     *(const char **)member = text;
     return 0;
+}
+
+int option_read_texts(const struct option_row *row,
+                      const char *text,
+                      void *member,
+                      struct fault *fault)
+{
+    struct option_texts *texts = member;
+    const struct option_row one = {.min = row->min, .max = row->max, .bytes = sizeof text};
+    for (uint32_t i = 0; i < texts->count; i++) {
+        if (strcmp(texts->list[i], text) == 0) {
+            return 0;
+        }
+    }
+    const char **list = realloc(texts->list, (texts->count + 1) * sizeof *list);
+    if (list == NULL) {
+        return option_refuse(fault, "does not fit into memory");
+    }
+    texts->list = list;
+    return option_read_text(&one, text, &list[texts->count++], fault);
 }
 
 int option_read_choice(const struct option_row *row,

@@ -44,6 +44,9 @@ struct option_row {
     const char *help;  /* Of a required argument: what a message says if it is missing. */
     char letter;
     bool required;
+    /* The flag has no effect without the first of these flags, or with one of the others. */
+    const char *needs;
+    const char *void_with[2];
     uint64_t min; /* Of a number, or of the length of a text. */
     uint64_t max;
     const char *const *choices; /* Ends with NULL. */
@@ -60,6 +63,12 @@ struct option_row {
 struct option_words {
     int count;
     char **list; /* Ends with NULL. */
+};
+
+/* The distinct values of a flag that may be repeated. They last until the process ends. */
+struct option_texts {
+    uint32_t count;
+    const char **list;
 };
 
 /* ---- What a row stores. A number goes into any integer or enum that holds `max`. ---- */
@@ -89,6 +98,9 @@ struct option_words {
 
 /* In addition to one of the above: set this bool if the flag is given. */
 #define OPTION_GIVEN(type, member) .given_end = (offsetof(type, member) + sizeof(bool))
+
+/* Into a struct option_texts. The limits are those of a text's length. */
+#define OPTION_TEXTS(type, member, ...) OPTION_WITHIN(type, member, option_read_texts, __VA_ARGS__)
 
 /* Into a struct option_words. */
 #define OPTION_WORDS(type, member) .kind = OPTION_KIND_WORDS, .at = offsetof(type, member)
@@ -130,8 +142,9 @@ struct option_words {
             OPTION_TEXT(type, member), .letter = 'c', .if_absent = option_default_config           \
     }
 
-option_reader option_read_constant, option_read_text, option_read_number, option_read_duration,
-    option_read_size, option_read_rate, option_read_percent, option_read_choice;
+option_reader option_read_constant, option_read_text, option_read_texts, option_read_number,
+    option_read_duration, option_read_size, option_read_rate, option_read_percent,
+    option_read_choice;
 
 /* Set a path that is NULL to the default configuration, if there is one. */
 option_reader option_default_config;
@@ -139,6 +152,9 @@ option_reader option_default_config;
 /* Set a usage error, which may quote the fault's previous text. Returns -EINVAL. */
 int option_refuse(struct fault *fault, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Print a warning about the command line. */
+void option_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Whether `text` is this word, in any letter case and with blanks around it. */
 bool option_is_word(const char *text, const char *word);

@@ -30,7 +30,8 @@ struct listing {
 
 struct sessions {
     struct cluster_flags flags;
-    const char *end; /* Name of the session to end; NULL: list all. */
+    struct option_texts ends; /* Names of the sessions to end; none: list all. */
+    const char *end;          /* The current one. */
     bool force;
     struct listing listing;
     json_t *list;                     /* With --json: the listed sessions. */
@@ -40,10 +41,10 @@ struct sessions {
 static const struct option_row sessions_options[] = {
     OPTION_CONFIG(struct sessions, flags.path),
     OPTION_GROUP,
-    {"end", "NAME", "End the session of this name instead of listing all",
-     OPTION_NAME(struct sessions, end, SESSION_NAME_MAX)},
+    {"end", "NAME", "End the session of this name instead of listing all. May be repeated",
+     OPTION_TEXTS(struct sessions, ends, 1, SESSION_NAME_MAX)},
     {"force", NULL, "End it even if it belongs to a lock that is held",
-     OPTION_SWITCH(struct sessions, force)},
+     OPTION_SWITCH(struct sessions, force), .needs = "end"},
     OPTION_JSON(struct sessions, flags.json),
     {0},
 };
@@ -263,9 +264,17 @@ static int print_end(struct cluster_view *cluster, void *context)
 static int sessions_run(void *arguments)
 {
     struct sessions *command = arguments;
-    return command->end == NULL
-               ? cluster_run(&command->flags, list_sessions, print_summary, command)
-               : cluster_run(&command->flags, end_session, print_end, command);
+    if (command->ends.count == 0) {
+        return cluster_run(&command->flags, list_sessions, print_summary, command);
+    }
+    int worst = 0;
+    for (uint32_t i = 0; i < command->ends.count; i++) {
+        command->end = command->ends.list[i];
+        command->listing = (struct listing){0};
+        int code = cluster_run(&command->flags, end_session, print_end, command);
+        worst = code > worst ? code : worst;
+    }
+    return worst;
 }
 
 const struct command command_sessions = {
