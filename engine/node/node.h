@@ -117,7 +117,8 @@ struct node {
     bool is_overloaded;
     int overload_mark; /* Only while it is: the result of node_mark_open(). */
     int bypass_mark;   /* The same, while a DPDK port is open. */
-    bool lacks_link;   /* As the main thread has reported it last. */
+    bool lacks_link;   /* As the main thread has reported it last, like the next. */
+    bool misses_queues;
     uint64_t snapshots_reported;
     struct replica_dispute dispute; /* As reported last. */
     _Atomic bool repairing;         /* The log is damaged, and the node does not serve yet. */

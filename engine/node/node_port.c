@@ -207,12 +207,31 @@ static void report_link(struct node *node)
     node->lacks_link = lacks_link;
 }
 
+/* The node goes on, because a new start would refuse the interface. One that began with fewer
+ * queues than the interface has rules of the card, which still apply. */
+static void report_queues(struct node *node)
+{
+    const char *device = node->config.spec->device;
+    uint32_t count = nic_dpdk_port_interface_queues(node->nic);
+    bool misses_queues = count > node->loop_count && !nic_dpdk_port_facts(node->nic).needs_steering;
+    if (misses_queues && !node->misses_queues) {
+        fprintf(node->out,
+                "port loses packets: %s now spreads them over %u queues, and the node reads %u. "
+                "Undo that with `ethtool -L %s`\n",
+                device, count, node->loop_count, device);
+    } else if (!misses_queues && node->misses_queues) {
+        fprintf(node->out, "port reads all queues of %s again\n", device);
+    }
+    node->misses_queues = misses_queues;
+}
+
 void node_port_watch(struct node *node)
 {
     bool is_stopped = node_state(node) == NODE_STOPPED;
     if (!is_socket(node)) {
         nic_dpdk_port_set_unpolled(node->nic, is_stopped);
         report_link(node);
+        report_queues(node);
     } else if (is_stopped && poll_loop_stage(&node->loop) == POLL_LOOP_ENDED) {
         node_port_close(node); /* Another process can now run the group. */
     }
@@ -259,11 +278,9 @@ static void print_steering(const struct node *node, uint32_t queue, FILE *out)
 {
     const struct nic_spec *spec = node->config.spec;
     fprintf(out,
-            "port receives only on queue %u of %s. The card must steer the node's packets and ARP "
-            "there: `ethtool -N %s flow-type udp4 dst-port %u action %u; ethtool -N %s flow-type "
-            "ether proto 0x0806 action %u`\n",
-            queue, spec->device, spec->device, node->nic->self.port, queue, spec->device,
-            spec->queue);
+            "port receives only on queue %u of %s. The card must steer the node's packets there: "
+            "`ethtool -K %s ntuple on; ethtool -N %s flow-type udp4 dst-port %u action %u`\n",
+            queue, spec->device, spec->device, spec->device, node->nic->self.port, queue);
 }
 
 static void print_card_steering(enum nic_steering steering, FILE *out)

@@ -97,7 +97,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         queue->socket_fd = -1;
         queue->event_fd = -1;
         queue->epoll_fd = -1;
-        queue->shared_card = (struct shared_card){-1, -1};
+        queue->shared_card = SHARED_CARD_CLOSED;
         (void)pthread_mutex_init(&queue->own_mutex, NULL);
         port->udp_ports[number] = queue->nic.self.port;
         port->queues[port->queue_count++] = queue;
@@ -219,6 +219,7 @@ static void segment_listen(const struct nic_port *port, uint64_t nap_ns)
             struct nic *nic = &port->queues[number]->nic;
             struct nic_frame frames[RX_BURST_MAX];
             nic_rx_release(nic, frames, nic_rx_burst(nic, frames, RX_BURST_MAX));
+            nic_queue_read_copies(port->queues[number]);
         }
         (void)nanosleep(&nap, NULL);
     }
@@ -230,7 +231,8 @@ static int threads_start(struct nic_port *port, const struct port_plan *plan, st
         .kind = port->kind,
         .driver = port->queues[0]->facts.driver,
         .interface = device_has_interface(port->kind) ? &port->interface : NULL,
-        .ipv4 = plan->config->self.ipv4,
+        .self = port->queues[0]->endpoint.self,
+        .missed_arp = port->missed_arp.arp_fd >= 0 ? &port->missed_arp : NULL,
         .shares_address = plan->shares_address,
         .connection_fd = link_has_connection(&plan->link) ? &port->connection.fd : NULL,
         .reconnect = device_reconnects(plan) ? devices_reconnect : NULL,
@@ -323,6 +325,7 @@ void nic_port_free(struct nic_port *port)
     devices_close(port);
     xdp_unmute();
     xdp_detach(&port->xdp);
+    shared_card_close(&port->missed_arp);
     for (uint32_t i = 0; i < port->queue_count; i++) {
         shared_card_close(&port->queues[i]->shared_card);
         hand_over_close(port->queues[i]);
@@ -431,7 +434,10 @@ static int xdp_start(struct nic_port *port, struct fault *fault)
         struct nic_queue *queue = port->queues[i];
         result = shared_card_open(&queue->shared_card,
                                   port->plan.shares_address ? &queue->nic.self : NULL,
-                                  port->interface.index, fault);
+                                  &port->interface, match.vlan, fault);
+    }
+    if (result == 0 && !port->plan.shares_address) {
+        result = shared_card_open(&port->missed_arp, NULL, &port->interface, match.vlan, fault);
     }
     xdp_mute();
     result = result == 0 ? xdp_attach(&port->xdp, &port->interface, &match, fault) : result;
@@ -493,6 +499,7 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
     port->xdp = (struct xdp_link){.fd = -1, .is_generic = config->spec->generic};
     port->connection = (struct link_connection){-1, -1};
     port->link_lock_fd = -1;
+    port->missed_arp = SHARED_CARD_CLOSED;
     port->spec = *config->spec;
     port->config = *config;
     port->plan = plan;

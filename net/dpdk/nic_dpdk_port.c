@@ -28,7 +28,7 @@ uint64_t nic_port_coarse_now_ns(void)
 
 /* ---- The link ---- */
 
-static void arp_copies_read(struct nic_queue *queue)
+void nic_queue_read_copies(struct nic_queue *queue)
 {
     queue->awaits_arp = false;
     if (queue->shared_card.arp_fd >= 0) {
@@ -42,7 +42,7 @@ static void findings_read(struct nic_queue *queue)
 {
     queue->check_count = atomic_load(&queue->watch.check_count);
     queue->nic.counters.rx_no_buffer = atomic_load(&queue->watch.rx_no_buffer);
-    arp_copies_read(queue);
+    nic_queue_read_copies(queue);
     bool is_down = !atomic_load(&queue->watch.is_link_up);
     if (UNLIKELY(is_down != queue->nic.link_is_down)) {
         queue->nic.link_is_down = is_down;
@@ -346,14 +346,14 @@ static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_se
     struct headers_end to = {.address = send->to};
     uint32_t wanted_ipv4 = 0;
     if (UNLIKELY(queue->awaits_arp)) {
-        arp_copies_read(queue);
+        nic_queue_read_copies(queue);
     }
     bool known = endpoint_route(&queue->endpoint, send->to, queue->now_ns, &to.mac, &wanted_ipv4);
     if (UNLIKELY(wanted_ipv4 != 0)) {
         nic_queue_send_arp(queue, queue->nic.self.ipv4, wanted_ipv4);
     }
     if (UNLIKELY(!known)) {
-        queue->awaits_arp = queue->facts.shares_address;
+        queue->awaits_arp = queue->facts.shares_address || queue->facts.needs_steering;
         return NULL;
     }
     return copy_build(queue, send, &to);
@@ -455,4 +455,11 @@ bool nic_dpdk_port_has_link(const struct nic *nic)
 {
     ASSERT(nic->ops == &nic_port_ops);
     return atomic_load(&((const struct nic_queue *)(const void *)nic)->watch.is_link_up);
+}
+
+uint32_t nic_dpdk_port_interface_queues(const struct nic *nic)
+{
+    ASSERT(nic->ops == &nic_port_ops);
+    return atomic_load(
+        &((const struct nic_queue *)(const void *)nic)->port->watch.interface_queues);
 }

@@ -121,5 +121,6 @@ void nic_dpdk_port_set_unpolled(struct nic *nic, bool is_unpolled);
 /* Any thread may ask these. The queues of a port fail together. */
 enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic);
 bool nic_dpdk_port_has_link(const struct nic *nic);
+uint32_t nic_dpdk_port_interface_queues(const struct nic *nic); /* 0, except on af_xdp. */
 
 #endif

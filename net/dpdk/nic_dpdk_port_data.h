@@ -51,7 +51,7 @@ struct nic_queue {
     bool has_address;     /* No other host has claimed it. */
     bool open;
     bool is_for_clients;
-    bool awaits_arp;        /* The kernel will get the reply that a frame needs. */
+    bool awaits_arp;        /* The kernel may get the reply that a frame needs. */
     bool is_detached;       /* Its device is being replaced. `mutex` protects this. */
     pthread_mutex_t *mutex; /* To hold during a burst. NULL: there is no need. */
     pthread_mutex_t own_mutex;
@@ -92,6 +92,8 @@ struct nic_port {
     struct nic_device devices[PORT_QUEUES_MAX];
     struct interface interface; /* Before the open. An empty name: there is none. */
     struct xdp_link xdp;
+    struct shared_card
+        missed_arp; /* For the watch, which also runs while a queue's owner does not. */
     struct link_connection connection;
     int link_lock_fd; /* Of link_socket_claim(); -1: none. */
     /* For devices_reconnect(). The plan points to the other two, whose own pointers are stale. */
@@ -135,6 +137,9 @@ driver_rx_burst(const struct nic_queue *queue, struct rte_mbuf **buffers, uint32
 
 /* This clock is cheap, and advances every few milliseconds. */
 uint64_t nic_port_coarse_now_ns(void);
+
+/* Learn from the ARP packets that the kernel has got in the place of an af_xdp port. */
+void nic_queue_read_copies(struct nic_queue *queue);
 
 /* Send an ARP request; see arp_build_request(). */
 void nic_queue_send_arp(struct nic_queue *queue, uint32_t sender_ipv4, uint32_t target_ipv4);

@@ -14,8 +14,8 @@
 #include <string.h>
 #include <time.h>
 
-#define ADDRESS_CHECKS 10u /* Only one of so many checks reads the kernel's addresses. */
-#define DEFAULT_TIMERS 0u  /* The list to which rte_timer_reset() adds. */
+#define THOROUGH_CHECKS 10u /* One of so many checks reads addresses and queues for af_xdp. */
+#define DEFAULT_TIMERS  0u  /* The list to which rte_timer_reset() adds. */
 
 /* After each of these the port works only when it is opened again. */
 static const enum rte_eth_event_type fatal_events[] = {
@@ -47,20 +47,25 @@ static void fail(struct port_watch *watch, enum nic_port_failure failure)
     (void)atomic_compare_exchange_strong(&watch->failure, &none, failure);
 }
 
+static bool is_thorough(const struct watch_target *target)
+{
+    return target->kind == NIC_AF_XDP &&
+           atomic_load(&target->queues[0]->check_count) % THOROUGH_CHECKS == 0;
+}
+
 /* If the kernel got the address only now, the XDP program would take its packets. If it has lost a
  * shared address, ARP for that would get no reply. */
 static bool is_readdressed(const struct watch_target *target, const struct interface *now)
 {
     char holder[INTERFACE_NAME_BYTES];
     char text[INTERFACE_ADDRESS_BYTES];
-    if (target->kind != NIC_AF_XDP ||
-        atomic_load(&target->queues[0]->check_count) % ADDRESS_CHECKS != 0) {
+    if (!is_thorough(target)) {
         return !mac_equal(&now->mac, &target->interface->mac);
     }
-    if (interface_is_local_address(target->ipv4) == target->shares_address) {
+    if (interface_is_local_address(target->self.address.ipv4) == target->shares_address) {
         return false; /* The list of addresses takes memory, so it only confirms a change. */
     }
-    int found = interface_kernel_address(target->ipv4, NULL, holder, text);
+    int found = interface_kernel_address(target->self.address.ipv4, NULL, holder, text);
     return found >= 0 && (found > 0) != target->shares_address;
 }
 
@@ -73,6 +78,9 @@ static bool interface_watch(struct port_watch *watch)
         fail(watch, NIC_PORT_REMOVED);
     } else if (result == 0 && is_readdressed(&watch->target, &now)) {
         fail(watch, NIC_PORT_READDRESSED);
+    } else if (result == 0 && is_thorough(&watch->target)) {
+        interface_count_queues(&now);
+        atomic_store(&watch->interface_queues, now.rx_queues);
     }
     return result == 0 && interface_is_running(&now);
 }
@@ -147,7 +155,11 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
     } else if (has_device && (is_link ? queue == watch->target.queues[0] : queue->queue_id == 0)) {
         device->has_stats = rte_eth_stats_get(queue->device_id, &device->stats) == 0;
         if (device->has_stats) {
-            atomic_store(&queue->rx_no_buffer, device->stats.imissed + device->stats.rx_nombuf);
+            /* The af_xdp driver counts only the packets that found no buffer. */
+            uint64_t ring_drops =
+                watch->target.kind == NIC_AF_XDP ? driver_socket_ring_drops(queue->socket_fd) : 0;
+            atomic_store(&queue->rx_no_buffer,
+                         device->stats.imissed + device->stats.rx_nombuf + ring_drops);
         }
     }
     if (queue->error_id_count > 0 && has_errors(queue)) {
@@ -174,6 +186,9 @@ static void check(struct port_watch *watch)
     };
     if (target->connection_fd != NULL && target->reconnect == NULL && !device.is_link_up) {
         fail(watch, NIC_PORT_REMOVED);
+    }
+    if (target->missed_arp != NULL) {
+        shared_card_answer(target->missed_arp, &target->self);
     }
     for (uint32_t i = 0; i < watch->target.queue_count; i++) {
         queue_check(watch, watch->target.queues[i], &device);

@@ -9,7 +9,7 @@
 
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/dpdk/tx_progress.h"
-#include "net/kernel/interface.h"
+#include "net/kernel/shared_card.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -47,7 +47,8 @@ struct watch_target {
     enum nic_kind kind;
     const char *driver;
     const struct interface *interface; /* As the open found it. NULL: the kernel has none. */
-    uint32_t ipv4;
+    struct headers_end self;
+    const struct shared_card *missed_arp; /* The thread answers its requests. May be NULL. */
     bool shares_address;
     const int *connection_fd; /* Of a link: see nic_dpdk_link.h. NULL: the driver knows its link. */
     /* The thread calls this while the connection is lost. NULL: the port fails instead. */
@@ -59,6 +60,7 @@ struct watch_target {
 
 struct port_watch {
     _Atomic enum nic_port_failure failure; /* A driver's thread may write it, too. */
+    _Atomic uint32_t interface_queues;     /* On which the interface of af_xdp receives. */
     struct watch_target target;
     unsigned timer_lcore; /* Where the driver has armed its timers. */
     uint32_t

@@ -85,6 +85,13 @@ uint32_t driver_socket_drops(int fd)
     return getsockopt(fd, SOL_PACKET, PACKET_STATISTICS, &stats, &bytes) == 0 ? stats.tp_drops : 0;
 }
 
+uint64_t driver_socket_ring_drops(int fd)
+{
+    struct xdp_statistics stats = {0};
+    socklen_t bytes = sizeof(stats);
+    return getsockopt(fd, SOL_XDP, XDP_STATISTICS, &stats, &bytes) == 0 ? stats.rx_ring_full : 0;
+}
+
 bool driver_socket_is_zero_copy(int fd)
 {
     struct xdp_options options = {0};

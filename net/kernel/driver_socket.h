@@ -31,6 +31,9 @@ void driver_socket_discard(int fd, uint64_t inode);
 /* Packets that a packet socket dropped since the previous call because its buffer was full. */
 uint32_t driver_socket_drops(int fd);
 
+/* All packets that an AF_XDP socket has dropped because its receive ring was full. */
+uint64_t driver_socket_ring_drops(int fd);
+
 /* Whether the card of an AF_XDP socket uses its buffers directly. */
 bool driver_socket_is_zero_copy(int fd);
 

@@ -12,6 +12,7 @@
 #include "net/ethernet/headers.h"
 
 #include <errno.h>
+#include <linux/if_packet.h>
 #include <sys/socket.h>
 
 /* A jump to the end of the section, until finish() knows its distance. */
@@ -164,6 +165,27 @@ void filter_packets_add(struct filter *filter, uint16_t udp_port, const struct n
     finish(filter);
     filter->code[test].jf = (uint8_t)(filter->count - test - 1);
     drop(filter);
+}
+
+/* Linux has removed the tag by then. Before it looks for sockets of the inner protocol, it also
+ * forgets the tag of an unknown VLAN, and marks that packet as one for another host. */
+void filter_arp(struct filter *filter, uint16_t vlan)
+{
+    filter->count = 0;
+    load(filter, BPF_H, OFFSET_ETHERTYPE);
+    require(filter, BPF_JEQ, ETHERTYPE_ARP);
+    load(filter, BPF_W, (uint32_t)(SKF_AD_OFF + SKF_AD_PKTTYPE));
+    emit(filter, (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, PACKET_OTHERHOST, 0, 1));
+    drop(filter);
+    load(filter, BPF_W, (uint32_t)(SKF_AD_OFF + SKF_AD_VLAN_TAG_PRESENT));
+    require(filter, BPF_JEQ, vlan != 0);
+    if (vlan != 0) {
+        load(filter, BPF_W, (uint32_t)(SKF_AD_OFF + SKF_AD_VLAN_TAG));
+        emit(filter, (struct sock_filter)BPF_STMT(BPF_ALU | BPF_AND | BPF_K, VLAN_ID_MASK));
+        require(filter, BPF_JEQ, vlan);
+    }
+    pass(filter);
+    finish(filter);
 }
 
 int filter_attach(int fd, const struct filter *filter)

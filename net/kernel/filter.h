@@ -52,6 +52,10 @@ void filter_packets(struct filter *filter, uint32_t ipv4);
  * The words of all ports must have the same offsets. */
 void filter_packets_add(struct filter *filter, uint16_t udp_port, const struct nic_accept *accept);
 
+/* Build a filter for a packet socket. It passes the received ARP packets of this VLAN, or with 0
+ * those without a tag. */
+void filter_arp(struct filter *filter, uint16_t vlan);
+
 /* Attach the filter to a socket. Returns 0 or -errno; -ENOMEM: it exceeds net.core.optmem_max. */
 MUST_USE int filter_attach(int fd, const struct filter *filter);
 

@@ -46,7 +46,7 @@ bool interface_is_stacked(const struct interface *interface)
 }
 
 /* /sys may belong to another network namespace, so the interface there must have the same index. */
-static void queues_count(struct interface *interface)
+static void queues_count_without_ethtool(struct interface *interface)
 {
     if (interface_is_stacked(interface)) { /* It uses all queues that it can have. */
         interface->rx_queues = interface->link.rx_queues;
@@ -70,6 +70,10 @@ static void driver_read(struct interface *interface)
     interface->strips_tags = interface_ethtool(interface->name, &flags) &&
                              (flags.data & ETH_FLAG_RXVLAN) != 0 &&
                              strcmp(interface->driver, "veth") != 0;
+}
+
+void interface_count_queues(struct interface *interface)
+{
     struct ethtool_channels channels = {.cmd = ETHTOOL_GCHANNELS};
     interface->has_channels = interface_ethtool(interface->name, &channels);
     if (interface->has_channels) {
@@ -77,7 +81,7 @@ static void driver_read(struct interface *interface)
         interface->tx_queues = channels.tx_count + channels.combined_count;
         interface->has_combined_queues = channels.combined_count > 0;
     } else {
-        queues_count(interface);
+        queues_count_without_ethtool(interface);
     }
     interface->rx_queues += interface->rx_queues == 0;
     interface->tx_queues += interface->tx_queues == 0;
@@ -119,6 +123,7 @@ int interface_read(const char *name, struct interface *interface)
     }
     netlink_link_read(interface->index, &interface->link);
     driver_read(interface);
+    interface_count_queues(interface);
     return result;
 }
 

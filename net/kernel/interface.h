@@ -124,6 +124,9 @@ bool interface_is_running(const struct interface *interface);
  * is gone, or another -errno. */
 MUST_USE int interface_refresh(struct interface *interface);
 
+/* Read the numbers of its queues again. */
+void interface_count_queues(struct interface *interface);
+
 /* Restore the flags of `before`, which a driver may have changed. */
 void interface_restore(const struct interface *before);
 

@@ -171,7 +171,7 @@ static int address_check(const struct interface_needs *needs,
         return interface_address_check(needs->spec, needs->self.ipv4, fault);
     }
     struct shared_card trial;
-    int result = shared_card_open(&trial, &needs->self, interface->index, fault);
+    int result = shared_card_open(&trial, &needs->self, interface, 0, fault);
     shared_card_close(&trial);
     return result == 0 ? gateway_check(needs->spec, needs->self.ipv4, fault) : result;
 }
@@ -295,7 +295,7 @@ static void queues_fault(const struct interface_needs *needs, uint32_t count, st
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "%s spreads packets over %u queues, and the %u groups would get those of only one "
-            "each. Steer their packets and ARP to adjacent queues and name the first with "
+            "each. Steer their UDP ports to adjacent queues and name the first with "
             "`q=N`, or leave one queue for each group with",
             spec->device, count, needs->queue_count);
     } else if (spec->has_queue) {
@@ -306,7 +306,7 @@ static void queues_fault(const struct interface_needs *needs, uint32_t count, st
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "%s spreads packets over %u queues, and af_xdp would get those of only one. Steer "
-            "the node's packets and ARP to one queue and name it with `q=N`, or leave one "
+            "the node's UDP port to one queue and name it with `q=N`, or leave one "
             "queue with",
             spec->device, count);
     }

@@ -2,10 +2,15 @@
 #define _GNU_SOURCE /* SOCK_CLOEXEC */
 #include "net/kernel/shared_card.h"
 
+#include "net/ethernet/arp.h"
+#include "net/kernel/filter.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/if_ether.h>
 #include <linux/if_packet.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define COPIES_MAX 256u /* About as many as the socket's buffer holds. */
@@ -39,14 +44,39 @@ udp_port_reserve(struct shared_card *shared, struct nic_address self, struct fau
     return 0;
 }
 
+/* Returns a descriptor or -errno. Only a socket for all protocols sees tags, and the packets that a
+ * bridge takes. But its filter runs for each packet of the kernel. */
+static int arp_socket_open(const struct interface *interface, uint16_t vlan)
+{
+    struct sockaddr_ll link = {AF_PACKET, 0, (int)interface->index};
+    struct filter filter;
+    int fd = bound_socket(SOCK_RAW, (const struct sockaddr *)&link, sizeof link);
+    if (fd < 0) {
+        return fd;
+    }
+    filter_arp(&filter, vlan);
+    (void)setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &(int){1}, sizeof(int));
+    link.sll_protocol =
+        htons(vlan != 0 || interface->link.master_index != 0 ? ETH_P_ALL : ETH_P_ARP);
+    if (filter_attach(fd, &filter) != 0 ||
+        bind(fd, (const struct sockaddr *)&link, sizeof link) != 0) {
+        int error = errno;
+        (void)close(fd);
+        return -error;
+    }
+    return fd;
+}
+
 int shared_card_open(struct shared_card *shared,
                      const struct nic_address *address,
-                     uint32_t interface_index,
+                     const struct interface *interface,
+                     uint16_t vlan,
                      struct fault *fault)
 {
-    const struct sockaddr_ll arp = {AF_PACKET, htons(ETHERTYPE_ARP), (int)interface_index};
-    int fd = bound_socket(SOCK_RAW, (const struct sockaddr *)&arp, sizeof arp);
-    *shared = (struct shared_card){.udp_fd = -1, .arp_fd = fd < 0 ? -1 : fd};
+    int fd = arp_socket_open(interface, vlan);
+    *shared = SHARED_CARD_CLOSED;
+    shared->arp_fd = fd < 0 ? -1 : fd;
+    shared->vlan = vlan;
     if (fd < 0 && (address != NULL || fd != -EAFNOSUPPORT)) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot open the packet socket with which af_xdp reads the kernel's ARP packets: "
@@ -65,7 +95,7 @@ void shared_card_close(struct shared_card *shared)
     if (shared->udp_fd >= 0) {
         (void)close(shared->udp_fd);
     }
-    *shared = (struct shared_card){-1, -1};
+    *shared = SHARED_CARD_CLOSED;
 }
 
 void shared_card_learn(const struct shared_card *shared, struct endpoint *endpoint, uint64_t now_ns)
@@ -82,4 +112,27 @@ void shared_card_learn(const struct shared_card *shared, struct endpoint *endpoi
         (void)endpoint_receive(endpoint, packet, &bytes, now_ns, &found);
     }
     endpoint->only_learns = false;
+}
+
+void shared_card_answer(const struct shared_card *shared, const struct headers_end *self)
+{
+    uint8_t packet[ETHERNET_PACKET_MIN];
+    uint16_t tag[] = {htons(ETHERTYPE_VLAN), htons(shared->vlan)};
+    const struct iovec reply[] = {
+        {packet, OFFSET_ETHERTYPE},
+        {tag, shared->vlan != 0 ? sizeof tag : 0},
+        {packet + OFFSET_ETHERTYPE, sizeof packet - OFFSET_ETHERTYPE},
+    };
+    for (uint32_t i = 0; i < COPIES_MAX; i++) {
+        struct arp_packet arp;
+        ssize_t received = recv(shared->arp_fd, packet, sizeof packet, 0);
+        if (received < 0) {
+            break;
+        }
+        if (arp_read(packet, (uint32_t)received, &arp) && arp.is_request &&
+            arp.target_ipv4 == self->address.ipv4 && arp.sender_ipv4 != self->address.ipv4) {
+            arp_build_reply(packet, &self->mac, self->address.ipv4, &arp);
+            (void)!writev(shared->arp_fd, reply, sizeof reply / sizeof reply[0]); /* ARP repeats. */
+        }
+    }
 }

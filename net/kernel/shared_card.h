@@ -4,25 +4,32 @@
  * packets, because those announce the new MAC addresses of neighbours. If it also shares the IPv4
  * address, it gets no others. It then reserves its UDP port, because its program would take the
  * datagrams of any socket that got that port.
+ *
+ * Common cards cannot steer ARP. So the kernel also gets requests for the port's own address, on
+ * the queues that the port does not read.
  */
 #ifndef NET_KERNEL_SHARED_CARD_H
 #define NET_KERNEL_SHARED_CARD_H
 
 #include "engine/base/fault.h"
 #include "net/ethernet/endpoint.h"
+#include "net/kernel/interface.h"
 
 /* -1 stands for no descriptor. */
 struct shared_card {
     int udp_fd;
     int arp_fd;
+    uint16_t vlan;
 };
+#define SHARED_CARD_CLOSED ((struct shared_card){-1, -1})
 
 /* `address` is the shared one, or NULL. Without one, a sandbox may forbid the copies, as the
  * service of earlier versions does. Returns 0, or -errno with `fault` set. Close it in either case.
  */
 MUST_USE int shared_card_open(struct shared_card *shared,
                               const struct nic_address *address,
-                              uint32_t interface_index,
+                              const struct interface *interface,
+                              uint16_t vlan,
                               struct fault *fault);
 void shared_card_close(struct shared_card *shared);
 
@@ -30,5 +37,8 @@ void shared_card_close(struct shared_card *shared);
 void shared_card_learn(const struct shared_card *shared,
                        struct endpoint *endpoint,
                        uint64_t now_ns);
+
+/* Or else answer the requests for the address of `self` among them. */
+void shared_card_answer(const struct shared_card *shared, const struct headers_end *self);
 
 #endif

@@ -26,7 +26,7 @@ foreach folder, names : {
   ],
   'net': [
     'dead_machines', 'ethernet', 'frame_sizes', 'nat', 'network', 'one_card', 'ports', 'routes', 'storm', 'switch',
-    'tunnels', 'wire',
+    'tunnels', 'wire', 'cards',
   ],
   'node': ['group_disks', 'container', 'messages', 'node_groups', 'processes', 'spread', 'start'],
   'python': ['cancel', 'interrupts', 'outcomes', 'pip', 'python', 'python_speed'],
@@ -108,6 +108,7 @@ python_tests += {
   'cluster_dead_machines': {
     'file': cluster_files['dead_machines'], 'depends': [usual_send_buffer], 'suite': ['network'],
   },
+  'cluster_cards': {'file': cluster_files['cards'], 'suite': ['network']},
   'cluster_one_card': {'file': cluster_files['one_card'], 'suite': ['network']},
   'cluster_switch': {'file': cluster_files['switch'], 'depends': [libthole, libthole_dpdk], 'suite': ['network']},
 }
