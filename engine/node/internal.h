@@ -37,6 +37,8 @@ MUST_USE int node_port_open(struct node *node, struct fault *fault);
 int node_port_second_fd(const struct node *node);
 /* Close the socket of a group that has stopped, or let the stand-in poll its queue. */
 void node_port_watch(struct node *node);
+/* On the loop's thread: print once for each node of the file that its next hop answers no ARP. */
+void node_port_report_arp(struct node *node);
 /* Print what the port has counted and captured, and close it, if it is open. */
 void node_port_close(struct node *node);
 /* Write the facts about the port to the report. */

@@ -42,6 +42,7 @@ __attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_
     node->chores_ns = now_ns + CHORES_NS;
     peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
     node_report_leader(node, now_ns);
+    node_port_report_arp(node);
 }
 
 static uint32_t task_poll(void *context, uint64_t now_ns)

@@ -119,6 +119,7 @@ struct node {
     int bypass_mark;   /* The same, while a DPDK port is open. */
     bool lacks_link;   /* As the main thread has reported it last, like the next. */
     bool misses_queues;
+    raft_set arp_reported;
     uint64_t snapshots_reported;
     struct replica_dispute dispute; /* As reported last. */
     _Atomic bool repairing;         /* The log is damaged, and the node does not serve yet. */

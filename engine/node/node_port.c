@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define PEER_REPORT_NS 2000000000u /* Open vSwitch tries to connect once a second. */
+#define ARP_REPORT_NS  2000000000u
 
 /* The words with which every frame of this cluster begins. */
 static struct nic_accept cluster_accept(const struct config *cluster)
@@ -234,6 +235,29 @@ void node_port_watch(struct node *node)
         report_queues(node);
     } else if (is_stopped && poll_loop_stage(&node->loop) == POLL_LOOP_ENDED) {
         node_port_close(node); /* Another process can now run the group. */
+    }
+}
+
+void node_port_report_arp(struct node *node)
+{
+    const struct config *cluster = node->config.cluster;
+    for (uint32_t i = 0; i < cluster->node_count && !is_socket(node); i++) {
+        const struct config_node *peer = &cluster->nodes[i];
+        if (peer->address.ipv4 == 0 || (node->arp_reported >> peer->id & 1) != 0 ||
+            node->nic->link_is_down) {
+            continue;
+        }
+        uint32_t hop = nic_dpdk_port_silent_hop(node->nic, peer->address.ipv4, ARP_REPORT_NS);
+        if (hop == 0) {
+            continue;
+        }
+        node->arp_reported |= 1ull << peer->id;
+        fprintf(node->out, "port cannot reach node %u: %u.%u.%u.%u answers no ARP. %s\n", peer->id,
+                hop >> 24, hop >> 16 & 255u, hop >> 8 & 255u, hop & 255u,
+                hop != peer->address.ipv4 ? "Check that gateway"
+                : nic_dpdk_port_facts(node->nic).shares_address
+                    ? "If it runs in another subnet, the interface needs a route through a gateway"
+                    : "If it runs in another subnet, the port's spec needs `,gateway=A.B.C.D/N`");
     }
 }
 

@@ -186,6 +186,9 @@ static int queue_init(struct nic_queue *queue, const struct port_plan *plan, str
         .ipv4 = plan->spec->gateway_ipv4,
         .mask = nic_spec_mask(plan->spec),
     };
+    if (plan->shares_address && plan->spec->gateway_ipv4 == 0) {
+        queue->endpoint.gateway = shared_card_gateway(&queue->shared_card);
+    }
     queue->nic.ops = &nic_port_ops;
     uint32_t frame_bytes = plan->mtu - IPV4_UDP_BYTES;
     queue->nic.frame_bytes_max = min_u32(frame_bytes, FRAME_BYTES_MAX);

@@ -435,6 +435,12 @@ void nic_dpdk_port_set_source(struct nic *nic, uint16_t udp_port)
     to_queue(nic)->endpoint.self.address.port = udp_port;
 }
 
+uint32_t nic_dpdk_port_silent_hop(struct nic *nic, uint32_t ipv4, uint64_t patience_ns)
+{
+    ASSERT(nic->ops == &nic_port_ops);
+    return endpoint_silent_hop(&to_queue(nic)->endpoint, ipv4, patience_ns, to_queue(nic)->now_ns);
+}
+
 void nic_dpdk_port_set_unpolled(struct nic *nic, bool is_unpolled)
 {
     const struct nic_queue *queue = to_queue(nic);

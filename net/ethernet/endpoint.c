@@ -153,18 +153,49 @@ enum endpoint_verdict endpoint_receive(struct endpoint *endpoint,
     return ENDPOINT_DROPPED;
 }
 
+__attribute__((noinline)) static uint32_t
+hop_by_routes(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns)
+{
+    uint32_t uncached = 0;
+    uint32_t *hop = neighbours_hop(&endpoint->neighbours, ipv4, now_ns);
+    hop = hop != NULL ? hop : &uncached;
+    if (UNLIKELY(*hop == 0)) {
+        *hop = endpoint->gateway.find(endpoint->gateway.routes, ipv4);
+    }
+    return *hop;
+}
+
+static inline uint32_t next_hop(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns)
+{
+    uint32_t gateway = endpoint->gateway.ipv4;
+    if (gateway == 0) {
+        return ipv4;
+    }
+    if (needs_gateway(endpoint, ipv4)) {
+        return gateway;
+    }
+    return gateway == ENDPOINT_BY_ROUTES ? hop_by_routes(endpoint, ipv4, now_ns) : ipv4;
+}
+
+uint32_t
+endpoint_silent_hop(struct endpoint *endpoint, uint32_t ipv4, uint64_t patience_ns, uint64_t now_ns)
+{
+    uint32_t hop = next_hop(endpoint, ipv4, now_ns);
+    return neighbours_unanswered_ns(&endpoint->neighbours, hop) >= patience_ns ? hop : 0;
+}
+
 bool endpoint_route(struct endpoint *endpoint,
                     struct nic_address to,
                     uint64_t now_ns,
                     struct mac *mac,
                     uint32_t *wanted_ipv4)
 {
-    uint32_t hop = needs_gateway(endpoint, to.ipv4) ? endpoint->gateway.ipv4 : to.ipv4;
     *wanted_ipv4 = 0;
     if (UNLIKELY(to.ipv4 == 0 || to.ipv4 == endpoint->self.address.ipv4)) {
         endpoint->counters->tx_unknown++;
         return false;
     }
+    uint32_t hop = next_hop(endpoint, to.ipv4, now_ns);
     switch (neighbours_find(&endpoint->neighbours, hop, now_ns, mac)) {
     case NEIGHBOUR_KNOWN:
         return true;

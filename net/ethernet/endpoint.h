@@ -19,10 +19,16 @@ struct endpoint_answers {
     uint32_t count;
 };
 
+#define ENDPOINT_BY_ROUTES UINT32_MAX
+
 /* The router for destinations outside of the own subnet. */
 struct endpoint_gateway {
     uint32_t ipv4; /* 0: there is none, and every destination is on the segment. */
     uint32_t mask; /* Of the subnet. */
+    /* If `ipv4` is ENDPOINT_BY_ROUTES, `mask` is 0, and this returns the next hop to a destination.
+     * The table of neighbours keeps the result. */
+    uint32_t (*find)(const void *routes, uint32_t ipv4);
+    const void *routes;
 };
 
 struct endpoint {
@@ -66,6 +72,13 @@ MUST_USE bool endpoint_route(struct endpoint *endpoint,
                              uint64_t now_ns,
                              struct mac *mac,
                              uint32_t *wanted_ipv4);
+
+/* The next hop to `ipv4`, if that has never answered ARP, although it was asked for `patience_ns`.
+ * Otherwise 0. */
+uint32_t endpoint_silent_hop(struct endpoint *endpoint,
+                             uint32_t ipv4,
+                             uint64_t patience_ns,
+                             uint64_t now_ns);
 
 /* Write an ARP request from this endpoint, of ETHERNET_PACKET_MIN bytes, as arp_build_request()
  * does. A reply to a probe of the endpoint's own address counts as rx_arp_conflicts. */

@@ -57,16 +57,48 @@ static struct neighbour *entry_to_replace(struct neighbours *neighbours, uint32_
     return worst;
 }
 
+/* Add an unresolved entry. NULL: that would evict a valid neighbour, which a lookup must not. */
+static struct neighbour *entry_add(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
+{
+    struct neighbour *replaced = entry_to_replace(neighbours, ipv4);
+    if (is_valid(neighbours, replaced, now_ns)) {
+        return NULL;
+    }
+    *replaced = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns};
+    return replaced;
+}
+
+uint32_t *neighbours_hop(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
+{
+    struct neighbour *entry = entry_find(neighbours, ipv4);
+    entry = entry != NULL ? entry : entry_add(neighbours, ipv4, now_ns);
+    return entry != NULL ? &entry->hop_ipv4 : NULL;
+}
+
+void neighbours_forget_hops(struct neighbours *neighbours)
+{
+    for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++) {
+        neighbours->entries[i].hop_ipv4 = 0;
+    }
+}
+
+uint64_t neighbours_unanswered_ns(struct neighbours *neighbours, uint32_t ipv4)
+{
+    const struct neighbour *entry = entry_find(neighbours, ipv4);
+    bool is_unanswered = entry != NULL && mac_equal(&entry->mac, &(struct mac){{0}}) &&
+                         entry->requested_ns > entry->seen_ns;
+    return is_unanswered ? entry->requested_ns - entry->seen_ns : 0;
+}
+
 enum neighbour_lookup
 neighbours_find(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns, struct mac *mac)
 {
     struct neighbour *entry = entry_find(neighbours, ipv4);
     if (entry == NULL) {
-        struct neighbour *replaced = entry_to_replace(neighbours, ipv4);
-        if (is_valid(neighbours, replaced, now_ns)) {
-            return NEIGHBOUR_UNKNOWN; /* A lookup evicts no valid neighbour. */
+        entry = entry_add(neighbours, ipv4, now_ns);
+        if (entry != NULL) {
+            entry->requested_ns = now_ns;
         }
-        *replaced = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns, .requested_ns = now_ns};
         return NEIGHBOUR_UNKNOWN;
     }
     bool may_request = now_ns - entry->requested_ns >= NEIGHBOUR_REQUEST_NS;

@@ -13,6 +13,7 @@ struct neighbour {
     uint32_t ipv4; /* 0: the entry is free. */
     struct mac mac;
     bool resolved;         /* `mac` is known. */
+    uint32_t hop_ipv4;     /* Of its route; 0: unknown. */
     uint64_t seen_ns;      /* Of its latest packet; of the first request if it is not resolved. */
     uint64_t requested_ns; /* Of the latest ARP request for it. */
 };
@@ -41,6 +42,13 @@ void neighbours_init(struct neighbours *neighbours, uint64_t fresh_ns);
 /* Look up a destination. A result that asks for a request counts as requested at `now_ns`. */
 enum neighbour_lookup
 neighbours_find(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns, struct mac *mac);
+
+/* Where the table keeps the next hop to a destination. NULL: it has no room. */
+uint32_t *neighbours_hop(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns);
+void neighbours_forget_hops(struct neighbours *neighbours);
+
+/* For how long an address that has never answered was requested; otherwise 0. */
+uint64_t neighbours_unanswered_ns(struct neighbours *neighbours, uint32_t ipv4);
 
 /* A packet came from `ipv4` with this MAC address: add or update its entry. */
 enum neighbour_change neighbours_learn(struct neighbours *neighbours,

@@ -3,20 +3,22 @@
 #include "net/kernel/route.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+#define CHANGES_MAX 64u /* That one call reads. */
 
 struct route_request {
     struct nlmsghdr header;
     struct rtmsg route;
     struct {
         struct rtattr attribute;
-        uint32_t ipv4;
-    } from, to;
+        uint32_t value;
+    } from, to, interface;
 };
 
 struct route_reply {
@@ -30,6 +32,20 @@ struct span {
     const uint8_t *data;
     size_t bytes;
 };
+
+static struct route_request request_of(const struct routes *routes, uint32_t to_ipv4)
+{
+    struct route_request request = {
+        .header = {.nlmsg_len = sizeof request,
+                   .nlmsg_type = RTM_GETROUTE,
+                   .nlmsg_flags = NLM_F_REQUEST},
+        .route = {.rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_src_len = 32},
+        .from = {{sizeof request.from, RTA_SRC}, htonl(routes->from_ipv4)},
+        .to = {{sizeof request.to, RTA_DST}, htonl(to_ipv4)},
+        .interface = {{sizeof request.interface, RTA_OIF}, routes->interface_index}, /* 0: any. */
+    };
+    return request;
+}
 
 /* The kernel has queued its reply when send() returns. */
 static struct span ask(int fd, const struct route_request *request, struct route_reply *reply)
@@ -87,15 +103,50 @@ uint32_t route_mtu_before_icmp(uint32_t from_ipv4, uint32_t to_ipv4)
     if (fd < 0) {
         return 0;
     }
-    struct route_request request = {
-        .header = {.nlmsg_len = sizeof request,
-                   .nlmsg_type = RTM_GETROUTE,
-                   .nlmsg_flags = NLM_F_REQUEST},
-        .route = {.rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_src_len = 32},
-        .from = {{sizeof request.from, RTA_SRC}, htonl(from_ipv4)},
-        .to = {{sizeof request.to, RTA_DST}, htonl(to_ipv4)},
-    };
+    struct route_request request = request_of(&(struct routes){.from_ipv4 = from_ipv4}, to_ipv4);
     uint32_t mtu = find_mtu(fd, &request);
     (void)close(fd);
     return mtu;
+}
+
+int routes_open(struct routes *routes)
+{
+    const struct sockaddr_nl changes = {AF_NETLINK,
+                                        .nl_groups = RTMGRP_IPV4_ROUTE | RTMGRP_IPV4_RULE};
+    routes->ask_fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    routes->change_fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    bool is_open = routes->ask_fd >= 0 && routes->change_fd >= 0 &&
+                   bind(routes->change_fd, (const struct sockaddr *)&changes, sizeof changes) == 0;
+    return is_open ? 0 : -errno;
+}
+
+void routes_close(struct routes *routes)
+{
+    if (routes->ask_fd >= 0) {
+        (void)close(routes->ask_fd);
+    }
+    if (routes->change_fd >= 0) {
+        (void)close(routes->change_fd);
+    }
+    *routes = (struct routes){-1, -1};
+}
+
+uint32_t routes_next_hop(const struct routes *routes, uint32_t to_ipv4)
+{
+    const struct route_request request = request_of(routes, to_ipv4);
+    struct route_reply reply;
+    uint32_t gateway = 0;
+    (void)copy(find(ask(routes->ask_fd, &request, &reply), RTA_GATEWAY), &gateway, sizeof gateway);
+    return gateway != 0 ? ntohl(gateway) : to_ipv4;
+}
+
+/* ENOBUFS stands for reports that were lost. */
+bool routes_have_changed(const struct routes *routes)
+{
+    uint32_t count = 0;
+    while (count < CHANGES_MAX &&
+           (recv(routes->change_fd, &(char){0}, 1, MSG_DONTWAIT) >= 0 || errno == ENOBUFS)) {
+        count++;
+    }
+    return count > 0;
 }

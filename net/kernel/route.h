@@ -1,12 +1,31 @@
-/* route.h: the MTU that the kernel's routes are configured with. It needs no library but libc. */
+/* route.h: the MTUs and next hops of the kernel's routes. It needs no library but libc. */
 #ifndef NET_KERNEL_ROUTE_H
 #define NET_KERNEL_ROUTE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* For some minutes after an ICMP message, IP_MTU reports the size in that message. If that is so
  * for this destination, return the MTU of its route or interface. Otherwise return 0, also where a
  * sandbox forbids netlink. Addresses are in host byte order; `from_ipv4` may be 0. */
 uint32_t route_mtu_before_icmp(uint32_t from_ipv4, uint32_t to_ipv4);
+
+/* The routes from one address through one interface. No call blocks or allocates. */
+struct routes {
+    int ask_fd; /* -1: closed, like the next. */
+    int change_fd;
+    uint32_t from_ipv4;
+    uint32_t interface_index;
+};
+
+/* The caller sets address and interface. Returns 0 or -errno. Close them in either case. */
+int routes_open(struct routes *routes);
+void routes_close(struct routes *routes);
+
+/* The gateway for a destination, or the destination itself if the kernel names none. */
+uint32_t routes_next_hop(const struct routes *routes, uint32_t to_ipv4);
+
+/* Whether the kernel has reported a change of a route or a rule that no earlier call has read. */
+bool routes_have_changed(const struct routes *routes);
 
 #endif

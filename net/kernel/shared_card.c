@@ -84,7 +84,19 @@ int shared_card_open(struct shared_card *shared,
                   strerror(-fd));
         return fd;
     }
-    return address != NULL ? udp_port_reserve(shared, *address, fault) : 0;
+    if (address == NULL) {
+        return 0;
+    }
+    shared->routes.from_ipv4 = address->ipv4;
+    shared->routes.interface_index = interface->index;
+    int result = routes_open(&shared->routes);
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot open a netlink socket for the kernel's routes: %s. See `ulimit -n`",
+                  strerror(-result));
+        return result;
+    }
+    return udp_port_reserve(shared, *address, fault);
 }
 
 void shared_card_close(struct shared_card *shared)
@@ -95,11 +107,26 @@ void shared_card_close(struct shared_card *shared)
     if (shared->udp_fd >= 0) {
         (void)close(shared->udp_fd);
     }
+    routes_close(&shared->routes);
     *shared = SHARED_CARD_CLOSED;
+}
+
+static uint32_t find_hop(const void *routes, uint32_t ipv4)
+{
+    return routes_next_hop(routes, ipv4);
+}
+
+struct endpoint_gateway shared_card_gateway(const struct shared_card *shared)
+{
+    return (struct endpoint_gateway){ENDPOINT_BY_ROUTES, .find = find_hop,
+                                     .routes = &shared->routes};
 }
 
 void shared_card_learn(const struct shared_card *shared, struct endpoint *endpoint, uint64_t now_ns)
 {
+    if (endpoint->gateway.ipv4 == ENDPOINT_BY_ROUTES && routes_have_changed(&shared->routes)) {
+        neighbours_forget_hops(&endpoint->neighbours);
+    }
     endpoint->only_learns = true;
     for (uint32_t i = 0; i < COPIES_MAX; i++) {
         uint8_t packet[ETHERNET_PACKET_MIN];

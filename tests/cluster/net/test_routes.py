@@ -1,9 +1,14 @@
 """Nodes on Ethernet ports of their own that are in a VLAN, or in subnets with a router between."""
+import re
 import subprocess
 
 import harness
 from harness import network, thole
 from harness.ethernet import LINES, EthernetCase
+
+
+def router_of(node):
+    return node.address.rsplit(".", 1)[0] + ".254"
 
 
 @harness.part("network")
@@ -43,7 +48,8 @@ class Routes(EthernetCase):
         done = self.echo("af_packet", 7, 8)
         self.assertNotEqual(done.returncode, 0, done.stdout)
 
-    def test_nodes_in_two_subnets_reach_each_other_through_their_gateways(self):
+    def two_subnets(self):
+        """Node 3 is in a subnet of its own."""
         made = self.rigged(["n1", "n2", "n3", "home"])
         here, there = "10.77.0", "10.78.0"
         away = made.nodes[-1]
@@ -53,6 +59,7 @@ class Routes(EthernetCase):
         with open(made.path, "w", encoding="ascii") as file:
             file.write(text.replace(away.address, address))
         away.address = address
+        self.net.cut(["n1", "n2"], ["n3"])
         # The clients' host is the router, too.
         for net in [here, there]:
             self.ip("home", "address", "add", f"{net}.254/24", "dev", "eth0")
@@ -60,9 +67,36 @@ class Routes(EthernetCase):
                                     "net.ipv4.conf.all.send_redirects=0",
                                     "net.ipv4.conf.eth0.send_redirects=0")
         self.assertEqual(done.returncode, 0)
+        return made
+
+    def test_nodes_in_two_subnets_reach_each_other_through_their_gateways(self):
+        made = self.two_subnets()
         for node in made.nodes:
-            net = there if node is away else here
-            node.start("--net", f"af_packet:eth0,gateway={net}.254/24")
+            node.start("--net", f"af_packet:eth0,gateway={router_of(node)}/24")
+        self.check(made)
+
+    def test_a_missing_and_a_silent_gateway_are_named(self):
+        made = self.two_subnets()
+        made[1].start("--net", "af_packet:eth0")
+        made[3].start("--net", "af_xdp:eth0,gateway=10.78.0.9/24")
+        made.wait(lambda: re.search("node 3.*gateway=", made[1].said()), "the option is named")
+        made.wait(lambda: "10.78.0.9 answers no ARP" in made[3].said(), "the gateway is named")
+        self.assertEqual(made[1].said().count("reach node 3"), 1)
+
+    def test_nodes_with_their_kernels_addresses_follow_its_rules_and_later_routes(self):
+        """As in some clouds, each host is alone in its prefix."""
+        made = self.two_subnets()
+        for node in made.nodes:
+            host, address = f"n{node.number}", node.address.split(":")[0]
+            self.ip(host, "address", "add", address, "dev", "eth0")
+            self.ip(host, *"route add default via 10.79.0.9 dev eth0 onlink".split())
+            self.ip(host, "rule", "add", "from", address, "table", "7")
+            node.start("--net", "af_xdp:eth0")
+        for node in made.nodes:
+            made.wait(lambda: "10.79.0.9 answers no ARP" in node.said(), "it tries the default")
+        for node in made.nodes:
+            self.ip(f"n{node.number}", "route", "add", "10.0.0.0/8", "via", router_of(node),
+                    "dev", "eth0", "onlink", "table", "7")
         self.check(made)
 
     def test_gateway_of_another_subnet_is_refused(self):
