@@ -91,6 +91,9 @@ static void describe_port(struct floor_result *result)
     } else {
         struct nic_port_facts facts = nic_dpdk_port_facts(nic);
         memcpy(result->driver, facts.driver, sizeof(result->driver));
+        if (facts.xdp.is_generic) {
+            fprintf(stderr, "the port uses generic XDP, the slowest mode: %s\n", facts.xdp.cause);
+        }
     }
 }
 

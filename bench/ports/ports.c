@@ -395,6 +395,16 @@ uint32_t ports_mtu(const struct ports *ports)
                                        : nic_dpdk_port_facts(nic).mtu;
 }
 
+struct xdp_mode ports_xdp_mode(const struct ports *ports)
+{
+    ASSERT(ports->open_count > 0);
+    const struct nic *nic = ports->nics[ports->open_count - 1];
+    if (ports->spec.kind != NIC_AF_XDP) {
+        return (struct xdp_mode){0};
+    }
+    return ports->is_channel ? shared_port_facts(nic).xdp : nic_dpdk_port_facts(nic).xdp;
+}
+
 uint32_t ports_loopback_mtu(void)
 {
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);

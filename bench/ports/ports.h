@@ -14,6 +14,7 @@
 #include "engine/keys/port_keys.h"
 #include "engine/node/poll_loop.h"
 #include "engine/tools/common/option.h"
+#include "net/kernel/xdp_mode.h"
 #include "net/nic.h"
 #include "net/spec.h"
 
@@ -113,6 +114,9 @@ MUST_USE bool ports_copies(const struct nic_spec *spec, struct ports_copies *cop
 
 /* Return the MTU by which the client's port sizes its frames. 0: a ring has none. */
 uint32_t ports_mtu(const struct ports *ports);
+
+/* Return the mode of the client's port. Only that of af_xdp can be generic. */
+struct xdp_mode ports_xdp_mode(const struct ports *ports);
 
 /* Return the MTU of the route to 127.0.0.1, or 0 if there is none. */
 uint32_t ports_loopback_mtu(void);

@@ -232,6 +232,7 @@ static void print_machines(const struct result_nodes *nodes, FILE *out)
         char address[NIC_ADDRESS_BYTES];
         fprintf(out, "node %u at %s", node->id, nic_address_text(node->address, address));
         result_print_text(out, " over ", node->facts[NODE_PORT], "");
+        result_print_text(out, " (", node->facts[NODE_XDP], ")");
         result_print_text(out, ", thole ", node->facts[NODE_VERSION], "");
         result_print_text(out, ", idle ", node->facts[NODE_IDLE], "");
         if (node->cpu_count > 0) {

@@ -16,6 +16,7 @@ const struct node_item_name node_fact_names[NODE_FACT_COUNT] = {
     [NODE_DURABLE_BY] = {"durable_by", REPORT_disk_durable_by},
     [NODE_PORT] = {"port", REPORT_port_spec},
     [NODE_DRIVER] = {"driver", REPORT_port_driver},
+    [NODE_XDP] = {"xdp", REPORT_port_xdp},
     [NODE_IDLE] = {"idle", REPORT_loop_idle},
 };
 

@@ -19,6 +19,7 @@ enum node_fact {
     NODE_DURABLE_BY,
     NODE_PORT,
     NODE_DRIVER,
+    NODE_XDP,
     NODE_IDLE,
     NODE_FACT_COUNT
 };

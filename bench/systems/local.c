@@ -278,6 +278,10 @@ static void describe(struct run *run)
     fill_config(cluster, &result->config);
     result->cost = measured_cost(run, run->groups);
     result->config.mtu = ports_mtu(&cluster->ports);
+    const struct xdp_mode xdp = ports_xdp_mode(&cluster->ports);
+    if (xdp.is_generic) {
+        result_lacks(result, "native XDP for the client, whose port is generic: %s", xdp.cause);
+    }
     result->config.durable = result->config.registered = !run->options.memory;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         struct replica *replica = cluster->nodes[i].replica;

@@ -347,6 +347,10 @@ static void describe(struct run *run)
     result->config.log_bytes = cluster->size_bytes;
     result->config.retention_bytes = cluster->retention_bytes;
     result->config.mtu = ports_mtu(&own->ports);
+    const struct xdp_mode xdp = ports_xdp_mode(&own->ports);
+    if (xdp.is_generic) {
+        result_lacks(result, "native XDP for the client, whose port is generic: %s", xdp.cause);
+    }
     result->config.slowed = own->slowed;
     result->config.posix = own->posix;
 }

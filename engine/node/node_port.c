@@ -280,6 +280,9 @@ void node_port_describe(const struct node *node, struct report *report)
                    facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5]);
     report_set_text(report, REPORT_port_driver, facts.driver);
     report_set_text(report, REPORT_port_mac, text);
+    if (spec->kind == NIC_AF_XDP) {
+        report_set_text(report, REPORT_port_xdp, xdp_mode_text(&facts.xdp, text));
+    }
     report_set(report, REPORT_port_mtu, facts.mtu);
     report_set(report, REPORT_port_memory_bytes, facts.memory_bytes);
 }
@@ -344,9 +347,12 @@ void node_port_print(const struct node *node, FILE *out)
         nic_kind_name(node->config.spec->kind), node->config.spec->device, facts.driver,
         facts.mac[0], facts.mac[1], facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5],
         facts.mtu, (unsigned long long)(facts.memory_bytes >> 10),
-        facts.is_zero_copy     ? ", zero copy"
-        : facts.is_generic_xdp ? ", generic XDP"
-                               : "");
+        facts.is_zero_copy ? ", zero copy" : "");
+    if (facts.xdp.is_generic) {
+        fprintf(out, "port uses generic XDP, the slowest mode: %s", facts.xdp.cause);
+        fprintf(out, facts.xdp.remedy[0] != '\0' ? ". Before the next start, run `%s`\n" : "%s\n",
+                facts.xdp.remedy);
+    }
     if (facts.shares_address) {
         fprintf(out, "port shares the kernel's address, and takes only UDP port %u\n",
                 node->nic->self.port);

@@ -172,7 +172,7 @@ static void queue_describe(struct nic_queue *queue, const struct port_plan *plan
     facts->numa_node = plan->numa_node != CARD_NO_NODE ? numa_node_of(queue->pool) : CARD_NO_NODE;
     facts->queue = plan->spec->queue + queue->number;
     facts->is_zero_copy = is_xdp && driver_socket_is_zero_copy(queue->socket_fd);
-    facts->is_generic_xdp = queue->port->xdp.is_generic;
+    facts->xdp = queue->port->xdp.mode;
     facts->shares_address = plan->shares_address;
     facts->needs_steering = is_xdp && queue->port->interface.rx_queues > plan->queue_count;
 }
@@ -499,7 +499,7 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
     }
     port->kind = config->spec->kind;
     port->interface = interface;
-    port->xdp = (struct xdp_link){.fd = -1, .is_generic = config->spec->generic};
+    port->xdp = (struct xdp_link){.fd = -1, .mode.is_generic = config->spec->generic};
     port->connection = (struct link_connection){-1, -1};
     port->link_lock_fd = -1;
     port->missed_arp = SHARED_CARD_CLOSED;

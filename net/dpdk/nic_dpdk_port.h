@@ -13,6 +13,7 @@
 
 #include "engine/base/fault.h"
 #include "net/kernel/capture_file.h"
+#include "net/kernel/xdp_mode.h"
 #include "net/nic.h"
 #include "net/spec.h"
 
@@ -70,7 +71,7 @@ struct nic_port_facts {
     int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the card has none. */
     uint32_t queue;        /* Its number in the device or the interface. */
     bool is_zero_copy;     /* AF_XDP: the card reads and writes the buffers itself. */
-    bool is_generic_xdp;
+    struct xdp_mode xdp;
     bool shares_address; /* With the kernel. */
     bool needs_steering; /* The interface has other queues than the port's. */
     enum nic_steering steering;

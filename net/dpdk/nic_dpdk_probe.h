@@ -9,7 +9,7 @@
 /* A veth has no such mode, and generic XDP must not use it. */
 static inline bool device_may_be_zero_copy(const struct nic_port *port)
 {
-    return port->kind == NIC_AF_XDP && !port->xdp.is_generic &&
+    return port->kind == NIC_AF_XDP && !port->xdp.mode.is_generic &&
            strcmp(port->interface.driver, "veth") != 0;
 }
 

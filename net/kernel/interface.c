@@ -79,6 +79,7 @@ void interface_count_queues(struct interface *interface)
     if (interface->has_channels) {
         interface->rx_queues = channels.rx_count + channels.combined_count;
         interface->tx_queues = channels.tx_count + channels.combined_count;
+        interface->tx_queues_max = channels.max_tx + channels.max_combined;
         interface->has_combined_queues = channels.combined_count > 0;
     } else {
         queues_count_without_ethtool(interface);

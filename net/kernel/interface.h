@@ -26,6 +26,7 @@ struct interface {
     char bus[INTERFACE_TEXT_BYTES];    /* Of a card: its PCI address. */
     uint32_t rx_queues;                /* In use. */
     uint32_t tx_queues;
+    uint32_t tx_queues_max;   /* That ethtool can set. */
     bool has_combined_queues; /* ethtool counts pairs of queues. */
     bool has_channels;        /* ethtool can show and change its queues. */
     bool strips_tags;         /* The card removes VLAN tags before XDP sees them. */

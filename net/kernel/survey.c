@@ -44,14 +44,13 @@ static void offloads_read(struct survey_interface *found)
 
 const char *survey_xdp_support(const struct survey_interface *found)
 {
-    uint64_t native = SURVEY_XDP_BASIC | SURVEY_XDP_REDIRECT;
     if (!found->xdp_features_known) {
         return "unknown";
     }
-    if ((found->xdp_features & native) != native) {
+    if ((found->xdp_features & XDP_FEATURES_NATIVE) != XDP_FEATURES_NATIVE) {
         return "generic only";
     }
-    return (found->xdp_features & SURVEY_XDP_ZERO_COPY) != 0 ? "native, zero copy" : "native";
+    return (found->xdp_features & XDP_FEATURE_ZERO_COPY) != 0 ? "native, zero copy" : "native";
 }
 
 /* ---- Addresses ---- */

@@ -18,11 +18,6 @@
 #define SURVEY_XDP          INTERFACE_REQUIREMENTS
 #define SURVEY_REQUIREMENTS (SURVEY_XDP + 1u)
 
-/* XDP features of a driver, as in the kernel's Documentation/netlink/specs/netdev.yaml. */
-#define SURVEY_XDP_BASIC     1u
-#define SURVEY_XDP_REDIRECT  2u
-#define SURVEY_XDP_ZERO_COPY 8u
-
 struct survey_offload {
     const char *name;
     bool on;

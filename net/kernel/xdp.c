@@ -167,13 +167,18 @@ static int link_create(int program_fd, uint32_t index, uint32_t mode)
     return bpf_link_create(program_fd, (int)index, BPF_XDP, &options);
 }
 
-/* A driver may also refuse native mode because of its MTU, its offloads or its queues. */
-static int link_open(struct xdp_link *link, int program_fd, uint32_t index)
+static int link_open(struct xdp_link *link, int program_fd, const struct interface *interface)
 {
-    int fd = link->is_generic ? -ENOTSUP : link_create(program_fd, index, XDP_FLAGS_DRV_MODE);
-    link->is_generic = fd < 0;
-    if (link->is_generic) {
-        fd = link_create(program_fd, index, XDP_FLAGS_SKB_MODE);
+    uint64_t features = 0;
+    bool has_features = netlink_xdp_features_read(interface->index, &features);
+    int fd = -ENOTSUP;
+    link->mode = xdp_mode_expect(interface, has_features ? &features : NULL, link->mode.is_generic);
+    if (!link->mode.is_forced) {
+        fd = link_create(program_fd, interface->index, XDP_FLAGS_DRV_MODE);
+        xdp_mode_correct(&link->mode, interface, fd < 0 ? fd : 0);
+    }
+    if (link->mode.is_generic) {
+        fd = link_create(program_fd, interface->index, XDP_FLAGS_SKB_MODE);
     }
     link->fd = fd < 0 ? -1 : fd;
     return fd < 0 ? fd : 0;
@@ -195,7 +200,7 @@ int xdp_attach(struct xdp_link *link,
         (void)unlink(record_path(interface->index, path));
     }
     int program_fd = xdp_program_load(match, interface->rx_queues);
-    result = program_fd < 0 ? program_fd : link_open(link, program_fd, interface->index);
+    result = program_fd < 0 ? program_fd : link_open(link, program_fd, interface);
     if (program_fd >= 0) {
         (void)close(program_fd);
     }

@@ -10,6 +10,7 @@
 
 #include "engine/base/fault.h"
 #include "net/kernel/interface.h"
+#include "net/kernel/xdp_mode.h"
 #include "net/kernel/xdp_program.h"
 
 #include <stdint.h>
@@ -39,10 +40,10 @@ MUST_USE int xdp_try_load(void);
 
 struct xdp_link {
     int fd; /* -1: none. */
-    bool is_generic;
+    struct xdp_mode mode;
 };
 
-/* Attach the program: in native mode, unless `link->is_generic` is set or the driver refuses that.
+/* Attach the program: in native mode, unless `link->mode.is_generic` is set or the driver cannot.
  * Returns 0, or -errno with `fault` set. */
 MUST_USE int xdp_attach(struct xdp_link *link,
                         const struct interface *interface,

@@ -187,7 +187,7 @@ static int types_load(struct btf *types)
     return result == 0 ? function : result;
 }
 
-static int code_load(const struct code *code)
+static int code_load(const struct code *code, uint32_t flags)
 {
     struct btf *types = btf__new_empty();
     int result = types != NULL ? types_load(types) : -ENOMEM;
@@ -201,6 +201,7 @@ static int code_load(const struct code *code)
         options.func_info = &function;
         options.func_info_cnt = 1;
         options.func_info_rec_size = sizeof function;
+        options.prog_flags = flags;
         result = bpf_prog_load(BPF_PROG_TYPE_XDP, LIBXDP_PROGRAM, "Apache-2.0", code->instructions,
                                code->count, &options);
     }
@@ -217,7 +218,10 @@ int xdp_program_load(const struct xdp_match *match, uint32_t queue_end)
     }
     struct code code = {0};
     assemble(&code, match, map_fd);
-    int result = code_load(&code);
+    /* With a jumbo MTU, drivers need a program that accepts packets in several buffers. This one
+     * reads only headers. Linux has the flag since 5.18. */
+    int result = code_load(&code, BPF_F_XDP_HAS_FRAGS);
+    result = result == -EINVAL ? code_load(&code, 0) : result;
     (void)close(map_fd); /* The program keeps the map. */
     return result;
 }

@@ -83,6 +83,7 @@
     X(port, spec, TEXT, "The kind of the port, and its device.") \
     X(port, driver, TEXT, "DPDK only: the port's driver.") \
     X(port, mac, TEXT, "DPDK only: the port's MAC address.") \
+    X(port, xdp, TEXT, "`af_xdp` only: `native`, or `generic:` and the cause.") \
     X(port, mtu, NUMBER, "The port's MTU.") \
     X(port, rx_buffer_bytes, NUMBER, "`udp` only: the size of the socket's receive buffer.") \
     X(port, tx_buffer_bytes, NUMBER, "`udp` only: the size of the socket's send buffer.") \

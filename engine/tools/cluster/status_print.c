@@ -60,6 +60,10 @@ static void print_node(const struct config_node *node,
                status->durable_index, status->start_offset, status->end_offset,
                status->frames_dropped, status->durable ? "dsync" : "memory", used);
     }
+    if (answer_has(answer, REPORT_port_xdp) &&
+        strcmp(report_text(&answer->report, REPORT_port_xdp), "native") != 0) {
+        printf("  generic XDP");
+    }
     printf("%s%s%s%s%s%s%s\n", status->slowed ? "  SLOW DISK" : "",
            status->posix ? "  DEGRADED: no io_uring" : "", behind ? "  behind" : "",
            answer->tests.lags && !behind ? "  lags" : "",

@@ -107,17 +107,36 @@ static void judge_link(const struct doctor_facts *facts, struct doctor_rows *row
                      &facts->port.faults[INTERFACE_MTU], mtu);
 }
 
+/* The program of a running node shows the mode. Otherwise only a start is sure of it. */
+static void judge_xdp_mode(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    static const char name[] = "XDP of the driver";
+    const struct survey_interface *found = &facts->interface;
+    const struct interface *interface = &found->interface;
+    const char *driver = interface->driver[0] == '\0' ? "unknown" : interface->driver;
+    const struct xdp_mode mode =
+        xdp_mode_expect(interface, found->xdp_features_known ? &found->xdp_features : NULL,
+                        facts->plan.spec.generic);
+    if (found->xdp.ours && !found->xdp.is_abandoned ? found->xdp.is_generic : mode.is_generic) {
+        struct doctor_row *row =
+            doctor_add(rows, name, mode.remedy[0] != '\0' ? DOCTOR_WARNING : DOCTOR_NOTE, "native",
+                       "generic (driver %s), which may be slower than af_packet: %s", driver,
+                       mode.is_generic ? mode.cause : "`port.xdp` of `thole net stat` says why");
+        doctor_remedy(row, "%s", mode.remedy);
+    } else if (found->xdp_features_known) {
+        doctor_add(rows, name, DOCTOR_OK, "native", "%s (driver %s)", survey_xdp_support(found),
+                   driver);
+    } else {
+        doctor_add(rows, name, DOCTOR_NOTE, "native",
+                   "unknown (driver %s, MTU %u): a start says if it gets generic XDP", driver,
+                   interface->mtu);
+    }
+}
+
 static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
-    const struct survey_interface *found = &facts->interface;
-    const char *support = survey_xdp_support(found);
-    bool native = strncmp(support, "native", 6) == 0;
-    doctor_add(rows, "XDP of the driver", native ? DOCTOR_OK : DOCTOR_NOTE, "native",
-               "%s (driver %s)%s", support,
-               found->interface.driver[0] == '\0' ? "unknown" : found->interface.driver,
-               native ? "" : ": generic XDP may be slower than af_packet");
     static const char required[] = "none, or one left by thole";
-    const struct xdp_state *xdp = &found->xdp;
+    const struct xdp_state *xdp = &facts->interface.xdp;
     const struct fault *fault = &facts->port.faults[SURVEY_XDP];
     if (fault->code != 0 || xdp->id == 0) {
         doctor_add_fault(rows, "XDP program", required, fault, "none");
@@ -189,6 +208,7 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
     }
     judge_link(facts, rows);
     if (facts->plan.spec.kind == NIC_AF_XDP) {
+        judge_xdp_mode(facts, rows);
         judge_xdp(facts, rows);
     }
     if (facts->plan.spec.kind == NIC_AF_XDP && facts->plan.group_count > 1 &&

@@ -26,7 +26,7 @@ struct shared_port {
     struct link_end link; /* The application may change its working directory. */
     uint32_t number;      /* In the table. */
     uint32_t endpoint_count;
-    uint32_t mtu;
+    struct nic_port_facts facts; /* Of its first open. */
     pthread_t thread;
     sem_t done; /* With the first open. */
     sem_t stop;
@@ -61,7 +61,7 @@ static void devices_lock(void)
 static bool is_patient(void *context, uint64_t waited_ns)
 {
     struct shared_port *port = context;
-    if (port->mtu == 0) { /* The first open. */
+    if (port->facts.mtu == 0) { /* The first open. */
         return waited_ns < PORT_LINK_WAIT_NS;
     }
     return (waited_ns < TURN_NS || devices_waiting == 0) && !port_thread_is_posted(&port->stop);
@@ -161,7 +161,9 @@ static void *port_run(void *context)
     (void)pthread_sigmask(SIG_UNBLOCK, &bus_error, NULL);
     (void)pthread_setname_np(pthread_self(), "thole-port");
     port->result = first_open(port);
-    port->mtu = port->result == 0 ? nic_dpdk_port_facts(port->queues[0].device).mtu : 0;
+    if (port->result == 0) {
+        port->facts = nic_dpdk_port_facts(port->queues[0].device);
+    }
     (void)sem_post(&port->done);
     while (port->result == 0 && wait_for_turn(port)) {
         take_turn(port);
@@ -328,5 +330,5 @@ struct shared_port_facts shared_port_facts(const struct nic *nic)
 {
     ASSERT(nic->ops->close == close_endpoint);
     const struct shared_port *port = endpoint_context(nic);
-    return (struct shared_port_facts){port->config.spec, port->mtu};
+    return (struct shared_port_facts){port->config.spec, port->facts.mtu, port->facts.xdp};
 }

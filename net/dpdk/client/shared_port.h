@@ -11,6 +11,7 @@
 #define NET_DPDK_CLIENT_SHARED_PORT_H
 
 #include "net/client_port.h"
+#include "net/kernel/xdp_mode.h"
 
 /* Open an endpoint (endpoint.h) on the port, and the port itself if necessary. That blocks like
  * nic_dpdk_port_open(). `config->spec` is neither udp nor ring. Returns 0, or -errno with `fault`
@@ -22,6 +23,7 @@ shared_port_open(struct nic **nic, const struct client_port_config *config, stru
 struct shared_port_facts {
     struct nic_spec spec;
     uint32_t mtu;
+    struct xdp_mode xdp;
 };
 struct shared_port_facts shared_port_facts(const struct nic *nic);
 

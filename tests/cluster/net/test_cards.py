@@ -58,5 +58,40 @@ class Queues(EthernetCase):
         self.append(made, ["x"])
 
 
+class Modes(EthernetCase):
+    def modes(self, made, spec):
+        """What doctor expects, and what the result of a benchmark says."""
+        done = thole("doctor", "-c", made.path, "--net", spec, "--json", place=made[1].place)
+        rows = {row["condition"]: row["current"] for row in self.object_of(done)["rows"]}
+        made[1].start("--net", spec)
+        self.append(made, ["x" * 100_000])
+        done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "100",
+                     "--warmup", "0s", "--duration", "100ms", place=made.place, cwd=self.folder)
+        return rows["XDP of the driver"], self.object_of(done)["nodes"][0]["xdp"]
+
+    def test_a_jumbo_mtu_stays_native(self):
+        made = self.rigged(["n1", "home"])
+        for place, device in (self.net["n1"], "eth0"), (self.net.switch, "n1"):
+            self.net.do(place, ["ip", "link", "set", device, "mtu", "9001"], "")
+        expected, reported = self.modes(made, "af_xdp:eth0")
+        self.assertNotIn("xdpgeneric", self.link("n1"))
+        self.assertRegex(expected, "^(native|unknown)")  # Linux reports it since 6.3.
+        self.assertEqual(reported, "native")
+
+    def test_generic_mode_is_named_everywhere_with_one_cause(self):
+        made = self.rigged(["n1", "home"])
+        self.ip("n1", *"link add above link eth0 up type macvlan".split())
+        expected, reported = self.modes(made, "af_xdp:above")
+        mode, cause = reported.split(": ")
+        self.assertEqual(mode, "generic")
+        self.assertIn(cause, made[1].said())
+        self.assertTrue(cause in expected or expected.startswith("unknown"), expected)
+        self.assertIn("generic", thole("status", "-c", made.path, place=made.place).stdout)
+        done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "100",
+                     "--warmup", "0s", "--duration", "100ms", "--net", "af_xdp:eth0,generic",
+                     "--address", "10.77.0.99", place=made.place, cwd=self.folder)
+        self.assertIn("generic", str(self.object_of(done)["lacks"]))
+
+
 if __name__ == "__main__":
     harness.main()

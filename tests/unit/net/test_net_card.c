@@ -1,7 +1,9 @@
-/* test_net_card.c: the checks of a PCI card, in folders like those of the kernel, and the rule that
- * finds a mute port. */
+/* test_net_card.c: the checks of a PCI card, in folders like those of the kernel, its mode of XDP,
+ * and the rule that finds a mute port. */
 #include "net/dpdk/tx_progress.h"
 #include "net/kernel/card.h"
+#include "net/kernel/interface.h"
+#include "net/kernel/xdp_mode.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/root_folder.h"
 
@@ -71,6 +73,29 @@ static void numa_node_is_that_of_the_card(void **state)
     assert_int_equal(card_numa_node(root_folder, &socket), CARD_NO_NODE);
 }
 
+static void cloud_cards_get_generic_xdp_with_a_remedy(void **state)
+{
+    (void)state;
+    uint64_t features = XDP_FEATURES_NATIVE;
+    struct interface card = {"e", .driver = "gve", .mtu = 3000, .tx_queues = 4, .tx_queues_max = 4};
+    assert_string_equal(xdp_mode_expect(&card, &features, false).remedy, "ethtool -L e rx 2 tx 2");
+    card.tx_queues = 2;
+    assert_string_equal(xdp_mode_expect(&card, NULL, false).remedy, "ip link set dev e mtu 1500");
+    (void)snprintf(card.driver, sizeof card.driver, "ena");
+    assert_false(xdp_mode_expect(&card, &features, false).is_generic);
+    card.mtu = 9001;
+    struct xdp_mode mode = xdp_mode_expect(&card, &features, false);
+    assert_true(mode.is_generic && !mode.is_forced);
+    xdp_mode_correct(&mode, &card, 0);
+    assert_false(mode.is_generic);
+    xdp_mode_correct(&mode, &card, -EINVAL);
+    assert_non_null(strstr(mode.cause, "9001"));
+    features |= XDP_FEATURE_FRAGMENTS;
+    assert_false(xdp_mode_expect(&card, &features, false).is_generic);
+    (void)snprintf(card.driver, sizeof card.driver, "hv_netvsc");
+    assert_true(xdp_mode_expect(&card, &features, false).is_forced);
+}
+
 /* The checks that a port survives, at most 1000, if its counts grow by `step` in each. */
 static uint32_t checks_survived(uint64_t sent_before, struct tx_sample step)
 {
@@ -110,6 +135,7 @@ int main(void)
                                         root_folder_remove),
         cmocka_unit_test_setup_teardown(numa_node_is_that_of_the_card, root_folder_make,
                                         root_folder_remove),
+        cmocka_unit_test(cloud_cards_get_generic_xdp_with_a_remedy),
         cmocka_unit_test(port_is_mute_if_it_gets_packets_and_sends_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -66,7 +66,7 @@ static void sound(void)
                       .is_up = true,
                       .is_running = true,
                       .xdp_features_known = true,
-                      .xdp_features = SURVEY_XDP_BASIC | SURVEY_XDP_REDIRECT},
+                      .xdp_features = XDP_FEATURES_NATIVE},
         .has_interface = true,
         .port = {.exists = true},
         .rx_buffer_bytes = NIC_SOCKET_BYTES,
