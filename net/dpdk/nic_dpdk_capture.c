@@ -500,7 +500,7 @@ static int capture_start(struct nic_capture *capture, struct nic *nic, struct fa
             "memory. See `df .` and `free -m`; `snap=128` needs less. DPDK said: %s",
             strerror(-result),
             (unsigned long long)(buffers_bytes(CAPTURE_BUFFERS, capture->snap_bytes) >> 20) + 1,
-            eal_last_message());
+            eal_errors());
     }
     return result;
 }

@@ -253,7 +253,7 @@ static void start_fault(const struct port_plan *plan, int error, struct fault *f
               plan->mtu + ETHERNET_BYTES,
               plan->spec->kind == NIC_AF_XDP ? "No other AF_XDP socket may have those queues. "
                                              : "",
-              eal_last_message());
+              eal_errors());
 }
 
 /* The other end of a link does not know how many queues this one has. So the device has one pair,

@@ -38,10 +38,21 @@ static struct {
     char line[LINE_BYTES]; /* The line that EAL is writing. */
     uint32_t line_bytes;
     char message[LINE_BYTES]; /* The latest complete line. */
+    char errors[LINE_BYTES];
 } eal;
 
-/* Read bytes that EAL has written, and keep the last line that is not empty. */
-static void message_read(const char *bytes, size_t count)
+/* What does not fit is left out. */
+static void errors_append(const char *text)
+{
+    size_t end = strlen(eal.errors);
+    for (; *text != '\0' && end < LINE_BYTES - 1; end++) {
+        eal.errors[end] = *text++;
+    }
+    eal.errors[end] = '\0';
+}
+
+/* Read bytes that EAL has written. Empty lines do not count. */
+static void message_read(const char *bytes, size_t count, bool is_error)
 {
     for (size_t i = 0; i < count; i++) {
         if (bytes[i] != '\n' && eal.line_bytes < LINE_BYTES - 1) {
@@ -51,6 +62,10 @@ static void message_read(const char *bytes, size_t count)
             memcpy(eal.message, eal.line, eal.line_bytes);
             eal.message[eal.line_bytes] = '\0';
             eal.line_bytes = 0;
+            if (is_error) {
+                errors_append(eal_has_errors() ? "; " : "");
+                errors_append(eal.message + (strncmp(eal.message, "EAL: ", 5) == 0 ? 5 : 0));
+            }
         }
     }
 }
@@ -58,19 +73,29 @@ static void message_read(const char *bytes, size_t count)
 static ssize_t log_write(void *cookie, const char *bytes, size_t count)
 {
     (void)cookie;
-    message_read(bytes, count);
+    message_read(bytes, count, rte_log_cur_msg_loglevel() <= (int)RTE_LOG_ERR);
     if (eal.shows_log) {
         (void)fwrite(bytes, 1, count, stderr);
     }
     return (ssize_t)count;
 }
 
-const char *eal_last_message(void)
+const char *eal_errors(void)
 {
     if (eal.state == EAL_NEVER) {
         return "see the application's own log of DPDK";
     }
-    return eal.message[0] == '\0' ? "nothing" : eal.message;
+    return eal_has_errors() ? eal.errors : eal.message[0] == '\0' ? "nothing" : eal.message;
+}
+
+bool eal_has_errors(void)
+{
+    return eal.errors[0] != '\0';
+}
+
+void eal_forget_errors(void)
+{
+    eal.errors[0] = '\0';
 }
 
 /* Replaces stdout and stderr during a call of EAL, which prints there until its log is set up. */
@@ -120,10 +145,10 @@ static void output_restore(const struct output *output)
     ssize_t bytes = pread(output->file, text, sizeof(text), 0);
     if (bytes > 0) {
         /* If EAL has printed something, such as an option that it does not know, the first line
-         * names the cause better than the end of its log. */
+         * names the cause. */
         char *line_end = memchr(text, '\n', (size_t)bytes);
-        message_read(text, line_end == NULL ? (size_t)bytes : (size_t)(line_end - text));
-        message_read("\n", 1);
+        message_read(text, line_end == NULL ? (size_t)bytes : (size_t)(line_end - text), true);
+        message_read("\n", 1, true);
     }
     (void)close(output->file);
 }
@@ -304,13 +329,13 @@ static void start_fault(int error, uint64_t mib, const struct eal_arguments *giv
             f, FAULT_USAGE,
             "DPDK does not start with the arguments after `--` (%s); run without them, or see "
             "DPDK's list of EAL parameters. DPDK said: %s",
-            strerror(error), eal_last_message());
+            strerror(error), eal_errors());
         return;
     }
     fault_set(f, FAULT_ENVIRONMENT,
               "DPDK does not start (%s). It needs about %llu MiB of ordinary memory and no "
               "privilege: see `free -m` and `ulimit -v`. DPDK said: %s",
-              strerror(error), (unsigned long long)mib, eal_last_message());
+              strerror(error), (unsigned long long)mib, eal_errors());
 }
 
 static int eal_first_start(const struct eal_needs *needs,
@@ -347,6 +372,8 @@ static int eal_first_start(const struct eal_needs *needs,
     eal.state = result == 0 ? EAL_RUNNING : EAL_FAILED;
     if (result != 0) {
         start_fault(-result, mib, arguments, fault);
+    } else if (needs->pci == NULL) { /* EAL has probed a card, and starts even if that fails. */
+        eal_forget_errors();
     }
     return result;
 }
@@ -372,6 +399,7 @@ int eal_start(const struct eal_needs *needs,
         return needs->is_guest && rte_lcore_count() > 0 ? eal_join(fault)
                                                         : eal_first_start(needs, arguments, fault);
     case EAL_RUNNING:
+        eal_forget_errors();
         return 0;
     case EAL_FAILED:
     case EAL_STOPPED:

@@ -1,8 +1,8 @@
 /* nic_dpdk_eal.h: starts and stops DPDK's environment abstraction layer (EAL), and catches its
  * output.
  *
- * EAL writes to stdout, stderr and syslog. This module keeps only the last line, for error
- * messages, unless the user gives `--log-level`. Only net/dpdk/ uses it.
+ * EAL writes to stdout, stderr and syslog. This module keeps only its errors and its last line, for
+ * error messages, unless the user gives `--log-level`. Only net/dpdk/ uses it.
  */
 #ifndef NET_DPDK_NIC_DPDK_EAL_H
 #define NET_DPDK_NIC_DPDK_EAL_H
@@ -46,7 +46,12 @@ MUST_USE int eal_huge_pages_check(const struct eal_needs *needs, struct fault *f
 /* Let EAL and its memory stay until the process ends, in spite of nic_dpdk_stop(). */
 void eal_keep_running(void);
 
-/* The last line that EAL or a driver wrote, or "nothing". */
-const char *eal_last_message(void);
+/* The errors that EAL and the drivers have logged, from the first on, which names the cause. If
+ * there are none: their last line, or "nothing". */
+const char *eal_errors(void);
+bool eal_has_errors(void);
+
+/* Call this when a step begins that does not depend on the earlier ones. */
+void eal_forget_errors(void);
 
 #endif

@@ -107,8 +107,11 @@ static const char *probe_remedy(enum nic_kind kind, const char *message)
         return "Both ends must run, with the same kind of port, its driver (librte-meta-net), and "
                "the right to write to the folder of the socket";
     }
+    if (kind == NIC_PCI && eal_has_errors()) {
+        return "`-- --log-level=debug` shows more";
+    }
     if (kind == NIC_PCI) {
-        return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
+        return "Its driver may not be installed (librte-meta-net). `-- "
                "--log-level=debug` shows more";
     }
     return kind == NIC_AF_XDP ? "The driver of the interface may lack AF_XDP, or its queue is in "
@@ -171,7 +174,8 @@ int device_probe(struct nic_port *port, uint32_t number, struct fault *fault)
                   "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
                   nic_kind_name(spec->kind), spec->device,
                   result == -1 ? "no reason given" : strerror(-result),
-                  probe_remedy(spec->kind, eal_last_message()), eal_last_message());
+                  probe_remedy(spec->kind, eal_errors()), eal_errors());
     }
+    eal_forget_errors();
     return result;
 }

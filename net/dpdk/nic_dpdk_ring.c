@@ -504,7 +504,7 @@ int nic_dpdk_ring_open(struct nic **nics, const struct nic_ring_config *given, s
                   "cannot open %u ring ports (%s): they need %llu MiB of DPDK's memory, which -m "
                   "after `--` or an earlier port may have made too small. DPDK said: %s",
                   config.count, strerror(-result), (unsigned long long)(bytes >> 20) + 1,
-                  eal_last_message());
+                  eal_errors());
         return result;
     }
     for (uint32_t i = 0; i < config.count; i++) {

@@ -85,6 +85,21 @@ int card_check(const char *root, const struct nic_spec *spec, struct fault *faul
     if (is_one_of(name, shared_drivers)) {
         return shared_check(root, spec, fault);
     }
+    (void)snprintf(path, sizeof path, CARD_PATH "/iommu_group", root, bdf);
+    if (access(path, F_OK) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the PCI device %s is bound to %.40s, which DPDK cannot use, and has no IOMMU, "
+                  "as in most guests. "
+                  "Turn one on, or use uio_pci_generic, or vfio's no-IOMMU mode. Both let the card "
+                  "write all memory. If the machine does not need the device:",
+                  bdf, name);
+        fault_remedy(
+            fault,
+            "modprobe vfio-pci && echo 1 >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode "
+            "&& dpdk-devbind.py --bind=vfio-pci %s",
+            bdf);
+        return -ENODEV;
+    }
     fault_set(fault, FAULT_ENVIRONMENT,
               "the PCI device %s is bound to %.40s, which DPDK cannot use. If the machine does not "
               "need the device, bind it to another driver with",

@@ -1,6 +1,7 @@
 """Nodes on cards as servers and clouds have them."""
 import json
 import os
+from pathlib import Path
 
 import harness
 from harness import thole
@@ -91,6 +92,28 @@ class Modes(EthernetCase):
                      "--warmup", "0s", "--duration", "100ms", "--net", "af_xdp:eth0,generic",
                      "--address", "10.77.0.99", place=made.place, cwd=self.folder)
         self.assertIn("generic", str(self.object_of(done)["lacks"]))
+
+
+class Pci(EthernetCase):
+    def test_a_refusal_quotes_the_first_error_of_the_driver(self):
+        """A virtio card exists only as files, so its driver cannot take it."""
+        made = self.rigged(["n1", "home"])
+        card = Path(self.path("pci/devices/0000:7f:00.0"))
+        card.mkdir(parents=True)
+        (card / "driver").symlink_to("../../drivers/uio_pci_generic")
+        for name, text in [("vendor", "0x1af4"), ("device", "0x1041"), ("class", "0x20000"),
+                           ("subsystem_vendor", "0"), ("subsystem_device", "0"),
+                           ("resource", "\n".join(["0 0 0"] * 6))]:
+            (card / name).write_text(text + "\n")
+        place = harness.Place([*made[1].place.prefix, *harness.OWN_MOUNTS, "sh", "-ec",
+                               'mount --bind "$0" /sys/bus; exec "$@"', self.folder])
+        done = thole("start", "-c", made.path, "--node", "1", "--net", f"pci:{card.name}", "--",
+                     "--no-huge", "--no-shconf", "--iova-mode=va", "--log-level=error", place=place)
+        self.assert_exit(done, 3)
+        *log, message = done.stderr.splitlines()
+        first = next(line for line in log if "EAL" in line or "virtio" in line)
+        self.assertIn(first.removeprefix("EAL: "), message)
+        self.assertNotIn("installed", message)
 
 
 if __name__ == "__main__":

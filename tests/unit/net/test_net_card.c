@@ -35,6 +35,10 @@ static void card_needs_a_driver_for_user_space(void **state)
     assert_non_null(strstr(fault.text, "there is no PCI device"));
     root_folder_link(CARD "/driver", "../../drivers/ixgbe");
     assert_int_equal(check("pci:" BDF), -ENODEV);
+    assert_non_null(strstr(fault.remedy, "noiommu"));
+    root_folder_put(CARD "/iommu_group/type", "DMA\n");
+    assert_int_equal(check("pci:" BDF), -ENODEV);
+    assert_null(strstr(fault.remedy, "noiommu"));
     assert_non_null(strstr(fault.remedy, "--bind=vfio-pci " BDF));
     root_folder_link("/sys/bus/pci/devices/0000:04:00.0/driver", "../../drivers/vfio-pci");
     assert_int_equal(check("pci:0000:04:00.0"), 0);
