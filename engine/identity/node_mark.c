@@ -17,7 +17,11 @@ static int open_socket(enum node_mark mark,
                        bool binds)
 {
     static const char *const names[] = {
-        [NODE_MARK_OVERLOADED] = "overloaded", [NODE_MARK_BYPASS] = "bypass"};
+        [NODE_MARK_OVERLOADED] = "overloaded",
+        [NODE_MARK_BYPASS] = "bypass",
+        [NODE_MARK_SHARED] = "shared",
+        [NODE_MARK_RUNNING] = "running",
+    };
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     int text_bytes =
         snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "thole-%s-%016" PRIx64 "-%u-%u",

@@ -1,4 +1,4 @@
-/* node_mark.h: shows the clients on a node's machine why that node may not answer them.
+/* node_mark.h: shows the clients on a node's machine that it runs, and why it may not answer them.
  *
  * A mark is the abstract name of a Unix socket. It needs no file and no right, is visible in the
  * node's network namespace, and ends with its process.
@@ -11,6 +11,9 @@
 enum node_mark {
     NODE_MARK_OVERLOADED, /* Its port may lose all their requests. */
     NODE_MARK_BYPASS,     /* It has a DPDK port, to which the kernel may have no path. */
+    NODE_MARK_SHARED,     /* That port has the kernel's address, so there can be no path. */
+    NODE_MARK_RUNNING,    /* It has opened its port. */
+    NODE_MARKS
 };
 
 /* Explains the silence of such a node. Its subject precedes it. */
@@ -18,6 +21,9 @@ enum node_mark {
     "runs on this machine with a DPDK port, to which the kernel may have no path. Ask from "       \
     "another machine, and read the node's messages. Local programs need a second card, two "       \
     "macvlans, an address on the virtual switch, or THOLE_NET for memif and vhost"
+#define NODE_MARK_SHARED_TEXT                                                                      \
+    "runs on this machine with af_xdp on the kernel's own address, which local programs cannot "   \
+    "reach. Ask from another machine, and read the node's messages"
 
 /* Returns a descriptor, whose close removes the mark, or -errno. */
 int node_mark_open(enum node_mark mark, const struct config *group, const struct config_node *node);

@@ -86,7 +86,12 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
         return -error;
     }
     const char *remedy = "";
-    if (error == ENOENT && is_read_only(path)) {
+    bool is_service = getenv("INVOCATION_ID") != NULL && is_read_only(path); /* Of systemd. */
+    if (error == EACCES && is_service) {
+        remedy = ". A node's service needs it with the owner root:thole and the mode 0640. Any "
+                 "other service needs its own key: see \"Give the metrics service a key\" in the "
+                 "manual's keys.md";
+    } else if (error == ENOENT && is_read_only(path) && !is_service) {
         remedy = ". Its mount is read-only: create it outside with `thole key new NAME ROLE "
                  "--output FILE` and mount it there, or set " KEYS_VARIABLE " to another one";
     } else if (error == EACCES && is_read_only(path)) {
@@ -96,8 +101,8 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
         remedy = ". Create it with `thole key new NAME ROLE --output FILE`, or set " KEYS_VARIABLE
                  " to another one";
     } else if (error == EACCES) {
-        remedy = ". Give it to this user with `chown`, or set " KEYS_VARIABLE
-                 " to a file with this user's own key";
+        remedy = ". Set " KEYS_VARIABLE " to a file with this user's own key. "
+                 "If no other user needs this file, `chown` it instead";
     }
     fault_set(fault, FAULT_USAGE, "cannot read the key file %.200s: %s%s", path, strerror(error),
               remedy);
@@ -122,7 +127,8 @@ static int check_status(const struct stat *status, const char *path, struct faul
                               "the container or service. " SECRET_ADVICE
                             : "Keep it private with");
         if (!read_only) {
-            fault_remedy(fault, "chmod 600 %.200s", path);
+            bool is_for_group = status->st_uid == 0 && status->st_gid != 0; /* As for a service. */
+            fault_remedy(fault, "chmod %s %.200s", is_for_group ? "640" : "600", path);
         }
         return -EACCES;
     }

@@ -8,6 +8,7 @@
 #include "engine/base/fault.h"
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
+#include "engine/identity/node_mark.h"
 #include "engine/node/key_watch.h"
 #include "engine/node/leaders/leader_report.h"
 #include "engine/node/leaders/successors.h"
@@ -115,9 +116,10 @@ struct node {
     bool is_superseded;
     bool is_diverged;
     bool is_overloaded;
-    int overload_mark; /* Only while it is: the result of node_mark_open(). */
-    int bypass_mark;   /* The same, while a DPDK port is open. */
-    bool lacks_link;   /* As the main thread has reported it last, like the next. */
+    int overload_mark;          /* Only while it is: the result of node_mark_open(). */
+    int port_marks[NODE_MARKS]; /* The descriptors of those that describe the port. */
+    uint32_t port_mark_count;
+    bool lacks_link; /* As the main thread has reported it last, like the next. */
     bool misses_queues;
     raft_set arp_reported;
     uint64_t snapshots_reported;

@@ -120,19 +120,20 @@ static bool waits_for_peer(void *context, uint64_t waited_ns)
     return !is_asked_to_stop();
 }
 
-/* A tap is itself a path from the kernel. */
-static void mark_bypass(struct node *node)
+/* A mark only improves the messages of other programs, so a sandbox may forbid it. */
+static void mark_port(struct node *node, enum node_mark mark)
 {
-    const struct node_config *config = &node->config;
-    node->bypass_mark = config->spec->kind == NIC_TAP
-                            ? -1
-                            : node_mark_open(NODE_MARK_BYPASS, config->cluster, config->self);
+    ASSERT(node->port_mark_count < NODE_MARKS);
+    int fd = node_mark_open(mark, node->config.cluster, node->config.self);
+    if (fd >= 0) {
+        node->port_marks[node->port_mark_count++] = fd;
+    }
 }
 
-static void unmark_bypass(const struct node *node)
+static void unmark_port(struct node *node)
 {
-    if (!is_socket(node) && node->bypass_mark >= 0) {
-        (void)close(node->bypass_mark);
+    while (node->port_mark_count > 0) {
+        (void)close(node->port_marks[--node->port_mark_count]);
     }
 }
 
@@ -142,7 +143,9 @@ static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
     _Static_assert(GROUPS_MAX <= PORT_QUEUES_MAX, "each group has a queue");
     struct nic_queue_config queues[GROUPS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
-        mark_bypass(&nodes[i]);
+        if (nodes->config.spec->kind != NIC_TAP) { /* A tap is itself a path from the kernel. */
+            mark_port(&nodes[i], NODE_MARK_BYPASS);
+        }
         queues[i] = (struct nic_queue_config){
             .udp_port = listen_address(&nodes[i]).port,
             .accept = cluster_accept(nodes[i].config.cluster),
@@ -168,7 +171,7 @@ static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
         if (result == 0) {
             nodes[i].nic = nics[i];
         } else {
-            unmark_bypass(&nodes[i]);
+            unmark_port(&nodes[i]);
         }
     }
     return result == -ETIMEDOUT && is_asked_to_stop() ? -ECANCELED : result;
@@ -182,6 +185,12 @@ int node_device_open(struct node *nodes, uint32_t count, struct fault *fault)
 int node_port_open(struct node *node, struct fault *fault)
 {
     int result = is_socket(node) ? open_socket(node, fault) : 0;
+    if (result == 0) {
+        mark_port(node, NODE_MARK_RUNNING);
+    }
+    if (!is_socket(node) && nic_dpdk_port_facts(node->nic).shares_address) {
+        mark_port(node, NODE_MARK_SHARED);
+    }
     if (result == 0 && node->config.pcap != NULL) {
         result = nic_dpdk_capture_open(&node->capture, node->nic, node->config.pcap, fault);
     }
@@ -444,7 +453,7 @@ void node_port_close(struct node *node)
         node->capture = NULL;
         print_capture(node, &report, node->out);
     }
-    unmark_bypass(node);
+    unmark_port(node);
     key_watch_unwrap(&node->keyed);
     nic_close(node->nic);
     node->nic = NULL;

@@ -11,6 +11,7 @@
 #include <linux/capability.h>
 #include <net/if.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -55,6 +56,23 @@ static int kernel_check(const struct nic_spec *spec, struct fault *fault)
     return result;
 }
 
+static void rights_fault(const struct nic_spec *spec, const char *right, struct fault *fault)
+{
+    const char *advice = "Run it as root, in a namespace of its own (`unshare -Urn`), or grant it:";
+    const char *remedy =
+        "which thole thole-bench | sudo xargs -n1 setcap cap_net_raw,cap_net_admin+ep";
+    if (getenv("NOTIFY_SOCKET") != NULL) {
+        advice = "Add the lines of \"As a service\" in the manual's network.md with";
+        remedy = "systemctl edit thole@N";
+    } else if (spec->kind == NIC_AF_XDP) {
+        advice = "Use af_packet, which needs less, or run it as root:";
+        remedy = "sudo -s";
+    }
+    fault_set(fault, FAULT_ENVIRONMENT, "cannot open %s on %s: this process lacks %s. %s",
+              nic_kind_name(spec->kind), spec->device, right, advice);
+    fault_remedy(fault, "%s", remedy);
+}
+
 static int rights_check(const struct nic_spec *spec, struct fault *fault)
 {
     static const struct right packet[] = {{CAP_NET_RAW, "CAP_NET_RAW"},
@@ -69,18 +87,7 @@ static int rights_check(const struct nic_spec *spec, struct fault *fault)
     uint64_t rights = host_capabilities();
     for (uint32_t i = 0; i < count; i++) {
         if ((rights >> needed[i].bit & 1u) == 0) {
-            fault_set(fault, FAULT_ENVIRONMENT, "cannot open %s on %s: this process lacks %s. %s",
-                      nic_kind_name(spec->kind), spec->device, needed[i].name,
-                      is_xdp ? "Use af_packet, which needs less, or run it as root:"
-                             : "Run it as root, in a namespace of its own (`unshare -Urn`), or "
-                               "grant it:");
-            if (is_xdp) {
-                fault_remedy(fault, "sudo -s");
-            } else {
-                fault_remedy(
-                    fault,
-                    "which thole thole-bench | sudo xargs -n1 setcap cap_net_raw,cap_net_admin+ep");
-            }
+            rights_fault(spec, needed[i].name, fault);
             return -EPERM;
         }
     }

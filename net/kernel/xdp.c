@@ -129,9 +129,10 @@ int xdp_check(const struct xdp_state *state, const char *interface, struct fault
     if (state->process != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "process %ld uses AF_XDP on %s, or has inherited it through fork(), and only one "
-                  "process can. Choose another interface, or stop that process with",
+                  "process can. Choose another interface. Processes with addresses of their own "
+                  "can each use a macvlan; create one with",
                   state->process, interface);
-        fault_remedy(fault, "kill %ld", state->process);
+        fault_remedy(fault, "ip link add link %s up type macvlan mode bridge", interface);
     } else if (state->ours) {
         fault_set(
             fault, FAULT_ENVIRONMENT,

@@ -18,7 +18,7 @@ foreach folder, names : {
     'batches', 'client_ports', 'forks', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers',
     'reads', 'records', 'sessions', 'times', 'causes', 'languages', 'large',
   ],
-  'health': ['alerts', 'facts', 'findings', 'lag', 'metrics'],
+  'health': ['advice', 'alerts', 'facts', 'findings', 'lag', 'metrics'],
   'keys': ['key_cost', 'key_lag', 'keys', 'protection'],
   'members': [
     'addresses', 'change_refusals', 'changes', 'hosts', 'identity', 'joining', 'level', 'machine_died', 'members',
@@ -108,6 +108,7 @@ python_tests += {
   'cluster_dead_machines': {
     'file': cluster_files['dead_machines'], 'depends': [usual_send_buffer], 'suite': ['network'],
   },
+  'cluster_advice': {'file': cluster_files['advice'], 'suite': ['network']},
   'cluster_cards': {'file': cluster_files['cards'], 'suite': ['network']},
   'cluster_one_card': {'file': cluster_files['one_card'], 'suite': ['network']},
   'cluster_switch': {'file': cluster_files['switch'], 'depends': [libthole, libthole_dpdk], 'suite': ['network']},

@@ -93,7 +93,7 @@ static void explain_leader(const struct config *config,
         unavailable_addresses(config, leader, address);
         fault_set(fault, FAULT_UNAVAILABLE,
                   "%s, but node %u%s%.100s does not answer this client (waited %s). Check the "
-                  "network between the two, and see `thole status -c %.100s`",
+                  "network and its firewalls, and see `thole status -c %.100s`",
                   log_identity_describe_leaders(log, named), leader,
                   address[0] == '\0' ? "" : " at ", address, waited, file);
     } else if (leader != 0 && log->claims[leader].leader == leader) {
@@ -102,11 +102,12 @@ static void explain_leader(const struct config *config,
                   "%s. Allow more time, or see `thole check -c %.100s`",
                   leader, waited, file);
     } else {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "nodes have answered for %s, but none of them leads: a majority of the voters "
-                  "must run and reach each other, and all of them at the first start of the "
-                  "cluster. See which ones are missing with `thole status -c %.100s`",
-                  waited, file);
+        fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "nodes have answered for %s, but none of them leads: a majority of the voters "
+            "must run and reach each other over UDP, and all of them at the first start of the "
+            "cluster. See which ones are missing with `thole status -c %.100s`",
+            waited, file);
     }
 }
 
@@ -150,12 +151,12 @@ static void explain_silence(const struct unavailable *unavailable,
             "is damaged or diverged. See `thole check -c %.100s`",
             addresses, waited, unavailable->node, file);
     } else {
-        fault_set(
-            fault, FAULT_UNAVAILABLE,
-            "no answer from %s for %s: nothing runs there, or not with this [cluster] id%s%s. "
-            "Start a node with `thole start -c %.100s --node N`",
-            addresses, waited, unavailable->has_key ? ", or without keys" : "",
-            unavailable->is_by_key ? ", or with fewer groups" : "", file);
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no answer from %s for %s: nothing runs there, or not with this [cluster] "
+                  "id%s%s; or a firewall drops UDP. "
+                  "Start a stopped node with `thole start -c %.100s --node N`",
+                  addresses, waited, unavailable->has_key ? ", or without keys" : "",
+                  unavailable->is_by_key ? ", or with fewer groups" : "", file);
     }
 }
 
@@ -217,9 +218,11 @@ void unavailable_explain(const struct config *config,
                   "the key file of every node",
                   find_refuser(unavailable), unavailable->node != 0 ? "" : ", which leads,");
     } else if (find_bypasser(config, unavailable) != 0) {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "node %u does not answer this client: it " NODE_MARK_BYPASS_TEXT,
-                  find_bypasser(config, unavailable));
+        fault_set(fault, FAULT_UNAVAILABLE, "node %u does not answer this client: it %s",
+                  find_bypasser(config, unavailable),
+                  set_has(unavailable->sharing, find_bypasser(config, unavailable))
+                      ? NODE_MARK_SHARED_TEXT
+                      : NODE_MARK_BYPASS_TEXT);
     } else if (unavailable->is_outsider) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "

@@ -21,6 +21,7 @@ struct unavailable {
     bool has_key;               /* Nodes without keys do not answer such a client. */
     raft_set lacking_key;       /* These nodes have refused that key as unknown. */
     raft_set bypassing;         /* These nodes have NODE_MARK_BYPASS on this machine. */
+    raft_set sharing;           /* The same for NODE_MARK_SHARED. */
     bool is_by_key;             /* A key has chosen the group, which the nodes may lack. */
     bool is_held;               /* Its number of groups is not confirmed. */
     uint8_t busy_node;          /* It refused a read as busy; 0: none did. */

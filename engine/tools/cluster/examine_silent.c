@@ -94,6 +94,9 @@ bool examine_marks(struct cluster_view *view)
         answer->has_bypass_mark =
             !answer->reachable &&
             node_mark_exists(NODE_MARK_BYPASS, &view->config, &view->config.nodes[i]);
+        answer->has_shared_mark =
+            answer->has_bypass_mark &&
+            node_mark_exists(NODE_MARK_SHARED, &view->config, &view->config.nodes[i]);
     }
     return true;
 }

@@ -127,6 +127,7 @@ static int plan_node(struct doctor_plan *plan, struct fault *fault)
     plan->self = config_listen_address(self, plan->spec.kind);
     plan->keys = key_file_path(&cluster);
     plan->is_exposed = key_watch_is_exposed(&cluster, self);
+    plan->has_mark = node_mark_exists(NODE_MARK_RUNNING, &cluster, self);
     plan->host = self->host[0] != '\0' ? self->host : NULL;
     int refused = config_host_check_self(&cluster, self, &plan->host_fault);
     ASSERT(refused == 0 || plan->host_fault.code != 0);

@@ -72,6 +72,7 @@ struct doctor_plan {
     uint32_t frame_bytes_min;
     const char *keys; /* The node's key file; NULL: it has none. */
     bool is_exposed;  /* It has none, and listens beyond loopback. */
+    bool has_mark;    /* The node has NODE_MARK_RUNNING on this machine. */
 };
 
 /* Whether the node's address is known or not needed. */
@@ -103,6 +104,7 @@ struct doctor_facts {
     bool has_interface; /* The interface of the port spec exists: */
     struct survey_interface interface;
     struct survey_port port;
+    bool shares_address;        /* With the kernel. */
     struct fault huge_pages;    /* Why a DPDK port would get none. */
     uint64_t port_locked_bytes; /* Memory that the port locks in addition. */
     struct fault socket;        /* For udp: why the address cannot be bound, ... */
@@ -116,6 +118,12 @@ struct doctor_facts {
     struct fault keys; /* Why a start refuses the key file. */
     bool accepts_plain;
 };
+
+/* Whether the node seems to run. Before version 0.6.0 only the lock of its log shows that. */
+static inline bool doctor_node_runs(const struct doctor_facts *facts)
+{
+    return facts->plan.has_mark || facts->disk.log_locked;
+}
 
 /* Collect the facts. */
 void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts);
@@ -147,6 +155,10 @@ struct doctor_row *doctor_add_fault(struct doctor_rows *rows,
                                     const char *required,
                                     const struct fault *fault,
                                     const char *current);
+
+/* For a row that may be an error because something is in use. If the node runs, it is most likely
+ * the user, so the row becomes a note without a remedy. */
+void doctor_excuse_use(struct doctor_row *row, const struct doctor_facts *facts);
 
 /* Set the remedy to the command of this plan with other flags: "thole start -c FILE --node 1 --idle
  * yield". */

@@ -65,6 +65,7 @@ static void collect_interface(struct doctor_facts *facts)
         .queue_count = facts->plan.group_count,
         .frame_bytes_min = facts->plan.frame_bytes_min,
     };
+    facts->shares_address = interface_shares_address(&needs);
     survey_port(needs, facts->has_interface ? &facts->interface : NULL, &facts->port);
 }
 
@@ -99,6 +100,7 @@ static void collect_net(struct doctor_facts *facts)
         return;
     case NIC_TAP:
         result = interface_tap_check(spec, &facts->device);
+        facts->has_interface = result == -EEXIST;
         break;
     case NIC_PCI:
         result = card_check("", spec, &facts->device);

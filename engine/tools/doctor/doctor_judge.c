@@ -76,6 +76,16 @@ struct doctor_row *doctor_add_fault(struct doctor_rows *rows,
     return row;
 }
 
+void doctor_excuse_use(struct doctor_row *row, const struct doctor_facts *facts)
+{
+    if (row->severity == DOCTOR_ERROR && doctor_node_runs(facts)) {
+        row->severity = DOCTOR_NOTE;
+        row->remedy[0] = '\0';
+        (void)snprintf(row->current, sizeof(row->current),
+                       "in use, as expected while the node runs");
+    }
+}
+
 void doctor_remedy_run(struct doctor_row *row, const struct doctor_plan *plan, const char *flags)
 {
     if (plan->config != NULL) {
@@ -293,8 +303,9 @@ static void judge_memory(const struct doctor_facts *facts, struct doctor_rows *r
         }
     }
     if (plan->spec.kind == NIC_PCI) {
-        doctor_add_fault(rows, "huge pages", "enough for the card's buffers", &facts->huge_pages,
-                         "available");
+        struct doctor_row *row = doctor_add_fault(
+            rows, "huge pages", "enough for the card's buffers", &facts->huge_pages, "available");
+        doctor_excuse_use(row, facts);
     } else if (plan->spec.kind == NIC_UDP) {
         doctor_add(rows, "huge pages", DOCTOR_OK, "none", "not needed");
     } else {

@@ -83,7 +83,7 @@ static void judge_udp(const struct doctor_facts *facts, struct doctor_rows *rows
     if (row->severity != DOCTOR_ERROR) {
         return;
     }
-    if (facts->disk.log_locked) {
+    if (doctor_node_runs(facts)) {
         row->severity = DOCTOR_NOTE; /* Most likely the node itself uses the port. */
     }
     if (row->remedy[0] == '\0') {
@@ -139,7 +139,10 @@ static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows
     const struct xdp_state *xdp = &facts->interface.xdp;
     const struct fault *fault = &facts->port.faults[SURVEY_XDP];
     if (fault->code != 0 || xdp->id == 0) {
-        doctor_add_fault(rows, "XDP program", required, fault, "none");
+        struct doctor_row *row = doctor_add_fault(rows, "XDP program", required, fault, "none");
+        if (xdp->ours) {
+            doctor_excuse_use(row, facts);
+        }
     } else if (xdp->unknown) {
         doctor_add(rows, "XDP program", DOCTOR_NOTE, required,
                    "program %u; this user cannot see who loaded it", xdp->id);
@@ -188,10 +191,15 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
             continue;
         }
         bool has_groups = i == INTERFACE_QUEUES && facts->plan.group_count > 1;
-        doctor_add_fault(rows, requirements[i].name,
-                         has_groups ? "for af_xdp one for each group, or `q=` in the spec"
-                                    : requirements[i].required,
-                         &facts->port.faults[i], requirements[i].current);
+        struct doctor_row *row =
+            doctor_add_fault(rows, requirements[i].name,
+                             has_groups ? "for af_xdp one for each group, or `q=` in the spec"
+                                        : requirements[i].required,
+                             &facts->port.faults[i], requirements[i].current);
+        if (i == INTERFACE_ADDRESS && facts->shares_address &&
+            facts->port.faults[i].code == FAULT_ENVIRONMENT) {
+            doctor_excuse_use(row, facts);
+        }
     }
     if (!facts->has_interface) {
         return;
@@ -226,8 +234,8 @@ static void judge_driver(const struct doctor_facts *facts, struct doctor_rows *r
     struct doctor_row *row =
         doctor_add_fault(rows, "socket of the link", "a free path, or a switch that listens",
                          &facts->socket, "as required");
-    if (facts->is_socket_taken && facts->disk.log_locked) {
-        row->severity = DOCTOR_NOTE; /* Most likely the node itself listens there. */
+    if (facts->is_socket_taken) {
+        doctor_excuse_use(row, facts);
     }
 }
 
@@ -262,10 +270,14 @@ void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows
         break;
     }
     if (spec->kind == NIC_TAP || spec->kind == NIC_PCI) {
-        doctor_add_fault(rows, "device of the port",
-                         spec->kind == NIC_TAP ? "a new name, and CAP_NET_ADMIN"
-                                               : "a card bound to a driver for user space",
-                         &facts->device, spec->device);
+        struct doctor_row *row =
+            doctor_add_fault(rows, "device of the port",
+                             spec->kind == NIC_TAP ? "a new name, and CAP_NET_ADMIN"
+                                                   : "a card bound to a driver for user space",
+                             &facts->device, spec->device);
+        if (spec->kind == NIC_TAP && facts->has_interface) {
+            doctor_excuse_use(row, facts);
+        }
     } else {
         judge_driver(facts, rows);
     }

@@ -90,6 +90,7 @@ struct node_answer {
     bool refuses_key;
     bool has_overload_mark; /* Only examined if replies are missing. */
     bool has_bypass_mark;
+    bool has_shared_mark;
     long pid;       /* The process on this machine that has the node's log open; 0: none found. */
     bool stopped;   /* That process is stopped by a signal. */
     uint64_t age_s; /* Seconds since that process started. */

@@ -381,7 +381,7 @@ static void note_no_leader(struct health *health)
     } else if (2 * health->reachable_count > health->node_count) {
         health_add(health, FINDING_no_leader,
                    "no leader: an election is under way, or the nodes that answer do not "
-                   "reach each other");
+                   "reach each other, as behind a firewall that drops UDP");
     } else if (health->reachable_count > 0) {
         health_add(health, FINDING_no_leader,
                    "no leader: a majority of the voters must be running");
@@ -494,7 +494,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
     const struct node_answer *silent =
         answers_find(voters->config, voters->answers, health->silent_leader);
     if (silent != NULL && silent->probe != ANSWER_PROBE_REFUSED && !silent->stopped &&
-        !silent->refuses_key) {
+        !silent->refuses_key && !silent->has_bypass_mark) {
         note_no_leader(health);
         explained = true;
     }

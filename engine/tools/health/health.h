@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #define HEALTH_NOTES_MAX    (13u * NODES_MAX + 24u)
-#define HEALTH_NOTE_BYTES   320u
+#define HEALTH_NOTE_BYTES   352u
 #define HEALTH_WARNINGS_MAX 32u
 
 /* A process younger than this may still be reading its log; it answers after that. */
@@ -34,7 +34,7 @@
 /* With that leader, and the nodes that name it. */
 #define HEALTH_SILENT_LEADER                                                                       \
     "other nodes follow node %u, which has just failed, is overloaded or cannot be reached from "  \
-    "here (reported by %s)"
+    "here, as behind a firewall (reported by %s)"
 
 struct health_note {
     enum finding finding;

@@ -15,6 +15,11 @@ static bool may_listen(const struct node_answer *answer)
     return answer->probe == ANSWER_PROBE_NO_REPLY;
 }
 
+static bool is_remote(const struct health_nodes *nodes, uint32_t slot)
+{
+    return !nic_is_loopback(nodes->config->nodes[slot].address.ipv4);
+}
+
 static bool bypasses_kernel(const struct node_answer *answer)
 {
     return answer->has_bypass_mark;
@@ -47,8 +52,8 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
                    "-CONT %ld`",
                    id, answer->pid, answer->pid);
     } else if (answer->has_bypass_mark) {
-        health_add(health, FINDING_node_silent,
-                   "node %u does not answer here: it " NODE_MARK_BYPASS_TEXT, id);
+        health_add(health, FINDING_node_silent, "node %u does not answer here: it %s", id,
+                   answer->has_shared_mark ? NODE_MARK_SHARED_TEXT : NODE_MARK_BYPASS_TEXT);
     } else if (answer->pid != 0) {
         char young[80] = "";
         if (answer->age_s <= HEALTH_START_S) {
@@ -56,23 +61,26 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
                            "it started %u s ago and may still be reading the log; otherwise ",
                            (uint32_t)answer->age_s);
         }
-        health_add(health, FINDING_node_silent,
-                   "node %u does not answer, but its process %ld runs and has its log open: "
-                   "%scheck %sits disk and its address in the file. Restart it only if its "
-                   "messages do not say that it is overloaded",
-                   id, answer->pid, young, answer->was_asked_with_key ? "that it has keys, " : "");
+        health_add(
+            health, FINDING_node_silent,
+            "node %u does not answer, but its process %ld runs and has its log open: "
+            "%scheck %sits disk, the firewall and its address in the file. Restart it only if its "
+            "messages do not say that it is overloaded",
+            id, answer->pid, young, answer->was_asked_with_key ? "that it has keys, " : "");
     } else if (may_listen(answer)) {
         health_add(health, FINDING_node_silent,
-                   "node %u does not answer: its machine is not reachable, it is overloaded or "
+                   "node %u does not answer: its machine is not reachable, a firewall drops UDP, "
+                   "it is overloaded or "
                    "hangs, %sor a node of another cluster uses its address%s",
                    id, answer->was_asked_with_key ? "it has no keys, " : "",
-                   health->has_members ? ". If it is lost: `thole member replace`" : "");
+                   health->has_members ? ". Only if it is lost for good: `thole member replace`"
+                                       : "");
     } else {
         health_add(health, FINDING_node_silent,
                    "node %u does not answer: start it with `thole start -c FILE --node %u`%s", id,
                    id,
                    answer->probe == ANSWER_PROBE_REFUSED
-                       ? ""
+                       ? (is_remote(nodes, slot) ? ". If it runs, a firewall rejects UDP" : "")
                        : ", or check why it hangs and whether it is overloaded");
     }
 }
@@ -85,11 +93,13 @@ void health_note_all_silent(struct health *health, const struct health_nodes *no
     bool may_run = answers_select(nodes->config, nodes->answers, may_listen) != 0;
     unavailable_addresses(nodes->config, 0, addresses);
     if (!runs) {
-        health_add(health, FINDING_node_silent,
-                   "no node answers at %s: %sno node runs there, or it has another [cluster] id%s. "
-                   "Start each with `thole start -c FILE --node N`",
-                   addresses, may_run ? "they are overloaded, " : "",
-                   nodes->answers[0].was_asked_with_key ? " or no keys" : "");
+        health_add(
+            health, FINDING_node_silent,
+            "no node answers at %s: %s%sno node runs there, or it has another [cluster] id%s. "
+            "Start a stopped one with `thole start -c FILE --node N`",
+            addresses, may_run || is_remote(nodes, 0) ? "a firewall blocks UDP, " : "",
+            may_run ? "they are overloaded, " : "",
+            nodes->answers[0].was_asked_with_key ? " or no keys" : "");
     }
     for (uint32_t i = 0; i < nodes->count; i++) {
         health_note_silent(health, nodes, i);

@@ -296,7 +296,7 @@ class Manners(EthernetCase):
         with open(record, "w", encoding="ascii") as file:
             print(re.search(r"prog/xdp id (\d+)", anothers)[1], 4321, file=file, flush=True)
             fcntl.flock(file, fcntl.LOCK_EX)
-            self.start_refused(made, "af_xdp:eth0", "kill 4321")
+            self.start_refused(made, "af_xdp:eth0", "process 4321")
         made[1].start("--net", "af_xdp:eth0")
         made.wait_healthy()
         self.assertFalse(os.path.exists(record))
@@ -381,7 +381,7 @@ class Manners(EthernetCase):
         made = self.rigged(["n1", "home"])
         made[1].start("--net", "af_xdp:eth0")
         port = self.port_of(made, "af_xdp:eth0")
-        self.assertEqual(port["against"][0]["mend"], f"kill {made[1].process.pid}")
+        self.assertIn("macvlan", port["against"][0]["mend"])
         self.assertEqual(self.shown(made)["xdp"]["process"], made[1].process.pid)
         self.assertEqual(self.shown(made)["xdp"]["program"], "ours")
         self.assertEqual(self.shown(made, prefix=NOBODY)["xdp"]["program"], "unknown")

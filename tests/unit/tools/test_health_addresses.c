@@ -22,7 +22,8 @@ static void silent_cluster_is_reported_with_the_addresses_asked(void **state)
     judge(&w);
     assert_false(w.health.available);
     assert_true(has_note(&w, "no node answers at 200.200.200.200:50000, "));
-    assert_true(has_note(&w, "127.0.0.1:7003: no node runs there, or it has another [cluster] id"));
+    assert_true(has_note(&w, "127.0.0.1:7003: a firewall blocks UDP, no node runs there, or it has "
+                             "another [cluster] id"));
     assert_false(has_note(&w, "no leader"));
     char line[HEALTH_LINE_BYTES];
     assert_non_null(strstr(health_line(&w.health, line), "`thole start -c FILE --node N`"));
@@ -66,7 +67,7 @@ static void line_counts_no_notes_that_another_one_implies(void **state)
     assert_int_equal(w.health.note_count, 2);
     assert_string_equal(health_line(&w.health, line),
                         "unavailable: 2 of 3 nodes answer; node 3 does not answer: start it with "
-                        "`thole start -c FILE --node 3`");
+                        "`thole start -c FILE --node 3`. If it runs, a firewall rejects UDP");
     w.config.node_count = 1; /* A cluster of one, whose process is stopped. */
     w.answers[0] = (struct node_answer){.pid = 77, .stopped = true};
     judge(&w);
@@ -76,7 +77,7 @@ static void line_counts_no_notes_that_another_one_implies(void **state)
     w = sound(); /* Two of three are down: the second one is not implied. */
     w.answers[0] = w.answers[1] = (struct node_answer){.probe = ANSWER_PROBE_REFUSED};
     judge(&w);
-    assert_non_null(strstr(health_line(&w.health, line), "--node 1` (1 more: `thole status`)"));
+    assert_non_null(strstr(health_line(&w.health, line), "rejects UDP (1 more: `thole status`)"));
 }
 
 static void silent_node_with_a_running_process_need_not_be_started(void **state)
