@@ -74,6 +74,15 @@ static void open_fault(const char *path, int error, struct fault *fault)
         fault_set(fault, FAULT_ENVIRONMENT, "%s is a folder, not a log; name the file in it", path);
         return;
     }
+    if (error == EACCES && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+        status.st_uid == 0 && geteuid() != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "may not open %.200s (%s), which belongs to root. If the node is to run as this "
+                  "user, change that with",
+                  path, strerror(error));
+        fault_remedy(fault, "sudo chown %u:%u %s", geteuid(), getegid(), path);
+        return;
+    }
     switch (error) {
     case ENOENT:
         if (disk_file_refuse_unfinished(path, fault) != 0) {

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -168,6 +169,44 @@ clear_path(const char *data, const char *path, uint64_t bytes, bool force, struc
 
 /* ---- Creation. ---- */
 
+/* Root gives a new file or folder to the owner of the folder above it, so that the node's user can
+ * open what `sudo` has made. A folder like /tmp is for all users. The owner may have replaced it by
+ * a link meanwhile. */
+static void give_to_owner(const char *path)
+{
+    char copy[PATH_MAX + NAME_MAX];
+    char name[PATH_MAX + NAME_MAX];
+    struct stat above;
+    struct stat made;
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    (void)snprintf(name, sizeof name, "%s", path);
+    int folder = geteuid() == 0 ? open(dirname(copy), O_PATH | O_CLOEXEC) : -1;
+    if (folder < 0) {
+        return;
+    }
+    int fd = openat(folder, basename(name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0 && fstat(folder, &above) == 0 && above.st_uid != 0 &&
+        (above.st_mode & S_IWOTH) == 0 && fstat(fd, &made) == 0 &&
+        (S_ISDIR(made.st_mode) || made.st_nlink == 1) &&
+        (fchown(fd, above.st_uid, above.st_gid) != 0 || fsync(fd) != 0)) {
+        fprintf(stderr, "warning: cannot give %s to the owner of its folder: %s\n", path,
+                strerror(errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    (void)close(folder);
+}
+
+static int make_owned_folder(const char *path)
+{
+    int result = mkdir(path, 0755);
+    if (result == 0) {
+        give_to_owner(path);
+    }
+    return result;
+}
+
 /* Like mkdir(). A further group may be the first to need the node's folder. */
 static int make_folder(const char *data)
 {
@@ -175,11 +214,11 @@ static int make_folder(const char *data)
     const char *slash = strrchr(data, '/');
     if (slash != NULL && is_group_folder(slash + 1)) {
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - data), data);
-        if (mkdir(parent, 0755) == 0 && file_sync_entry(parent) != 0) {
+        if (make_owned_folder(parent) == 0 && file_sync_entry(parent) != 0) {
             return -1;
         }
     }
-    return mkdir(data, 0755);
+    return make_owned_folder(data);
 }
 
 int create_log_folder(const char *data, bool *created, struct fault *fault)
@@ -214,6 +253,9 @@ int create_log_from(const char *path, const struct log_source *source, struct fa
         return result;
     }
     result = source->write(source->context, part, fault);
+    if (result == 0 && !device) {
+        give_to_owner(part);
+    }
     if (result == 0 && !device &&
         (renameat2(AT_FDCWD, part, AT_FDCWD, path, RENAME_NOREPLACE) != 0 ||
          file_sync_entry(path) != 0)) {

@@ -96,6 +96,7 @@ struct doctor_facts {
     /* The node's log as its start would find it, unless a process has it open: */
     bool log_judged;
     bool log_denied;            /* This user may not read it. */
+    struct fault log_owner;     /* It was not made for this user, who seems to be the node's. */
     struct fault log;           /* Why a start refuses it; else ... */
     struct recovery found;      /* ... what recovery finds. */
     bool has_old_damage;        /* Below the checkpoint, so `found` does not show it. */

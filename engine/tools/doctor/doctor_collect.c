@@ -193,6 +193,28 @@ static void recover_from_checkpoint(struct doctor_facts *facts, struct offline *
     }
 }
 
+/* A log of a third user, in a folder of that user, is as it should be. Its node would lose it to a
+ * `chown`. */
+static void check_owner(struct doctor_facts *facts)
+{
+    const struct doctor_plan *plan = &facts->plan;
+    struct stat folder;
+    struct stat log;
+    if (plan->config == NULL || doctor_node_runs(facts) || geteuid() == 0 ||
+        stat(plan->data, &folder) != 0 || !S_ISDIR(folder.st_mode) ||
+        access(plan->log, R_OK | W_OK) == 0 || errno != EACCES) {
+        return;
+    }
+    uid_t owner = stat(plan->log, &log) == 0 ? log.st_uid : folder.st_uid;
+    if (owner != geteuid() && (owner == 0 || folder.st_uid == geteuid())) {
+        fault_set(&facts->log_owner, FAULT_ENVIRONMENT,
+                  "%.200s belongs to %s, so a node of this user cannot open it. Change that with",
+                  plan->log, owner == 0 ? "root" : "another user");
+        fault_remedy(&facts->log_owner, "sudo chown %u:%u '%s' '%s'", geteuid(), getegid(),
+                     plan->data, plan->log);
+    }
+}
+
 /* Read the log as `thole log verify` does. */
 static void collect_log(struct doctor_facts *facts)
 {
@@ -258,6 +280,7 @@ void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)
         int result = disk_uring_probe(&facts->uring_modern, &facts->uring);
         ASSERT(result == 0 || facts->uring.code != 0);
         collect_mount(facts);
+        check_owner(facts);
         collect_log(facts);
     } else {
         facts->uring_modern = true;

@@ -181,8 +181,10 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
     }
     const char *name = strrchr(plan->log, '/');
     name = name == NULL ? plan->log : name + 1;
-    doctor_remedy(row, "cd %s && dd if=%s of=%s.new bs=1M conv=fsync && mv %s.new %s", plan->data,
-                  name, name, name, name);
+    doctor_remedy(row,
+                  "cd %s && cp -p --attributes-only %s %s.new && dd if=%s of=%s.new bs=1M "
+                  "conv=fsync && mv %s.new %s",
+                  plan->data, name, name, name, name, name, name);
 }
 
 /* The log as its start would find it. */
@@ -283,8 +285,12 @@ void doctor_judge_disk(const struct doctor_facts *facts, struct doctor_rows *row
     judge_file_times(facts, rows);
     judge_folder(facts, rows);
     judge_device(facts, rows);
-    judge_layout(facts, rows);
-    judge_log(facts, rows);
+    if (facts->log_owner.code != 0) {
+        doctor_add_fault(rows, "owner of the log", "the node's user", &facts->log_owner, "");
+    } else {
+        judge_layout(facts, rows);
+        judge_log(facts, rows);
+    }
     if (facts->disk.log_locked) {
         doctor_add(rows, "log in use", DOCTOR_NOTE, "no process, before a start",
                    "a process has the log open: the node runs, or a tool reads it");

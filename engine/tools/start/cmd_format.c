@@ -146,7 +146,8 @@ const struct command command_format = {
     .help = "Create the empty log of a node in its data folder. Every block is written once, so "
             "that no later write waits for the filesystem. With --quick a write can take two or "
             "three times as long, until the log has wrapped once. With several groups it creates "
-            "the logs that are missing, also while the node runs; --force replaces all."
+            "the logs that are missing, also while the node runs; --force replaces all. Run as "
+            "root, it gives the logs to the owner of their folder."
             "\vExample:\n  thole format -c cluster.ini --node 1",
     .options = format_options,
     .arguments = &(struct format){0},

@@ -1,9 +1,10 @@
 """After a mistake in the set-up, the advice names that mistake, and harms no healthy node."""
 import os
+import shutil
 from pathlib import Path
 
 import harness
-from harness import keys, thole
+from harness import cluster, keys, thole
 from harness.ethernet import EthernetCase
 
 
@@ -66,6 +67,29 @@ class Network(EthernetCase):
         os.chmod(path, 0o644)
         self.assert_exit(thole("metrics", "-c", made.path, env=keys.environment(path),
                                place=made.place), 2, "chmod 640")
+
+
+class Owner(cluster.Light):
+    def test_root_makes_logs_for_the_owner_of_the_folder_and_doctor_finds_others(self):
+        harness.need_root("a second user")
+        made = self.cluster(1, groups=2)
+        os.chown(made.folder, 65534, 65534)
+        shutil.copy(harness.THOLE, made.folder)
+        user = {"place": harness.Place(harness.NOBODY), "program": "./thole", "cwd": made.folder}
+        made.format()
+        paths = [Path(made[1].data), *Path(made[1].data).rglob("*")]
+        self.assertEqual([path.stat().st_uid for path in paths], [65534] * 4)
+        for owner, code in (65533, 0), (0, 1):
+            for path in paths:
+                os.chown(path, owner, owner)
+            done = thole("doctor", "--node", "1", **user)
+            self.assert_exit(done, code)
+            self.assertEqual(done.stdout.count("chown"), 2 * code)
+        self.assert_exit(thole("start", "--node", "1", **user), 3, "chown")
+        for line in done.stdout.splitlines():
+            if "chown" in line:
+                harness.HERE.run("sh", "-c", line.split("sudo")[1], cwd=made.folder)
+        self.assert_exit(thole("doctor", "--node", "1", **user), 0)
 
 
 if __name__ == "__main__":

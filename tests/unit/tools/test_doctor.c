@@ -393,7 +393,8 @@ static void log_with_holes_is_fixed_by_a_copy(void **state)
 {
     (void)state;
     static const char name[] = "log pre-written";
-    static const char remedy[] = "cd n1 && dd if=log of=log.new bs=1M conv=fsync && mv log.new log";
+    static const char remedy[] = "cd n1 && cp -p --attributes-only log log.new && dd if=log "
+                                 "of=log.new bs=1M conv=fsync && mv log.new log";
     sound();
     facts.disk.layout = DISK_LAYOUT_HOLES;
     facts.disk.layout_bytes = 4096;
