@@ -135,7 +135,17 @@ static int check_space(struct resize *resize, const struct old_log *log, struct 
     }
     resize->growths[groups_current()] =
         (struct growth){old->st_dev, log->new_bytes > old_bytes ? log->new_bytes - old_bytes : 0};
-    return disk_replace_check(&log->replacement, needed_bytes, fault);
+    int result = disk_replace_check(&log->replacement, needed_bytes, fault);
+    if (result == -ENOSPC) {
+        char size[UNITS_TEXT_BYTES];
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "too little space to enlarge %.200s: a copy must fit beside the old log, so its "
+                  "filesystem needs %s free. "
+                  "Enlarge that filesystem. Or, if other nodes serve, replace this node by one "
+                  "that is formatted with the new `size`: see `thole member replace --help`",
+                  log->path, units_format_size(needed_bytes, size));
+    }
+    return result;
 }
 
 static int check_group(void *arguments)

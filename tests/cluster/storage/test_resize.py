@@ -169,7 +169,7 @@ class ResizeLong(records.Records):
         set_size(made, "20MiB")  # Two would fit.
         done = resize(made[1], place=place)
         self.assert_exit(done, 3)
-        self.assertRegex(done.stderr, "^group 2: .*space")
+        self.assertRegex(done.stderr, "^group 2: .*space.*copy.*member replace")
         set_size(made, "15MiB")  # Only if each old log makes room for the next copy.
         self.assert_exit(resize(made[1], "--quick", place=place), 0)
 
