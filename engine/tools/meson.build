@@ -44,7 +44,7 @@ tool_sources = view_sources + files(
   'doctor/cmd_doctor.c', 'doctor/cmd_net.c', 'doctor/doctor_collect.c', 'doctor/doctor_disk.c',
   'doctor/doctor_judge.c', 'doctor/doctor_net.c',
   'inspect/cmd_log_diff.c', 'inspect/cmd_log_dump.c', 'inspect/cmd_log_ls.c', 'inspect/cmd_log_verify.c',
-  'inspect/offline.c',
+  'inspect/folder_groups.c', 'inspect/offline.c',
   'metrics/cmd_metrics.c', 'metrics/collector.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
   'metrics/http.c', 'metrics/report_metrics.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',

@@ -3,6 +3,7 @@
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
+#include "engine/tools/inspect/folder_groups.h"
 
 #include "engine/base/text/units.h"
 
@@ -12,12 +13,14 @@
 struct log_backup {
     struct backup_flags flags; /* First: the shared flags fill it. */
     const char *data;
+    struct folder_groups groups;
     struct backup_log log;
 };
 
 static const struct option_row log_backup_options[] = {
     {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct log_backup, data), .required = true},
     OPTION_TABLE(backup_output_options),
+    OPTION_TABLE_IN(struct log_backup, groups, folder_groups_options),
     {0},
 };
 
@@ -75,8 +78,13 @@ static int back_up_group(void *arguments)
 static int log_backup_run(void *arguments)
 {
     struct log_backup *backup = arguments;
-    return backup_each_group(&backup->flags, sizeof *backup, group_logs_count_places(backup->data),
-                             back_up_group);
+    struct fault fault = {0};
+    if (folder_groups_find(&backup->groups, backup->data, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    int code =
+        backup_each_group(&backup->flags, sizeof *backup, backup->groups.count, back_up_group);
+    return folder_groups_report(&backup->groups, backup->flags.json ? NULL : stderr, code);
 }
 
 const struct command command_log_backup = {
@@ -90,7 +98,8 @@ const struct command command_log_backup = {
         "damaged log the records before the damage are copied. If DATA holds several groups, group "
         "G goes to FILE.G."
         "\vExit codes: 0 copied; 1 the log is damaged, and the records before the damage are "
-        "copied; 3 DATA is not a log or is open in a running node, or FILE cannot be written or "
+        "copied; 3 DATA is not a log, lacks a group or is open in a running node, or FILE cannot "
+        "be written or "
         "holds a backup that reaches further.\n\n"
         "Example:\n  thole log backup n1 --output cluster.bak",
     .options = log_backup_options,

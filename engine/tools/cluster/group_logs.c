@@ -117,13 +117,25 @@ int group_logs_check_order(const char *data, struct fault *fault)
     return 0;
 }
 
-uint32_t group_logs_count(const char *data)
+bool group_logs_exists(const char *data, uint32_t group)
 {
     char folder[CONFIG_PATH_BYTES];
     char path[PATH_MAX];
+    return group_logs_data(data, group, folder) && data_log_path(folder, path, sizeof path) &&
+           access(path, F_OK) == 0;
+}
+
+uint64_t group_logs_cluster(const char *data, uint32_t group)
+{
+    char path[PATH_MAX];
+    struct superblock superblock;
+    return read_place(data, group, path, &superblock) ? superblock.cluster : 0;
+}
+
+uint32_t group_logs_count(const char *data)
+{
     for (uint32_t group = GROUPS_MAX - 1; group > 0; group--) {
-        if (group_logs_data(data, group, folder) && data_log_path(folder, path, sizeof path) &&
-            access(path, F_OK) == 0) {
+        if (group_logs_exists(data, group)) {
             return group + 1;
         }
     }

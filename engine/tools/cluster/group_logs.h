@@ -29,6 +29,10 @@ MUST_USE int group_logs_check_places(const struct config *file,
  * order. Returns 0 or -errno. */
 MUST_USE int group_logs_check_order(const char *data, struct fault *fault);
 
+/* Whether DATA has a log in the place of a group; and its cluster id, or 0 if none can be read. */
+bool group_logs_exists(const char *data, uint32_t group);
+uint64_t group_logs_cluster(const char *data, uint32_t group);
+
 /* How many groups DATA holds logs for: one more than the last of them, and at least 1. */
 uint32_t group_logs_count(const char *data);
 

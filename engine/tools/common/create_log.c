@@ -40,7 +40,7 @@ uint64_t random_id(void)
 
 /* ---- What is in the way. ---- */
 
-static bool is_group_folder(const char *name)
+bool data_is_group_folder(const char *name)
 {
     size_t word = strlen("group");
     return strncmp(name, "group", word) == 0 && name[word] != '\0' &&
@@ -60,7 +60,7 @@ int create_log_check_folder(const char *data, const char *known, struct fault *f
     const char *found = NULL;
     while (found == NULL && folder_next(&folder)) {
         bool ignored = strcmp(folder.name, allowed) == 0 ||
-                       strcmp(folder.name, "lost+found") == 0 || is_group_folder(folder.name);
+                       strcmp(folder.name, "lost+found") == 0 || data_is_group_folder(folder.name);
         found = ignored ? NULL : folder.name;
     }
     if (found != NULL) {
@@ -212,7 +212,7 @@ static int make_folder(const char *data)
 {
     char parent[PATH_MAX];
     const char *slash = strrchr(data, '/');
-    if (slash != NULL && is_group_folder(slash + 1)) {
+    if (slash != NULL && data_is_group_folder(slash + 1)) {
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - data), data);
         if (make_owned_folder(parent) == 0 && file_sync_entry(parent) != 0) {
             return -1;

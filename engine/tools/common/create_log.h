@@ -35,6 +35,9 @@ MUST_USE int create_log(const char *data,
  * -errno with the fault set. */
 MUST_USE int create_log_check(const char *data, struct fault *fault);
 
+/* Whether an entry of a data folder has the name of a further group's folder. */
+bool data_is_group_folder(const char *name);
+
 /* How to create a log with other contents. */
 struct log_source {
     uint64_t bytes;

@@ -4,6 +4,7 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
+#include "engine/tools/inspect/folder_groups.h"
 #include "engine/tools/inspect/offline.h"
 
 #include "engine/base/entry.h"
@@ -15,11 +16,18 @@
 
 struct verify {
     struct offline_options options; /* First: the shared flags fill it. */
+    struct folder_groups groups;
     struct offline offline;
     uint64_t range_entries; /* What the proven part of the log holds from --from to --to. */
     uint64_t range_records;
     struct offline_totals totals;
     json_t *damage; /* With --json: the first damaged items. */
+};
+
+static const struct option_row verify_options[] = {
+    OPTION_TABLE(offline_flags_and_data),
+    OPTION_TABLE_IN(struct verify, groups, folder_groups_options),
+    {0},
 };
 
 static void count_entry(void *context, const uint8_t *entry)
@@ -208,10 +216,15 @@ static int verify_group(void *arguments)
 
 static int verify_run(void *arguments)
 {
-    const struct offline_options *options = arguments;
-    return groups_each(&(struct groups_job){group_logs_count_places(options->data), GROUPS_IN_TURN,
-                                            options->json, verify_group, arguments, arguments,
-                                            sizeof(struct verify)});
+    struct verify *verify = arguments;
+    struct fault fault = {0};
+    bool json = verify->options.json;
+    if (folder_groups_find(&verify->groups, verify->options.data, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    int code = groups_each(&(struct groups_job){verify->groups.count, GROUPS_IN_TURN, json,
+                                                verify_group, verify, verify, sizeof *verify});
+    return folder_groups_report(&verify->groups, json ? NULL : stdout, code);
 }
 
 const struct command command_log_verify = {
@@ -225,9 +238,10 @@ const struct command command_log_verify = {
             "count. Damage before it does, because entries after damage cannot be proven. If DATA "
             "holds several groups, all are checked; DATA/log names group 0 alone."
             "\vExit codes: 0 clean, or torn by a power cut where nothing was acknowledged; 1 "
-            "damaged; 3 DATA is not a log, is of another version, or is open in a running node.\n\n"
+            "damaged; 3 DATA is not a log, lacks a group, is of another version, or is open in a "
+            "running node.\n\n"
             "Example:\n  thole log verify n1",
-    .options = offline_flags_and_data,
+    .options = verify_options,
     .arguments = &(struct verify){.options = {0}},
     .check = offline_check_range,
     .run = verify_run,

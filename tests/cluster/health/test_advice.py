@@ -92,5 +92,31 @@ class Owner(cluster.Light):
         self.assert_exit(thole("doctor", "--node", "1", **user), 0)
 
 
+class Groups(cluster.Light):
+    def test_a_folder_that_lacks_a_group_is_no_success(self):
+        made, _ = self.healthy(count=1, groups=3)
+        made.stop()
+        data = Path(made[1].data)
+        other = self.cluster(1, groups=4)
+        Path(other.path).write_text(Path(other.path).read_text().replace(cluster.CLUSTER_ID, "1"))
+
+        def expect(code, text, *flags, cwd=self.folder, path=data):
+            for words in ["verify"], ["backup", "--replace", "--output", self.path("copy")]:
+                done = thole("log", *words, path, *flags, cwd=cwd)
+                self.assert_exit(done, code)
+                self.assertIn(text, done.stdout + done.stderr)
+        expect(0, "groups 0, 1, 2", cwd=made.folder)
+        (data / "group2").rename(self.path("lost"))
+        expect(3, "group 2 is missing", cwd=made.folder)
+        expect(3, "group 2 is missing", "--json", "-c", made.path)
+        self.assert_exit(thole("backup", "--verify", self.path("copy")), 0)  # The older set stays.
+        expect(0, "groups 0, 1;", cwd=other.folder)
+        expect(2, other.path, "-c", other.path)
+        for single in "log", "group1":
+            expect(0, "records", cwd=made.folder, path=data / single)
+        os.replace(self.path("lost", "log"), data / "group1" / "log")
+        expect(3, "groups 0 and 1")
+
+
 if __name__ == "__main__":
     harness.main()
