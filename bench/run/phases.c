@@ -4,6 +4,7 @@
 #include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/node/poll_loop.h"
+#include "engine/os/quota.h"
 
 #include <stdio.h>
 
@@ -31,6 +32,9 @@ int run_open_client(struct run *run, struct nic *nic, struct fault *fault)
     }
     uint64_t bytes = load_memory_bytes(&load) + floor_run_memory_bytes(&load) +
                      driver_memory_bytes() + BENCH_ALLOCATIONS_MAX * PAGE_BYTES + run->more_bytes;
+    if (quota_memory_check(bytes, fault) != 0) {
+        return fault_errno(fault);
+    }
     if (mem_open(&run->mem, bytes) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
     }

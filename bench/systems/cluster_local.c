@@ -9,6 +9,7 @@
 #include "bench/options/log_size.h"
 #include "engine/base/clock.h"
 #include "engine/config/config.h"
+#include "engine/os/quota.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/wire/wire.h"
 #include "storage/disks/disk_memory.h"
@@ -251,6 +252,9 @@ static int open_node(struct cluster_local *cluster, uint32_t number, struct faul
     bytes += disk_bytes_of_memory(cluster->options);
     if (number == 0) {
         bytes += floor_memory_bytes(); /* For the whole floor. */
+    }
+    if (quota_memory_check(bytes, fault) != 0) {
+        return fault_errno(fault);
     }
     if (mem_open_huge(&node->mem, bytes) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT,

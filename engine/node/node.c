@@ -7,8 +7,10 @@
 
 #include "engine/base/clock.h"
 #include "engine/node/polling_thread.h"
+#include "engine/os/huge_pages.h"
 #include "engine/wire/wire.h"
 #include "net/dpdk/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk_port.h"
 #include "net/udp/nic_socket.h"
 #include "storage/kernel/disk_survey.h"
 
@@ -164,6 +166,18 @@ uint64_t node_memory_bytes(const struct config *cluster, const struct config_nod
     struct replica_config replica;
     fill_replica_config(&config, &replica);
     return memory_bytes(&config, &replica);
+}
+
+/* Huge pages have a limit of their own. */
+uint64_t node_resident_bytes(const struct config *cluster,
+                             const struct config_node *self,
+                             enum nic_kind kind)
+{
+    uint64_t port_bytes = nic_dpdk_port_pinned_bytes(kind);
+    bool has_huge_pages =
+        port_bytes > 0 && huge_pages_check(port_bytes, -1, &(struct fault){0}) == 0;
+    return node_memory_bytes(cluster, self) + (has_huge_pages ? 0 : port_bytes) +
+           (key_file_path(cluster) != NULL ? seal_clients_memory_bytes() : 0);
 }
 
 uint32_t node_frame_bytes_min(void)

@@ -156,6 +156,17 @@ void node_name_group(const struct node_config *config, struct fault *fault);
  * few pages more, and keys have memory of their own. */
 uint64_t node_memory_bytes(const struct config *cluster, const struct config_node *self);
 
+/* The least that one group keeps resident, with its keys and the locked buffers of its port. */
+uint64_t node_resident_bytes(const struct config *cluster,
+                             const struct config_node *self,
+                             enum nic_kind kind);
+
+/* A memory limit also covers the program, DPDK, and the kernel's buffers. */
+static inline uint64_t node_advised_limit_bytes(uint64_t resident_bytes)
+{
+    return resident_bytes + resident_bytes / 3;
+}
+
 /* The smallest frame with which a node works. A port's MTU must allow it. */
 uint32_t node_frame_bytes_min(void);
 

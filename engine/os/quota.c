@@ -7,6 +7,7 @@
 #include "engine/os/quota.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/min_max.h"
 #include "engine/os/file.h"
 
 #include <inttypes.h>
@@ -15,11 +16,13 @@
 #include <string.h>
 
 #define NUMBERS_BYTES  64u
-#define MOUNT_FIELDS   16u /* Of a line of mountinfo. */
+#define MOUNT_FIELDS   16u        /* Of a line of mountinfo. */
+#define KERNEL_BYTES   (2u << 20) /* A limit also counts page tables and stacks. */
 #define MILLI_PER_UNIT 1000u
 
-/* A mounted hierarchy of groups that can limit CPU time. */
+/* A mounted hierarchy of groups that can have a controller, such as "cpu". */
 struct hierarchy {
+    const char *controller;
     bool is_v2;
     bool is_read_only;
     char folder[QUOTA_PATH_BYTES]; /* The mount point. */
@@ -41,8 +44,8 @@ static bool list_has(const char *list, const char *word)
 }
 
 /* Parse a line of mountinfo: "36 25 0:31 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu". Returns
- * false if it mounts no hierarchy that can limit CPU time. `line` is modified. */
-static bool hierarchy_parse(char *line, struct hierarchy *found)
+ * false if it mounts no hierarchy that can have the controller. `line` is modified. */
+static bool hierarchy_parse(char *line, const char *controller, struct hierarchy *found)
 {
     const char *fields[MOUNT_FIELDS] = {0};
     uint32_t count = 0;
@@ -57,7 +60,9 @@ static bool hierarchy_parse(char *line, struct hierarchy *found)
         return false;
     }
     found->is_v2 = strcmp(fields[hyphen + 1], "cgroup2") == 0;
-    bool is_v1 = strcmp(fields[hyphen + 1], "cgroup") == 0 && list_has(fields[hyphen + 3], "cpu");
+    bool is_v1 =
+        strcmp(fields[hyphen + 1], "cgroup") == 0 && list_has(fields[hyphen + 3], controller);
+    found->controller = controller;
     found->is_read_only = list_has(fields[5], "ro");
     (void)snprintf(found->top, sizeof(found->top), "%s", fields[3]);
     (void)snprintf(found->folder, sizeof(found->folder), "%s", fields[4]);
@@ -66,7 +71,7 @@ static bool hierarchy_parse(char *line, struct hierarchy *found)
 
 /* Find the group of this process in /proc/self/cgroup, whose lines are "4:cpu,cpuacct:/a/b" and,
  * for version 2, "0::/a/b". Returns false if there is none. */
-static bool group_find(const char *root, bool is_v2, char group[QUOTA_PATH_BYTES])
+static bool group_find(const char *root, const struct hierarchy *in, char group[QUOTA_PATH_BYTES])
 {
     struct file_lines lines;
     bool found = false;
@@ -78,7 +83,7 @@ static bool group_find(const char *root, bool is_v2, char group[QUOTA_PATH_BYTES
             continue;
         }
         *path++ = '\0';
-        found = is_v2 ? controllers[1] == '\0' : list_has(controllers + 1, "cpu");
+        found = in->is_v2 ? controllers[1] == '\0' : list_has(controllers + 1, in->controller);
         (void)snprintf(group, QUOTA_PATH_BYTES, "%.*s", (int)QUOTA_PATH_BYTES - 1, path);
     }
     file_lines_close(&lines);
@@ -94,6 +99,55 @@ static const char *path_below(const char *group, const char *top)
                     (group[top_bytes] == '/' || group[top_bytes] == '\0');
     return is_below && strstr(group, "/..") == NULL ? group + top_bytes : "";
 }
+
+/* The group of this process, or one of its parents. */
+struct group {
+    const char *root;
+    const struct hierarchy *hierarchy;
+    char folder[2 * QUOTA_PATH_BYTES];
+    bool is_parent;
+};
+typedef void group_visitor(const struct group *group, void *context);
+
+static void
+hierarchy_visit(const char *root, const struct hierarchy *from, group_visitor *visit, void *context)
+{
+    char name[QUOTA_PATH_BYTES] = "";
+    if (!group_find(root, from, name)) {
+        return;
+    }
+    const char *below = path_below(name, from->top);
+    below = strcmp(below, "/") == 0 ? "" : below;
+    struct group group = {root, from};
+    int length = snprintf(group.folder, sizeof(group.folder), "%s%s", from->folder, below);
+    ASSERT(length > 0);
+    size_t top_bytes = strlen(from->folder);
+    for (uint32_t i = 0; i < QUOTA_GROUPS_MAX; i++) {
+        group.is_parent = i > 0;
+        visit(&group, context);
+        char *last = strrchr(group.folder + top_bytes, '/');
+        if (last == NULL) {
+            return;
+        }
+        *last = '\0';
+    }
+}
+
+static void
+groups_visit(const char *root, const char *controller, group_visitor *visit, void *context)
+{
+    struct file_lines lines;
+    file_lines_open(&lines, "%s/proc/self/mountinfo", root);
+    while (file_lines_next(&lines)) {
+        struct hierarchy hierarchy;
+        if (hierarchy_parse(lines.line, controller, &hierarchy)) {
+            hierarchy_visit(root, &hierarchy, visit, context);
+        }
+    }
+    file_lines_close(&lines);
+}
+
+/* ---- CPU time ---- */
 
 /* Read the quota of one group. */
 static void group_read(const char *root, const char *folder, bool is_v2, struct quota *quota)
@@ -122,48 +176,22 @@ static bool is_stricter(const struct quota *one, const struct quota *other)
     return quota_millicpus(one) < quota_millicpus(other);
 }
 
-/* Compare the quotas of the process's group in this hierarchy, and of its parents, with
- * *strictest. */
-static void hierarchy_read(const char *root, const struct hierarchy *from, struct quota *strictest)
+static void keep_strictest(const struct group *group, void *context)
 {
-    char group[QUOTA_PATH_BYTES] = "";
-    if (!group_find(root, from->is_v2, group)) {
-        return;
-    }
-    const char *below = path_below(group, from->top);
-    below = strcmp(below, "/") == 0 ? "" : below;
-    char folder[2 * QUOTA_PATH_BYTES];
-    int length = snprintf(folder, sizeof(folder), "%s%s", from->folder, below);
-    ASSERT(length > 0);
-    size_t top_bytes = strlen(from->folder);
-    for (uint32_t i = 0; i < QUOTA_GROUPS_MAX; i++) {
-        struct quota quota;
-        group_read(root, folder, from->is_v2, &quota);
-        quota.is_inherited = i > 0;
-        quota.is_read_only = from->is_read_only;
-        if (is_stricter(&quota, strictest)) {
-            *strictest = quota;
-        }
-        char *last = strrchr(folder + top_bytes, '/');
-        if (last == NULL) {
-            return;
-        }
-        *last = '\0';
+    struct quota *strictest = context;
+    struct quota quota;
+    group_read(group->root, group->folder, group->hierarchy->is_v2, &quota);
+    quota.is_inherited = group->is_parent;
+    quota.is_read_only = group->hierarchy->is_read_only;
+    if (is_stricter(&quota, strictest)) {
+        *strictest = quota;
     }
 }
 
 void quota_read(struct quota *quota, const char *root)
 {
     *quota = (struct quota){0};
-    struct file_lines lines;
-    file_lines_open(&lines, "%s/proc/self/mountinfo", root);
-    while (file_lines_next(&lines)) {
-        struct hierarchy hierarchy;
-        if (hierarchy_parse(lines.line, &hierarchy)) {
-            hierarchy_read(root, &hierarchy, quota);
-        }
-    }
-    file_lines_close(&lines);
+    groups_visit(root, "cpu", keep_strictest, quota);
     ASSERT(quota->time_us == 0 || quota->period_us > 0);
 }
 
@@ -174,4 +202,68 @@ uint32_t quota_millicpus(const struct quota *quota)
     }
     uint64_t millicpus = quota->time_us * MILLI_PER_UNIT / quota->period_us;
     return millicpus < UINT32_MAX ? (uint32_t)millicpus : UINT32_MAX;
+}
+
+/* ---- Memory ---- */
+
+struct memory_limits {
+    uint64_t memory_bytes;
+    uint64_t swap_bytes;
+    uint64_t sum_bytes;
+};
+
+/* Version 2 has "max" for no limit. */
+static void lower_to(const struct group *group, const char *name, uint64_t *bytes)
+{
+    char text[NUMBERS_BYTES];
+    char *end = NULL;
+    file_read_line(text, sizeof text, "%s%s/%s", group->root, group->folder, name);
+    uint64_t limit = strtoull(text, &end, 10);
+    *bytes = end != text ? min_u64(*bytes, limit) : *bytes;
+}
+
+static void keep_lowest(const struct group *group, void *context)
+{
+    struct memory_limits *limits = context;
+    if (group->hierarchy->is_v2) {
+        lower_to(group, "memory.max", &limits->memory_bytes);
+        lower_to(group, "memory.swap.max", &limits->swap_bytes);
+    } else {
+        lower_to(group, "memory.limit_in_bytes", &limits->memory_bytes);
+        lower_to(group, "memory.memsw.limit_in_bytes", &limits->sum_bytes);
+    }
+}
+
+static uint64_t read_kib_as_bytes(const char *root, const char *path, const char *name)
+{
+    char text[NUMBERS_BYTES];
+    file_read_value(name, text, sizeof text, "%s%s", root, path);
+    return strtoull(text, NULL, 10) << 10;
+}
+
+uint64_t quota_memory_bytes(const char *root)
+{
+    const uint64_t unlimited = 1ull << 62; /* Version 1 has a number near 2^63 for no limit. */
+    struct memory_limits limits = {
+        unlimited, read_kib_as_bytes(root, "/proc/meminfo", "SwapTotal:"), unlimited};
+    groups_visit(root, "memory", keep_lowest, &limits);
+    uint64_t bytes = min_u64(limits.memory_bytes + limits.swap_bytes, limits.sum_bytes);
+    return bytes < unlimited ? bytes : UINT64_MAX;
+}
+
+int quota_memory_check(uint64_t more_bytes, struct fault *fault)
+{
+    uint64_t limit_bytes = quota_memory_bytes("");
+    uint64_t needed_bytes = read_kib_as_bytes("", "/proc/self/status", "RssAnon:") +
+                            read_kib_as_bytes("", "/proc/self/status", "RssShmem:") + KERNEL_BYTES +
+                            more_bytes;
+    if (needed_bytes <= limit_bytes) {
+        return 0;
+    }
+    return fault_set(
+        fault, FAULT_ENVIRONMENT,
+        "the memory limit of this container or service is %" PRIu64
+        " MiB, and the process needs more than %" PRIu64 " MiB. "
+        "The kernel would kill it: raise `--memory`, `resources.limits.memory` or `MemoryMax=`",
+        limit_bytes >> 20, needed_bytes >> 20);
 }

@@ -1,4 +1,4 @@
-/* quota.h: the limit of CPU time that Linux control groups (cgroups) set for this process.
+/* quota.h: the limits of CPU time and memory that control groups (cgroups) set for this process.
  *
  * A quota limits the CPU time of a group in each period, on all CPUs together. When it is used up,
  * all threads of the group stop until the period ends. A thread that polls all the time is then
@@ -8,6 +8,9 @@
  */
 #ifndef ENGINE_OS_QUOTA_H
 #define ENGINE_OS_QUOTA_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -30,5 +33,12 @@ void quota_read(struct quota *quota, const char *root);
 
 /* The quota in thousandths of a CPU, rounded down; UINT32_MAX if there is none. */
 uint32_t quota_millicpus(const struct quota *quota);
+
+/* The memory that these groups allow, with the swap that they may use; UINT64_MAX: no limit. */
+uint64_t quota_memory_bytes(const char *root);
+
+/* Check that this process can touch so much further memory. Above the limit no allocation fails:
+ * the kernel kills the process. Returns 0 or -errno. */
+MUST_USE int quota_memory_check(uint64_t more_bytes, struct fault *fault);
 
 #endif

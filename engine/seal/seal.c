@@ -243,6 +243,11 @@ static struct seal_config with_defaults(struct seal_config config)
     return config;
 }
 
+uint64_t seal_clients_memory_bytes(void)
+{
+    return SEAL_CLIENTS * sizeof(struct channel);
+}
+
 /* Returns NULL without memory. */
 static struct seal *allocate(const struct seal_config *config)
 {

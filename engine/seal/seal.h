@@ -124,6 +124,9 @@ struct seal_facts {
     struct nic_address plain_sender; /* Of the latest plain frame that it accepted, or zeros. */
 };
 
+/* The memory for a node's channels to clients, which is most of that of its layer. */
+uint64_t seal_clients_memory_bytes(void);
+
 struct seal_facts seal_facts(const struct nic *nic);
 const struct seal_counters *seal_counters(const struct nic *nic);
 

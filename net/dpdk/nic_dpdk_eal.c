@@ -351,6 +351,10 @@ static int eal_first_start(const struct eal_needs *needs,
         *fault = shortage;
         return -ENOMEM;
     }
+    if (!granted.huge_pages && !sets_pages(arguments) &&
+        quota_memory_check(needs->memory_bytes, fault) != 0) {
+        return -ENOMEM;
+    }
     if (!arguments_fit(arguments)) {
         fault_set(fault, FAULT_USAGE, "too many or too long arguments after `--`");
         return -E2BIG;

@@ -21,7 +21,8 @@
 
 #define DEMO_NODES           3u
 #define DEMO_LOG_BYTES       (256ull << 20)
-#define DEMO_DISK_TEST_BYTES (16ull << 20) /* File with which each node measures the disk. */
+#define DEMO_OTHER_BYTES     (184ull << 20) /* Resident for its rings and its client. */
+#define DEMO_DISK_TEST_BYTES (16ull << 20)  /* File with which each node measures the disk. */
 
 struct doctor {
     struct doctor_plan plan; /* The flags fill a part, and complete_plan() the rest. */
@@ -86,6 +87,7 @@ static void plan_demo(struct doctor_plan *plan)
     for (uint32_t i = 0; i < DEMO_NODES; i++) {
         plan->memory_bytes += node_memory_bytes(&cluster, &cluster.nodes[i]);
     }
+    plan->resident_bytes = plan->memory_bytes + DEMO_OTHER_BYTES;
     plan->spec_text = plan->spec_text != NULL ? plan->spec_text : "ring";
 }
 
@@ -125,6 +127,7 @@ static int plan_node(struct doctor_plan *plan, struct fault *fault)
         return fault_errno(fault);
     }
     plan->self = config_listen_address(self, plan->spec.kind);
+    plan->resident_bytes = plan->group_count * node_resident_bytes(&cluster, self, plan->spec.kind);
     plan->keys = key_file_path(&cluster);
     plan->is_exposed = key_watch_is_exposed(&cluster, self);
     plan->has_mark = node_mark_exists(NODE_MARK_RUNNING, &cluster, self);
@@ -150,6 +153,7 @@ static int complete_plan(struct doctor_plan *plan, struct fault *fault)
                          plan->data);
     }
     plan->log = log;
+    plan->advised_limit_bytes = node_advised_limit_bytes(plan->resident_bytes);
     return 0;
 }
 

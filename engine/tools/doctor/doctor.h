@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DOCTOR_ROWS_MAX   40u
+#define DOCTOR_ROWS_MAX   48u
 #define DOCTOR_TEXT_BYTES 192u
 #define DOCTOR_CPUS_MAX   16u
 
@@ -63,7 +63,9 @@ struct doctor_plan {
     const char *data; /* A folder, which may not exist yet, or a block device. */
     const char *log;  /* The path of the log. */
     uint64_t log_bytes;
-    uint64_t memory_bytes; /* That the process registers with io_uring, which locks it. */
+    uint64_t memory_bytes;        /* That the process registers with io_uring, which locks it. */
+    uint64_t resident_bytes;      /* That it needs at least, ... */
+    uint64_t advised_limit_bytes; /* ... and a memory limit that leaves room. */
     const char *spec_text;
     struct nic_spec spec;
     struct nic_address self; /* Port 0: not known. */
@@ -87,6 +89,8 @@ struct doctor_facts {
     struct host host;
     int cpu; /* The one described by host_cpu: the poller's, or the best one for it. */
     struct host_cpu host_cpu;
+    uint64_t memory_limit_bytes; /* quota_memory_bytes() */
+    struct fault memory_limit;
     bool uring_modern;
     struct fault uring;
     struct disk_survey disk;       /* If the log is durable. */

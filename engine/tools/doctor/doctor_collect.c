@@ -275,6 +275,8 @@ void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)
 {
     *facts = (struct doctor_facts){.plan = *plan};
     host_read(&facts->host);
+    facts->memory_limit_bytes = quota_memory_bytes("");
+    (void)!quota_memory_check(plan->resident_bytes, &facts->memory_limit);
     if (plan->durable) {
         disk_survey(&facts->disk, plan->data, plan->log, plan->log_bytes);
         int result = disk_uring_probe(&facts->uring_modern, &facts->uring);

@@ -278,6 +278,22 @@ static void judge_clock(const struct doctor_facts *facts, struct doctor_rows *ro
 
 /* ---- Memory and kernel ---- */
 
+/* Add a row if a control group leaves too little memory. */
+static void judge_memory_limit(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    char required[DOCTOR_TEXT_BYTES];
+    (void)snprintf(required, sizeof(required),
+                   "%" PRIu64 " MiB, in the settings of the container or service",
+                   (facts->plan.advised_limit_bytes >> 20) + 1);
+    if (facts->memory_limit.code != 0) {
+        doctor_add_fault(rows, "memory limit", required, &facts->memory_limit, "");
+    } else if (facts->memory_limit_bytes < facts->plan.advised_limit_bytes) {
+        doctor_add(rows, "memory limit", DOCTOR_WARNING, required,
+                   "%" PRIu64 " MiB: the kernel may kill the process",
+                   facts->memory_limit_bytes >> 20);
+    }
+}
+
 static void judge_memory(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct host *host = &facts->host;
@@ -352,6 +368,7 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
     judge_poller_cpu(facts, rows);
     judge_core(facts, rows);
     judge_clock(facts, rows);
+    judge_memory_limit(facts, rows);
     judge_memory(facts, rows);
     judge_kernel(facts, rows);
     if (facts->plan.durable) {

@@ -313,6 +313,21 @@ static int choose_disk_delay(struct start *start, struct node_config *configs, s
     return fault_errno(fault);
 }
 
+static int check_memory(const struct node_config *configs, uint32_t count, struct fault *fault)
+{
+    uint64_t bytes =
+        count * node_resident_bytes(configs->cluster, configs->self, configs->spec->kind);
+    uint64_t limit_bytes = quota_memory_bytes("");
+    if (quota_memory_check(bytes, fault) == 0 && limit_bytes < node_advised_limit_bytes(bytes)) {
+        fprintf(stderr,
+                "the memory limit of %llu MiB is tight, so the kernel may kill this node: raise it "
+                "to %llu MiB\n",
+                (unsigned long long)(limit_bytes >> 20),
+                (unsigned long long)(node_advised_limit_bytes(bytes) >> 20) + 1);
+    }
+    return fault_errno(fault);
+}
+
 static int start_run(void *arguments)
 {
     static struct node_config configs[GROUPS_MAX];
@@ -324,6 +339,7 @@ static int start_run(void *arguments)
         check_cpus(start, &fault) != 0 || choose_port(start, &fault) != 0 ||
         choose_disks(start, configs, &fault) != 0 || choose_captures(start, configs, &fault) != 0 ||
         choose_disk_delay(start, configs, &fault) != 0 ||
+        check_memory(configs, start->groups.count, &fault) != 0 ||
         start_serve(configs, start->groups.count, &fault) != 0) {
         return command_fail(&fault);
     }

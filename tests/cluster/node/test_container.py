@@ -1,4 +1,4 @@
-"""Commands as process 1, and on read-only mounts."""
+"""Commands as process 1, on read-only mounts, and with little memory."""
 import os
 import signal
 import subprocess
@@ -95,6 +95,40 @@ class ReadOnlyMount(cluster.Light):
         assert_advice("read", 2, "fsGroup", "setpriv", "--bounding-set=-all")
         os.remove(path)
         assert_advice("read", 2, "mount it there")
+
+
+class MemoryLimit(cluster.Light):
+    def limited(self, mib: int) -> harness.Place:
+        """A place whose files show such a limit. The kernel does not enforce it."""
+        mounts = [line.split() for line in Path("/proc/mounts").read_text("utf-8").splitlines()]
+        points = [point for _, point, kind, *_ in mounts if kind == "cgroup2"]
+        if not points:
+            self.skipTest("no control groups of version 2")
+        return harness.Place([*harness.OWN_MOUNTS, "sh", "-ec", f"""
+            mount -t tmpfs tmpfs "$0"
+            echo {mib << 20} >"$0/memory.max"
+            echo 0 >"$0/memory.swap.max"
+            exec "$@" """, points[0]])
+
+    def test_a_limit_just_below_what_a_node_takes_is_refused(self) -> None:
+        made = self.cluster(1, groups=2)
+        keys.configure(made, keys.ALL)
+        made.format()
+        made.start()
+        status = Path(f"/proc/{made[1].process.pid}/status").read_text("ascii")
+        mib = int(status.split("RssAnon:")[1].split()[0]) >> 10
+        made.stop()
+        node = ["-c", made.path, "--node", "1"]
+        for limit, code, is_named in (mib - 16, 1, True), (mib + 8, 0, True), (2 * mib, 0, False):
+            done = thole("doctor", *node, place=self.limited(limit))
+            self.assert_exit(done, code)
+            self.assertEqual("memory limit" in done.stdout, is_named)
+        self.assert_exit(thole("start", *node, place=self.limited(mib - 16)), 3, "memory limit")
+
+    def test_the_demo_names_a_limit_that_is_too_low(self) -> None:
+        for mib in 64, 256:
+            done = thole("demo", "--log-size", "16MiB", place=self.limited(mib), cwd=self.folder)
+            self.assert_exit(done, 3, "memory limit")
 
 
 if __name__ == "__main__":

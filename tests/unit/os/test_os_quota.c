@@ -103,6 +103,26 @@ static void malformed_files_set_no_quota(void **state)
     }
 }
 
+static void memory_limit_is_the_lowest_of_all_groups_with_the_swap_that_they_allow(void **state)
+{
+    (void)state;
+    root_folder_put("/proc/self/mountinfo",
+                    V2_MOUNT "32 31 0:29 / /v1 rw - cgroup cgroup rw,memory\n");
+    root_folder_put("/proc/self/cgroup", "4:memory:/\n0::/a/b\n");
+    root_folder_put("/proc/meminfo", "SwapTotal: 1 kB\n");
+    root_folder_put("/v1/memory.limit_in_bytes", "9223372036854771712\n");
+    root_folder_put("/sys/fs/cgroup/a/b/memory.max", "max\n");
+    assert_int_equal(quota_memory_bytes(root_folder), UINT64_MAX);
+    root_folder_put("/sys/fs/cgroup/a/memory.max", "8000\n");
+    assert_int_equal(quota_memory_bytes(root_folder), 9024);
+    root_folder_put("/v1/memory.memsw.limit_in_bytes", "8500\n");
+    assert_int_equal(quota_memory_bytes(root_folder), 8500);
+    root_folder_put("/sys/fs/cgroup/a/b/memory.swap.max", "0\n");
+    assert_int_equal(quota_memory_bytes(root_folder), 8000);
+    root_folder_put("/v1/memory.limit_in_bytes", "4000\n");
+    assert_int_equal(quota_memory_bytes(root_folder), 4000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -118,6 +138,9 @@ int main(void)
                                         root_folder_make, root_folder_remove),
         cmocka_unit_test_setup_teardown(malformed_files_set_no_quota, root_folder_make,
                                         root_folder_remove),
+        cmocka_unit_test_setup_teardown(
+            memory_limit_is_the_lowest_of_all_groups_with_the_swap_that_they_allow,
+            root_folder_make, root_folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
