@@ -31,10 +31,11 @@ int poll_loop_pin(int cpu)
     return -pthread_setaffinity_np(pthread_self(), sizeof(set), &set);
 }
 
-/* A disk with several queues interrupts the CPU that wrote. Of a stack only one disk is known. */
+/* A disk with several queues interrupts the CPU that wrote, and multipath NVMe shows none. Of a
+ * stack only one disk is known. */
 static bool may_interrupt(const struct disk_device *disk, int cpu)
 {
-    return disk->interrupt_cpu < 0 || disk->interrupt_cpu == cpu || disk->queue_count > 1 ||
+    return disk->interrupt_cpu < 0 || disk->interrupt_cpu == cpu || disk->queue_count != 1 ||
            disk->is_stacked;
 }
 

@@ -31,9 +31,9 @@ struct disk_device {
     int fua;                                /* Whether it accepts FUA writes; -1: unknown. */
     uint32_t logical_bytes;                 /* Block sizes; 0: unknown. */
     uint32_t physical_bytes;
-    uint32_t queue_count;
-    int interrupt_cpu; /* The CPU that handled most of its interrupts; -1: unknown. */
-    bool is_stacked;   /* Below a loop device, LVM or RAID. `name` is the first disk there. */
+    uint32_t queue_count; /* 0: unknown, as for a multipath NVMe namespace. */
+    int interrupt_cpu;    /* The CPU that handled most of its interrupts; -1: unknown. */
+    bool is_stacked;      /* Below a loop device, LVM or RAID. `name` is the first disk there. */
 };
 
 enum disk_layout {

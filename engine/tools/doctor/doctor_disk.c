@@ -231,19 +231,22 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
     }
 }
 
-/* If writes need a flush, a kernel worker completes them on the CPU that got the interrupt. A
- * poller that never yields there delays the worker up to the next timer tick. */
+/* A kernel worker completes each write to a file (iomap_dio_bio_end_io() of Linux) and each flush,
+ * on the CPU that got the interrupt. A poller that never yields there delays the worker up to the
+ * next timer tick. */
 static void judge_disk_interrupts(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     static const char name[] = "poller beside the disk";
-    static const char required[] = "no --idle spin on the CPU of the disk's interrupts: a flushed "
-                                   "write takes 4 ms there instead of 80 us";
+    static const char required[] = "no --idle spin on the CPU of the disk's interrupts: a write "
+                                   "can wait 4 ms there for a kernel worker";
     const struct disk_device *device = &facts->disk.device;
     const struct doctor_plan *plan = &facts->plan;
     char where[DOCTOR_TEXT_BYTES] = "the CPU of its interrupts is unknown";
     if (device->queue_count > 1) {
         (void)snprintf(where, sizeof(where), "it has %u queues and interrupts the CPU that wrote",
                        device->queue_count);
+    } else if (device->queue_count == 0 && device->name[0] != '\0') {
+        (void)snprintf(where, sizeof(where), "it shows no queues, and may interrupt any CPU");
     } else if (device->interrupt_cpu >= 0) {
         (void)snprintf(where, sizeof(where), "its interrupts go to CPU %d", device->interrupt_cpu);
     }
@@ -254,13 +257,13 @@ static void judge_disk_interrupts(const struct doctor_facts *facts, struct docto
     }
     enum durability_means means = device->durability.means;
     bool flushes = means == DURABILITY_FLUSH || means == DURABILITY_UNKNOWN;
-    if (!flushes && !device->is_stacked) {
-        doctor_add(rows, name, DOCTOR_OK, required, "writes need no flush; %s", where);
+    if (facts->disk.is_device && !flushes && !device->is_stacked) {
+        doctor_add(rows, name, DOCTOR_OK, required, "writes need no worker; %s", where);
         return;
     }
     bool pinned = plan->cpu_count > 0;
     bool known = device->queue_count > 1 || device->interrupt_cpu >= 0;
-    bool apart = pinned && device->queue_count <= 1;
+    bool apart = pinned && device->queue_count == 1 && !device->is_stacked;
     for (uint32_t i = 0; i < plan->cpu_count; i++) {
         apart = apart && plan->cpus[i] != device->interrupt_cpu;
     }

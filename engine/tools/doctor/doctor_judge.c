@@ -211,7 +211,7 @@ static void judge_poller_cpu(const struct doctor_facts *facts, struct doctor_row
             plan->config == NULL ? "the one with the disk's interrupts," : "not pinned: any",
             host->allowed);
         int cpu = other_cpu(host, facts->disk.device.interrupt_cpu);
-        if (spins && cpu >= 0) {
+        if (spins && cpu >= 0 && (!plan->durable || facts->disk.device.queue_count == 1)) {
             char flags[DOCTOR_TEXT_BYTES];
             (void)snprintf(flags, sizeof(flags), "--idle spin --cpu %d", cpu);
             doctor_remedy_run(row, plan, flags);

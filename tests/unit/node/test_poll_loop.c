@@ -376,6 +376,7 @@ static void a_cpu_is_own_only_if_no_other_loop_and_no_disk_may_use_it(void **sta
         {.queue_count = 1, .interrupt_cpu = 0},
         {.queue_count = 1, .interrupt_cpu = -1},
         {.queue_count = 2, .interrupt_cpu = 1},
+        {.queue_count = 0, .interrupt_cpu = 1},
         {.queue_count = 1, .interrupt_cpu = 1, .is_stacked = true},
     };
     for (size_t i = 0; i < sizeof disks / sizeof disks[0]; i++) {

@@ -149,14 +149,19 @@ static void spinning_poller_on_the_disks_cpu_is_a_warning(void **state)
     }
 }
 
-static void spinning_poller_only_delays_flushed_writes_on_its_cpu(void **state)
+static void spinning_poller_only_delays_the_workers_on_its_cpu(void **state)
 {
     (void)state;
     static const char name[] = "poller beside the disk";
     sound();
     facts.plan.idle = IDLE_SPIN;
     facts.plan.cpu_count = 1;
+    facts.disk.device.queue_count = 0; /* Multipath NVMe. */
+    expect(name, DOCTOR_WARNING, NULL);
+    facts.disk.device.queue_count = 1;
     facts.plan.cpus[0] = 2;
+    expect(name, DOCTOR_WARNING, NULL); /* A file needs a worker even without a flush. */
+    facts.disk.is_device = true;
     expect(name, DOCTOR_OK, "");
     facts.disk.device.durability.means = DURABILITY_FUA;
     expect(name, DOCTOR_OK, "");
@@ -619,7 +624,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sound_machine_has_only_rows_that_are_ok),
         cmocka_unit_test(spinning_poller_on_the_disks_cpu_is_a_warning),
-        cmocka_unit_test(spinning_poller_only_delays_flushed_writes_on_its_cpu),
+        cmocka_unit_test(spinning_poller_only_delays_the_workers_on_its_cpu),
         cmocka_unit_test(cpus_are_judged),
         cmocka_unit_test(cpu_quota_is_judged_by_what_the_pollers_use),
         cmocka_unit_test(remedy_of_a_quota_depends_on_its_owner),
