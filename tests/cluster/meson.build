@@ -28,7 +28,7 @@ foreach folder, names : {
     'dead_machines', 'ethernet', 'frame_sizes', 'nat', 'network', 'one_card', 'ports', 'routes', 'storm', 'switch',
     'tunnels', 'wire', 'cards',
   ],
-  'node': ['group_disks', 'container', 'messages', 'node_groups', 'processes', 'spread', 'start'],
+  'node': ['group_disks', 'container', 'messages', 'node_groups', 'processes', 'spread', 'start', 'three_machines'],
   'python': ['cancel', 'interrupts', 'outcomes', 'pip', 'python', 'python_speed'],
   'replication': ['behind', 'catch_up', 'faults', 'history', 'leader', 'minority', 'partitions'],
   'storage': [
@@ -109,6 +109,7 @@ python_tests += {
     'file': cluster_files['dead_machines'], 'depends': [usual_send_buffer], 'suite': ['network'],
   },
   'cluster_advice': {'file': cluster_files['advice'], 'suite': ['network']},
+  'cluster_three_machines': {'file': cluster_files['three_machines'], 'suite': ['network']},
   'cluster_cards': {'file': cluster_files['cards'], 'suite': ['network']},
   'cluster_one_card': {'file': cluster_files['one_card'], 'suite': ['network']},
   'cluster_switch': {'file': cluster_files['switch'], 'depends': [libthole, libthole_dpdk], 'suite': ['network']},
