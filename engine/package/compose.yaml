@@ -9,8 +9,6 @@ x-node: &node
   cap_drop: [ALL]
   # The default profile denies io_uring.
   security_opt: ["seccomp=unconfined", "no-new-privileges:true"]
-  ulimits:
-    memlock: -1
 
 services:
   node1:

@@ -14,6 +14,10 @@ fi
 mkdir -p "$1"
 output=$(realpath "$1")
 cd -P "$(dirname "$0")/../.." # The script is also reached through a link to its folder.
+if [ ! -e .git ]; then
+    echo "package: $PWD is not a clone. The packages are built from a commit: use git clone" >&2
+    exit 3
+fi
 source tests/packages.sh
 
 packages_install "${packages_build[@]}" "${packages_package[@]}"

@@ -212,6 +212,9 @@ class Packages(unittest.TestCase):
             compose.up()
             output("client check --wait 60s")
         self.assertEqual(output("client read").split(), ["hello", "node1", "node2"])
+        demo = compose.run("node1", "demo", "--out", "demo", "--duration=1s", "--log-size=64MiB")
+        self.assertIn("RESULT:", demo.stdout, demo.stderr)
+        output("node1 report demo")
 
     def test_cmake_finds_the_library(self) -> None:
         self.assertIn("libthole.so.0 => /", self.enter(CMAKE))
@@ -348,6 +351,11 @@ class Script(harness.Case):
         done = harness.thole(self.folder, program=f"{REPOSITORY}/engine/cli/install/package.sh",
                              env={**os.environ, "PATH": f"{self.folder}:{os.environ['PATH']}"})
         self.assert_exit(done, 3, "Source: thole")
+
+    def test_a_source_archive_is_refused_with_the_cause(self) -> None:
+        shutil.copytree(f"{REPOSITORY}/engine/package", self.path("engine/package"))
+        done = harness.thole(self.folder, program=self.path("engine/package/package.sh"))
+        self.assert_exit(done, 3, "clone")
 
 
 class Flags(harness.Case):

@@ -16,15 +16,16 @@ from harness.network import Network
 from harness.platforms import debian_root
 from harness.platforms.debian_root import APART, run
 
+SETTINGS = {"USER", "WORKDIR", "ENV", "ENTRYPOINT"}
 APPLIED = {"command", "healthcheck", "volumes", "read_only", "cap_drop", "security_opt"}
-# The root of a test machine may lack the right to raise a limit.
-ONLY_FOR_ENGINES = {"image", "pull_policy", "restart", "profiles", "ulimits"}
+# `ulimits` is not allowed, because an engine may lack the right to raise a limit.
+ONLY_FOR_ENGINES = {"image", "pull_policy", "restart", "profiles"}
 
 
 @dataclasses.dataclass
 class Image:
     root: str
-    settings: dict[str, str]  # USER, ENV and ENTRYPOINT.
+    settings: dict[str, str]  # USER, WORKDIR, ENV and ENTRYPOINT.
 
 
 def build(containerfile: str, context: str, base: str) -> dict[str, Image]:
@@ -43,7 +44,7 @@ def build(containerfile: str, context: str, base: str) -> dict[str, Image]:
         elif instruction == "RUN":
             debian_root.enter(stage.root, shlex.join(["sh", "-c", rest]), network="machine")
         else:
-            assert instruction in {"USER", "ENV", "ENTRYPOINT"} - set(stage.settings), instruction
+            assert instruction in SETTINGS - set(stage.settings), instruction
             stage.settings[instruction] = rest
     return stages
 
@@ -93,7 +94,8 @@ class Compose:
         script = ['mount --bind "$0" "$0"', 'cd "$0"', "mount -t proc proc proc",
                   "mount -o bind,ro proc/sys proc/sys", "mount -t sysfs -o ro sysfs sys",
                   *map(self.mount, service["volumes"]), "pivot_root . mnt", "umount -l mnt",
-                  "mount -o remount,bind,ro /", 'exec "$@"']
+                  "mount -o remount,bind,ro /", f"cd {self.image.settings.get('WORKDIR', '/')}",
+                  'exec "$@"']
         no_io_uring = ["python3", str(Path(harness.__file__).parent / "disks/forbid.py"), "EPERM"]
         user, group = self.image.settings["USER"].split(":")
         return harness.Place([
