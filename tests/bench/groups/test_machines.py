@@ -15,7 +15,8 @@ from harness.benchmark import began_late, later_and_later
 HERE = os.path.dirname(os.path.abspath(__file__))
 with open(os.path.join(HERE, "../../../docs/benchmarking/machines.md"), encoding="utf-8") as page:
     PAGE = page.read().replace("\\\n", "")
-COMMANDS = re.findall(r"^    (\w+)\$ (.*)$", PAGE, re.M)
+WITH_SOCKETS, WITH_XDP = (re.findall(r"^    (\w+)\$ (.*)$", part, re.M)
+                          for part in PAGE.split("## With AF_XDP"))
 CONFIG = re.search(r"```ini\n(.*?)```", PAGE, re.S)[1]
 CONFIG = CONFIG.replace("4GiB", "32MiB").replace("2GiB", "8MiB\nsegment = 1MiB")
 HOSTS = {"node": ["node1", "node2", "node3"], "generator": ["generator1", "generator2"]}
@@ -30,6 +31,7 @@ class Machines(harness.Case):
         self.net = network.Network(HOSTS["node"] + HOSTS["generator"])
         self.addCleanup(self.net.close)
         self.cables = []
+        self.hosts = {**HOSTS, "generator1": ["generator1"]}
 
     def prepare(self):
         """Give each host the page's interfaces, and a folder with the configuration."""
@@ -64,7 +66,7 @@ class Machines(harness.Case):
 
     def enter(self, kind, command, codes=(0,), **variables):
         """Enter a command on all hosts of a kind at once. Returns what it printed on each."""
-        processes = {host: self.start(host, command, **variables) for host in HOSTS[kind]}
+        processes = {host: self.start(host, command, **variables) for host in self.hosts[kind]}
         outputs = []
         for host, process in processes.items() if not command.endswith("&") else []:
             outputs.append(process.communicate(timeout=harness.PATIENCE_S)[0])
@@ -72,15 +74,16 @@ class Machines(harness.Case):
                           outputs[-1] + self.messages(host) + self.messages("node1"))
         return outputs
 
-    def set_up_cluster(self):
+    def set_up_cluster(self, commands):
         """Steps 1 and 2. Returns the commands of steps 3 and 4."""
-        *starts, check, (_, load), (_, report) = COMMANDS
+        *starts, check, spread, (_, load), (_, report) = commands
         for kind, command in starts:
             self.enter(kind, command)
         # On a busy machine, six programs may take longer to start than the check waits.
         for host, line in itertools.product(HOSTS["node"], ["serving node", "serving the floor"]):
             harness.wait_for(lambda: line in self.messages(host), f"`{line}` from {host}")
         self.enter(*check)
+        self.enter(*spread)
         return load, report
 
     def measure(self, load, report):
@@ -102,12 +105,24 @@ class Machines(harness.Case):
         [run] = group["runs"]
         return run["content"]
 
+    def test_four_hosts_with_kernel_sockets_get_a_report_with_a_floor(self):
+        self.prepare()
+        self.hosts["generator"] = ["generator1"]
+        for number, host in enumerate(self.net.names, 1):
+            self.net.do(self.net[host], f"ip address add 10.0.1.{number}/24 dev eth0".split(), "")
+        load, report = self.set_up_cluster(WITH_SOCKETS)
+        load = load.replace("20k", "100").replace("10s", "1s --json")
+        run = json.loads(self.enter("generator", load, codes=(0, 1))[0])
+        self.assertGreater(run["counts"]["acked"], 0)
+        self.assertIsNone(run["floors_why"])
+        self.enter("generator", report)
+
     def test_floor_and_latency_include_four_times_the_delay_between_the_hosts(self):
         self.prepare()
         switch = self.enterContext(self.net.switch.popen(
             sys.executable, os.path.join(HERE, "delay_switch.py"), *self.cables, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        commands = self.set_up_cluster()
+        commands = self.set_up_cluster(WITH_XDP)
         print(DELAY_MS, file=switch.stdin, flush=True)
         switch.stdout.readline()
         run = self.measure(*commands)
