@@ -16,9 +16,10 @@ static bool differ(struct nic_address one, struct nic_address other)
 }
 
 /* An address given as a host name is resolved again, so it may be corrected without a restart. */
-static void set_mismatch(struct health *health, const struct config_node *node)
+static void set_mismatch(struct health *health, const struct config *config, uint8_t id)
 {
-    health->mismatch |= node->host[0] == '\0';
+    uint32_t slot = answers_slot_of(config, id);
+    health->mismatch |= slot == config->node_count || config->nodes[slot].host[0] == '\0';
 }
 
 /* The node answers, so the address it has for itself is known. Note the nodes that have another one
@@ -43,7 +44,7 @@ note_wrong_elsewhere(struct health *health, const struct health_nodes *nodes, ui
     char names[HEALTH_NAMES_BYTES];
     char own_text[NIC_ADDRESS_BYTES];
     char wrong_text[NIC_ADDRESS_BYTES];
-    set_mismatch(health, node);
+    set_mismatch(health, nodes->config, node->id);
     health_add(health, FINDING_addresses_differ,
                "the addresses differ: node %u sends from %s, but the file of %s has %s for it: "
                "correct the wrong file, and restart its node",
@@ -71,7 +72,7 @@ static bool note_wrong_here(struct health *health, const struct health_nodes *no
     }
     char here[NIC_ADDRESS_BYTES];
     char there[NIC_ADDRESS_BYTES];
-    set_mismatch(health, node);
+    set_mismatch(health, nodes->config, node->id);
     health_add(health, FINDING_addresses_differ,
                "the addresses differ: this file has %s for node %u, but the file of node "
                "%u, the leader, has %s: correct the wrong one",
@@ -89,7 +90,7 @@ static void note_moved(struct health *health, const struct health_nodes *nodes, 
         char text[NIC_ADDRESS_BYTES];
         uint8_t moved = report_elsewhere(&nodes->answers[i].report, &from);
         if (moved != 0 && !set_has(noted, moved)) {
-            health->mismatch = true;
+            set_mismatch(health, nodes->config, moved);
             health_add(health, FINDING_addresses_differ,
                        "the addresses differ: node %u sends from %s, but the file of node %u has "
                        "another address for it" NAT_ADVICE,
@@ -120,7 +121,7 @@ void health_note_moved_member(struct health *health, const struct health_nodes *
     uint8_t moved = report_elsewhere(&nodes->leader->report, &from);
     if (moved != 0 && set_has(answer_number(nodes->leader, REPORT_peers_unheard), moved)) {
         (void)nic_address_text(from, text);
-        health->mismatch = true;
+        set_mismatch(health, nodes->config, moved);
         health_add(health, FINDING_addresses_differ,
                    "the addresses differ: node %u sends from %s, but the cluster has another "
                    "address for it. Run `thole member move %u=%s`, or correct its file and "

@@ -202,6 +202,10 @@ static void node_that_sends_from_an_unexpected_address_is_named_with_it(void **s
     char line[HEALTH_LINE_BYTES];
     assert_non_null(strstr(health_line(&w.health, line),
                            "the addresses differ: node 3 sends from 127.0.0.1:7013"));
+    (void)snprintf(w.config.nodes[2].host, sizeof w.config.nodes[2].host, "db3");
+    judge(&w);
+    assert_true(w.health.found[FINDING_addresses_differ]);
+    assert_false(w.health.mismatch); /* Node 1 looks the name up again, so waiting may help. */
 }
 
 static struct nic_address address_of(uint16_t port)
