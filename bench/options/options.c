@@ -64,7 +64,7 @@ const struct option_row options_load_table[] = {
     {"outstanding", "N", "Most records in flight (1024 or more, by --rate and --size)",
      OPTION_NUMBER(struct options, outstanding, 1, LOAD_OUTSTANDING_MAX)},
     {"arrivals", "KIND", "Open loop: poisson or uniform (poisson)",
-     OPTION_CHOICE(struct options, uniform, arrival_names)},
+     OPTION_CHOICE(struct options, uniform, arrival_names), .void_with = {"closed"}},
     {"net", "SPEC",
      "Ports (ring): " PORTS_FORM ". With -c: the port of the generator, such as af_xdp:eth1 (udp)",
      OPTION_TEXT(struct options, net_given)},

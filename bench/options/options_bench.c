@@ -126,18 +126,18 @@ const struct option_row options_system_table[] = {
     {"floor-servers", "LIST",
      "With -c: measure the floor through the `thole floor serve` beside each "
      "node: " FLOOR_ADDRESSES_FORM,
-     OPTION_READ(struct options, floor_servers, floor_addresses_read)},
+     OPTION_READ(struct options, floor_servers, floor_addresses_read), .void_with = {"no-floor"}},
     {"floor-ns", "PATHS",
      "With -c: network namespaces in which to measure the floor, one for each node, separated by "
      "commas",
-     .read = read_namespaces},
+     .read = read_namespaces, .void_with = {"no-floor"}},
     {"floor-net", "SPEC",
      "With -c: the floor's port in these namespaces, such as af_packet:eth1 (udp)",
      OPTION_READ(struct options, floor_net, options_read_port),
-     OPTION_GIVEN(struct options, floor_net_given)},
+     OPTION_GIVEN(struct options, floor_net_given), .void_with = {"no-floor"}},
     {"floor-address", "A.B.C.D",
      "With -c: address of the first such port; the other ports have the addresses after it",
-     OPTION_READ(struct options, floor_ipv4, read_ipv4)},
+     OPTION_READ(struct options, floor_ipv4, read_ipv4), .void_with = {"no-floor"}},
     {0},
 };
 

@@ -227,8 +227,8 @@ static void report_queues(struct node *node)
     if (misses_queues && !node->misses_queues) {
         fprintf(node->out,
                 "port loses packets: %s now spreads them over %u queues, and the node reads %u. "
-                "Undo that with `ethtool -L %s`\n",
-                device, count, node->loop_count, device);
+                "Undo that with `ethtool -L %s combined %u`\n",
+                device, count, node->loop_count, device, node->loop_count);
     } else if (!misses_queues && node->misses_queues) {
         fprintf(node->out, "port reads all queues of %s again\n", device);
     }

@@ -30,6 +30,8 @@ class Flags(cluster.Light):
                      "backup --verify a --config=b", "log backup a --replace",
                      "log backup a -o - --replace", "log dump a --headers --hex",
                      "log dump a --json --text", "log dump a --hex --text", "--version --json",
+                     "bench run -c a --closed --arrivals=uniform",
+                     "bench run -c a --no-floor --floor-net=udp",
                      "start -c a --node 1 --discard-damaged --discard-suspect"]:
             with self.subTest(line):
                 words = line.split()

@@ -10,6 +10,8 @@ OPTIONS_OF_ALL = ("-?, --help", "--usage")
 INTRODUCTION = """\
 `thole COMMAND --help` prints the same texts as this page, and `--usage` prints only the syntax.
 The text of an option gives its default in parentheses.
+Unless its text says otherwise, the last value of a repeated option counts.
+A command warns of that if the option names a target, and also of an option without effect.
 Sizes and durations have [the forms of the configuration](configuration.md#values)."""
 
 

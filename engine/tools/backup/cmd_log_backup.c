@@ -62,7 +62,8 @@ static int back_up_group(void *arguments)
     struct log_backup *backup = arguments;
     struct fault fault = {0};
     backup->data = group_logs_enter(backup->data);
-    if (backup_log_open(&backup->log, backup->data, &fault) != 0) {
+    if (folder_groups_check(&backup->groups, backup->data, &fault) != 0 ||
+        backup_log_open(&backup->log, backup->data, &fault) != 0) {
         return command_fail(&fault);
     }
     int code = 0;

@@ -77,11 +77,11 @@ static void warn_overridden(const struct parser *parser, uint32_t place, const c
     }
 }
 
+/* Commands share tables, so this one may lack the flag. */
 static bool is_given(const struct parser *parser, const char *name)
 {
     const struct option_entry *entry = option_find(&parser->list, name);
-    ASSERT(entry != NULL);
-    return parser->given[entry - parser->list.entries];
+    return entry != NULL && parser->given[entry - parser->list.entries];
 }
 
 static void warn_without_effect(const struct parser *parser, const struct option_row *row)

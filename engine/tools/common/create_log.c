@@ -172,7 +172,7 @@ clear_path(const char *data, const char *path, uint64_t bytes, bool force, struc
 /* Root gives a new file or folder to the owner of the folder above it, so that the node's user can
  * open what `sudo` has made. A folder like /tmp is for all users. The owner may have replaced it by
  * a link meanwhile. */
-static void give_to_owner(const char *path)
+static void give_to_owner(const char *path, mode_t type)
 {
     char copy[PATH_MAX + NAME_MAX];
     char name[PATH_MAX + NAME_MAX];
@@ -187,7 +187,7 @@ static void give_to_owner(const char *path)
     int fd = openat(folder, basename(name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd >= 0 && fstat(folder, &above) == 0 && above.st_uid != 0 &&
         (above.st_mode & S_IWOTH) == 0 && fstat(fd, &made) == 0 &&
-        (S_ISDIR(made.st_mode) || made.st_nlink == 1) &&
+        (made.st_mode & S_IFMT) == type && (type == S_IFDIR || made.st_nlink == 1) &&
         (fchown(fd, above.st_uid, above.st_gid) != 0 || fsync(fd) != 0)) {
         fprintf(stderr, "warning: cannot give %s to the owner of its folder: %s\n", path,
                 strerror(errno));
@@ -202,7 +202,7 @@ static int make_owned_folder(const char *path)
 {
     int result = mkdir(path, 0755);
     if (result == 0) {
-        give_to_owner(path);
+        give_to_owner(path, S_IFDIR);
     }
     return result;
 }
@@ -254,7 +254,7 @@ int create_log_from(const char *path, const struct log_source *source, struct fa
     }
     result = source->write(source->context, part, fault);
     if (result == 0 && !device) {
-        give_to_owner(part);
+        give_to_owner(part, S_IFREG);
     }
     if (result == 0 && !device &&
         (renameat2(AT_FDCWD, part, AT_FDCWD, path, RENAME_NOREPLACE) != 0 ||

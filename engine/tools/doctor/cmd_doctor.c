@@ -288,7 +288,7 @@ const struct command command_doctor = {
         "the node's log open, the whole log is read, as by `thole log verify`.\n\n"
         "Changes nothing, and needs no privileges. Exits with 1 if a row is an error; then a start "
         "would be refused."
-        "\vExample:\n  thole doctor -c cluster.ini --node 1 --idle spin",
+        "\vExample:\n  thole doctor -c cluster.ini --node 1 --idle yield",
     .options = doctor_options,
     .arguments = &(struct doctor){.plan.idle = IDLE_AUTO},
     .check = doctor_check,

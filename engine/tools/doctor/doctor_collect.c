@@ -193,8 +193,7 @@ static void recover_from_checkpoint(struct doctor_facts *facts, struct offline *
     }
 }
 
-/* A log of a third user, in a folder of that user, is as it should be. Its node would lose it to a
- * `chown`. */
+/* The folder of a third user is that of another node, which would lose it to a `chown`. */
 static void check_owner(struct doctor_facts *facts)
 {
     const struct doctor_plan *plan = &facts->plan;
@@ -206,9 +205,10 @@ static void check_owner(struct doctor_facts *facts)
         return;
     }
     uid_t owner = stat(plan->log, &log) == 0 ? log.st_uid : folder.st_uid;
-    if (owner != geteuid() && (owner == 0 || folder.st_uid == geteuid())) {
+    if (owner != geteuid() && (folder.st_uid == geteuid() || (owner == 0 && folder.st_uid == 0))) {
         fault_set(&facts->log_owner, FAULT_ENVIRONMENT,
-                  "%.200s belongs to %s, so a node of this user cannot open it. Change that with",
+                  "%.200s belongs to %s, so this user cannot open it. If the node is to run as "
+                  "this user, change that with",
                   plan->log, owner == 0 ? "root" : "another user");
         fault_remedy(&facts->log_owner, "sudo chown %u:%u '%s' '%s'", geteuid(), getegid(),
                      plan->data, plan->log);

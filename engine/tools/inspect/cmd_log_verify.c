@@ -201,7 +201,8 @@ static int verify_group(void *arguments)
     struct fault fault = {0};
     verify->options.data = group_logs_enter(verify->options.data);
     const struct recover_visitor visitor = {.entry = count_entry, .context = verify};
-    if (offline_open(&verify->offline, verify->options.data, &visitor, 0, &fault) != 0) {
+    if (folder_groups_check(&verify->groups, verify->options.data, &fault) != 0 ||
+        offline_open(&verify->offline, verify->options.data, &visitor, 0, &fault) != 0) {
         return command_fail(&fault);
     }
     const struct recovery *found = &verify->offline.found;

@@ -35,8 +35,16 @@ static bool is_single_log(const char *data)
 static int count_configured(struct folder_groups *groups, struct fault *fault)
 {
     static struct config file; /* Large. */
-    if (option_default_config(NULL, NULL, &groups->config_path, fault) != 0 ||
-        config_load(&file, groups->config_path, fault) != 0) {
+    bool is_named = groups->config_path != NULL;
+    if (option_default_config(NULL, NULL, &groups->config_path, fault) != 0) {
+        return fault_errno(fault);
+    }
+    if (config_load(&file, groups->config_path, fault) != 0) {
+        if (!is_named) {
+            option_warn("a lost last group would go unnoticed, because the configuration is not "
+                        "readable: %s",
+                        fault->text);
+        }
         return fault_errno(fault);
     }
     for (uint32_t group = 0; group < groups->count; group++) {
@@ -70,6 +78,14 @@ int folder_groups_find(struct folder_groups *groups, const char *data, struct fa
         groups->config_path = NULL;
     }
     return fault_errno(fault);
+}
+
+int folder_groups_check(const struct folder_groups *groups, const char *data, struct fault *fault)
+{
+    if (groups->found == 0 || group_logs_exists(data, 0)) {
+        return 0;
+    }
+    return fault_set(fault, FAULT_ENVIRONMENT, "%.200s has no log", data);
 }
 
 /* "group 2", "groups 0, 1" */

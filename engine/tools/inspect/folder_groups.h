@@ -24,6 +24,11 @@ extern const struct option_row folder_groups_options[];
 MUST_USE int
 folder_groups_find(struct folder_groups *groups, const char *data, struct fault *fault);
 
+/* Fail if the group at `data` lacks its log while others have theirs. Opening it would advise a
+ * format, although a mount may be missing. Returns 0 or -errno. */
+MUST_USE int
+folder_groups_check(const struct folder_groups *groups, const char *data, struct fault *fault);
+
 /* Print the groups to `out`, unless that is NULL, and a fault if one is missing. `code` is the exit
  * code of the work on them. Returns that of the command. */
 MUST_USE int folder_groups_report(const struct folder_groups *groups, FILE *out, int code);

@@ -105,6 +105,7 @@ class Groups(cluster.Light):
                 done = thole("log", *words, path, *flags, cwd=cwd)
                 self.assert_exit(done, code)
                 self.assertIn(text, done.stdout + done.stderr)
+                self.assertNotIn("thole format", done.stderr)
         expect(0, "groups 0, 1, 2", cwd=made.folder)
         (data / "group2").rename(self.path("lost"))
         expect(3, "group 2 is missing", cwd=made.folder)
@@ -112,6 +113,8 @@ class Groups(cluster.Light):
         self.assert_exit(thole("backup", "--verify", self.path("copy")), 0)  # The older set stays.
         expect(0, "groups 0, 1;", cwd=other.folder)
         expect(2, other.path, "-c", other.path)
+        Path(other.path).write_text("typo = 1\n")
+        expect(0, "would go unnoticed", "--json", cwd=other.folder)
         for single in "log", "group1":
             expect(0, "records", cwd=made.folder, path=data / single)
         os.replace(self.path("lost", "log"), data / "group1" / "log")
