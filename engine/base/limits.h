@@ -492,9 +492,9 @@
 #define IDENTITY_WAIT_MAX_NS 250000000u  /* The most that one round of requests adds to it. */
 #define IDENTITY_WINDOW_NS   100000000u  /* A node cannot begin another log in this time. */
 
-/* How often a client requests the members (engine/client/protocol/client_log.c): from all nodes
- * while it looks for the leader, and else from the leader. After some rounds without a reply the
- * library looks up its host names again, with a pause between two lookups. */
+/* How often a client requests the members (engine/client/protocol/client_discovery.c): from all
+ * nodes while it looks for the leader, and else from the leader. After some rounds without a reply
+ * the library looks up its host names again, with a pause between two lookups. */
 #define MEMBERS_SEARCH_NS     50000000u
 #define MEMBERS_REFRESH_NS    250000000u
 #define MEMBERS_SILENT_ROUNDS 1u

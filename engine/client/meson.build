@@ -17,7 +17,7 @@ client_core_sources = seal_sources + files(
   '../wire/path_size.c', '../wire/report.c', '../wire/stats_latency.c', '../wire/successors.c', '../wire/wire.c',
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
   'protocol/answers.c', 'protocol/ask.c', 'protocol/busy_poll.c', 'protocol/group_check.c',
-  'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',
+  'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_discovery.c', 'protocol/client_members.c',
   'protocol/client_reads.c', 'protocol/client_versions.c', 'protocol/survey.c', 'protocol/unavailable.c',
   'protocol/client_paths.c', 'protocol/wait_limit.c', 'protocol/pace.c',
   'reader/fetch.c', 'reader/read_buffer.c', 'reader/read_source.c', 'reader/read_stream.c',

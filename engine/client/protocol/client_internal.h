@@ -180,7 +180,7 @@ void client_versions_receive(struct client *client,
                              const struct wire_frame *frame,
                              uint64_t now_ns);
 
-/* ---- client_log.c ---- */
+/* ---- client_discovery.c ---- */
 
 void client_request_status(struct client *client, uint32_t slot);
 void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns);

@@ -1,7 +1,7 @@
 /* client_members.c: a client learns the members and their addresses (MEMBERS).
  *
  * It changes the address of a node only when the member is not at the old one, and answers at the
- * reported one. client_log.c decides when to ask.
+ * reported one. client_discovery.c decides when to ask.
  */
 #include "engine/client/protocol/client_internal.h"
 

@@ -1,5 +1,5 @@
-/* client_log.c: asks the nodes for their claims, and applies the rule of log_identity.h to what a
- * client sends and receives. */
+/* client_discovery.c: asks the nodes for their claims, and applies the rule of log_identity.h to
+ * what a client sends and receives. */
 #include "engine/client/protocol/client_internal.h"
 
 #include "engine/base/min_max.h"
