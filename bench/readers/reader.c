@@ -53,7 +53,7 @@ int reader_open(struct reader *reader, struct fault *fault)
     struct mem *mem = &reader->log.mem;
     reader->expected = mem_alloc(mem, "reader: payload", reader->feed->config.record_bytes, 1, 64);
     reader->latency = mem_alloc(mem, "reader: latency", 1, sizeof(struct histogram), 64);
-    mem_seal(mem);
+    mem_freeze(mem);
     return 0;
 }
 

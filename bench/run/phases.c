@@ -145,7 +145,7 @@ static int run_in_turn(struct run *run, struct fault *fault)
     bool is_timed = team->start_date_ns != 0;
     bool has_halves = floor_run_exists(&run->floor) || is_timed;
     uint64_t first_ns = has_halves ? run->options.warmup_ns / 2 : 0;
-    mem_seal(&run->mem);
+    mem_freeze(&run->mem);
     if (driver_start(&run->driver, run->replicas_thread, fault) != 0) {
         return fault_errno(fault);
     }

@@ -341,7 +341,7 @@ static int start_loop(struct cluster_local *cluster, struct fault *fault)
     poll_loop_init(&cluster->loop, &cluster->placement);
     add_sets(cluster);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        mem_seal(&cluster->nodes[i].mem);
+        mem_freeze(&cluster->nodes[i].mem);
     }
     if (cluster->options->verbose) {
         print_memory(cluster, stderr);

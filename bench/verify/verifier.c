@@ -197,7 +197,7 @@ int verifier_open(struct verifier **out,
     }
     (void)pthread_setname_np(verifier->thread, "thole-verifier"); /* For top(1). */
     give_order(verifier, ORDER_OPEN);
-    mem_seal(&verifier->mem);
+    mem_freeze(&verifier->mem);
     if (verifier->fault.code != 0) {
         *fault = verifier->fault;
     }

@@ -1,6 +1,7 @@
 /* mem.c: see mem.h.
  *
- * Invariant: used_bytes never decreases, never exceeds bytes, and does not change after mem_seal().
+ * Invariant: used_bytes never decreases, never exceeds bytes, and does not change after
+ * mem_freeze().
  */
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
 #include "engine/base/mem.h"
@@ -156,7 +157,7 @@ void mem_init(struct mem *mem, void *base, uint64_t bytes)
 void *
 mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each, uint32_t align)
 {
-    ASSERT(!mem->sealed);
+    ASSERT(!mem->frozen);
     ASSERT(what != NULL);
     ASSERT(align > 0);
     ASSERT((align & (align - 1)) == 0);
@@ -173,10 +174,10 @@ mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each
     return mem->base + start;
 }
 
-void mem_seal(struct mem *mem)
+void mem_freeze(struct mem *mem)
 {
-    ASSERT(!mem->sealed);
-    mem->sealed = true;
+    ASSERT(!mem->frozen);
+    mem->frozen = true;
 }
 
 void mem_print(const struct mem *mem, FILE *out)

@@ -1,7 +1,7 @@
-/* mem.h: the memory of the data path, allocated at start and sealed before the first poll.
+/* mem.h: the memory of the data path, allocated at start and frozen before the first poll.
  *
  * A struct mem is one region. mem_alloc() returns its parts in order, and nothing is freed before
- * mem_close(). After mem_seal() a further allocation fails an assertion. Allocations have names,
+ * mem_close(). After mem_freeze() a further allocation fails an assertion. Allocations have names,
  * and mem_print() lists them with their sizes.
  */
 #ifndef ENGINE_BASE_MEM_H
@@ -25,7 +25,7 @@ struct mem {
     uint8_t *base; /* Aligned to PAGE_BYTES, and zeroed. */
     uint64_t bytes;
     uint64_t used_bytes;
-    bool sealed;
+    bool frozen;
     bool owned; /* Mapped by mem_open(), so mem_close() unmaps it. */
     uint32_t allocation_count;
     struct mem_allocation allocations[MEM_ALLOCATIONS_MAX];
@@ -61,12 +61,12 @@ void mem_close(struct mem *mem);
 void mem_init(struct mem *mem, void *base, uint64_t bytes);
 
 /* Allocate count * bytes_each zeroed bytes, aligned to `align`: a power of two, at most PAGE_BYTES.
- * Asserts that the region is not sealed and is large enough. Callers add up the *_memory_bytes() of
+ * Asserts that the region is not frozen and is large enough. Callers add up the *_memory_bytes() of
  * the modules to open a region of the right size. */
 void *
 mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each, uint32_t align);
 
-void mem_seal(struct mem *mem);
+void mem_freeze(struct mem *mem);
 void mem_print(const struct mem *mem, FILE *out);
 
 /* Copy bytes that are not read soon. On x86 the target stays out of the CPU's caches. `target` and

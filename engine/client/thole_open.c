@@ -422,7 +422,7 @@ static int open_plan(struct thole **out,
         return result;
     }
     allocate_parts(client, &mem, plan);
-    mem_seal(&mem);
+    mem_freeze(&mem);
     client->mem = mem;
     *out = client;
     return 0;

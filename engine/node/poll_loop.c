@@ -123,7 +123,7 @@ static int open_all(struct poll_loop *loop)
         result = open_set(loop, i, now_ns);
     }
     if (result == 0 && loop->config.mem != NULL) {
-        mem_seal(loop->config.mem);
+        mem_freeze(loop->config.mem);
     }
     return result;
 }

@@ -5,7 +5,7 @@
  * replica that was suspended sees no elapsed time and starts no election when it continues.
  *
  * The loop's thread opens all tasks, because a disk belongs to the thread that first submits to it.
- * Memory is sealed before the first poll. The loop must not know what its tasks do.
+ * Memory is frozen before the first poll. The loop must not know what its tasks do.
  */
 #ifndef ENGINE_NODE_POLL_LOOP_H
 #define ENGINE_NODE_POLL_LOOP_H
@@ -120,8 +120,8 @@ void poll_loop_init(struct poll_loop *loop, const struct poll_loop_config *confi
 /* Add a copy of a set, and return its number. Call this before the tasks are opened. */
 uint32_t poll_loop_add_set(struct poll_loop *loop, const struct poll_loop_set *set);
 
-/* Create the thread, open every task and seal the memory. No set runs yet. Returns 0, or a negative
- * errno with `fault` set, and then the thread has ended. */
+/* Create the thread, open every task and freeze the memory. No set runs yet. Returns 0, or a
+ * negative errno with `fault` set, and then the thread has ended. */
 MUST_USE int poll_loop_start(struct poll_loop *loop, struct fault *fault);
 
 /* Run `set`, or none with POLL_LOOP_NONE. Returns when the earlier set has stopped and the new one

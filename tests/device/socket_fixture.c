@@ -20,7 +20,7 @@ void ports_open(struct nic_cases *cases, const struct nic_socket_config *config)
         if (nic_socket_open(&cases->nics[i], &memories[i], config, &fault) != 0) {
             fail_msg("%s", fault.text);
         }
-        mem_seal(&memories[i]);
+        mem_freeze(&memories[i]);
     }
 }
 

@@ -586,7 +586,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     library_create(&world->library, &world->mem);
     library_confirm_log(&world->library);
     world->plain = client_init(&world->mem, &plain, &world->ports[PLAIN].nic);
-    mem_seal(&world->mem);
+    mem_freeze(&world->mem);
     checkpoint_save(&checkpoint);
     return 0;
 }

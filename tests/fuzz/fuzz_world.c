@@ -267,7 +267,7 @@ static struct replica *replica_start(
     int result = storage_format(disk, &format, page, &geometry, &fault);
     ASSERT(result == 0);
     struct replica *replica = replica_create(mem, &config, nic, disk);
-    mem_seal(mem);
+    mem_freeze(mem);
     result = replica_open(replica, 0, &fault);
     ASSERT(result == 0);
     return replica;

@@ -88,7 +88,7 @@ static void replica_begin(struct world *w, uint32_t i, uint64_t retention_bytes)
     int result = mem_open_huge(&w->mems[i], replica_memory_bytes(config));
     assert_int_equal(result, 0);
     w->replica[i] = replica_create(&w->mems[i], config, &w->net.ports[i].nic, disk);
-    mem_seal(&w->mems[i]);
+    mem_freeze(&w->mems[i]);
     result = replica_open(w->replica[i], w->now_ns, &fault);
     if (result != 0) {
         print_error("%s\n", fault.text);

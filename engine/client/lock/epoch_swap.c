@@ -42,7 +42,7 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
     }
     if (swap->is_urgent) {
         backoff_stay_short(&swap->backoff, now_ns);
-        client_hurry(client);
+        client_reset_search_backoff(client);
     }
     bool is_probe = now_ns < swap->due_ns;
     if (!is_probe && swap->silences == WRITER_TIMEOUTS_MAX) {

@@ -306,7 +306,7 @@ void client_note_probe(struct client *client, struct probes *probes, uint64_t no
 void client_follow_pace(struct client *client, const struct pace *pace);
 
 /* The next search for a leader comes after the usual wait. */
-void client_hurry(struct client *client);
+void client_reset_search_backoff(struct client *client);
 
 /* The probes for a frame that is sent now. There are none while the searches for a leader have
  * slowed down, because a lost frame is then not the likely reason for silence. */

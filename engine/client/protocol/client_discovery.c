@@ -61,7 +61,7 @@ struct probes client_begin_probes(const struct client *client, uint64_t now_ns)
     return searches_slowly(client, now_ns) ? (struct probes){0} : probes_begin(now_ns);
 }
 
-void client_hurry(struct client *client)
+void client_reset_search_backoff(struct client *client)
 {
     struct claim_requests *claims = &client->claims;
     backoff_end(&claims->backoff);
@@ -129,7 +129,7 @@ void client_search(struct client *client, uint64_t now_ns)
 
 void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns)
 {
-    client_hurry(client);
+    client_reset_search_backoff(client);
     client_search(client, now_ns);
     nodes &= client->config.watches_log ? ~client->claims.pending : 0;
     for (; nodes != 0; nodes &= nodes - 1) {
@@ -272,7 +272,7 @@ static void note_leading(struct client *client, uint32_t slot)
         client_request_status(client, slot);
         client_flush(client);
     }
-    client_hurry(client);
+    client_reset_search_backoff(client);
 }
 
 void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
@@ -289,7 +289,7 @@ void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         set_has(client->log.current, node)) {
         note_leading(client, slot);
     } else if (log_identity_is_deciding(&client->log)) {
-        client_hurry(client); /* The decision counts rounds. */
+        client_reset_search_backoff(client); /* The decision counts rounds. */
     }
     if (log_identity_standing(&client->log, node) != LOG_OTHER) {
         client->claims.silent_rounds = 0;

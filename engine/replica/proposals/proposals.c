@@ -116,8 +116,8 @@ static bool disks_are_idle(const struct replica *r)
 
 static bool is_due(struct replica *r)
 {
-    return batcher_is_ripe(&r->batcher, &r->context) ||
-           (batcher_is_open(&r->batcher) && batcher_is_paced(&r->batcher, &r->context) &&
+    return batcher_may_seal(&r->batcher, &r->context) ||
+           (batcher_is_open(&r->batcher) && batcher_pace_allows_seal(&r->batcher, &r->context) &&
             disks_are_idle(r));
 }
 

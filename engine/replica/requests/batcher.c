@@ -98,7 +98,7 @@ static bool is_small(const struct batcher *batcher)
     return batcher->body_bytes < PAGE_BYTES / 2;
 }
 
-static bool is_large(const struct batcher *batcher)
+static bool is_over_half_full(const struct batcher *batcher)
 {
     return batcher->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
            batcher->session_record_count > ENTRY_SESSION_RECORDS_MAX / 2;
@@ -120,18 +120,19 @@ static struct pipeline pipeline_of(const struct batcher *batcher,
                                  context->log->end_position - context->durable_position};
 }
 
-bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context *context)
+bool batcher_may_seal(const struct batcher *batcher, const struct replica_context *context)
 {
     if (batcher->slot == NULL || is_rationed(batcher, context)) {
         return false;
     }
-    return is_large(batcher) ? gate_allows_large(&batcher->gate, pipeline_of(batcher, context))
-                             : uncommitted_count(context) < UNCOMMITTED_MIN;
+    return is_over_half_full(batcher)
+               ? gate_allows_large(&batcher->gate, pipeline_of(batcher, context))
+               : uncommitted_count(context) < UNCOMMITTED_MIN;
 }
 
-bool batcher_is_paced(struct batcher *batcher, const struct replica_context *context)
+bool batcher_pace_allows_seal(struct batcher *batcher, const struct replica_context *context)
 {
-    batcher->paced_ns = is_large(batcher)
+    batcher->paced_ns = is_over_half_full(batcher)
                             ? UINT64_MAX
                             : gate_paced_ns(&batcher->gate, pipeline_of(batcher, context));
     return context->now_ns >= batcher->paced_ns && !is_rationed(batcher, context);
@@ -632,7 +633,7 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     header.session_record_count = (uint16_t)batcher->session_record_count;
     entry_seal(batcher->slot, &header);
     gate_note_sealed(&batcher->gate, header.index, context->now_ns);
-    if (is_large(batcher)) {
+    if (is_over_half_full(batcher)) {
         gate_note_large(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,
                         pipeline_of(batcher, context));
     }

@@ -85,7 +85,7 @@ struct batcher {
     /* The least time between two entries of less than half a page; 0: none. */
     uint64_t small_gap_ns;
     uint64_t small_due_ns; /* The gate holds such an entry until then. */
-    uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_is_paced(). */
+    uint64_t paced_ns; /* When the pace allows the open entry, as of batcher_pace_allows_seal(). */
     struct gate gate;
     struct batcher_cutting cutting;
 };
@@ -129,10 +129,10 @@ static inline bool batcher_holds_requests(const struct batcher *batcher)
 MUST_USE bool batcher_release(struct batcher *batcher, const struct replica_context *context);
 
 /* Whether there is an open entry, and the gate allows the leader to seal it. */
-bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context *context);
+bool batcher_may_seal(const struct batcher *batcher, const struct replica_context *context);
 
 /* Whether the gate allows the leader to seal the open entry if the disks are idle. */
-bool batcher_is_paced(struct batcher *batcher, const struct replica_context *context);
+bool batcher_pace_allows_seal(struct batcher *batcher, const struct replica_context *context);
 
 static inline bool batcher_is_open(const struct batcher *batcher)
 {

@@ -250,7 +250,7 @@ static bool receive_pipelined(struct batcher *batcher,
         receive_large(batcher, context, request, frame, standing);
         return true;
     }
-    if (is_placeable(batcher, frame, standing) && batcher_is_ripe(batcher, context) &&
+    if (is_placeable(batcher, frame, standing) && batcher_may_seal(batcher, context) &&
         !batcher_has_room(batcher, batcher_request_need(head))) {
         return false; /* The end of this burst would seal the entry anyway. */
     }

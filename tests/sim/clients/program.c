@@ -102,7 +102,7 @@ static void program_start(struct sim *sim, struct sim_program *program)
     program->client = client_init(&program->mem, &config, &program->nic.nic);
     writing_start(sim, program);
     fetching_start(program);
-    mem_seal(&program->mem);
+    mem_freeze(&program->mem);
     program_wake(sim, program);
 }
 

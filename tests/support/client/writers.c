@@ -36,7 +36,7 @@ void writers_add_author(struct writers *f, uint32_t number, struct writer_config
     author->client = client_init(&author->mem, &client, session_model_nic(f->model, number));
     config.client = author->client;
     author->writer = writer_init(&author->mem, &config);
-    mem_seal(&author->mem);
+    mem_freeze(&author->mem);
     client_set_leader(author->client, 1);
 }
 

@@ -145,9 +145,9 @@ void batcher_fixture_seal(struct batcher_fixture *f)
     log_append(&f->log, entry_header_of(entry), true);
 }
 
-bool batcher_seal_if_ripe(struct batcher_fixture *f)
+bool batcher_seal_if_allowed(struct batcher_fixture *f)
 {
-    if (!batcher_is_ripe(&f->batcher, &f->context)) {
+    if (!batcher_may_seal(&f->batcher, &f->context)) {
         return false;
     }
     batcher_fixture_seal(f);

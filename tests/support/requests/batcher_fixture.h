@@ -32,7 +32,7 @@ void batcher_drain(struct batcher_fixture *f, bool durable);
 
 /* Seal the open entry: always, or only if the gate allows it. */
 void batcher_fixture_seal(struct batcher_fixture *f);
-bool batcher_seal_if_ripe(struct batcher_fixture *f);
+bool batcher_seal_if_allowed(struct batcher_fixture *f);
 
 /* Pass a frame of a client to the batcher, and seal the open entry first if necessary. */
 void batcher_fixture_receive(struct batcher_fixture *f, const struct wire_frame *frame);

@@ -54,9 +54,9 @@ static void allocation_after_the_seal_asserts(void **state)
     struct mem mem;
     mem_init(&mem, region, sizeof region);
     assert_non_null(mem_alloc(&mem, "before", 1, 8, 8));
-    mem_seal(&mem);
+    mem_freeze(&mem);
     expect_assert_failure(mem_alloc(&mem, "after", 1, 8, 8));
-    expect_assert_failure(mem_seal(&mem));
+    expect_assert_failure(mem_freeze(&mem));
 }
 
 static void allocation_beyond_the_region_asserts(void **state)

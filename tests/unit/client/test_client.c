@@ -100,7 +100,7 @@ static struct fixture *begin(void)
     struct client_config config = make_config();
     assert_int_equal(mem_open(&f->mem, client_memory_bytes()), 0);
     f->client = client_init(&f->mem, &config, &f->end.nic);
-    mem_seal(&f->mem);
+    mem_freeze(&f->mem);
     client_set_leader(f->client, 1);
     return f;
 }

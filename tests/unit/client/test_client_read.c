@@ -65,7 +65,7 @@ begin_as(uint32_t frame_bytes_max, uint8_t node, bool linearizable, uint64_t see
         .context = f,
     };
     fetch_init(&f->fetch, &f->mem, f->client, &fetch, f->now_ns);
-    mem_seal(&f->mem);
+    mem_freeze(&f->mem);
     return f;
 }
 

@@ -30,7 +30,7 @@ struct wire_open_reply receive_open_reply(struct batcher_fixture *f)
 struct wire_open_reply open_session(struct batcher_fixture *f, const char *name, uint64_t owner)
 {
     send_open(f, name, owner, 0);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     struct wire_open_reply reply = receive_open_reply(f);
     assert_int_equal(reply.status, WIRE_OK);
@@ -84,7 +84,7 @@ void assert_no_reply(struct batcher_fixture *f)
 uint64_t append(struct batcher_fixture *f, struct test_request request)
 {
     send_request(f, request);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     struct wire_reply reply = receive_reply(f);
     assert_int_equal(reply.status, WIRE_OK);

@@ -37,7 +37,7 @@ static void entry_is_one_request_at_depth_one(void **state)
     struct batcher_fixture *f = *state;
     for (uint32_t i = 0; i < 5; i++) {
         assert_true(append(f, 100));
-        assert_true(batcher_seal_if_ripe(f));
+        assert_true(batcher_seal_if_allowed(f));
         assert_int_equal(log_entry(&f->log, f->log.last.index)->record_count, 1);
         batcher_drain(f, true);
     }
@@ -49,15 +49,15 @@ static void open_entry_grows_while_the_gate_is_closed(void **state)
     struct batcher_fixture *f = *state;
     for (uint32_t i = 0; i < UNCOMMITTED_MIN; i++) {
         assert_true(append(f, 100));
-        assert_true(batcher_seal_if_ripe(f));
+        assert_true(batcher_seal_if_allowed(f));
     }
     for (uint32_t i = 0; i < 50; i++) {
         assert_true(append(f, 100));
-        assert_false(batcher_seal_if_ripe(f));
+        assert_false(batcher_seal_if_allowed(f));
     }
     batcher_drain(f, true); /* Both entries commit, and the gate opens. */
     assert_int_equal(f->counters.replies, 2);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     assert_int_equal(log_entry(&f->log, f->log.last.index)->record_count, 50);
 }
 
@@ -66,7 +66,7 @@ static void gate_allows_more_uncommitted_entries_while_they_are_full(void **stat
     struct batcher_fixture *f = *state;
     uint32_t accepted = 0;
     while (append(f, 30000)) {
-        (void)batcher_seal_if_ripe(f);
+        (void)batcher_seal_if_allowed(f);
         accepted++;
         assert_true(accepted < 100);
     }
@@ -113,7 +113,7 @@ static void request_in_fragments_is_accepted_once_in_any_order(void **state)
         assert_true(batcher_request(&f->batcher, &f->context, &frame, f->net.ports[1].nic.self));
     }
     assert_int_equal(f->counters.request_records, 1);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     assert_int_equal(f->counters.replies, 1);
 }

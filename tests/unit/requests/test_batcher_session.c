@@ -8,7 +8,7 @@ static void session_is_open_when_its_registration_is_committed(void **state)
 {
     struct batcher_fixture *f = *state;
     send_open(f, "orders", BATCHER_CLIENT, 0);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     assert_int_equal(log_entry(&f->log, f->log.last.index)->record_count, 0);
     batcher_drain(f, false);
     assert_no_reply(f);
@@ -53,7 +53,7 @@ static void repeated_request_is_answered_when_the_first_one_is_committed(void **
         .session = session.session, .sequence = 1, .epoch = 1, .count = 3};
     send_request(f, request);
     send_request(f, request); /* The first request is in the open entry. */
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, false);
     send_request(f, request); /* The first request is in the log, but not committed. */
     assert_no_reply(f);
@@ -74,7 +74,7 @@ static void partly_old_request_gets_one_reply_for_each_part(void **state)
     append(f, (struct test_request){.sequence = 1, .count = 5}); /* Without a session. */
     request.sequence = 3;
     send_request(f, request); /* 3 and 4 are old, 5 and 6 are new. */
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     struct wire_reply reply = receive_reply(f);
     assert_int_equal(reply.first_sequence, 3);
@@ -114,7 +114,7 @@ static void failed_condition_uses_up_its_numbers_and_returns_the_log_end(void **
     /* The second time the session remembers the refusal. */
     for (uint32_t round = 0; round < 2; round++) {
         send_request(f, request);
-        assert_int_equal(batcher_seal_if_ripe(f), round == 0);
+        assert_int_equal(batcher_seal_if_allowed(f), round == 0);
         batcher_drain(f, true);
         struct wire_reply reply = receive_reply(f);
         assert_int_equal(reply.status, WIRE_CONDITION);
@@ -139,7 +139,7 @@ static void condition_of_a_partly_old_request_is_about_its_first_record(void **s
     request.expected = 2; /* 3 and 4 are old and have offsets 2 and 3; 5 and 6 would follow them. */
     for (uint32_t round = 0; round < 2; round++) {
         send_request(f, request);
-        assert_true(batcher_seal_if_ripe(f));
+        assert_true(batcher_seal_if_allowed(f));
         batcher_drain(f, true);
         assert_int_equal(receive_reply(f).first_offset, request.expected);
         struct wire_reply reply = receive_reply(f);
@@ -162,7 +162,7 @@ static void condition_includes_records_in_the_open_entry(void **state)
     send_request(
         f, (struct test_request){.sequence = 5, .count = 1, .conditional = true, .expected = 3});
     assert_no_reply(f); /* The decisions depend on uncommitted records. */
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     assert_int_equal(receive_reply(f).status, WIRE_OK);
     assert_int_equal(receive_reply(f).first_offset, 3);
@@ -178,7 +178,7 @@ static void failed_condition_without_a_session_is_reported_after_a_commit(void *
     send_request(
         f, (struct test_request){.sequence = 1, .count = 1, .conditional = true, .expected = 9});
     assert_no_reply(f); /* The log of a newer leader may end at 9. */
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     struct wire_reply reply = receive_reply(f);
     assert_int_equal(reply.status, WIRE_CONDITION);
@@ -195,7 +195,7 @@ static void late_open_does_not_fence_a_newer_writer(void **state)
     assert_int_equal(reply.status, WIRE_FENCED);
     assert_int_equal(reply.epoch, 1);
     send_open(f, "a", 22, 1);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     reply = receive_open_reply(f);
     assert_int_equal(reply.status, WIRE_OK);
@@ -283,7 +283,7 @@ static void entry_at_its_limit_of_session_records_is_sealed_first(void **state)
         send_request(f, request);
         request.sequence += 200;
     }
-    batcher_seal_if_ripe(f);
+    batcher_seal_if_allowed(f);
     batcher_drain(f, true);
     for (uint32_t i = 0; i < requests; i++) {
         assert_int_equal(receive_reply(f).first_offset, i * 200);
@@ -300,7 +300,7 @@ static void open_is_held_while_the_gate_is_closed_and_the_open_entry_is_full(voi
                                 .epoch = 1,
                                 .count = ENTRY_SESSION_RECORDS_MAX};
     uint32_t count = 0;
-    for (; count == 0 || batcher_is_ripe(&f->batcher, &f->context);
+    for (; count == 0 || batcher_may_seal(&f->batcher, &f->context);
          count++, full.sequence += full.count) {
         send_request(f, full);
     }
@@ -345,7 +345,7 @@ static void entry_with_room_for_a_record_but_not_its_refusal_is_sealed_first(voi
     }
     send_request(f, (struct test_request){
                         .sequence = sequence, .count = 1, .conditional = true, .expected = 0});
-    batcher_seal_if_ripe(f);
+    batcher_seal_if_allowed(f);
     batcher_drain(f, true);
     struct wire_frame frame_received;
     uint32_t refused = 0;
@@ -368,7 +368,7 @@ static void refusal_without_a_session_counts_as_a_session_record(void **state)
     assert_int_equal(f->batcher.session_record_count, ENTRY_SESSION_RECORDS_MAX);
     send_request(
         f, (struct test_request){.sequence = 1, .count = 1, .conditional = true, .expected = 0});
-    batcher_seal_if_ripe(f);
+    batcher_seal_if_allowed(f);
     batcher_drain(f, true);
     struct wire_frame frame_received;
     uint32_t refused = 0;

@@ -36,7 +36,7 @@ static void ended_session_is_removed_and_its_name_can_be_reused(void **state)
     raise_level(f);
     send_end(f, session.session);
     assert_no_reply(f);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     struct wire_open_reply ended = receive_open_reply(f);
     assert_int_equal(ended.status, WIRE_OK);
@@ -77,12 +77,12 @@ static void name_beyond_the_limit_is_refused_and_known_names_are_not(void **stat
     send_open(f, "one more", 50, 0);
     assert_int_equal(receive_open_reply(f).status, WIRE_FULL);
     send_open(f, "s0", 51, 1); /* Another client takes over an existing session. */
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     assert_int_equal(receive_open_reply(f).epoch, 2);
     (void)open_session(f, "", 52);
     send_end(f, first);
-    assert_true(batcher_seal_if_ripe(f));
+    assert_true(batcher_seal_if_allowed(f));
     batcher_drain(f, true);
     assert_int_equal(receive_open_reply(f).status, WIRE_OK);
     (void)open_session(f, "one more", 50);
@@ -98,7 +98,7 @@ static void open_unnamed(struct batcher_fixture *f, uint32_t count)
         while (i < count && i < begin + 16) {
             send_open(f, "", FIRST_OWNER + i++, 0);
         }
-        assert_true(batcher_seal_if_ripe(f));
+        assert_true(batcher_seal_if_allowed(f));
         batcher_drain(f, true);
         for (; begin < i; begin++) {
             assert_int_equal(receive_open_reply(f).status, WIRE_OK);
