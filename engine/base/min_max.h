@@ -34,11 +34,6 @@ static inline int64_t max_i64(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
-static inline double min_f64(double a, double b)
-{
-    return a < b ? a : b;
-}
-
 static inline double max_f64(double a, double b)
 {
     return a > b ? a : b;

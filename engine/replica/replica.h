@@ -245,7 +245,6 @@ void replica_status(const struct replica *replica, struct replica_status *status
 raft_set replica_low_mtu_peers(const struct replica *replica);
 
 const struct replica_counters *replica_counters(const struct replica *replica);
-const struct wire_counters *replica_wire_counters(const struct replica *replica);
 const struct raft *replica_raft(const struct replica *replica);
 
 /* Exact histograms of the stages, by enum replica_stage. They are recorded while

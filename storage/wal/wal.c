@@ -620,11 +620,6 @@ uint64_t wal_ring_bytes(const struct wal *wal)
     return wal->geometry.ring_bytes;
 }
 
-uint64_t wal_segment_bytes(const struct wal *wal)
-{
-    return wal->geometry.segment_bytes;
-}
-
 bool wal_is_idle(const struct wal *wal)
 {
     if (wal->failed != 0) {

@@ -243,7 +243,6 @@ uint64_t wal_epoch(const struct wal *wal); /* As durable in the superblock. */
 uint64_t wal_store_id(const struct wal *wal);
 uint64_t wal_incarnation(const struct wal *wal);
 uint64_t wal_ring_bytes(const struct wal *wal);
-uint64_t wal_segment_bytes(const struct wal *wal);
 
 /* Whether nothing but reads is requested, queued or in flight. After wal_stop_begin() the last
  * watermark page must be durable too. After a failed write: whether the disk has no request in

@@ -344,8 +344,3 @@ uint64_t scrub_deadline_ns(const struct scrub *scrub)
     }
     ASSERT(false);
 }
-
-raft_set scrub_waits_for(const struct scrub *scrub)
-{
-    return scrub->state == SCRUB_REQUESTS ? scrub->requester.waits_for : 0;
-}

@@ -133,7 +133,4 @@ void scrub_refused(struct scrub *scrub,
 /* When to call scrub_step() even if no frame arrives. */
 uint64_t scrub_deadline_ns(const struct scrub *scrub);
 
-/* The peers that were asked for the wanted entry and have not sent it. */
-raft_set scrub_waits_for(const struct scrub *scrub);
-
 #endif

@@ -194,9 +194,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
         return status;
     }
     batcher->slot = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
-    if (batcher->slot == NULL) {
-        return WIRE_BUSY; /* A port still reads the old entry in the slot. */
-    }
+    ASSERT(batcher->slot != NULL); /* batcher_check_entry() has found room in the ring. */
     batcher->opened_ns = context->now_ns;
     return WIRE_OK;
 }

@@ -84,11 +84,6 @@ const struct replica_counters *replica_counters(const struct replica *r)
     return &r->counters;
 }
 
-const struct wire_counters *replica_wire_counters(const struct replica *r)
-{
-    return &r->wire_counters;
-}
-
 const struct raft *replica_raft(const struct replica *r)
 {
     return r->raft;
