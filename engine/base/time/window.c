@@ -141,6 +141,11 @@ bool window_lost(struct window *window, uint32_t frames, uint64_t sent_ns, uint6
     return true;
 }
 
+void window_found(struct window *window)
+{
+    window->lost_frames -= window->lost_frames > 0;
+}
+
 void window_refused(struct window *window, uint64_t sent_ns, uint64_t now_ns)
 {
     if (sent_ns >= window->shrunk_ns) {

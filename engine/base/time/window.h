@@ -66,6 +66,9 @@ void window_answered(struct window *window, uint64_t sent_ns, uint64_t now_ns);
 /* This many frames of `sent_ns` are lost. Returns whether the window has shrunk. */
 bool window_lost(struct window *window, uint32_t frames, uint64_t sent_ns, uint64_t now_ns);
 
+/* A frame that counted as lost has arrived late. */
+void window_found(struct window *window);
+
 /* What was sent at `sent_ns` was refused as busy. */
 void window_refused(struct window *window, uint64_t sent_ns, uint64_t now_ns);
 

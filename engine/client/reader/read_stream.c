@@ -232,11 +232,17 @@ void read_stream_put(struct read_stream *stream,
         return; /* No correct node sends that. */
     }
     bool is_repair = result->token != stream->token;
+    const uint32_t buffered = stream->buffer.count;
     frame.hole.frames =
         (uint16_t)(is_repair ? count_repair(stream, result) : count_frame(stream, result, &frame));
     if (read_buffer_put(&stream->buffer, &frame, delivered) || is_repair ||
         stream->has_waiting_hole) {
         stream->repair_ns = 0;
+    }
+    /* Later frames have overtaken this one. It is no duplicate, because the buffer has kept it. */
+    if (!is_repair && numbers_after(stream->received, result->reply.number) > 0 &&
+        frame.record_count > 0 && stream->buffer.count > buffered) {
+        window_found(&stream->pace.window);
     }
 }
 

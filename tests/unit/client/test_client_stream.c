@@ -196,6 +196,34 @@ static void stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks(v
     client_world_close(r.c);
 }
 
+/* Read the whole log. Returns the reader's window at the end. */
+static uint32_t window_after_reading(bool swaps_neighbors)
+{
+    struct reading r;
+    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 0, RECORDS);
+    struct link_queue *in = &r.c->clients[0].in;
+    fetch_range(&r.fetch, 0, RECORDS);
+    for (uint32_t steps = 0; !fetch_is_done(&r.fetch); steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(r.c);
+        for (uint32_t at = in->head; swaps_neighbors && at + 1 < in->tail; at += 2) {
+            const struct link_frame first = in->frames[at % LINK_QUEUE_FRAMES];
+            in->frames[at % LINK_QUEUE_FRAMES] = in->frames[(at + 1) % LINK_QUEUE_FRAMES];
+            in->frames[(at + 1) % LINK_QUEUE_FRAMES] = first;
+        }
+        (void)fetch_poll(&r.fetch, r.c->w->now_ns);
+    }
+    assert_int_equal(r.next_offset, RECORDS);
+    client_world_close(r.c);
+    return r.fetch.stream.pace.window.bytes;
+}
+
+static void frames_that_overtake_their_neighbors_do_not_shrink_the_window(void **state)
+{
+    (void)state;
+    assert_int_equal(window_after_reading(true), window_after_reading(false));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +234,7 @@ int main(void)
         cmocka_unit_test(tailing_fetch_gets_records_without_asking_for_each),
         cmocka_unit_test(fetch_continues_at_an_older_leader),
         cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
+        cmocka_unit_test(frames_that_overtake_their_neighbors_do_not_shrink_the_window),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
