@@ -155,7 +155,7 @@ PATH_ENDINGS = ['', '.c', '.h', '.py', '.sh', '.md']
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 PYTHON_IMPORT = re.compile(r'^[ \t]*(?:import|from [\w.]+ import) (?:\([^)]*\)|.*)', re.M)
 SEARCH_PATH_ALLOWED = ['tests/runner/job.py']  # It does what Python does at a start.
-REPLICA_DEFINITION = re.compile(r'\b(replica_\w+)\([^;{}]*\)\n\{')
+DEFINITION = re.compile(r'\b(\w+)\([^;{}]*\)\n\{')
 CODE_TOKEN = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.S)
 BLOCK_WORDS = {'if', 'for', 'while', 'switch', 'else', 'do'}
 
@@ -268,15 +268,16 @@ def may_include(path, name):
     return folder_of(name) in [folder, 'engine/base', *used] or name in used
 
 
-def check_replica_calls(tree):
-    """REPLICA_HEADER declares functions of every layer, so includes alone do not show who calls
-    whom. A file of a replica calls only folders that it may use, and no file that calls it."""
-    sources = [source for source in tree.sources if folder_of(source.path) in REPLICA_FOLDERS]
+def check_calls(tree, prefix, folders):
+    """One header declares the functions of many files here, so includes alone do not show who calls
+    whom. A file calls only folders that it may use, and no file that calls it."""
+    sources = [source for source in tree.sources if folder_of(source.path) in folders]
     homes = {name: source.path for source in sources if source.path.endswith('.c')
-             for name in REPLICA_DEFINITION.findall(source.bare)}
+             for name in DEFINITION.findall(source.bare)}
+    function = re.compile(rf'(?<!enum )(?<!struct )\b{prefix}\w+')
     calls = {source.path: {} for source in sources}  # File: {called file: line of a call}
     for source in sources:
-        for match in re.finditer(r'\breplica_\w+', source.bare if source.path[-1] == 'c' else ''):
+        for match in function.finditer(source.bare if source.path[-1] == 'c' else ''):
             if homes.get(match[0], source.path) != source.path:
                 calls[source.path][homes[match[0]]] = line_of(source.bare, match.start())
     for path, called in calls.items():
@@ -291,7 +292,8 @@ def check_replica_calls(tree):
 
 
 def check_layers(tree):
-    check_replica_calls(tree)
+    check_calls(tree, 'replica_', REPLICA_FOLDERS)
+    check_calls(tree, 'writer_', ['engine/client'])
     above = []
     for folder, used in FOLDER_USES.items():
         for name in used:

@@ -32,6 +32,8 @@ GOOD_TREE = {
                              '    replica_drain();\n}\n',
     'engine/replica/space/a.c': '/* a.c: a part. */\n#include "engine/replica/replica.h"\n'
                                 '#include "engine/replica/members/members.h"\n',
+    'engine/client/writer/a.c': '/* a.c: up. */\nvoid writer_a(void)\n{\n    writer_b();\n}\n',
+    'engine/client/writer/b.c': '/* b.c: down. */\n',
     'engine/node/node.c': '/* node.c: a process. */\n#include "engine/replica/replica.h"\n',
     'engine/client/thole.h': '/* thole.h: the public header. */\n'
                              '#ifndef ENGINE_CLIENT_THOLE_H\n#define ENGINE_CLIENT_THOLE_H\n'
@@ -69,6 +71,7 @@ FAULTS = [
     ('layers', 'engine/replica/space/a.c', '#include "engine/replica/store/store.h"\n'),
     ('layers', 'engine/replica/space/a.c', '#include "engine/replica/members/a_internal.h"\n'),
     ('layers', 'engine/replica/space/a.c', 'void f(void)\n{\n    replica_poll();\n}\n'),
+    ('layers', 'engine/client/writer/b.c', 'void writer_b(void)\n{\n    writer_a();\n}\n'),
     ('layers', 'engine/replica/drain.c', 'void replica_drain(void)\n{\n    replica_poll();\n}\n'),
     ('layers', 'bench/load/a.c', '/* a.c: x. */\n#include "bench/run/run.h"\n'),
     ('layers', 'engine/new/a.c', '/* a.c: a folder without an entry. */\n'),

@@ -7,11 +7,6 @@ _Static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in
 
 /* ---- Times. ---- */
 
-uint64_t writer_open_overdue_ns(const struct writer *writer)
-{
-    return pace_overdue_ns(&writer->pace, writer->opening.sent_ns, WRITER_RETRY_MIN_NS);
-}
-
 /* When a request that is not due becomes so. A path that has lost a frame may have lost its repeat,
  * so that is probed early. */
 uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_request *request)
@@ -22,8 +17,33 @@ uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_requ
                : pace_overdue_ns(&writer->pace, request->sent_ns, WRITER_RETRY_MIN_NS);
 }
 
-/* Make all unanswered requests from this one on due. The leader may still hold those that it has
- * not refused, so these are probed. */
+/* The reply may be for any copy. After a timeout at the same leader the time counts from the first
+ * one, or a path whose round trip exceeds the timeout would never be measured. Otherwise the time
+ * since a repeat shows only a longer round trip. */
+void writer_note_trip(struct writer *writer, uint32_t sends, uint64_t sent_ns, uint64_t begun_ns)
+{
+    struct round_trip *trip = &writer->pace.trip;
+    uint64_t took_ns = writer->now_ns - sent_ns;
+    if (UNLIKELY(sends > 1) && writer->awaited_leader == client_leader(writer->client) &&
+        !writer->pace.was_refused) {
+        uint64_t most_ns = 2 * round_trip_timeout_ns(trip, WRITER_RETRY_MIN_NS);
+        took_ns = max_u64(took_ns, min_u64(writer->now_ns - begun_ns, most_ns));
+    }
+    if (UNLIKELY(took_ns > CLIENT_RETRY_MAX_NS)) {
+        if (sent_ns < writer->pace.outlier_ns) {
+            return; /* One pause delays all requests in flight, and counts once. */
+        }
+        writer->pace.outlier_ns = writer->now_ns;
+    }
+    if (sends == 1 || took_ns > trip->smoothed_ns) {
+        round_trip_add(trip, took_ns);
+    }
+}
+
+/* ---- Repeats. ---- */
+
+/* The leader may still hold the requests that it has not refused, so the writer only probes them.
+ */
 void writer_repeat_from(struct writer *writer, uint64_t queue_index)
 {
     for (uint64_t at = queue_index; at < writer->request_tail; at++) {
@@ -163,6 +183,37 @@ void writer_handle_timeout(struct writer *writer, uint64_t sent_ns)
     writer->ignored_until_ns = writer->now_ns + CLIENT_RETRY_MAX_NS;
     client_leader_timed_out(writer->client, writer->ignored_leader, writer->now_ns);
     repeat_all(writer);
+}
+
+void writer_check_timeouts(struct writer *writer)
+{
+    uint64_t oldest_ns = UINT64_MAX;
+    for (uint64_t at = writer->request_head, end = writer_sendable_tail(writer); at < end; at++) {
+        struct writer_request *request = writer_request_at(writer, at);
+        bool is_young =
+            !request->has_loss && writer->now_ns - request->sent_ns < WRITER_RETRY_MIN_NS;
+        if (is_young || request->pending == 0 || request->due ||
+            writer->now_ns < writer_overdue_ns(writer, request)) {
+            continue;
+        }
+        if (!request->has_loss && request->sent_ns < oldest_ns) {
+            oldest_ns = request->sent_ns;
+        }
+        /* The first timeout only causes a probe, because a commit may just be slow (RFC 8985). */
+        if (!request->has_loss && ++request->timeouts > 1) {
+            window_timed_out(&writer->pace.window, request->begun_ns, writer->now_ns);
+        }
+        request->due = true;
+        request->has_loss = false;
+        request->timed_out = true;
+        /* Only a timeout tests the path of an upload, and the repeat may go to another node. */
+        if (UNLIKELY(request->is_large)) {
+            writer_doubt_path(writer, request);
+        }
+    }
+    if (oldest_ns != UINT64_MAX) {
+        writer_handle_timeout(writer, oldest_ns);
+    }
 }
 
 void writer_follow_successor(struct writer *writer)

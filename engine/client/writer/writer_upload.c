@@ -28,24 +28,6 @@ void writer_request_level(struct writer *writer, const struct writer_request *re
     (void)client_post(writer->client, &frame, 0);
 }
 
-void writer_note_level(struct writer *writer,
-                       struct writer_request *request,
-                       const struct wire_frame *frame)
-{
-    const struct wire_sessions_reply *reply = &frame->sessions_reply;
-    if (!reply->leads) {
-        writer_redirect(writer, frame->header.from, reply->leader);
-        return;
-    }
-    writer_note_leader(writer, frame->header.from);
-    if (reply->level >= LEVEL_LARGE) {
-        writer->uploads.allowed_log = writer->log;
-        request->due = true;
-    } else if (!writer_may_upload(writer)) {
-        writer_stop(writer, WRITER_UNSUPPORTED, WIRE_OK, 0);
-    }
-}
-
 /* ---- Sending. ---- */
 
 /* Send the fragments from `first` to before `end`. */

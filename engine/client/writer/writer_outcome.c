@@ -1,0 +1,211 @@
+/* writer_outcome.c: stops a writer, and reports the outcomes of its records in order.
+ *
+ * Invariant: the requests contain the records [head, sent) of the queue, in order and without gaps.
+ * Records leave the queue only with their whole request, because it may have to be sent again.
+ */
+#include "engine/client/writer/writer_internal.h"
+
+/* ---- Stopping. ---- */
+
+bool writer_is_stopped(const struct writer *writer)
+{
+    return writer->state > WRITER_OPEN;
+}
+
+bool writer_accepts_records(const struct writer *writer)
+{
+    return !writer_is_stopped(writer) && writer->stop_state == WRITER_IDLE;
+}
+
+/* Set the result of a span that is not settled when the writer stops. */
+static void settle_unanswered(struct writer_span *span, enum wire_status status, uint64_t detail)
+{
+    switch (span->state) {
+    case SPAN_SETTLED:
+        return;
+    case SPAN_WAITING:
+        span->result = WRITER_UNSENT;
+        span->status = (uint8_t)status;
+        break;
+    case SPAN_FULL:
+        span->status = WIRE_FULL;
+        break;
+    case SPAN_SENT: {
+        /* WIRE_FENCED names the next number that the session expected. Records from it on are not
+         * in the log. */
+        bool certain = status == WIRE_FENCED && detail != 0 && span->sequence >= detail;
+        span->result = certain ? WRITER_REJECTED : WRITER_UNKNOWN;
+        span->status = (uint8_t)status;
+        break;
+    }
+    }
+    span->value = status == WIRE_FENCED ? 0 : detail;
+    span->state = SPAN_SETTLED;
+}
+
+/* If the newest request was always withheld, its records count as never sent. */
+static void withdraw_unsent(struct writer *writer)
+{
+    if (writer->request_head == writer->request_tail) {
+        return;
+    }
+    const struct writer_request *request = writer_request_at(writer, writer->request_tail - 1);
+    for (uint32_t i = 0; request->sends == 0 && i < request->pending;) {
+        struct writer_span *span = writer_span_at(writer, request->first_number + i);
+        span->state = SPAN_WAITING;
+        span->sequence = 0;
+        i += span->count;
+    }
+}
+
+static uint32_t oldest_large_bytes(struct writer *writer)
+{
+    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+        const struct writer_request *request = writer_request_at(writer, at);
+        if (request->pending > 0 || request->full > 0) {
+            return request->is_large ? request->bytes : 0;
+        }
+    }
+    return 0;
+}
+
+uint32_t writer_stopped_large_bytes(const struct writer *writer)
+{
+    return writer->uploads.stopped_bytes;
+}
+
+void writer_stop(struct writer *writer,
+                 enum writer_state state,
+                 enum wire_status status,
+                 uint64_t detail)
+{
+    ASSERT(!writer_is_stopped(writer));
+    struct writer_queue *queue = &writer->queue;
+    writer->uploads.stopped_bytes = oldest_large_bytes(writer);
+    withdraw_unsent(writer);
+    writer_queue_close(queue);
+    for (uint64_t number = queue->head; number < queue->tail;) {
+        struct writer_span *span = writer_span_at(writer, number);
+        if (status == WIRE_FENCED && span->state == SPAN_SENT && detail > span->sequence) {
+            writer_queue_split(queue, number, number + (detail - span->sequence));
+        }
+        settle_unanswered(span, status, detail);
+        number += span->count;
+    }
+    queue->sent = queue->tail;
+    writer->request_head = writer->request_tail;
+    writer->state = state;
+    writer->stop_status = status;
+    writer->stop_detail = detail;
+    ASSERT(writer_is_stopped(writer));
+}
+
+void writer_stop_when_answered(struct writer *writer,
+                               enum writer_state state,
+                               enum wire_status status,
+                               uint64_t detail)
+{
+    if (writer->stop_state == WRITER_IDLE) {
+        writer->stop_state = state;
+        writer->stop_status = status;
+        writer->stop_detail = detail;
+    }
+}
+
+void writer_deny(struct writer *writer)
+{
+    writer_stop(writer, WRITER_DENIED, WIRE_OK, 0);
+}
+
+struct writer_outcome writer_refusal(const struct writer *writer)
+{
+    ASSERT(writer_is_stopped(writer));
+    struct writer_span span = {.state = SPAN_WAITING};
+    settle_unanswered(&span, writer->stop_status, writer->stop_detail);
+    return (struct writer_outcome){
+        .first_number = writer->queue.tail,
+        .count = 1,
+        .result = span.result,
+        .status = span.status,
+        .detail = span.value,
+    };
+}
+
+/* ---- Reporting. ---- */
+
+uint32_t writer_pending(const struct writer *writer)
+{
+    return (uint32_t)(writer->queue.tail - writer->queue.head);
+}
+
+/* Whether the span continues the outcome, with the next sequence number and the next offset. */
+static bool follows(const struct writer_outcome *outcome, const struct writer_span *span)
+{
+    uint64_t sequence = outcome->first_sequence == 0 ? 0 : outcome->first_sequence + outcome->count;
+    if (span->result != outcome->result || span->status != outcome->status ||
+        span->offset_known != outcome->offset_known || span->sequence != sequence) {
+        return false;
+    }
+    return span->offset_known ? span->value == outcome->first_offset + outcome->count
+                              : span->value == outcome->detail;
+}
+
+static struct writer_outcome outcome_of(const struct writer_queue *queue)
+{
+    const struct writer_span *span = writer_queue_span(queue, queue->head);
+    return (struct writer_outcome){
+        .first_number = queue->head,
+        .first_sequence = span->sequence,
+        .result = span->result,
+        .status = span->status,
+        .first_offset = span->offset_known ? span->value : 0,
+        .offset_known = span->offset_known,
+        .detail = span->offset_known ? 0 : span->value,
+    };
+}
+
+/* Report the oldest `count` records, and remove them. Returns the number of outcomes. */
+static uint32_t report(struct writer *writer, uint32_t count, writer_done done, void *context)
+{
+    struct writer_queue *queue = &writer->queue;
+    uint32_t outcomes = 0;
+    while (count > 0) {
+        struct writer_outcome outcome = outcome_of(queue);
+        while (outcome.count < count && follows(&outcome, writer_span_at(writer, queue->head))) {
+            outcome.count += writer_queue_pop(queue);
+        }
+        ASSERT(outcome.count > 0);
+        ASSERT(outcome.count <= count);
+        count -= outcome.count;
+        done(context, &outcome);
+        outcomes++;
+    }
+    return outcomes;
+}
+
+uint32_t writer_report_settled(struct writer *writer, writer_done done, void *context)
+{
+    uint32_t outcomes = 0;
+    while (!writer_is_stopped(writer) && writer->request_head < writer->request_tail) {
+        const struct writer_request *request = writer_request_at(writer, writer->request_head);
+        if (request->pending > 0 || request->full > 0) {
+            break;
+        }
+        uint32_t count = request->count;
+        writer->request_head++;
+        outcomes += report(writer, count, done, context);
+    }
+    if (writer_is_stopped(writer)) {
+        outcomes += report(writer, writer_pending(writer), done, context);
+    }
+    return outcomes;
+}
+
+bool writer_has_outcome(const struct writer *writer)
+{
+    if (writer_is_stopped(writer)) {
+        return writer_pending(writer) > 0;
+    }
+    const struct writer_request *oldest = &writer->requests[writer->request_head % WRITER_REQUESTS];
+    return writer->request_head < writer->request_tail && oldest->pending == 0 && oldest->full == 0;
+}
