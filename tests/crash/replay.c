@@ -27,7 +27,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EVERY_PAGES_MAX  3u /* Up to so many pages: every combination. */
+#define EVERY_PAGES_MAX  3u /* Up to this many pages: every combination. */
 #define SOME_IMAGES      3u
 #define TORN_IMAGES      1u
 #define MORE_IMAGES      64u /* Additional random images, and as many torn ones. */

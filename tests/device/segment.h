@@ -1,4 +1,4 @@
-/* segment.h: an Ethernet segment for one test process: pairs of virtual cards on a bridge, in a
+/* segment.h: an Ethernet segment for one test process: pairs of virtual NICs on a bridge, in a
  * network namespace that ends with the process. Nothing outside of it changes.
  *
  *     p0 to p3, for the ports | b0 to b3 - br0 (the kernel, 10.9.0.100) - b4 | p4, to inject
@@ -17,7 +17,7 @@
  * Returns NULL, or why it failed; with `needs_root` it fails without root privilege outside. */
 const char *segment_open(bool needs_root);
 
-/* Create a pair anew, with so many queues. At first each has one. */
+/* Create a pair anew, with this many queues. At first each has one. */
 bool segment_pair_replace(uint32_t number, uint32_t queue_count);
 
 /* Run `ip` with these arguments. Returns whether it succeeded. */

@@ -234,7 +234,7 @@ static void a_failed_write_is_reported_once(void **state)
     }
 }
 
-/* So many completions get the result `refused_result`. */
+/* This many completions get the result `refused_result`. */
 static uint32_t refused_count;
 static int32_t refused_result;
 

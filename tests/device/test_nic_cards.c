@@ -1,4 +1,4 @@
-/* test_nic_cards.c: steering and the watch, on models of drivers whose cards no test has.
+/* test_nic_cards.c: steering and the watch, on models of drivers whose NICs no test has.
  *
  * A model accepts what the driver's source in DPDK 22.11 accepts. DPDK's own rte_softrss() computes
  * the hashes.

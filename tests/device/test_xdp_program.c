@@ -73,7 +73,7 @@ static struct packet datagram(uint32_t ipv4, uint16_t port)
 
 static struct packet arp(uint32_t sender, uint32_t target)
 {
-    struct packet packet = {.count = HEADERS_BYTES}; /* Virtual cards add no padding. */
+    struct packet packet = {.count = HEADERS_BYTES}; /* Virtual NICs add no padding. */
     const struct mac mac = mac_from_ipv4(1);
     arp_build_request(packet.bytes, &mac, sender, target);
     return packet;

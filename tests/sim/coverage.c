@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #define COVER_COUNT         (sizeof(struct sim_cover_counters) / sizeof(uint64_t))
-#define RARE_SEEDS          4000u /* From so many seeds on, rare states must occur too. */
-#define SHARE_SEEDS         100u  /* From so many on, the next limit applies. */
+#define RARE_SEEDS          4000u /* From this many seeds on, rare states must occur too. */
+#define SHARE_SEEDS         100u  /* From this many on, the next limit applies. */
 #define EXCUSED_PERCENT_MAX 15u   /* Of the checks of progress. */
 
 /* Counters of SIM_COVERS, beside those that the faults name. */
@@ -24,7 +24,7 @@ static const char *const common_states[] = {
     "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced", "writers_expired",
     "writers_timed_out", "writers_full", "writers_reopened", "fetched", "fetched_in_pieces",
     "fetched_at_tail", "fetched_from_chosen", "fetches_paused", "fetched_in_batch",
-    "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
+    "fetches_completed", "fetches_trimmed", "requests_spanning", "request_slices", "receipts",
     "deep_entries",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs", "read_blocks",
     "batches", "batches_unsupported", "clocks_outvoted",

@@ -37,7 +37,7 @@ struct sim_hardware {
     uint64_t link_bits_per_s;       /* Of each sender, which has one queue. */
     raft_set slow_links;            /* The nodes with these ids send a thousand times slower. */
     uint64_t disk_bytes_per_s;      /* Of each disk, which has one queue. */
-    uint64_t zone_ns;               /* The wire between two nodes takes so much longer. */
+    uint64_t zone_ns;               /* The wire between two nodes takes this much longer. */
     uint64_t client_ns;             /* The same between a client and a node. */
     uint64_t far_ns[SIM_NODES_MAX]; /* And between this node and the others, beyond zone_ns. */
     uint32_t ring_frames;           /* Of each transmit ring; 0: it has no end. */
@@ -80,7 +80,7 @@ struct sim_swarm {
     uint64_t scrub_every_ns;
     uint64_t small_entries_per_s;
     uint64_t window_bytes;
-    uint64_t fault_events; /* Faults occur until so many events have happened. */
+    uint64_t fault_events; /* Faults occur until this many events have happened. */
     uint64_t poll_gap_ns;  /* Longest time until a node polls after an event. */
 
     uint32_t loss_ppm;

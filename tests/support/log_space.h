@@ -19,7 +19,7 @@ uint32_t fill_until(struct world *w, uint32_t most, enum wire_status refusal);
 /* The same until the log is full. */
 uint32_t fill(struct world *w, uint32_t most);
 
-/* Open so many named sessions, one after the other. */
+/* Open this many named sessions, one after the other. */
 void open_names(struct world *w, uint32_t count);
 
 /* Check that all nodes have the same durable log. */

@@ -74,7 +74,7 @@ struct world {
     struct report report;
 
     /* For the tests' filters of frames. */
-    uint32_t lose_every; /* One in so many ENTRY frames is lost; 0: none. */
+    uint32_t lose_every; /* One in this many ENTRY frames is lost; 0: none. */
     uint32_t seen;
     uint32_t apart;      /* A node that only the client reaches; WORLD_NODES: none. */
     uint64_t lost_index; /* If not 0, that node lacks only the frames of this entry. */

@@ -40,7 +40,7 @@ struct seal_world {
     uint64_t now_ns;
     struct prng prng;
     struct seal_host hosts[SEAL_WORLD_HOSTS];
-    uint32_t head; /* `sent` is a ring of the frames that are under way. */
+    uint32_t head; /* `sent` is a ring of the frames that are in flight. */
     uint32_t tail;
     struct datagram sent[SEAL_WORLD_FRAMES];
 };
@@ -70,7 +70,7 @@ uint32_t seal_host_receive(struct seal_host *host, const struct datagram *datagr
 /* Take the oldest frame from the network. It stays valid for SEAL_WORLD_FRAMES further ones. */
 struct datagram *seal_world_take(struct seal_world *world);
 
-/* Deliver frames until none is under way. */
+/* Deliver frames until none is in flight. */
 void seal_world_settle(struct seal_world *world);
 
 #endif

@@ -19,7 +19,7 @@
 #include "engine/raft/quorum.h"
 
 struct read_source {
-    uint32_t old_records;  /* A reader that lacks so many records moves at once. */
+    uint32_t old_records;  /* A reader that lacks this many records moves at once. */
     uint8_t node;          /* The follower; 0: the reader uses the leader. */
     uint64_t record_count; /* Delivered since the source was last chosen, ... */
     uint64_t bytes;        /* ... and their bytes. */

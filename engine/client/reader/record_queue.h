@@ -9,7 +9,7 @@
 #include "engine/client/reader/fetch.h"
 #include "engine/client/thole.h"
 
-/* With so much the queue is full. It has room for one more batch. */
+/* With this much the queue is full. It has room for one more batch. */
 #define QUEUE_FULL_RECORDS 512u
 #define QUEUE_FULL_BYTES   65536u
 

@@ -38,8 +38,8 @@ enum writer_state {
     WRITER_REFUSED,     /* A condition did not hold, and stops_at_refused is set. */
     WRITER_TIMED_OUT,   /* The time limit of a record has passed. */
     WRITER_UNSUPPORTED, /* The version or feature level is too old for the next batch. */
-    WRITER_DENIED,      /* writer_deny() */
-    WRITER_COPIED,      /* writer_abandon() */
+    WRITER_DENIED,      /* The caller has called writer_deny(). */
+    WRITER_COPIED,      /* writer_abandon() could not continue. */
     WRITER_OVERTAKEN,   /* A copy of this writer has used its numbers. */
 };
 
@@ -163,10 +163,10 @@ uint64_t writer_deadline_ns(const struct writer *writer);
  * late. The next writer_open() or append opens the session. Without a name it is a new session. */
 void writer_reopen(struct writer *writer, uint64_t id);
 
-/* In a copy of the client: leave the epoch of the session to the original. That may still send
- * every pending record, so `done` gets those without an answer as WRITER_UNKNOWN. Then the writer
- * acts like writer_reopen(), unless it `stops`, repeats numbers, or had stopped before. But it
- * opens a named session only while the original owns it. */
+/* In a copy of the client: leave the epoch of the session to the original. The original may still
+ * send every pending record, so `done` gets those without an answer as WRITER_UNKNOWN. Then the
+ * writer acts like writer_reopen(), unless it `stops`, repeats numbers, or had stopped before. But
+ * it opens a named session only while the original owns it. */
 void writer_abandon(
     struct writer *writer, uint64_t id, bool stops, writer_done done, void *context);
 
@@ -206,6 +206,7 @@ uint32_t writer_epoch(const struct writer *writer);
 /* For messages: whether some node has replied since the last progress, and which leader the last
  * reply named, if the client does not know that node, or 0. */
 bool writer_got_reply(const struct writer *writer);
+uint8_t writer_unknown_leader(const struct writer *writer);
 uint64_t writer_reply_count(const struct writer *writer); /* Since writer_init(). */
 
 /* For messages: how long before the last poll a request or the session was settled, and any node
@@ -218,7 +219,6 @@ void writer_deny(struct writer *writer);
 
 /* Whether the latest reply to the attempt to open the session was WIRE_BUSY. */
 bool writer_open_is_busy(const struct writer *writer);
-uint8_t writer_unknown_leader(const struct writer *writer);
 
 /* With WRITER_FULL: 0 if the log is full. Otherwise the session's name is new, and the cluster
  * remembers its maximum of names, which is this number. */
@@ -230,7 +230,7 @@ bool writer_log_changed(const struct writer *writer);
 /* clang-format off */
 #define WRITER_COUNTERS(X) \
     X(opens_sent) X(requests_sent) X(requests_repeated) X(replies) X(replies_surplus) \
-    X(busy) X(gaps) X(not_leader) X(silences) X(sessions_opened) X(frames_repeated) X(pieces) \
+    X(busy) X(gaps) X(not_leader) X(silences) X(sessions_opened) X(frames_repeated) X(slices) \
     X(probes)
 /* clang-format on */
 COUNTERS_DECLARE(writer, WRITER_COUNTERS);

@@ -43,7 +43,7 @@ static void settle_unanswered(struct writer_span *span, enum wire_status status,
     span->state = SPAN_SETTLED;
 }
 
-/* If the newest request was always withheld, its records count as never sent. */
+/* If the writer has withheld the newest request from the start, its records count as never sent. */
 static void withdraw_unsent(struct writer *writer)
 {
     if (writer->request_head == writer->request_tail) {

@@ -13,7 +13,7 @@
 
 #include "engine/base/min_max.h"
 
-/* An early wrap needs so many free bytes at the front, and records in at most this part of the
+/* An early wrap needs this many free bytes at the front, and records in at most this part of the
  * ring. */
 #define EARLY_FREE_BYTES (512u * 1024u)
 #define EARLY_PARTS      8u

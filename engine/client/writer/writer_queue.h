@@ -75,7 +75,7 @@ void writer_queue_init(struct writer_queue *queue,
                        uint32_t records_max,
                        uint32_t bytes_max);
 
-/* Open a span that has room for at least so many records. The caller must push one next. Returns
+/* Open a span that has room for at least this many records. The caller must push one next. Returns
  * NULL if there is no room. */
 struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_extent room);
 

@@ -7,8 +7,7 @@ _Static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in
 
 /* ---- Times. ---- */
 
-/* When a request that is not due becomes so. A path that has lost a frame may have lost its repeat,
- * so that is probed early. */
+/* A path that has lost a frame may also lose its repeat, so a repeat times out early. */
 uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_request *request)
 {
     return request->has_loss
@@ -19,7 +18,7 @@ uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_requ
 
 /* The reply may be for any copy. After a timeout at the same leader the time counts from the first
  * one, or a path whose round trip exceeds the timeout would never be measured. Otherwise the time
- * since a repeat shows only a longer round trip. */
+ * since the last copy is only a lower bound, so it may only raise the estimate. */
 void writer_note_trip(struct writer *writer, uint32_t sends, uint64_t sent_ns, uint64_t begun_ns)
 {
     struct round_trip *trip = &writer->pace.trip;
@@ -54,8 +53,9 @@ void writer_repeat_from(struct writer *writer, uint64_t queue_index)
     writer->confirm_ns = 0; /* Another node may be the presumed leader now. */
 }
 
-/* Another node is the presumed leader, and has none of the frames. During a search that is only a
- * guess, and the silent leader may be behind a long queue, which whole requests would lengthen. */
+/* Another node is the presumed leader, and has none of the frames. While the old leader is silent,
+ * that node is only a guess and gets only probes. A long queue on the path may have caused the
+ * silence, and whole requests would lengthen that queue. */
 static void repeat_all(struct writer *writer)
 {
     for (uint64_t at = writer->request_head;
@@ -168,8 +168,8 @@ void writer_handle_timeout(struct writer *writer, uint64_t sent_ns)
     }
     writer->counters.silences++;
     writer->redirects = 0;
-    /* A lock or a reader of this client may have returned to the silent leader, which then has not
-     * got the request again. */
+    /* A lock or a reader of this client may have returned to the silent leader, so check that this
+     * leader has also got the latest repeat. */
     bool is_silent_again = client_leader(writer->client) == writer->silent_leader &&
                            writer->repeated_to == writer->silent_leader;
     if (++writer->timeouts < WRITER_TIMEOUTS_MAX && !is_silent_again) {

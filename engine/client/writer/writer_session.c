@@ -20,7 +20,7 @@ void writer_begin_open(struct writer *writer, uint32_t epoch)
         .epoch = epoch, .token = client_new_token(writer->client), .due = true};
 }
 
-/* An OPEN with the last epoch changes nothing, and succeeds only for the session's owner. */
+/* An OPEN with the epoch UINT32_MAX changes nothing, and succeeds only for the session's owner. */
 __attribute__((cold, noinline)) void writer_begin_first_open(struct writer *writer)
 {
     writer_begin_open(writer, writer->inherited.owner != 0 ? UINT32_MAX : writer->inherited.epoch);
@@ -197,7 +197,7 @@ void writer_receive_name_count(struct writer *writer, const struct wire_frame *f
     }
 }
 
-/* The session has another owner in this epoch, or with 0 does not exist. */
+/* Another writer owns the session in this epoch. Epoch 0 means that the session does not exist. */
 static void receive_other_epoch(struct writer *writer, uint32_t epoch)
 {
     if (writer->inherited.epoch != 0 && epoch == 0) {

@@ -1,8 +1,8 @@
 /* writer_upload.c: sends a large request, which may exceed the window many times.
  *
- * Its fragments leave in runs. The last one of each run asks for a receipt, which moves the window
- * and shows what was lost. A receipt replaces what the writer knew, because the leader may have
- * given the request's buffer to another sender.
+ * Its fragments leave in bursts. The last one of each burst asks for a receipt, which moves the
+ * window and shows what was lost. A receipt replaces what the writer knew, because the leader may
+ * have given the request's buffer to another sender.
  */
 #include "engine/client/writer/writer_internal.h"
 
@@ -20,7 +20,7 @@ bool writer_may_upload(const struct writer *writer)
            writer->uploads.allowed_log == writer->log;
 }
 
-/* The client's own copy may be older than the upgrade. */
+/* The client may have learned the level before an upgrade. */
 void writer_request_level(struct writer *writer, const struct writer_request *request)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_SESSIONS, .token = request->token},
@@ -31,11 +31,11 @@ void writer_request_level(struct writer *writer, const struct writer_request *re
 /* ---- Sending. ---- */
 
 /* Send the fragments from `first` to before `end`. */
-static void send_run(struct writer *writer,
-                     const struct writer_request *request,
-                     uint32_t first,
-                     uint32_t end,
-                     bool asks)
+static void send_burst(struct writer *writer,
+                       const struct writer_request *request,
+                       uint32_t first,
+                       uint32_t end,
+                       bool asks)
 {
     struct wire_frame frame = writer_frame_of(writer, request);
     frame.is_repeat = request->upload.lost != 0 || request->timed_out;
@@ -88,7 +88,7 @@ static void repeat_lost(struct writer *writer, struct writer_request *request)
         uint32_t number = upload->arrived + (uint32_t)__builtin_ctzll(upload->lost);
         uint64_t others = upload->lost & (upload->lost - 1);
         client_flush(writer->client);
-        send_run(writer, request, number, number + 1, others == 0);
+        send_burst(writer, request, number, number + 1, others == 0);
         if (writer_flush_burst(writer, request, 1) == 0) {
             return;
         }
@@ -98,7 +98,7 @@ static void repeat_lost(struct writer *writer, struct writer_request *request)
     }
 }
 
-static void send_new_runs(struct writer *writer, struct writer_request *request)
+static void send_new_bursts(struct writer *writer, struct writer_request *request)
 {
     struct writer_upload *upload = &request->upload;
     struct writer_uploads *uploads = &writer->uploads;
@@ -107,7 +107,7 @@ static void send_new_runs(struct writer *writer, struct writer_request *request)
     uint32_t count;
     while (upload->sent < limit && (count = writer_burst(writer)) > 0) {
         uint32_t end = min_u32(upload->sent + count, limit);
-        send_run(writer, request, upload->sent, end, true);
+        send_burst(writer, request, upload->sent, end, true);
         end = upload->sent + writer_flush_burst(writer, request, end - upload->sent);
         if (uploads->timed_token == 0) {
             uploads->timed_token = request->token;
@@ -127,14 +127,14 @@ __attribute__((noinline)) void writer_upload(struct writer *writer, struct write
     }
     if (has_fragments_due(writer, request)) {
         repeat_lost(writer, request);
-        send_new_runs(writer, request);
+        send_new_bursts(writer, request);
         request->due = has_fragments_due(writer, request);
         return;
     }
     uint32_t end = upload->sent > 0 ? upload->sent : 1;
     upload->counted = upload->repeated > upload->arrived ? 0 : upload->counted;
     upload->repeated = 0;
-    send_run(writer, request, end - 1, end, true);
+    send_burst(writer, request, end - 1, end, true);
 }
 
 /* ---- Receipts. ---- */
@@ -196,7 +196,7 @@ __attribute__((noinline)) void writer_note_upload(struct writer *writer,
     writer->timeouts = 0;
     if (receipt->first_missing >= writer_fragment_count(request) || request->sends == 0 ||
         (asked_end > upload->sent && asked_end > 1)) {
-        return; /* It is about fragments that were sent before the upload began anew. */
+        return; /* The receipt is about fragments that were sent before the upload began anew. */
     }
     if (receipt->is_in_line || (upload->is_in_line && asked_end > 0)) {
         writer->uploads.meets_line = receipt->is_in_line;

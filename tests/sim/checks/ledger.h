@@ -42,7 +42,7 @@ struct sim_record {
     uint64_t payload; /* See record.c. */
     uint64_t expected_offset;
     uint32_t epoch;      /* Of the writer that sent this payload. */
-    uint16_t batch_rest; /* So many records of its batch follow it. */
+    uint16_t batch_rest; /* This many records of its batch follow it. */
     uint8_t outcome;
     uint8_t reply;
     bool sent;

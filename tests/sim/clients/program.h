@@ -27,7 +27,7 @@ struct sim_accepted {
     uint64_t session; /* As in its request; 0: it was not sent. */
     uint64_t sequence;
     uint32_t epoch;
-    uint16_t batch_rest; /* So many records of its batch follow it. */
+    uint16_t batch_rest; /* This many records of its batch follow it. */
     bool conditional;
     bool starts_call;
     bool has_admission; /* Its first request had an admission number. */
@@ -84,7 +84,7 @@ struct sim_fetching {
 struct sim_locking {
     bool is_used;
     uint64_t lease_ns;
-    uint32_t turns; /* It holds the lock for about so many. */
+    uint32_t turns; /* It holds the lock for about this many. */
     struct lock lock;
 };
 
@@ -139,7 +139,7 @@ struct sim_program {
     struct sim_nic nic;
     uint64_t wake_ns;
     uint64_t frozen_until_ns;
-    uint64_t skipped_ns; /* Its clock is ahead by so much: see library/polls.c. */
+    uint64_t skipped_ns; /* Its clock is ahead by this much: see library/polls.c. */
     uint32_t spins;
     uint32_t herd_left; /* stray.c: clients of a herd that have yet to open their sessions. */
     uint64_t next_payload;

@@ -8,7 +8,7 @@
 
 #define SHORT_LEASE_NS 100000000u
 #define LONG_LEASE_NS  1200000000u /* Its holder renews less often than a short one lasts. */
-#define SHORT_TURNS    20u         /* A holder releases the lock in one of so many turns. */
+#define SHORT_TURNS    20u         /* A holder releases the lock in one of this many turns. */
 #define LONG_TURNS     1000u
 
 /* A contender must watch a dead holder for a whole lease. It cannot if each pause of a node ends

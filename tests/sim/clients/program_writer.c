@@ -17,7 +17,7 @@
 #define REWIND_ALL_MAX   300u /* ... or, half of the time, this far. */
 #define CALL_BYTES_MAX   (512u * 1024u)
 #define PATIENT_NS       3600000000000ull /* A timeout that no seed reaches. */
-#define CALM_PAUSE_TIMES 8u /* Without faults a program reopens its writer so much later. */
+#define CALM_PAUSE_TIMES 8u /* Without faults a program reopens its writer this much later. */
 
 static struct sim_accepted *accepted_at(struct sim_writing *writing, uint64_t number)
 {
@@ -572,7 +572,7 @@ uint32_t writing_poll(struct sim *sim, struct sim_program *program)
     const struct writer_counters before = *counters;
     uint32_t work = writer_poll(writing->writer, sim->now_ns, writing_check_outcome, program);
     sim->totals->covers.requests_repeated += counters->requests_repeated - before.requests_repeated;
-    sim->totals->covers.request_pieces += counters->pieces - before.pieces;
+    sim->totals->covers.request_slices += counters->slices - before.slices;
     writing_after_poll(sim, program, may_time_out);
     return work;
 }

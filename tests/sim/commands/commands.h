@@ -13,11 +13,11 @@
 #include "engine/tools/cluster/view.h"
 #include "tests/sim/sim.h"
 
-#define SIM_REQUESTS_MAX  4u    /* Under way at once. */
+#define SIM_REQUESTS_MAX  4u    /* In flight at once. */
 #define SIM_POLL_AGAIN_NS 1000u /* Until the next poll, if a deadline is over. */
 
 struct sim_request {
-    const struct sim_request_kind *kind; /* NULL: none is under way. */
+    const struct sim_request_kind *kind; /* NULL: none is in flight. */
     struct ask ask;
     uint64_t begun_ns;
     uint64_t page_ns; /* When its last page arrived, or it began. */
@@ -45,7 +45,7 @@ struct sim_commands {
     uint32_t spins;
     struct group_check groups; /* Unused if choice.count is 0. */
     struct sim_request requests[SIM_REQUESTS_MAX];
-    uint64_t examined_ns; /* When the examination began; 0: none is under way. */
+    uint64_t examined_ns; /* When the examination began; 0: none is in progress. */
     struct cluster_view view;
 };
 

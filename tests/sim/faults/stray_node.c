@@ -12,8 +12,8 @@
 
 #define SIGNS_MAX    3u /* A node drops the reply to a question that was long on its way. */
 #define AGAIN_NS     5000u
-#define RECORD_POLLS 8u   /* A leader gets a record in one of so many polls ... */
-#define RECORDS_MAX  200u /* ... until it has so many. */
+#define RECORD_POLLS 8u   /* A leader gets a record in one of this many polls ... */
+#define RECORDS_MAX  200u /* ... until it has this many. */
 
 static uint8_t page_buffer[PAGE_BYTES] __attribute__((aligned(PAGE_BYTES)));
 

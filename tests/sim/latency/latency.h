@@ -52,9 +52,9 @@ struct application_config {
     const char *session;
     bool has_own_name; /* Its session is named after its endpoint. */
     uint32_t record_bytes;
-    uint32_t batch_records; /* A bulk writer appends batches of so many records; 0: none. */
+    uint32_t batch_records; /* A bulk writer appends batches of this many records; 0: none. */
     double records_per_s;   /* Poisson arrivals; 0: a writer waits for each outcome, ... */
-    uint64_t pause_ns;      /* ... and then so long. */
+    uint64_t pause_ns;      /* ... and then this long. */
     uint8_t node;           /* To read from; 0: the default. */
     bool reads_large;       /* A replayer takes large records. */
     uint32_t session_count; /* Of a flood. */
@@ -86,7 +86,7 @@ struct application {
 };
 
 struct application *application_start(struct sim *sim, const struct application_config *config);
-/* A writer begins to append so many records a second, and forgets those that are overdue. */
+/* A writer begins to append this many records a second, and forgets those that are overdue. */
 void application_set_rate(struct application *application, double records_per_s);
 /* Whether a record that was due before this time may still lack its outcome. */
 bool application_is_late(const struct application *application, uint64_t due_ns);
@@ -117,11 +117,11 @@ void latency_pause(struct sim *sim, uint32_t number, uint64_t duration_ns);
 void latency_kill(struct sim *sim, uint32_t number);
 void latency_restart(struct sim *sim, uint32_t number);
 
-/* Run until the node lacks no more than the entries under way, at most for `duration_ns`. Returns
+/* Run until the node lacks no more than the entries in flight, at most for `duration_ns`. Returns
  * the time that this took. */
 uint64_t latency_await_catch_up(struct sim *sim, uint32_t number, uint64_t duration_ns);
 
-/* Append so many bytes, in records of 1 KiB. */
+/* Append this many bytes, in records of 1 KiB. */
 void latency_fill(struct sim *sim, uint64_t bytes);
 void latency_fill_with(struct sim *sim, uint64_t bytes, uint32_t record_bytes);
 

@@ -154,7 +154,7 @@ static void disks_stall_again_and_again(struct sim *sim)
     latency_expect_ns(sim, "the longest commit", latency->max, 600 * NS_PER_MS);
 }
 
-/* Run until each application has so many records, for at most 30 s. Returns the time. */
+/* Run until each application has this many records, for at most 30 s. Returns the time. */
 static uint64_t await_records(struct sim *sim, struct crowd crowd, uint64_t count)
 {
     const uint64_t begin_ns = sim->now_ns;

@@ -13,7 +13,7 @@
 
 #define OFFERED_PERCENT 40u
 #define WARM_SAMPLES    2u
-/* A state that the flows must reach may take so many samples. */
+/* A state that the flows must reach may take this many samples. */
 #define PATIENT_SAMPLES    12u
 #define REPLAYED_BYTES_MIN (5 * MIB) /* More than the nodes keep in memory. */
 

@@ -40,7 +40,8 @@ struct ideal {
     /* The unit in which a run waits and measures: at least a round trip, with time for a few
      * frames of each client. */
     uint64_t round_ns;
-    uint64_t sample_ns; /* So long a measurement evens out rounds, pauses and single records. */
+    uint64_t
+        sample_ns; /* A measurement of this length evens out rounds, pauses and single records. */
 };
 
 /* world.c */

@@ -11,7 +11,7 @@
 #define TURN          0u  /* The `life` of an event that is no poll. */
 #define CROWD_READERS 100u
 #define CROWD_FRAMES  3000u /* More would use up the events of the faults. */
-#define REST_POLLS    20u   /* A crowd is idle for so long before it must make progress. */
+#define REST_POLLS    20u   /* A crowd is idle for this long before it must make progress. */
 
 /* The program must make progress within all of these together. */
 #define GOAL_POLLS     200u

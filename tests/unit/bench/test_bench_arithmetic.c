@@ -65,7 +65,7 @@ static struct answer serve(struct system *system, uint64_t sequence, uint64_t ar
 
 static struct {
     struct system system;
-    struct answer under_way[WINDOW_MAX]; /* The next answer is the last. */
+    struct answer in_flight[WINDOW_MAX]; /* The next answer is the last. */
     uint32_t count;
 } world;
 
@@ -79,10 +79,10 @@ static void send_records(void *context, uint64_t first_sequence, uint32_t count,
     for (uint32_t i = 0; i < count; i++) {
         struct answer answer = serve(&world.system, first_sequence + i, now_ns);
         uint32_t place = world.count++;
-        for (; place > 0 && world.under_way[place - 1].ns < answer.ns; place--) {
-            world.under_way[place] = world.under_way[place - 1];
+        for (; place > 0 && world.in_flight[place - 1].ns < answer.ns; place--) {
+            world.in_flight[place] = world.in_flight[place - 1];
         }
-        world.under_way[place] = answer;
+        world.in_flight[place] = answer;
     }
 }
 
@@ -91,8 +91,8 @@ static int poll_answers(void *context, struct load *polled, uint64_t now_ns, str
     (void)context;
     (void)fault;
     int work = 0;
-    for (; world.count > 0 && world.under_way[world.count - 1].ns <= now_ns; work++) {
-        struct answer answer = world.under_way[--world.count];
+    for (; world.count > 0 && world.in_flight[world.count - 1].ns <= now_ns; work++) {
+        struct answer answer = world.in_flight[--world.count];
         if (answer.fate == FATE_LOST) {
             load_unanswered(polled, answer.sequence, 1, now_ns);
         } else {
@@ -106,7 +106,7 @@ static int poll_answers(void *context, struct load *polled, uint64_t now_ns, str
 static uint64_t advance_clock(void *context, uint64_t now_ns, uint32_t work, uint64_t deadline_ns)
 {
     (void)context;
-    uint64_t answer_ns = world.count > 0 ? world.under_way[world.count - 1].ns : UINT64_MAX;
+    uint64_t answer_ns = world.count > 0 ? world.in_flight[world.count - 1].ns : UINT64_MAX;
     uint64_t next_ns = answer_ns < deadline_ns ? answer_ns : deadline_ns;
     return work > 0 || next_ns < now_ns ? now_ns : next_ns;
 }

@@ -1,4 +1,4 @@
-/* test_bench_load.c: the schedule of the load, its records under way, and its counts. */
+/* test_bench_load.c: the schedule of the load, its records in flight, and its counts. */
 #include "bench/load/load.h"
 #include "bench/load/offset_span.h"
 #include "bench/load/turns.h"
@@ -228,9 +228,9 @@ static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **sta
 static void closed_loop_counts_answers_to_any_ranges_exactly(void **state)
 {
     (void)state;
-    enum { RECORDS = 40000, UNDER_WAY = 200 };
-    static bool answered[RECORDS + 2 * UNDER_WAY];
-    open_load((struct load_config){.closed = true, .outstanding_max = UNDER_WAY});
+    enum { RECORDS = 40000, IN_FLIGHT = 200 };
+    static bool answered[RECORDS + 2 * IN_FLIGHT];
+    open_load((struct load_config){.closed = true, .outstanding_max = IN_FLIGHT});
     struct prng prng;
     prng_init(&prng, 1);
     struct sent sent = {0};
@@ -244,7 +244,7 @@ static void closed_loop_counts_answers_to_any_ranges_exactly(void **state)
         assert_int_equal(load_oldest(&load)->sequence, oldest);
         uint64_t first =
             oldest + (now_ns % 8 == 7 ? 0 : prng_below(&prng, load.next_sequence - oldest));
-        uint32_t count = (uint32_t)prng_below(&prng, UNDER_WAY / 2);
+        uint32_t count = (uint32_t)prng_below(&prng, IN_FLIGHT / 2);
         for (uint64_t i = first; i < first + count; i++) {
             bool is_open = i < load.next_sequence && !answered[i];
             assert_int_equal(load_find(&load, i) != NULL, is_open);

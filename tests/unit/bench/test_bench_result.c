@@ -181,7 +181,7 @@ static json_t *object(void)
     return found;
 }
 
-/* Let 300 of the 10,000 records be under way during pauses and take 16 ms; the others take 10 ms.
+/* Let 300 of the 10,000 records be in flight during pauses and take 16 ms; the others take 10 ms.
  */
 static void add_pauses(void)
 {

@@ -5,7 +5,7 @@
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
 
-/* After so many records of 4 KiB a window has doubled twice. */
+/* After this many records of 4 KiB a window has doubled twice. */
 #define WARM_RECORDS 14u
 #define WARM_BYTES   (4u * WINDOW_FIRST_BYTES)
 
@@ -23,7 +23,7 @@ static struct writer_counters sum_of(const struct client_world *c)
         sum.frames_repeated += one->frames_repeated;
         sum.busy += one->busy;
         sum.silences += one->silences;
-        sum.pieces += one->pieces;
+        sum.slices += one->slices;
     }
     return sum;
 }
@@ -285,7 +285,7 @@ static void older_leader_gets_large_requests_in_pieces(void **state)
     run(c, 1);
     transfer(c, 1);
     client_world_append(c, 1600, 0);
-    assert_true(sum_of(c).pieces > 10);
+    assert_true(sum_of(c).slices > 10);
     assert_log_has(c, 2 * 1600);
     client_world_close(c);
 }

@@ -29,7 +29,7 @@ static struct fixture {
     bool loses_stats;             /* No further round confirms the number of groups. */
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
-    uint32_t lost_claims; /* So many further replies to MEMBERS are lost. */
+    uint32_t lost_claims; /* This many further replies to MEMBERS are lost. */
 } f;
 
 int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");

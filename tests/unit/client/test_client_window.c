@@ -387,7 +387,7 @@ static void timeout_exceeds_a_long_round_trip(void **state)
     assert_in_range(round_trip_timeout_ns(&trip, NS_PER_MS), 700 * NS_PER_MS, 900 * NS_PER_MS);
 }
 
-/* The smallest window, paced, after the answer to a request of so many frames. */
+/* The smallest window, paced, after the answer to a request of this many frames. */
 static uint32_t window_after_request(uint32_t frames)
 {
     struct window window;

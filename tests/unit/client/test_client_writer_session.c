@@ -147,14 +147,14 @@ static void writer_that_is_always_polled_late_still_commits(void **state)
 static void session_expires_in_another_log_without_appending_to_it(void **state)
 {
     (void)state;
-    for (uint32_t under_way = 0; under_way < 2; under_way++) {
+    for (uint32_t in_flight = 0; in_flight < 2; in_flight++) {
         struct writers *f = writers_begin(1);
         f->watches_log = true;
         writers_add_author(f, 1, writers_named());
         (void)writers_append(f, 1, 10);
         writers_finish(f);
-        f->model->commits_at_once = under_way == 0;
-        (void)writers_append(f, 1, under_way);
+        f->model->commits_at_once = in_flight == 0;
+        (void)writers_append(f, 1, in_flight);
         writers_step(f);
         writers_step(f);
         session_model_format(f->model);
@@ -171,7 +171,7 @@ static void session_expires_in_another_log_without_appending_to_it(void **state)
         assert_int_equal(writer_state(f->authors[1].writer), WRITER_EXPIRED);
         assert_true(writer_log_changed(f->authors[1].writer));
         assert_int_equal(f->model->next_offset, 10);
-        writers_assert_results(&f->authors[1], 10, 0, 3, under_way);
+        writers_assert_results(&f->authors[1], 10, 0, 3, in_flight);
         writers_check_outcomes(f, 0);
         writers_end(f);
     }

@@ -1,4 +1,4 @@
-/* test_net_card.c: the checks of a PCI card, in folders like those of the kernel, its mode of XDP,
+/* test_net_card.c: the checks of a PCI NIC, in folders like those of the kernel, its mode of XDP,
  * and the rule that finds a mute port. */
 #include "net/dpdk/tx_progress.h"
 #include "net/kernel/card.h"
@@ -120,7 +120,7 @@ static void port_is_mute_if_it_gets_packets_and_sends_none(void **state)
     (void)state;
     assert_int_equal(checks_survived(0, (struct tx_sample){1, 0, 0, true}), PORT_MUTE_CHECKS);
     assert_int_equal(checks_survived(7, (struct tx_sample){0, 0, 0, true, true}), PORT_MUTE_CHECKS);
-    /* The ring of a card that has stopped still has room. */
+    /* The ring of a NIC that has stopped still has room. */
     assert_int_equal(checks_survived(7, (struct tx_sample){1, 1, 0, true}), PORT_MUTE_CHECKS);
     assert_int_equal(checks_survived(0, (struct tx_sample){1, 1, 0, true}), 1000); /* No count. */
     assert_int_equal(checks_survived(7, (struct tx_sample){9, 1, 1, true}), 1000); /* Overload. */

@@ -31,7 +31,7 @@ extern struct core core;
 /* One test of a program's list. */
 #define CORE_TEST(test, setup) ((struct CMUnitTest){#test, test, setup, core_teardown, NULL})
 
-/* Set-ups: a cluster of so many voters. Node 1 starts in term 2 with the entries (1,1), (1,2) and
+/* Set-ups: a cluster of this many voters. Node 1 starts in term 2 with the entries (1,1), (1,2) and
  * (2,3), and knows of no leader. */
 int core_one_node(void **state);
 int core_three_nodes(void **state);

@@ -180,7 +180,7 @@ static void newer_term_in_any_message_is_adopted(void **state)
     for (uint64_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         struct raft_message m = core_message(kinds[i], 3, 10 + i);
         if (kinds[i] == RAFT_VOTE) {
-            core_elapse(ELECTION_MIN_NS); /* No leader was heard for so long. */
+            core_elapse(ELECTION_MIN_NS); /* No leader was heard for this long. */
         }
         core_receive(&m);
         assert_int_equal(raft_term(core.raft), 10 + i);

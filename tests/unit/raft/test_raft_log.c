@@ -547,7 +547,7 @@ static void malformed_events_fail_an_assertion(void **state)
     expect_assert_failure((void)!core_entry(SELF, id(4, 6), 2));
     expect_assert_failure(core_log_durable(1, 6));               /* It was never written. */
     expect_assert_failure(core_log_durable(2, 5));               /* The epoch has not begun. */
-    expect_assert_failure(core_truncate_durable(2));             /* No truncation is under way. */
+    expect_assert_failure(core_truncate_durable(2));             /* No truncation is in progress. */
     expect_assert_failure(core_event(RAFT_EVENT_STATE_DURABLE)); /* No write is in flight. */
     core.now_ns -= 1;
     expect_assert_failure(core_event(RAFT_EVENT_TICK));

@@ -83,7 +83,7 @@ static void read_during_a_round_waits_for_the_next_one(void **state)
     uint64_t second = accept_read();
     assert_true(second > first);
     core_drain();
-    assert_null(core_sent(RAFT_APPEND, 2)); /* One round is under way at a time. */
+    assert_null(core_sent(RAFT_APPEND, 2)); /* One round is in progress at a time. */
     core_receive(&early);
     assert_state(first, RAFT_READ_CONFIRMED);
     assert_state(second, RAFT_READ_PENDING);

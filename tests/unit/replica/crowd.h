@@ -17,7 +17,7 @@ struct crowd_config {
     uint64_t segment_bytes;
     uint64_t retention_bytes;
     uint64_t checkpoint_every_bytes;
-    uint32_t burst; /* So many requests arrive together. */
+    uint32_t burst; /* This many requests arrive together. */
     /* Runs an iteration instead of replica_poll(). */
     void (*poll)(struct replica *replica, uint64_t now_ns);
 };

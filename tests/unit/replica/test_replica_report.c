@@ -90,7 +90,7 @@ static void leader_reports_for_how_long_nothing_has_committed(void **state)
     world_close(w);
 }
 
-/* For so long, the port of node 0 loses `lost` frames beside every 100 that it receives. */
+/* For this long, the port of node 0 loses `lost` frames beside every 100 that it receives. */
 static void lose_for(struct world *w, uint32_t ms, uint64_t lost)
 {
     for (uint32_t i = 0; i < ms / 10; i++) {

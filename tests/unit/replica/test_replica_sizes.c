@@ -142,7 +142,7 @@ static void voter_whose_log_is_as_large_as_the_leaders_discards_nothing(void **s
     world_close(w);
 }
 
-/* Open so many named sessions. */
+/* Open this many named sessions. */
 static void open_sessions(struct world *w, uint32_t count)
 {
     uint32_t leader = world_wait_leader(w);
@@ -158,7 +158,7 @@ static void open_sessions(struct world *w, uint32_t count)
     assert_int_equal(w->open_replies, count);
 }
 
-/* Append so many records. The cluster may be busy now and then, but not for longer than 3 s. */
+/* Append this many records. The cluster may be busy now and then, but not for longer than 3 s. */
 static void append_records(struct world *w, uint32_t count)
 {
     uint64_t accepted_ns = w->now_ns;

@@ -140,7 +140,7 @@ static void only_a_leader_reports_full_and_names_no_smallest_of_equal_logs(void 
     world_close(w);
 }
 
-/* Without snapshots the leader waits for the voter. A trim is under way, so there will be room
+/* Without snapshots the leader waits for the voter. A trim is in progress, so there will be room
  * soon, and the client should repeat its request. */
 static void clients_get_busy_and_not_full_while_a_voter_has_not_followed_a_trim(void **state)
 {

@@ -9,7 +9,7 @@
 struct model {
     uint32_t level;
     uint64_t memory_bytes;
-    uint64_t entry_ns; /* Entries take turns for so long, as on a link. */
+    uint64_t entry_ns; /* Entries take turns for this long, as on a link. */
     uint64_t path_ns;
     uint64_t flush_ns; /* Flushes follow each other, and each covers all earlier writes. */
 };

@@ -39,7 +39,7 @@ uint32_t exchange(struct seal_host *from, struct seal_host *to, enum wire_kind k
     return to->accepted_count - before;
 }
 
-uint32_t under_way(void)
+uint32_t in_flight(void)
 {
     return world.head - world.tail;
 }

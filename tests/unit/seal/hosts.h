@@ -21,7 +21,7 @@ void send_frame(struct seal_host *from, const struct seal_host *to, enum wire_ki
 /* Returns how many frames arrive. */
 uint32_t exchange(struct seal_host *from, struct seal_host *to, enum wire_kind kind);
 
-uint32_t under_way(void);
+uint32_t in_flight(void);
 
 struct datagram take(uint8_t kind);
 

@@ -17,14 +17,14 @@ static void an_unproven_address_gets_no_more_than_it_sent(void **state)
     (void)seal_host_receive(node, &hello);
     assert_memory_equal(take(WIRE_WELCOME).data, welcome.data, welcome.bytes);
     send_frame(node, client, WIRE_READ_REPLY);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
     (void)seal_host_receive(client, &welcome);
     struct datagram moved = take(WIRE_STATUS);
     moved.from = other->port.self;
     assert_int_equal(seal_host_receive(node, &moved), 0);
     (void)take(WIRE_REFUSED);
     send_frame(node, other, WIRE_READ_REPLY);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
 }
 
 static void the_first_vote_reaches_a_peer_that_has_restarted(void **state)
@@ -48,7 +48,7 @@ static void a_lost_hello_is_repeated_at_the_deadline_and_given_up_at_last(void *
         assert_true(seal_deadline_ns(client->layer) > world.now_ns);
         world.now_ns = seal_deadline_ns(client->layer);
         (void)seal_host_receive(client, NULL);
-        for (; under_way() > 0; repeats++) {
+        for (; in_flight() > 0; repeats++) {
             assert_memory_equal(take(WIRE_HELLO).data, hello.data, hello.bytes);
         }
     }
@@ -71,7 +71,7 @@ static void a_client_spares_a_restarted_node_and_awaits_its_late_welcome(void **
         if (i < 40 || i % 20 == 0) {
             send_frame(client, node, WIRE_STATUS);
         }
-        while (under_way() > 0) {
+        while (in_flight() > 0) {
             struct datagram datagram = *seal_world_take(&world);
             uint8_t kind = datagram.data[offsetof(struct prefix_layout, kind)];
             refused += kind == WIRE_REFUSED;
@@ -285,12 +285,12 @@ static void workers_compute_both_sides_of_a_handshake(void **state)
     send_frame(peer, node, WIRE_PRE_VOTE);
     world.now_ns += SEAL_HELLO_REPEAT_NS;
     send_frame(peer, node, WIRE_PRE_VOTE);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
     run_worker(peer);
     struct datagram hello = take(WIRE_HELLO);
     (void)seal_host_receive(node, &hello);
     (void)seal_host_receive(node, &hello);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
     run_worker(node);
     struct datagram welcome = take(WIRE_WELCOME);
     struct datagram damaged = welcome;
@@ -298,7 +298,7 @@ static void workers_compute_both_sides_of_a_handshake(void **state)
     (void)seal_host_receive(peer, &damaged);
     (void)seal_host_receive(peer, &welcome);
     (void)seal_host_receive(peer, &welcome);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
     run_worker(peer);
     seal_world_settle(&world);
     assert_int_equal(node->accepted_count, 2);
@@ -333,7 +333,7 @@ static void a_key_that_is_deleted_while_the_worker_computes_gets_no_channel(void
     node->keys.count = 1;
     seal_set_keys(node->layer, &node->keys);
     run_worker(node);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
     assert_null(channel_next(to_seal(node->layer), client->port.self, NULL));
 }
 

@@ -60,8 +60,8 @@ static void flip_each_bit(struct seal_host *host, struct datagram *datagram)
         datagram->data[bit / 8] ^= (uint8_t)(1u << bit % 8);
         assert_int_equal(seal_host_receive(host, datagram), 0);
         datagram->data[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        assert_true(under_way() == 0 || take(WIRE_REFUSED).bytes <= datagram->bytes);
-        assert_int_equal(under_way(), 0);
+        assert_true(in_flight() == 0 || take(WIRE_REFUSED).bytes <= datagram->bytes);
+        assert_int_equal(in_flight(), 0);
         assert_int_equal(seal_counters(host->layer)->sessions_made, channels);
     }
 }
@@ -260,7 +260,7 @@ static void a_reply_has_the_form_of_the_latest_request(void **state)
     seal_set_keys(node->layer, &node->keys);
     seal_set_keys(client->layer, &client->keys);
     send_frame(node, client, WIRE_READ_REPLY);
-    assert_int_equal(under_way(), 0);
+    assert_int_equal(in_flight(), 0);
     for (uint32_t i = 0; i < 4; i++) {
         seal_world_frame(client, node, WIRE_STATUS, &plain);
         assert_int_equal(

@@ -39,7 +39,7 @@
 
 #define RESTARTS_MAX 40u
 #define CRASHES      4u
-/* So many histories must show what a mix is for. */
+/* This many histories must show what a mix is for. */
 #define PROOF_HISTORIES 1000u
 
 static const struct mix mixes[] = {

@@ -216,7 +216,7 @@ static void a_read_returns_the_snapshot_if_one_copy_is_valid(void **state)
     }
 }
 
-/* Cut the power after so many writes of an installation. Returns whether the new log opens. */
+/* Cut the power after this many writes of an installation. Returns whether the new log opens. */
 static bool install_until_power_cut(const struct wal_snapshot *snapshot, uint32_t writes)
 {
     fixture.model.automatic = false;

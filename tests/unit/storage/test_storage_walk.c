@@ -10,7 +10,7 @@
 #define ENTRIES       6u
 #define ENTRY_PAGES   2u
 #define ITEMS_MAX     64u
-#define BODY_STRIDE   7u /* One body byte in so many is flipped. */
+#define BODY_STRIDE   7u /* One body byte in this many is flipped. */
 #define RANDOM_RUNS   400u
 #define RANDOM_PAGES  6u
 #define RANDOM_SEED   7u
