@@ -115,7 +115,7 @@ struct replica_host node_stats_init(struct node_stats *stats,
     /* number_of() supplies these. */
     report_set(report, REPORT_groups_begun, 0);
     report_set(report, REPORT_host_clock_ns, 0);
-    for (uint32_t item = REPORT_program_cpu_ns; item < REPORT_MAIN_END; item++) {
+    for (uint32_t item = REPORT_program_cpu_ns; item <= REPORT_disk_flushes; item++) {
         report_set(report, item, 0);
     }
     (void)snprintf(stats->device_path, sizeof stats->device_path, "/sys/block/%s/stat",

@@ -11,8 +11,6 @@
 
 const struct report_row report_rows[REPORT_ITEMS] = {REPORT_TABLE(ROW, WORD_ROW)};
 
-_Static_assert(REPORT_MAIN_END - 1 + NODES_MAX <= 256, "released programs accept the main list");
-_Static_assert(REPORT_ITEMS - REPORT_MAIN_END <= STATS_ITEMS_MAX, "the other items are one list");
 _Static_assert(STATS_NAME_MAX < REPORT_NAME_BYTES, "a list holds every name");
 
 enum report_item report_item_named(const char *name)

@@ -34,6 +34,7 @@ struct report_row {
      * the item, a drop is part of thole_drops_total, and other items have no metric. A drop that
      * sums up other drops needs a name, so that they do not count twice. */
     const char *metric;
+    uint8_t list; /* Option: the list that carries the item. The default is STATS_LIST_MAIN. */
 };
 
 #define REPORT_ID(layer, name, ...) REPORT_##layer##_##name,
@@ -44,7 +45,6 @@ enum report_item { REPORT_TABLE(REPORT_ID, REPORT_WORD_ID) REPORT_ITEMS };
 enum {
     REPORT_FIRST_REPLY_END = REPORT_ROWS(FIRST_REPLY_FACTS),
     REPORT_FACTS_END = REPORT_FIRST_REPLY_END + REPORT_ROWS(FURTHER_FACTS),
-    REPORT_MAIN_END = REPORT_ROWS(REPORT_MAIN_LIST),
 };
 
 extern const struct report_row report_rows[REPORT_ITEMS];
@@ -54,7 +54,7 @@ enum report_item report_item_named(const char *name);
 
 /* The lists that a STATS can name beside the histograms. The item `lists` announces them. */
 #define STATS_LIST_MAIN  0u
-#define STATS_LIST_EXTRA 128u /* The items from REPORT_MAIN_END on. */
+#define STATS_LIST_EXTRA 128u /* The counters for which the main list has no room. */
 #define STATS_LIST_KEYS  129u /* For each key the fact `key.N`, with the text "NAME ROLE TIME". */
 
 #define REPORT_KEY_PREFIX  "key."

@@ -1,11 +1,11 @@
-/* table.h: every item that a node reports in STATS, in the order in which it sends them.
+/* table.h: every item that a node reports in STATS. The node sends each list in this order.
  *
  * X(layer, name, TYPE, help, options) is the item `layer.name`, and WORD(name, TYPE, help, options)
  * is an item without a layer. engine/wire/report.h explains types and options. The structs of
  * counters, the encoder, the decoder and the metrics come from these rows. So do the tables of
  * docs/reference/counters.md: run engine/package/reference.py after a change.
  *
- * Invariant: a released item keeps its name, its type and its metric.
+ * Invariant: a released item keeps its name, its type, its metric and its list.
  */
 #ifndef ENGINE_BASE_REPORT_TABLE_H
 #define ENGINE_BASE_REPORT_TABLE_H
@@ -19,6 +19,10 @@
 /* The number of rows of a list. */
 #define REPORT_ROW_MARK(...) "."
 #define REPORT_ROWS(LIST)    (sizeof(LIST(REPORT_ROW_MARK, REPORT_ROW_MARK)) - 1)
+
+/* Every new counter needs this option. Released programs accept only 256 items in the main list,
+ * and its few free places are for facts. */
+#define IN_EXTRA_LIST .list = STATS_LIST_EXTRA
 
 /* clang-format off */
 
@@ -368,49 +372,65 @@
       "count them.")
 
 #define RAFT_COUNTERS(X) \
-    X(raft, elections_started, COUNTER, "Elections in which this node was a candidate.") \
-    X(raft, pre_votes_started, COUNTER, "Rounds of pre-votes that this node began.") \
-    X(raft, elections_won, COUNTER, "Elections that this node won, planned ones included.") \
-    X(raft, step_downs, COUNTER, "How often this node stopped leading, for any reason.") \
-    X(raft, cuts, COUNTER, "Truncations of entries that conflicted with a leader's.") \
-    X(raft, votes_granted, COUNTER, "Requests for a vote that this node granted.") \
-    X(raft, votes_refused, COUNTER, "Requests for a vote that this node refused.") \
-    X(raft, stale_term, COUNTER, "Messages and entries of an earlier term.") \
+    X(raft, elections_started, COUNTER, \
+      "Elections in which this node was a candidate.", IN_EXTRA_LIST) \
+    X(raft, pre_votes_started, COUNTER, \
+      "Rounds of pre-votes that this node began.", IN_EXTRA_LIST) \
+    X(raft, elections_won, COUNTER, \
+      "Elections that this node won, planned ones included.", IN_EXTRA_LIST) \
+    X(raft, step_downs, COUNTER, \
+      "How often this node stopped leading, for any reason.", IN_EXTRA_LIST) \
+    X(raft, cuts, COUNTER, \
+      "Truncations of entries that conflicted with a leader's.", IN_EXTRA_LIST) \
+    X(raft, votes_granted, COUNTER, "Requests for a vote that this node granted.", IN_EXTRA_LIST) \
+    X(raft, votes_refused, COUNTER, "Requests for a vote that this node refused.", IN_EXTRA_LIST) \
+    X(raft, stale_term, COUNTER, "Messages and entries of an earlier term.", IN_EXTRA_LIST) \
     X(raft, stale_token, COUNTER, \
-      "Messages that were repeated, overtaken, or no longer expected.") \
-    X(raft, stale_session, COUNTER, "Messages of an earlier incarnation or replication stream.") \
-    X(raft, unknown_sender, COUNTER, "Messages and entries ignored because of an unknown sender.") \
-    X(raft, wrong_store, COUNTER, "Messages ignored because a member had another store id.") \
-    X(raft, absurd_term, COUNTER, "Messages and entries whose term was too far ahead.") \
-    X(raft, sticky_ignored, COUNTER, "Requests for a vote ignored because a leader was alive.") \
-    X(raft, stale_durable, COUNTER, "Completed writes whose entries had been truncated.") \
+      "Messages that were repeated, overtaken, or no longer expected.", IN_EXTRA_LIST) \
+    X(raft, stale_session, COUNTER, \
+      "Messages of an earlier incarnation or replication stream.", IN_EXTRA_LIST) \
+    X(raft, unknown_sender, COUNTER, \
+      "Messages and entries ignored because of an unknown sender.", IN_EXTRA_LIST) \
+    X(raft, wrong_store, COUNTER, \
+      "Messages ignored because a member had another store id.", IN_EXTRA_LIST) \
+    X(raft, absurd_term, COUNTER, \
+      "Messages and entries whose term was too far ahead.", IN_EXTRA_LIST) \
+    X(raft, sticky_ignored, COUNTER, \
+      "Requests for a vote ignored because a leader was alive.", IN_EXTRA_LIST) \
+    X(raft, stale_durable, COUNTER, \
+      "Completed writes whose entries had been truncated.", IN_EXTRA_LIST) \
     X(raft, quorum_lost, COUNTER, \
-      "How often this node stopped leading because no quorum answered.") \
-    X(raft, transfers_started, COUNTER, "Transfers of its leadership that this node began.") \
-    X(raft, transfers_aborted, COUNTER, "Transfers of its leadership that timed out.") \
-    X(raft, transfer_campaigns, COUNTER, "Elections that this node began at a leader's request.") \
-    X(raft, read_rounds, COUNTER, "Rounds begun to confirm the leadership for reads.") \
-    X(raft, read_rounds_confirmed, COUNTER, "Rounds for reads that a quorum answered.") \
+      "How often this node stopped leading because no quorum answered.", IN_EXTRA_LIST) \
+    X(raft, transfers_started, COUNTER, \
+      "Transfers of its leadership that this node began.", IN_EXTRA_LIST) \
+    X(raft, transfers_aborted, COUNTER, \
+      "Transfers of its leadership that timed out.", IN_EXTRA_LIST) \
+    X(raft, transfer_campaigns, COUNTER, \
+      "Elections that this node began at a leader's request.", IN_EXTRA_LIST) \
+    X(raft, read_rounds, COUNTER, \
+      "Rounds begun to confirm the leadership for reads.", IN_EXTRA_LIST) \
+    X(raft, read_rounds_confirmed, COUNTER, \
+      "Rounds for reads that a quorum answered.", IN_EXTRA_LIST) \
     X(raft, protocol_violations, COUNTER, \
-      "Messages and entries that no correct peer with an intact disk sends.") \
-    X(raft, thresholds_met, COUNTER, "How often this node's log reached its vote threshold.") \
+      "Messages and entries that no correct peer with an intact disk sends.", IN_EXTRA_LIST) \
+    X(raft, thresholds_met, COUNTER, \
+      "How often this node's log reached its vote threshold.", IN_EXTRA_LIST) \
     X(raft, rollbacks, COUNTER, \
-      "How often this node learned that a disk had lost acknowledged writes.") \
+      "How often this node learned that a disk had lost acknowledged writes.", IN_EXTRA_LIST) \
     X(raft, rolled_back_ignored, COUNTER, \
-      "Election messages of rolled-back nodes, which it ignored.") \
-    X(raft, readmitted, COUNTER, "Rolled-back nodes that this leader readmitted.") \
-    X(raft, members_differ, COUNTER, "First entries refused because they named other members.") \
+      "Election messages of rolled-back nodes, which it ignored.", IN_EXTRA_LIST) \
+    X(raft, readmitted, COUNTER, "Rolled-back nodes that this leader readmitted.", IN_EXTRA_LIST) \
+    X(raft, members_differ, COUNTER, \
+      "First entries refused because they named other members.", IN_EXTRA_LIST) \
     X(raft, failovers, COUNTER, \
-      "Elections that this node won after a leader was lost without a transfer.")
+      "Elections that this node won after a leader was lost without a transfer.", IN_EXTRA_LIST)
 
 #define REPLICA_COUNTERS(X) REPLICA_WORK_COUNTERS(X) REPLICA_REPAIR_COUNTERS(X)
 
-#define REPORT_MAIN_LIST(X, WORD) \
+#define REPORT_TABLE(X, WORD) \
     FIRST_REPLY_FACTS(X, WORD) FURTHER_FACTS(X, WORD) PORT_COUNTERS(X) FRAME_COUNTERS(X) \
-    REPLICA_COUNTERS(X) CAPTURE_COUNTERS(X) SEAL_COUNTERS(X) MACHINE_ITEMS(X, WORD)
-
-/* Released programs accept only 256 items in the main list. The rest are a list of their own. */
-#define REPORT_TABLE(X, WORD) REPORT_MAIN_LIST(X, WORD) RAFT_COUNTERS(X)
+    REPLICA_COUNTERS(X) CAPTURE_COUNTERS(X) SEAL_COUNTERS(X) MACHINE_ITEMS(X, WORD) \
+    RAFT_COUNTERS(X)
 
 /* clang-format on */
 

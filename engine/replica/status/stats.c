@@ -89,11 +89,12 @@ uint32_t stats_write(const struct report *report,
                      uint8_t out[STATS_BYTES_MAX],
                      struct wire_stats_reply *reply)
 {
-    bool is_main = request.histogram == STATS_LIST_MAIN;
-    ASSERT(is_main || request.histogram == STATS_LIST_EXTRA);
+    ASSERT(request.histogram == STATS_LIST_MAIN || request.histogram == STATS_LIST_EXTRA);
     struct page page = {.out = out, .reply.first = request.first};
-    uint32_t end = is_main ? (uint32_t)REPORT_MAIN_END : REPORT_ITEMS;
-    for (uint32_t item = is_main ? 0 : REPORT_MAIN_END; item < end; item++) {
+    for (uint32_t item = 0; item < REPORT_ITEMS; item++) {
+        if (report_rows[item].list != request.histogram) {
+            continue;
+        }
         bool must_have_all = item == REPORT_FIRST_REPLY_END && request.first == 0;
         ASSERT(!must_have_all || page.reply.count == page.reply.total);
         if (item == REPORT_address) {

@@ -299,6 +299,17 @@ static void a_histogram_arrives_from_one_store(void **state)
     expect_histogram_of_one(&sent.store);
 }
 
+/* If this fails, a new counter lacks IN_EXTRA_LIST, or a released one has changed its list. */
+static void main_list_has_only_the_counters_of_released_versions(void **state)
+{
+    (void)state;
+    uint32_t count = 0;
+    for (uint32_t item = REPORT_FACTS_END; item < REPORT_ITEMS; item++) {
+        count += report_rows[item].list == STATS_LIST_MAIN;
+    }
+    assert_int_equal(count, 185);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -315,6 +326,7 @@ int main(void)
         cmocka_unit_test_setup(a_time_counts_in_the_bucket_that_is_named_after_its_end, set_up),
         cmocka_unit_test_setup(a_histogram_arrives_from_one_incarnation, set_up),
         cmocka_unit_test_setup(a_histogram_arrives_from_one_store, set_up),
+        cmocka_unit_test(main_list_has_only_the_counters_of_released_versions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
