@@ -18,9 +18,9 @@ import statistics
 import sys
 import tempfile
 
-from comparisons.ports import VHOST, commit_flags, echo
-from comparisons.processes import Failed, call, call_json
-from peers_programs import BUILD, Unavailable
+from measurements.peers_programs import BUILD, Unavailable
+from measurements.ports import VHOST, commit_flags, echo
+from measurements.processes import Failed, call, call_json
 
 DEVICES = [  # As the user writes it, what it needs, root or not.
     ("ring", "nothing; one process", False),

@@ -3,7 +3,7 @@
 
 Usage: bench/echo_compare.py [--thole PATH] [--rounds 8] [--slice MS] [--size 64] [--json]
 
-It runs the measurement of `bench/figures testpmd` (bench/comparisons/testpmd.py).
+It runs the measurement of `bench/figures testpmd` (bench/measurements/testpmd.py).
 
 Prints the median of the slices' p50 and p99 of both and the ratio of the p50s; exits 1 when the
 node's is above 1.3 x testpmd's, 3 where it cannot run here, and says why.
@@ -14,11 +14,11 @@ import os
 import statistics
 import sys
 
-from comparisons import network
-from comparisons.processes import Failed
-from comparisons.setup import two_cpus
-from comparisons.testpmd import RATIO_MAX, SERVERS, run_slices
-from peers_programs import BUILD, Unavailable
+from measurements import network
+from measurements.peers_programs import BUILD, Unavailable
+from measurements.processes import Failed
+from measurements.setup import two_cpus
+from measurements.testpmd import RATIO_MAX, SERVERS, run_slices
 
 
 def summary(slices):

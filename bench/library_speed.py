@@ -14,12 +14,11 @@ import statistics
 import sys
 import tempfile
 
-import network_namespace
-from comparisons import network
-from comparisons.library import SCENARIOS, run_scenarios
-from comparisons.processes import PATIENCE_S, Failed
-from comparisons.setup import Setup
-from peers_programs import Unavailable
+from measurements import network, network_namespace
+from measurements.library import SCENARIOS, run_scenarios
+from measurements.peers_programs import Unavailable
+from measurements.processes import PATIENCE_S, Failed
+from measurements.setup import Setup
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -8,7 +8,7 @@ import argparse
 import json
 import statistics
 
-from comparisons.python_loads import run_loads
+from measurements.python_loads import run_loads
 
 
 def spread(values: list[float], digits: int) -> str:

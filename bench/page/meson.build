@@ -3,7 +3,7 @@ page_scripts = files(
   'format.js', 'elements.js', 'plot.js', 'charts.js', 'tables.js', 'sweep.js', 'failover.js', 'main.js',
 )
 bench_sources += custom_target(
-  'page_assets', output: 'page_assets.c', input: ['../embed.py', 'page.html', 'page.css', page_scripts],
+  'page_assets', output: 'page_assets.c', input: ['../workloads/embed.py', 'page.html', 'page.css', page_scripts],
   command: [find_program('python3'), '@INPUT@'], capture: true,
 )
 bench_sources += files('cmd_report.c', 'html.c', 'library.c', 'page_data.c', 'run_files.c')

@@ -3,6 +3,6 @@ workloads = files('latency.ini', 'steady.ini', 'throughput.ini')
 bench_sources += files('flags.c', 'workload.c')
 bench_sources += custom_target(
   'workloads', command: [find_program('python3'), '@INPUT@'],
-  input: ['../embed.py', workloads], output: 'shipped.c', capture: true,
+  input: ['embed.py', workloads], output: 'shipped.c', capture: true,
 )
 install_data(workloads, install_dir: get_option('datadir') / 'thole' / 'workloads', install_tag: 'runtime')

@@ -1,4 +1,5 @@
 """bench/figures: its verdicts and its page, on saved results. No figure of a machine is judged."""
+import importlib
 import json
 import os
 import re
@@ -7,9 +8,9 @@ from pathlib import Path
 
 import harness
 
-harness.import_file("bench", "peers_table.py")  # The next file imports it.
-table = harness.import_file("bench", "comparisons", "table.py")
-built = harness.import_file("bench", "comparisons", "built.py")
+harness.import_file("bench", "measurements")
+table = importlib.import_module("measurements.table")
+built = importlib.import_module("measurements.built")
 SCRIPT = os.path.join(harness.REPOSITORY, "bench", "figures")
 MANUAL = Path(harness.REPOSITORY, "docs", "performance.md").read_text("utf-8")
 # Stands for thole: a run with a slow disk prints the next saved result.

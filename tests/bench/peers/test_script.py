@@ -1,5 +1,6 @@
 """bench/peers with thole and small programs, and what needs no real etcd or Redis."""
 import glob
+import importlib
 import json
 import os
 import signal
@@ -9,8 +10,9 @@ import harness
 from harness import processes_in, wait_for
 from peers_case import SMALL_THOLE, PeersCase
 
-peers_table = harness.import_file("bench", "peers_table.py")
-peers_chart = harness.import_file("bench", "peers_chart.py")
+harness.import_file("bench", "measurements")
+peers_table = importlib.import_module("measurements.peers_table")
+peers_chart = importlib.import_module("measurements.peers_chart")
 EXAMPLE = "exec:" + os.path.join(harness.REPOSITORY, "bench", "targets", "example.py")
 
 

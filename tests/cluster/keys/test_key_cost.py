@@ -6,7 +6,7 @@ import harness
 from harness import cluster, keys, thole
 from harness.library import thole as binding
 
-NAMESPACE = harness.import_file("bench", "network_namespace.py")
+NAMESPACE = harness.import_file("bench", "measurements", "network_namespace.py")
 RECORDS = [bytes([number]) * (256 if number % 2 else 5000) for number in range(200)]
 
 

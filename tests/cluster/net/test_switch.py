@@ -14,9 +14,8 @@ import harness
 from harness import keys, library, manual, thole
 from harness.cluster import Case
 
-harness.import_file("bench", "peers_programs.py")
-harness.import_file("bench", "comparisons")
-Switch = importlib.import_module("comparisons.switch").Switch
+harness.import_file("bench", "measurements")
+Switch = importlib.import_module("measurements.switch").Switch
 
 PROGRAMS = os.path.join(harness.REPOSITORY, "tests", "cluster", "client", "port_programs.py")
 MACHINE = """mount -t tmpfs run /run; mount -t tmpfs state /var/lib; mount -t sysfs sys /sys

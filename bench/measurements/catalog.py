@@ -5,10 +5,9 @@ import shutil
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from peers_programs import Unavailable, find_server, output_of
-
 from . import (built, catch_up, commands, crowd, engine, failover, floor, instrument, keys, library,
                model, overhead, ports, python, rust, start, storm, switch, testpmd)
+from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
 

@@ -2,10 +2,9 @@
 import functools
 import os
 
-from peers_programs import REPOSITORY
-
 from .built import LIBRARY
 from .cluster import ENDLESS, Cluster, mb_per_s
+from .peers_programs import REPOSITORY
 from .processes import call, call_json
 from .setup import Setup, alternate
 from .table import Figure, Goal, Table, ratios

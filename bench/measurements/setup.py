@@ -9,10 +9,9 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
-from peers_programs import REPOSITORY, Unavailable
-from peers_table import Json
-
 from .built import LIBRARY
+from .peers_programs import REPOSITORY, Unavailable
+from .peers_table import Json
 from .processes import call_json
 
 P50, P99, RATE = "latency_ns.response.p50", "latency_ns.response.p99", "achieved_per_s"

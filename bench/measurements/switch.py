@@ -7,8 +7,7 @@ import pathlib
 import subprocess
 from collections.abc import Iterator, Sequence
 
-from peers_programs import Server, home_of, unpack
-
+from .peers_programs import Server, home_of, unpack
 from .processes import PATIENCE_S, call, running
 
 SERVER = Server("ovs-vswitchd-dpdk",

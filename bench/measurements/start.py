@@ -2,8 +2,7 @@
 import re
 import sys
 
-from peers_programs import REPOSITORY, Unavailable
-
+from .peers_programs import REPOSITORY, Unavailable
 from .processes import call
 from .setup import Setup
 from .table import Figure, Table

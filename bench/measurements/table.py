@@ -9,7 +9,7 @@ import statistics
 from collections.abc import Iterable, Sequence
 from typing import Any, Literal
 
-from peers_table import format_number, value_at
+from .peers_table import format_number, value_at
 
 
 @dataclasses.dataclass(frozen=True)

@@ -5,9 +5,8 @@ import os
 import pathlib
 from collections.abc import Iterable, Iterator
 
-import network_namespace
-from peers_programs import Unavailable
-
+from . import network_namespace
+from .peers_programs import Unavailable
 from .processes import Failed, await_line, call, running
 
 SEGMENT = "198.18.3"

@@ -10,9 +10,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-import network_namespace
-
-from . import network
+from . import network, network_namespace
 from .built import RELAY
 from .cluster import ENDLESS, PORT_BASE, Cluster, mb_per_s
 from .processes import PATIENCE_S, Failed, call, call_json, running

@@ -7,8 +7,8 @@ import html
 import textwrap
 from collections.abc import Sequence
 
-from peers_table import (PERCENTILES, Json, format_rate, format_us, notes_on_moves, printable,
-                         value_at)
+from .peers_table import (PERCENTILES, Json, format_rate, format_us, notes_on_moves, printable,
+                          value_at)
 
 WIDTH, MARGIN, NAME_WIDTH, LABEL_WIDTH = 840, 16, 140, 62  # Pixels, as the next.
 LINE_HEIGHT, BAR_HEIGHT = 22, 14

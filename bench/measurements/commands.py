@@ -4,9 +4,8 @@ import pathlib
 import sys
 from typing import Any
 
-from peers_programs import REPOSITORY
-from peers_table import notes_on_moves
-
+from .peers_programs import REPOSITORY
+from .peers_table import notes_on_moves
 from .processes import call_json
 from .setup import FLOOR, P50, RATE, Setup
 from .table import Figure, Goal, Table, numbers, ratios

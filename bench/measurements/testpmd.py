@@ -11,8 +11,7 @@ import socket
 import subprocess
 from typing import Any
 
-from peers_programs import Unavailable
-
+from .peers_programs import Unavailable
 from .processes import Failed, await_line, call, running
 from .setup import Setup, alternate, two_cpus
 from .table import Figure, Goal, Table, numbers, ratios

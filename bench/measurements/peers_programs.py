@@ -14,7 +14,7 @@ import sys
 import tempfile
 from collections.abc import Sequence
 
-REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 BUILD = REPOSITORY / "build"
 DRIVERS = {"libraft": "libraft 0.15", "nats": "libnats"}  # The library that each one needs.
 MESSAGE_LINES = 30
