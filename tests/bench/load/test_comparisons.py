@@ -1,9 +1,12 @@
 """bench/figures: its verdicts and its page, on saved results. No figure of a machine is judged."""
 import importlib
+import itertools
 import json
 import os
+import random
 import re
 import signal
+import statistics
 from pathlib import Path
 
 import harness
@@ -11,8 +14,11 @@ import harness
 harness.import_file("bench", "measurements")
 table = importlib.import_module("measurements.table")
 built = importlib.import_module("measurements.built")
+manual = importlib.import_module("measurements.manual")
 SCRIPT = os.path.join(harness.REPOSITORY, "bench", "figures")
-MANUAL = Path(harness.REPOSITORY, "docs", "performance.md").read_text("utf-8")
+PAGE = Path(harness.REPOSITORY, "docs", "performance.md")
+# Here all tables have one origin, so that one new table cannot change the most common origin.
+MANUAL = re.sub(r"(?m)^(From `bench/.*?`)[^<]*", r"\1.\n", PAGE.read_text("utf-8"))
 # Stands for thole: a run with a slow disk prints the next saved result.
 THOLE = """
 case "$*" in
@@ -21,6 +27,17 @@ version) echo thole 9.9.9 ;;
 *) echo '{"valid": true, "achieved_per_s": 1000}' ;;
 esac
 """
+ORIGIN = """<!-- origin of figures -->
+Unless the line below a table says otherwise, it was measured
+with thole 0.0 on one
+old CPU.
+<!-- end of origin of figures -->
+"""
+
+
+def places(names, text=""):
+    return "".join(f"<!-- figures: {name} -->\n{text}<!-- end of figures: {name} -->\n"
+                   for name in names)
 
 
 def runs(*rates):
@@ -71,8 +88,39 @@ class Figures(harness.Case):
         written = self.only_change("slow-disk")
         for text in printed, written:
             self.assertIn("0.80 (0.50..1.10); goal: at least 0.7", text)
+        for text in printed, self.page.read_text("utf-8"):
             self.assertIn(os.uname().release, text)
         self.assertIn("`bench/figures slow-disk`, with thole 9.9.9", written)
+
+    def test_each_table_keeps_its_version_and_machine_while_others_are_written(self):
+        origins = list(itertools.product(["thole 1.0", "thole 2.0"], ["2 CPUs, xfs", "8 (a. b)"]))
+        self.page.write_text(ORIGIN + places("abcde"), "utf-8", newline="\r\n")
+        draw, expected = random.Random(1), {}
+        for _ in range(200):
+            name, origin = draw.choice("abcde"), draw.choice(origins)
+            expected[name] = origin
+            manual.replace(self.page, name, "| 1 |", name, manual.Origin(*origin))
+            top, *tables = self.page.read_text("utf-8").split("<!-- figures: ")
+            usual, = [one for one in origins if all(word in top for word in one)]
+            self.assertIn(usual, statistics.multimode(expected.values()))
+            for text in tables:
+                named = {word for one in origins for word in one if word in text}
+                self.assertEqual(named, set(expected.get(text[0], ())) - set(usual))
+        self.assertNotRegex(self.page.read_bytes(), rb"[^\r]\n")
+
+    def test_a_page_names_the_origin_at_its_top_or_else_below_the_table(self):
+        unsigned = places("a", "| 1 |\n")  # It relies on the top, which must therefore stay.
+        for before, is_at_top in (ORIGIN, True), ("", False), (ORIGIN + unsigned, False):
+            self.page.write_text(before + places(["slow-disk"]), "utf-8")
+            self.figures(0, "slow-disk", saved=runs(900) * 5)
+            top, below = self.page.read_text("utf-8").split("<!-- figures: slow-disk")
+            for word in "thole 9.9.9", os.uname().release:
+                self.assertEqual((word in top, word in below), (is_at_top, not is_at_top))
+
+    def test_a_damaged_origin_is_refused_before_any_run(self):
+        for top in ORIGIN * 2, ORIGIN.replace("thole 0.0", ""), ORIGIN.replace("end of", ""):
+            self.page.write_text(top + places(["slow-disk"]), "utf-8")
+            self.assertIn("origin of figures", self.figures(3, "slow-disk"))
 
     def test_a_page_keeps_its_line_ending(self):
         self.figures(0, "slow-disk", saved=runs(900) * 5)
@@ -127,11 +175,10 @@ class Figures(harness.Case):
         self.assert_exit(done, 3)
 
     def test_wrong_arguments_and_markers_are_refused_before_any_run(self):
-        manual = os.path.join(harness.REPOSITORY, "docs", "performance.md")
         for words, cause in [(["disk"], "slow-disk"), ([""], "slow-disk"),
                              (["--dir", "missing"], "no folder"), (["--list"], "--list runs"),
                              (["--build", "missing"], "missing is no folder"),
-                             (["model", "--quick", "--page", manual], "too short")]:
+                             (["model", "--quick", "--page", PAGE], "too short")]:
             self.assertIn(cause, self.figures(2, *words))
         for text in MANUAL.replace("end of figures: keys", ""), MANUAL + "<!-- figures: keys -->":
             self.page.write_text(text, "utf-8")
