@@ -4,7 +4,7 @@
 # Installs the Debian packages that are missing (as root, or through sudo, and says so), builds the
 # program into build/, and runs `thole demo`: three replicas in one process over DPDK ring ports, on
 # a log in this folder, beside the commit floor measured in the same run. Needs no huge pages, no
-# network card and, apart from the packages, no root. Ends with the demo's `RESULT: VALID`; options
+# special NIC and, apart from the packages, no root. Ends with the demo's `RESULT: VALID`; options
 # are passed to it.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."

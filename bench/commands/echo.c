@@ -7,7 +7,7 @@
 #define WAIT_NS 10000000u  /* Longest wait of a loop, which a command to stop cannot wake. */
 #define LOST_NS 100000000u /* A frame is lost if its answer takes longer. */
 
-_Static_assert(FLOOR_ECHOES_MAX <= TX_BURST_MAX, "all frames under way fit one burst");
+_Static_assert(FLOOR_ECHOES_MAX <= TX_BURST_MAX, "all frames in flight fit one burst");
 
 static const uint8_t payload[FRAME_BYTES_MAX];
 
@@ -98,7 +98,7 @@ static uint32_t send_echoes(struct echo_client *client, uint32_t frame_bytes, ui
         count++;
     }
     if (count > 0) {
-        client->under_way += count;
+        client->in_flight += count;
         (void)nic_tx_burst(client->nic, sends, count); /* A frame that the port drops is lost. */
     }
     return count;
@@ -125,13 +125,13 @@ static uint32_t receive_answers(struct echo_client *client, struct histogram *la
             histogram_record(latency, now_ns - client->began_ns[slot]);
         }
         client->ids[slot] = 0;
-        client->under_way--;
+        client->in_flight--;
     }
     nic_rx_release(client->nic, frames, count);
     return count;
 }
 
-/* Free the slots of frames that have been under way for `lost_ns`. Returns their number. */
+/* Free the slots of frames that have been in flight for `lost_ns`. Returns their number. */
 static uint32_t drop_lost(struct echo_client *client, uint64_t now_ns, uint64_t lost_ns)
 {
     uint32_t count = 0;
@@ -141,7 +141,7 @@ static uint32_t drop_lost(struct echo_client *client, uint64_t now_ns, uint64_t 
             count++;
         }
     }
-    client->under_way -= count;
+    client->in_flight -= count;
     return count;
 }
 
@@ -153,7 +153,7 @@ bool echo_connect(struct echo_client *client, uint64_t wait_ns)
         (void)drop_lost(client, now_ns, WAIT_NS);
         (void)send_echoes(client, FLOOR_FRAME_BYTES_MIN, 1);
         uint32_t work = receive_answers(client, NULL);
-        if (client->under_way == 0) {
+        if (client->in_flight == 0) {
             return true;
         }
         idle_step(&client->idle, now_ns, work, work > 0, now_ns + WAIT_NS);
@@ -168,12 +168,12 @@ void echo_measure(struct echo_client *client, uint64_t duration_ns, struct floor
     ASSERT(row->depth <= FLOOR_ECHOES_MAX);
     ASSERT(row->bytes >= FLOOR_FRAME_BYTES_MIN);
     ASSERT(row->bytes <= client->nic->frame_bytes_max);
-    ASSERT(client->under_way == 0);
+    ASSERT(client->in_flight == 0);
     uint64_t begin_ns = clock_now_ns();
     uint64_t now_ns = begin_ns;
     uint64_t checked_ns = begin_ns;
     bool more = true;
-    while (more || client->under_way > 0) {
+    while (more || client->in_flight > 0) {
         more = now_ns - begin_ns < duration_ns && *client->interrupted == 0;
         uint32_t work = more ? send_echoes(client, row->bytes, row->depth) : 0;
         work += receive_answers(client, &row->latency);

@@ -3,7 +3,7 @@
  *
  * The server answers a FLOOR_ECHO frame (bench/floor/floor_frame.h) with a frame of the same
  * length, and ignores all others, so that it cannot amplify or reflect foreign traffic. The client
- * keeps a number of frames under way, and counts those without an answer as lost. Neither knows
+ * keeps a number of frames in flight, and counts those without an answer as lost. Neither knows
  * which port it uses.
  */
 #ifndef BENCH_COMMANDS_ECHO_H
@@ -34,8 +34,8 @@ struct echo_client {
     struct idle idle;
     const volatile sig_atomic_t *interrupted;
     uint64_t next_id;
-    uint32_t under_way;
-    uint64_t ids[FLOOR_ECHOES_MAX]; /* Of the frames under way, by slot; 0: the slot is free. */
+    uint32_t in_flight;
+    uint64_t ids[FLOOR_ECHOES_MAX]; /* Of the frames in flight, by slot; 0: the slot is free. */
     uint64_t began_ns[FLOOR_ECHOES_MAX];
 };
 

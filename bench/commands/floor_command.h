@@ -1,6 +1,6 @@
 /* floor_command.h: the options and the result of `thole floor disk`, `floor net` and `floor all`.
  *
- * Each command measures rows: a number of writes or frames of one size is kept under way for a
+ * Each command measures rows: a number of writes or frames of one size is kept in flight for a
  * time, and every latency is recorded.
  */
 #ifndef BENCH_COMMANDS_FLOOR_COMMAND_H
@@ -28,7 +28,7 @@ struct floor_options {
     struct nic_address to;      /* Run the client alone, against this server; 0: not so. */
     struct nic_address address; /* Of the one end that runs here; 0: the kernel chooses. */
     uint32_t frame_bytes;       /* 0: 64 and 1400. */
-    uint32_t depth;             /* Frames under way; 0: 1 and FLOOR_ECHOES_MAX. */
+    uint32_t depth;             /* Frames in flight; 0: 1 and FLOOR_ECHOES_MAX. */
     struct option_words eal;
 };
 
@@ -36,7 +36,7 @@ struct floor_options {
 
 struct floor_row {
     uint32_t bytes; /* Of one write or frame. */
-    uint32_t depth; /* Writes or frames kept under way. */
+    uint32_t depth; /* Writes or frames kept in flight. */
     uint64_t elapsed_ns;
     uint64_t lost; /* Frames without an answer. */
     struct histogram latency;

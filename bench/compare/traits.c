@@ -31,7 +31,7 @@ static const struct {
     [TRAIT_SETTINGS] = {"the system's configuration", "config.target_settings"},
     [TRAIT_IDLE] = {"the idle policy", "config.idle"},
     [TRAIT_DURATION] = {"the duration"},
-    [TRAIT_OUTSTANDING_MAX] = {"the limit of records under way"},
+    [TRAIT_OUTSTANDING_MAX] = {"the limit of records in flight"},
     [TRAIT_VERIFIER] = {"the verifier's work during the load"},
     [TRAIT_CPU] = {"the machine's CPU", "env.cpu"},
     [TRAIT_CPU_COUNT] = {"the machine's number of CPUs"},

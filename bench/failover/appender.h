@@ -20,7 +20,7 @@ struct appender_config {
     bool is_shared; /* The log has records of other clients. */
     uint64_t rate_per_s;
     uint32_t record_bytes;
-    uint64_t timeout_ns; /* A record without an answer for so long ends the run. */
+    uint64_t timeout_ns; /* A record without an answer for this long ends the run. */
     uint64_t seed;
     const volatile sig_atomic_t *interrupted;
 };

@@ -14,7 +14,7 @@
 /* The cookie of a write has the id of its first round or probe, their count, and its owner: the
  * number of the node that leads the rounds, or OWNER_PROBE. */
 #define COUNT_SHIFT     48u
-#define BUSY_ROUNDS_MAX 2u /* Small rounds under way while the disk works. */
+#define BUSY_ROUNDS_MAX 2u /* Small rounds in flight while the disk works. */
 #define OWNER_SHIFT     56u
 #define OWNER_PROBE     VOTERS_MAX
 #define ID_MAX          ((1ull << COUNT_SHIFT) - 1)
@@ -186,11 +186,11 @@ static bool is_gate_open(struct floor *floor, uint64_t now_ns)
          i < floor->request_tail && waiting_bytes <= ENTRY_BYTES_MAX / 2; i++) {
         waiting_bytes += request_at(floor, i)->bytes;
     }
-    uint64_t under_way = floor->last_round - floor->ended_round;
+    uint64_t in_flight = floor->last_round - floor->ended_round;
     uint32_t writes = leader_of(floor)->writes_in_flight;
     bool is_large = waiting_bytes > ENTRY_BYTES_MAX / 2;
-    bool may_begin = is_large || under_way < BUSY_ROUNDS_MAX || writes == 0;
-    return waiting_bytes > 0 && may_begin && under_way < FLOOR_ROUNDS_MAX &&
+    bool may_begin = is_large || in_flight < BUSY_ROUNDS_MAX || writes == 0;
+    return waiting_bytes > 0 && may_begin && in_flight < FLOOR_ROUNDS_MAX &&
            writes < FLOOR_WRITES_MAX;
 }
 

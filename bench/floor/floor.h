@@ -33,7 +33,7 @@
 #include <stdint.h>
 
 #define FLOOR_REQUESTS_MAX LOAD_OUTSTANDING_MAX
-#define FLOOR_ROUNDS_MAX   FLOOR_WRITES_MAX /* Under way. */
+#define FLOOR_ROUNDS_MAX   FLOOR_WRITES_MAX /* In flight. */
 #define FLOOR_ROUND_NS     100000000u /* A round that takes longer has lost a frame, and ends. */
 /* The longest wait of a loop, which poll_loop_select() cannot wake. */
 #define FLOOR_WAIT_NS    10000000u
@@ -146,7 +146,7 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
 uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns);
 
 /* The floor has no window and repeats no frame. Return how many of a load's outstanding records it
- * keeps under way, and their frames, which are at most CLUSTER_FRAMES_MAX. */
+ * keeps in flight, and their frames, which are at most CLUSTER_FRAMES_MAX. */
 uint32_t floor_outstanding_max(uint32_t outstanding_max, uint32_t record_bytes);
 uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes);
 

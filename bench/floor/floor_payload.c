@@ -4,7 +4,7 @@
 #include <string.h>
 
 #define HUGE_PAGE_BYTES (2ull * 1024 * 1024)
-/* The kernel uses a huge page only where a mapping covers an aligned range of its size. So many
+/* The kernel uses a huge page only where a mapping covers an aligned range of its size. This many
  * bytes contain such a range, wherever they begin. */
 #define ROOM_BYTES (2 * HUGE_PAGE_BYTES)
 

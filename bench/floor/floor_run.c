@@ -12,7 +12,7 @@
 #define PART_MAX_NS   1000000000u /* Longest wait for enough answers. */
 #define ROUND_WAIT_NS 1000000000u /* Then a record has been lost with its round. */
 #define CATCH_UP_NS   250000000u
-/* A server is silent if it answers none of so many questions. The first waits so long, and each
+/* A server is silent if it answers none of this many questions. The first waits this long, and each
  * further one twice as long as the one before. */
 #define ATTEMPTS_MAX 8u
 #define ATTEMPT_NS   10000000ull

@@ -11,7 +11,7 @@
 #define RISE_MIN_NS      2000000.0
 #define RISE_RECORDS_MIN 4.0 /* Mean gaps between two records. */
 
-/* A rise of RISE_MIN_NS is enough if it went on through so many parts in a row, up to the last. */
+/* A rise of RISE_MIN_NS is enough if it lasted this many parts in a row, up to the last. */
 #define STEADY_PARTS 10u
 
 /* The waiting records must grow in each of the last spans, by this share of those that were due. */

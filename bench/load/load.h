@@ -2,7 +2,7 @@
  *
  * In an open loop a seeded schedule fixes when each record is due, whatever happened to the records
  * before it. The response counts from then, so a stall shows in every record that it delayed. In a
- * closed loop a number of clients have one record each under way.
+ * closed loop a number of clients have one record each in flight.
  *
  * Invariant: after load_finish() every record that was due is acknowledged, refused, unanswered or
  * unsent. All but the refused ones are in `response`, the last two with the time that they waited.
@@ -34,7 +34,7 @@ struct load_config {
     bool uniform;      /* Open loop: equal gaps instead of Poisson arrivals. */
     double rate_per_s; /* Open loop. */
     double phase;      /* With `uniform`: the part of a gap before the first record, from 0 to 1. */
-    uint32_t outstanding_max; /* Records under way at once; in a closed loop, its clients. */
+    uint32_t outstanding_max; /* Records in flight at once; in a closed loop, its clients. */
     uint64_t seed;
     uint64_t duration_ns; /* As planned, without the warm-up; 0: keep no intervals. */
 };
@@ -44,10 +44,10 @@ typedef void (*load_send)(void *context, uint64_t first_sequence, uint32_t count
 
 /* Up to 64 consecutive records that were due and sent together, as in a closed loop. */
 struct load_span {
-    uint64_t sequence; /* Of its oldest record under way. */
+    uint64_t sequence; /* Of its oldest record in flight. */
     uint64_t due_ns;
     uint64_t sent_ns;
-    uint64_t open; /* Bit N: the record `sequence` + N is under way. */
+    uint64_t open; /* Bit N: the record `sequence` + N is in flight. */
 };
 
 struct load {
@@ -81,7 +81,7 @@ struct load {
 uint64_t load_memory_bytes(const struct load_config *config);
 void load_init(struct load *load, struct mem *mem, const struct load_config *config);
 
-/* Begin a schedule of this length. No record is under way. Counts and histograms add to those of
+/* Begin a schedule of this length. No record is in flight. Counts and histograms add to those of
  * earlier schedules; the intervals and the backlog begin anew.
  *
  * An open loop has exactly rate x length records, rounded up, so that no seed offers less than the
@@ -91,7 +91,7 @@ void load_begin(struct load *load, uint64_t now_ns, uint64_t length_ns);
 /* Send the records that are due, as far as outstanding_max allows. Returns their number. */
 uint32_t load_step(struct load *load, uint64_t now_ns, load_send send, void *context);
 
-/* Report the answer to records of one request. Records that are not under way count as late. */
+/* Report the answer to records of one request. Records that are not in flight count as late. */
 void load_answered(struct load *load,
                    uint64_t first_sequence,
                    uint32_t count,
@@ -108,10 +108,10 @@ uint64_t load_deadline_ns(const struct load *load);
 /* Whether a record is due and not sent. */
 bool load_is_due(const struct load *load, uint64_t now_ns);
 
-/* Return the span of a record that is under way, or NULL. Valid until the load changes. */
+/* Return the span of a record that is in flight, or NULL. Valid until the load changes. */
 const struct load_span *load_find(const struct load *load, uint64_t sequence);
 
-/* How many consecutive records from this one on are under way, up to `count_max`. */
+/* How many consecutive records from this one on are in flight, up to `count_max`. */
 uint32_t load_count_open(const struct load *load, uint64_t first_sequence, uint32_t count_max);
 
 static inline const struct load_span *load_oldest(const struct load *load)
@@ -122,7 +122,7 @@ static inline const struct load_span *load_oldest(const struct load *load)
 /* End the schedule before its planned end. Answers may still arrive. */
 void load_stop(struct load *load, uint64_t now_ns);
 
-/* Give up the records that are under way, and those that were due and not sent. The schedule has
+/* Give up the records that are in flight, and those that were due and not sent. The schedule has
  * ended. */
 void load_finish(struct load *load, uint64_t now_ns);
 

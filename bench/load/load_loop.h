@@ -21,7 +21,7 @@ struct load_plan {
     struct load *load;
     struct sender sender;
     uint64_t length_ns;   /* Of the schedule. */
-    uint64_t catch_up_ns; /* For so long after it, the loop still sends records that were due. */
+    uint64_t catch_up_ns; /* For this long after it, the loop still sends records that were due. */
 };
 
 struct load_host {

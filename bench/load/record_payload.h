@@ -36,7 +36,7 @@ void record_payload_fill(uint64_t seed, uint64_t id, uint8_t *payload, uint32_t 
 void record_payload_fill_many(
     uint64_t seed, uint64_t first_id, uint32_t count, uint8_t *payloads, uint32_t bytes);
 
-/* Return the id that a record of the log claims to have. For a short payload it follows from
+/* Return the id that a record of the log carries. For a short payload it follows from
  * `sequence`, the record's number in its session, which holds only for the first session of a run.
  */
 uint64_t record_payload_id(uint64_t sequence, const uint8_t *payload, uint32_t bytes);

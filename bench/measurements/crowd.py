@@ -1,6 +1,6 @@
 """The rate that 1 to 2,000 writers achieve, at offers of up to twice the capacity.
 
-The capacity is the rate of 64 writers with one record under way each. There every record is a
+The capacity is the rate of 64 writers with one record in flight each. There every record is a
 request of its own, as in a crowd. Each round measures it anew, because a host may change its speed.
 """
 import itertools

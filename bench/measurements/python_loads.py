@@ -40,7 +40,7 @@ def looping(config: str) -> int:
 
 
 def bare_burst() -> int:
-    """What asyncio itself takes for so many tasks."""
+    """What asyncio itself takes for the same number of tasks."""
     async def run() -> None:
         await asyncio.gather(*(asyncio.sleep(0) for _ in range(RECORDS)))
     asyncio.run(run())

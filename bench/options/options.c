@@ -193,7 +193,8 @@ int options_check_writer_count(const struct options *options,
     }
     return flags_refuse(
         &options->flags, "writers", "groups", fault,
-        "--writers: each of the %u groups gets so many, and a run has at most %u: give at most %u",
+        "--writers: each of the %u groups gets this many, and a run has at most %u: "
+        "give at most %u",
         group_count, LOAD_WRITERS_MAX, LOAD_WRITERS_MAX / group_count);
 }
 

@@ -98,7 +98,7 @@ int options_collect(const struct option_entry *entry,
  * together. Returns 0 or -EINVAL. */
 MUST_USE int options_apply(struct options *options, struct fault *fault);
 
-/* Refuse more writers in so many groups than a run can have. Returns as above. */
+/* Refuse more writers in this many groups than a run can have. Returns as above. */
 MUST_USE int options_check_writer_count(const struct options *options,
                                         uint32_t group_count,
                                         struct fault *fault);

@@ -1,7 +1,7 @@
 /* etcd.c: etcd as a target of the benchmark.
  *
  * Each record is one Put of a new key, sent to the leader. Records that are due together share a
- * transaction. All calls under way are streams of one connection, or of one for each writer. Keys
+ * transaction. All calls in flight are streams of one connection, or of one for each writer. Keys
  * ascend, which is the cheapest order for etcd's B+ tree.
  */
 #define _GNU_SOURCE /* environ, htobe64 */
@@ -93,7 +93,7 @@ static void on_finished(void *context, const struct grpc_call *call)
     }
 }
 
-/* Send the only call under way, and wait until `reply` has its answer. */
+/* Send the only call in flight, and wait until `reply` has its answer. */
 static int query(struct etcd *etcd,
                  struct grpc_call *call,
                  const char *method,

@@ -42,7 +42,7 @@ struct grpc_call {
 typedef void (*grpc_finished)(void *context, const struct grpc_call *call);
 
 struct grpc_config {
-    uint32_t call_count; /* Calls under way at once. */
+    uint32_t call_count; /* Calls in flight at once. */
     grpc_finished finished;
     void *context;
 };
@@ -62,7 +62,7 @@ struct grpc_channel {
 MUST_USE int
 grpc_open(struct grpc_channel *channel, const struct grpc_config *config, struct fault *fault);
 
-/* Return a free call with room for such a message. Fewer than call_count are under way. */
+/* Return a free call with room for such a message. Fewer than call_count are in flight. */
 struct grpc_call *grpc_begin(struct grpc_channel *channel, size_t message_bytes_max);
 
 /* Queue the call, whose message ends at `end`. `method` is "/package.Service/Method". */
@@ -80,7 +80,7 @@ MUST_USE int grpc_receive(struct grpc_channel *channel, struct fault *fault);
 /* The message that answered a call, as far as the call has kept it. */
 struct protobuf_bytes grpc_response(const struct grpc_call *call);
 
-/* Close the channel and its connection. Calls under way are not reported. */
+/* Close the channel and its connection. Calls in flight are not reported. */
 void grpc_close(struct grpc_channel *channel);
 
 #endif

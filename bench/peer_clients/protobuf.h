@@ -23,7 +23,7 @@ uint8_t *protobuf_put_bytes(uint8_t *at, uint32_t field, struct protobuf_bytes v
 /* Write the start of such a field. The caller adds its `bytes`, such as a nested message. */
 uint8_t *protobuf_put_length(uint8_t *at, uint32_t field, size_t bytes);
 
-/* The length of a whole field with so many bytes. */
+/* The length of a whole field with this many bytes. */
 size_t protobuf_field_bytes(uint32_t field, size_t bytes);
 
 /* Return the value of a field. As in proto3, a missing field is 0 or empty. The search ends where

@@ -2,7 +2,7 @@
  *
  * The records that are queued at a poll form batches, each of which is one RPUSH to a list. A batch
  * is acknowledged when the WAIT behind it reports that a quorum has it. WAIT blocks its connection,
- * so a pool of connections keeps several batches under way. No record waits for a batch to fill.
+ * so a pool of connections keeps several batches in flight. No record waits for a batch to fill.
  */
 #include "bench/load/record_payload.h"
 #include "bench/peer_clients/peer_group.h"
@@ -21,7 +21,7 @@
  * batch would wait for several flushes in a row. */
 #define BATCH_BYTES_MAX 32768u
 
-#define CLIENTS_MAX   256u /* Batches under way. The usual limit of descriptors is 1024. */
+#define CLIENTS_MAX   256u /* Batches in flight. The usual limit of descriptors is 1024. */
 #define NUMBER_BYTES  24u
 #define COMMAND_BYTES 64u
 #define LIST_KEY      "log"
@@ -29,7 +29,7 @@
 struct client {
     struct connection connection; /* First, so that a ready connection is its client. */
     redisReader *reader;
-    struct target_range batch; /* Under way. */
+    struct target_range batch; /* In flight. */
     uint32_t reply_count;      /* To that batch so far. */
 };
 

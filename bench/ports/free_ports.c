@@ -14,9 +14,9 @@
 #define PORT_FIRST 10000u
 #define PORT_END   32000u
 
-/* A claim is a socket with a name in the abstract namespace, so the port itself stays free. */
-static int claims[FREE_PORTS_MAX * GROUPS_MAX];
-static uint32_t claim_count;
+/* A reservation is a socket with an abstract name, so the port itself stays free. */
+static int reservations[FREE_PORTS_MAX * GROUPS_MAX];
+static uint32_t reservation_count;
 
 /* Returns a socket that is bound to `address`, or -errno. */
 static int open_bound(int type, const struct sockaddr *address, size_t address_bytes)
@@ -54,25 +54,25 @@ static bool loopback_is_down(void)
     return is_down;
 }
 
-static void release_claims(uint32_t kept_count)
+static void release_reservations(uint32_t kept_count)
 {
-    while (claim_count > kept_count) {
-        (void)close(claims[--claim_count]);
+    while (reservation_count > kept_count) {
+        (void)close(reservations[--reservation_count]);
     }
 }
 
-/* Returns 0, -EADDRINUSE if the port is claimed or bound already, or another -errno. The claim
- * comes first, because the probe would disturb the start of another run's server. */
-static int claim_port(int type, uint32_t port)
+/* Returns 0, -EADDRINUSE if the port is reserved or bound already, or another -errno. The
+ * reservation comes first, because the probe would disturb the start of another run's server. */
+static int reserve_port(int type, uint32_t port)
 {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     int length = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "thole-port-%u", port);
-    int claim = open_bound(SOCK_DGRAM, (struct sockaddr *)&name,
-                           offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length);
-    if (claim < 0) {
-        return claim;
+    int reservation = open_bound(SOCK_DGRAM, (struct sockaddr *)&name,
+                                 offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length);
+    if (reservation < 0) {
+        return reservation;
     }
-    claims[claim_count++] = claim;
+    reservations[reservation_count++] = reservation;
     struct sockaddr_in address = loopback(port);
     int probe = open_bound(type, (struct sockaddr *)&address, sizeof address);
     if (probe < 0) {
@@ -82,14 +82,14 @@ static int claim_port(int type, uint32_t port)
     return 0;
 }
 
-/* Claim a server's ports in all groups, or none of them. Returns as claim_port(). */
-static int claim_groups(int type, uint32_t port, uint32_t group_count)
+/* Reserve a server's ports in all groups, or none of them. Returns as reserve_port(). */
+static int reserve_groups(int type, uint32_t port, uint32_t group_count)
 {
-    uint32_t kept_count = claim_count;
+    uint32_t kept_count = reservation_count;
     for (uint32_t group = 0; group < group_count; group++) {
-        int error = claim_port(type, port + group * GROUP_PORT_STEP);
+        int error = reserve_port(type, port + group * GROUP_PORT_STEP);
         if (error != 0) {
-            release_claims(kept_count);
+            release_reservations(kept_count);
             return error;
         }
     }
@@ -100,7 +100,7 @@ static int
 find(int type, uint32_t count, uint32_t group_count, uint16_t *ports, struct fault *fault)
 {
     ASSERT(count <= FREE_PORTS_MAX && group_count >= 1 && group_count <= GROUPS_MAX);
-    release_claims(0);
+    release_reservations(0);
     if (loopback_is_down()) {
         return fault_set(fault, FAULT_ENVIRONMENT,
                          "cannot reach 127.0.0.1: check that the device lo is up");
@@ -110,11 +110,11 @@ find(int type, uint32_t count, uint32_t group_count, uint16_t *ports, struct fau
     uint32_t found = 0;
     for (uint32_t i = 0; i < span && found < count; i++) {
         uint32_t port = PORT_FIRST + (start + i) % span;
-        int error = claim_groups(type, port, group_count);
+        int error = reserve_groups(type, port, group_count);
         if (error == 0) {
             ports[found++] = (uint16_t)port;
         } else if (error != -EADDRINUSE) {
-            release_claims(0);
+            release_reservations(0);
             return fault_set(fault, FAULT_ENVIRONMENT, "cannot find a free port on 127.0.0.1: %s%s",
                              strerror(-error),
                              error == -EMFILE          ? "; raise the limit with `ulimit -n`"
@@ -123,7 +123,7 @@ find(int type, uint32_t count, uint32_t group_count, uint16_t *ports, struct fau
         }
     }
     if (found < count) {
-        release_claims(0);
+        release_reservations(0);
         return fault_set(fault, FAULT_ENVIRONMENT,
                          "too few of the ports %u to %u are free on 127.0.0.1: stop other servers, "
                          "or give fewer nodes or groups",

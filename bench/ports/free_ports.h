@@ -2,7 +2,7 @@
  *
  * A port is unbound until its server starts or restarts, and no other socket may take it then. So
  * the ports lie below 32768, where Linux by default starts the range for sockets that name no port.
- * The process also claims them against other runs, until its next search or its end. Only one
+ * The process also reserves them against other runs, until its next search or its end. Only one
  * thread may search at a time.
  */
 #ifndef BENCH_PORTS_FREE_PORTS_H

@@ -26,7 +26,7 @@
 #define CLIENT_HOST     100u
 #define UDP_PORT        7000u
 #define NUMBER_MARK     "%d"
-#define OWN_CARDS       ":p" NUMBER_MARK
+#define OWN_NICS        ":p" NUMBER_MARK
 
 _Static_assert(VOTERS_MAX + 1 <= VETH_COUNT_MAX, "every port has an interface");
 _Static_assert(CLIENT_HOST > VOTERS_MAX, "the client's address is not a node's");
@@ -35,9 +35,9 @@ static uint32_t dpdk_port_count; /* Open in this process. Only the main thread o
 
 /* ---- Specs. ---- */
 
-/* Add the device of our own cards: "af_xdp,mtu=3400" becomes "af_xdp:p%d,mtu=3400". Returns false
- * if the text names a device, or a port without cards. */
-static bool add_cards(const char *text, char *filled, size_t bytes)
+/* Add the device of our own NICs: "af_xdp,mtu=3400" becomes "af_xdp:p%d,mtu=3400". Returns false
+ * if the text names a device, or a port without NICs. */
+static bool add_nics(const char *text, char *filled, size_t bytes)
 {
     size_t name_bytes = strcspn(text, ",");
     bool packet = strncmp(text, "af_packet", name_bytes) == 0 && name_bytes == strlen("af_packet");
@@ -46,15 +46,15 @@ static bool add_cards(const char *text, char *filled, size_t bytes)
         return false;
     }
     int length =
-        snprintf(filled, bytes, "%.*s%s%s", (int)name_bytes, text, OWN_CARDS, text + name_bytes);
+        snprintf(filled, bytes, "%.*s%s%s", (int)name_bytes, text, OWN_NICS, text + name_bytes);
     return length > 0 && (size_t)length < bytes;
 }
 
 bool ports_spec_parse(const char *text, struct ports_spec *spec)
 {
     char filled[NIC_SPEC_BYTES];
-    *spec = (struct ports_spec){.makes_cards = add_cards(text, filled, sizeof(filled))};
-    if (!nic_spec_parse(spec->makes_cards ? filled : text, &spec->spec)) {
+    *spec = (struct ports_spec){.makes_nics = add_nics(text, filled, sizeof(filled))};
+    if (!nic_spec_parse(spec->makes_nics ? filled : text, &spec->spec)) {
         return false;
     }
     (void)snprintf(spec->text, sizeof(spec->text), "%s", text);
@@ -81,7 +81,7 @@ bool ports_copies(const struct nic_spec *spec, struct ports_copies *copies)
 {
     switch (spec->kind) {
     case NIC_RING:
-    case NIC_PCI: /* The card reads and writes the buffers itself. */
+    case NIC_PCI: /* The NIC reads and writes the buffers itself. */
         *copies = (struct ports_copies){.program = 1};
         return true;
     case NIC_UDP:
@@ -90,7 +90,7 @@ bool ports_copies(const struct nic_spec *spec, struct ports_copies *copies)
     case NIC_AF_PACKET: /* The kernel sends the pages of the socket's ring as they are. */
         *copies = (struct ports_copies){.program = 1, .driver = 2, .kernel = 1};
         return true;
-    case NIC_AF_XDP: /* In copy mode, which every virtual card uses. */
+    case NIC_AF_XDP: /* In copy mode, which every virtual NIC uses. */
     case NIC_TAP:
         *copies = (struct ports_copies){.program = 1, .kernel = 2};
         return true;
@@ -342,7 +342,7 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
         return fault_set(fault, FAULT_USAGE,
                          "arguments after `--` are for DPDK, which the port udp does not use");
     }
-    if (config->spec->makes_cards) {
+    if (config->spec->makes_nics) {
         uint32_t mtu = spec->mtu == 0 ? PORT_MTU_DEFAULT : spec->mtu;
         result = veth_open(ports->count, mtu, spec->kind == NIC_AF_XDP, fault);
     }

@@ -28,7 +28,7 @@
 /* The spec of several ports. */
 struct ports_spec {
     struct nic_spec spec; /* Its device contains %d. */
-    bool makes_cards;
+    bool makes_nics;
     char text[NIC_SPEC_BYTES]; /* As the user wrote it. */
 };
 

@@ -30,9 +30,8 @@ int veth_enter_namespace(bool needs_root, struct fault *fault)
             strerror(errno));
     }
     if (needs_root) {
-        return fault_set(
-            fault, FAULT_ENVIRONMENT,
-            "virtual cards for af_xdp need root: run this with sudo, or use af_packet");
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "virtual NICs for af_xdp need root: run this with sudo, or use af_packet");
     }
     uid_t user = geteuid();
     gid_t group = getegid();
@@ -106,7 +105,7 @@ int veth_open(uint32_t veth_count, uint32_t mtu, bool needs_root, struct fault *
         output[bytes > 0 ? strcspn(output, "\n") : 0] = '\0';
         result = fault_set(
             fault, FAULT_ENVIRONMENT,
-            "cannot make %u virtual cards with `ip` (Debian package iproute2; kernel modules "
+            "cannot make %u virtual NICs with `ip` (Debian package iproute2; kernel modules "
             "veth and bridge): %s",
             veth_count, output);
     }

@@ -47,7 +47,7 @@ static void print_config(FILE *file, const struct node_processes_config *config,
 static int create_config(struct node_processes *nodes, struct fault *fault)
 {
     uint16_t ports[VOTERS_MAX];
-    port_set_raise_descriptor_limit(); /* Each claimed port takes a descriptor. */
+    port_set_raise_descriptor_limit(); /* Each reserved port takes a descriptor. */
     if (free_ports_find_nodes(nodes->config.node_count, nodes->config.group_count, ports, fault) !=
         0) {
         return fault_errno(fault);

@@ -46,7 +46,7 @@ void readers_sending(struct readers *readers,
 
 void readers_acked(struct readers *readers, const struct verify_acks *acks);
 
-/* So many records may be in the log or not. */
+/* This many records may be in the log or not. */
 void readers_unanswered(struct readers *readers, uint64_t count);
 
 /* After a load: wait until the tail readers have every acknowledged record. Returns 0, or -errno

@@ -12,7 +12,7 @@ struct load_counts {
     uint64_t refused[WIRE_STATUS_COUNT]; /* By status; [WIRE_OK] stays 0. */
     uint64_t unanswered;                 /* Sent, and given up. */
     uint64_t unsent;                     /* Due, and given up before there was room to send them. */
-    uint64_t late;                       /* Answers to records that were not under way. */
+    uint64_t late;                       /* Answers to records that were not in flight. */
 };
 
 static inline uint64_t load_refused_count(const struct load_counts *counts)

@@ -88,7 +88,7 @@ struct pauses_effect {
     struct pauses_sum sum;
     struct histogram *delay_measured;     /* Of the sends that a pause delayed, */
     struct histogram *delay_corrected;    /* and without the pause. */
-    struct histogram *response_measured;  /* Of the records that were under way during a pause, */
+    struct histogram *response_measured;  /* Of the records that were in flight during a pause, */
     struct histogram *response_corrected; /* and without it, unless it explains all of them. */
     struct intervals *intervals;
 };

@@ -153,7 +153,7 @@ static void print_load(const struct result *result, FILE *out)
     }
     fprintf(out, ", %u bytes a record, ", config->size_bytes);
     if (config->closed) {
-        fprintf(out, "closed loop, %u under way", config->outstanding);
+        fprintf(out, "closed loop, %u in flight", config->outstanding);
     } else {
         fprintf(out, "open loop, %.0f/s (%s)", config->rate_per_s, config->arrivals);
     }

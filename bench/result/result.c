@@ -19,9 +19,8 @@
 #define UNQUEUED_RATIO   0.9 /* Shortest service to its median, above which there is no queue. */
 #define LONG_PAUSE_NS    100000000u /* Of the machine. It can cause an election. */
 #define TIME_SLICE_NS    1e7        /* Shorter pauses of a node are those of a crowded CPU. */
-#define ABSENCE_MIN_S                                                                              \
-    1.0 /* A node that pauses for so long, and for half of the load, is absent.                    \
-         */
+/* A node that pauses for this long, and for half of the load, is absent. */
+#define ABSENCE_MIN_S   1.0
 #define RATE_LOAD_MIN_S 0.5 /* A shorter load can fall into one pause of the machine. */
 
 #define STARVED_SHARE_MIN 0.1 /* Of the time. */

@@ -217,7 +217,7 @@ void result_fail(struct result *result, const struct fault *fault);
 /* Whether the system was faster than the floor by more than the noise. That is then no floor. */
 bool result_beats_floor(const struct result *result);
 
-/* Whether the generator's limit of records under way bounds the rate, and not the system. */
+/* Whether the generator's limit of records in flight bounds the rate, and not the system. */
 bool result_is_generator_limited(const struct result *result);
 
 /* Whether the backlog grows, and that explains every reason for which the run is not valid. */

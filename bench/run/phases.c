@@ -67,7 +67,7 @@ static int run_load(struct run *run, uint64_t length_ns, bool measured, struct f
     }
     uint64_t unanswered = run->load.counts.unanswered;
     int code = driver_run(&run->driver, &plan, ticker, fault);
-    if (run->readers != NULL) { /* With the records that were under way at an interruption. */
+    if (run->readers != NULL) { /* With the records that were in flight at an interruption. */
         readers_unanswered(run->readers, run->load.counts.unanswered - unanswered);
     }
     if (measured) {

@@ -131,7 +131,7 @@ static void poll_members(void)
     }
 }
 
-/* Append until the member has so many records, or its client is full. */
+/* Append until the member has this many records, or its client is full. */
 static void append_until(struct member *member, uint64_t count, size_t bytes)
 {
     int result = 0;

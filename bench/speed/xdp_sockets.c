@@ -16,7 +16,7 @@
 
 #define BUFFERS       XSK_RING_CONS__DEFAULT_NUM_DESCS /* Each ring has room for all. */
 #define BUFFER_BYTES  ((uint64_t)XSK_UMEM__DEFAULT_FRAME_SIZE)
-#define BURST         32u /* The kernel sends so many in one call. */
+#define BURST         32u /* The kernel sends this many in one call. */
 #define PAYLOAD_BYTES (PORT_MTU_DEFAULT - IPV4_BYTES - UDP_BYTES)
 #define IPV4          0xc6120001u
 #define PATIENCE_NS   (60ull * NS_PER_SEC)

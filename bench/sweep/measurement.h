@@ -41,7 +41,7 @@ struct measurement {
     const char *untrusted;        /* Why its latencies are not trusted; NULL: they are. */
     uint64_t refused;             /* Records. */
     double service_ns;            /* The median; NAN: too few samples. */
-    bool fills_window;            /* About --outstanding records were under way. */
+    bool fills_window;            /* About --outstanding records were in flight. */
     bool is_overloaded;           /* The system did not keep up with an open loop. */
     bool is_only_overloaded;      /* That alone makes the run invalid. */
     bool is_starved;              /* Pauses of the machine explain the overload. */

@@ -34,7 +34,7 @@ struct search_config {
     uint64_t first_per_s;
     uint64_t max_per_s;
     double precision;  /* The search ends when the failed rate is at most this share higher. */
-    uint32_t met_runs; /* A rate passes when so many runs met the objective. */
+    uint32_t met_runs; /* A rate passes when this many runs met the objective. */
 };
 
 struct search_rate {

@@ -141,7 +141,7 @@ static struct replica_config replica_config(const struct cluster_local *cluster,
     return config;
 }
 
-/* A port has slots for all frames of the load that may be under way, and as many for frames of the
+/* A port has slots for all frames of the load that may be in flight, and as many for frames of the
  * replicas. A frame without a slot would be lost, and its records never answered. */
 static uint32_t slots_for(const struct options *options)
 {

@@ -314,7 +314,7 @@ static void add_stages(struct cost_cluster *cost, struct result *result)
     }
     result->stages = cost->stages;
     if (result->load_s * 1e9 > (double)REPLICA_STAGES_TIMED_NS) {
-        result_lacks(result, "the stages after the first hour: nodes trace them for so long");
+        result_lacks(result, "the stages after the first hour: nodes trace them only that long");
     }
 }
 

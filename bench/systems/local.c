@@ -3,7 +3,7 @@
  * The replicas run during each load. They stop while the floor is measured on the same thread.
  *
  * Invariant: the client's thread reads a replica (status, profile) only while the replicas are
- * stopped, and it stops them only when the client has nothing under way.
+ * stopped, and it stops them only when the client has nothing in flight.
  */
 #define _GNU_SOURCE /* CPU affinity. */
 #include "bench/systems/systems.h"

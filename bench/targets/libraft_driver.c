@@ -22,7 +22,7 @@
 #define READY_CHECK_MS 5u
 #define USAGE          "this is a driver for `thole bench run --target libraft`, which starts it"
 
-/* An entry under way. The protocol numbers records consecutively. */
+/* An entry in flight. The protocol numbers records consecutively. */
 struct batch {
     struct raft_apply request;
     uint64_t first_sequence;
@@ -110,7 +110,7 @@ static void answer_count(void)
 /* ---- Requests. ---- */
 
 /* Propose this batch and the further complete ones as one entry. No `count` is among them, because
- * that comes only while nothing is under way. */
+ * that comes only while nothing is in flight. */
 static void propose(struct line_request *request)
 {
     struct batch *batch = require(malloc(sizeof(*batch)));

@@ -15,7 +15,7 @@
 #define CONNECT_RETRY_MS  10u
 
 /* libraft keeps its log in memory until a snapshot. Its default of one snapshot in 1024 entries
- * would measure snapshots, so a node takes one only after so many bytes. */
+ * would measure snapshots, so a node takes one only after this many bytes. */
 #define SNAPSHOT_AFTER_BYTES (128u << 20)
 
 void libraft_fail(const char *what, const char *why)

@@ -42,7 +42,7 @@ struct line_client {
     uint64_t writer_count; /* As the program confirms it. */
     uint64_t line_count;
     uint64_t record_count; /* The answer to `count`. */
-    bool is_polling;       /* At other times no record is under way. */
+    bool is_polling;       /* At other times no record is in flight. */
 };
 
 /* ---- Words. ---- */
@@ -151,7 +151,7 @@ static const char *receive_answer(struct line_client *client, const char *line)
         return "has no valid COUNT: give the number of records, from 1 on";
     }
     if (!client->is_polling) {
-        return "answers a record that is not under way";
+        return "answers a record that is not in flight";
     }
     client->config.answered(client->config.context,
                             (struct target_range){sequence, (uint32_t)count}, ok != NULL);

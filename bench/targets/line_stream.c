@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* The queue is so many times as large as what may wait, so that waiting output is rarely moved. */
+/* The queue is this many times as large as what may wait, so waiting output is rarely moved. */
 #define QUEUE_FACTOR 2u
 
 #define PIPE_BYTES (1 << 20) /* By default the most for an ordinary user. */

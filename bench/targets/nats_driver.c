@@ -100,7 +100,7 @@ static void start_server(uint32_t server)
 }
 
 /* By default libnats holds a message back for 1 ms, to join it with others. A flush ends that, but
- * waits for the server. That pays only if one connection has several records under way. */
+ * waits for the server. That pays only if one connection has several records in flight. */
 static bool joins_records(void)
 {
     return driver.writer_count == 1 && driver.start.outstanding_max > 1;

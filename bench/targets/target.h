@@ -33,7 +33,7 @@ struct target_config {
     const char *argument; /* What follows the name and a colon in --target; NULL: nothing. */
     uint32_t node_count;
     uint32_t record_bytes;
-    uint32_t outstanding_max; /* Records under way at once. */
+    uint32_t outstanding_max; /* Records in flight at once. */
     uint32_t writer_count;    /* Connections that share them; 1: as many as suit the system. */
     bool durable;             /* False: ask the system not to flush. */
     const volatile sig_atomic_t *interrupted;
@@ -42,7 +42,7 @@ struct target_config {
     void *context;
 };
 
-/* The most records that one message may carry: a writer's share of those under way. */
+/* The most records that one message may carry: a writer's share of those in flight. */
 static inline uint32_t target_writer_share(const struct target_config *config)
 {
     return (config->outstanding_max + config->writer_count - 1) / config->writer_count;
@@ -69,7 +69,7 @@ struct target_ops {
      * failed: the proof of durability traces the servers, and a traced server that is stopped looks
      * as if it had ended. */
     int (*poll)(struct target *target, struct fault *fault);
-    /* Ask the system how many records it holds. Nothing is under way. */
+    /* Ask the system how many records it holds. Nothing is in flight. */
     int (*count)(struct target *target, uint64_t *record_count, struct fault *fault);
     /* Stop the servers, wait for them, and free the target. The folder is the caller's. */
     void (*close)(struct target *target);

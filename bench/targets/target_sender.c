@@ -32,7 +32,7 @@ static void send_records(void *context, uint64_t first_sequence, uint32_t count,
     }
 }
 
-/* An answer to a record that is not under way. */
+/* An answer to a record that is not in flight. */
 static void receive_late(struct target_sender *sender, uint64_t sequence, bool acknowledged)
 {
     if (sender->given_up == 0 || sequence >= sender->given_up_end) {
@@ -111,7 +111,7 @@ static int check_silence(struct target_sender *sender, uint64_t now_ns, struct f
     }
     char messages[CHILD_TEXT_BYTES];
     return fault_set(fault, FAULT_UNAVAILABLE,
-                     "%.64s has not answered for %llu s; records under way: %u; its leader: %s",
+                     "%.64s has not answered for %llu s; records in flight: %u; its leader: %s",
                      sender->servers.system, SENDER_PATIENCE_NS / NS_PER_SEC, sender->outstanding,
                      child_last_messages(&sender->servers.processes[0], messages));
 }

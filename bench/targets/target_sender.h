@@ -28,9 +28,9 @@ struct target_sender {
     uint64_t given_up;     /* Records that may still get a late answer. */
     uint64_t given_up_end; /* The sequence after the newest that was given up. */
     uint64_t answered_end; /* The sequence after the newest that was answered. */
-    uint64_t answered_ns;  /* The last answer, or the last send while nothing was under way. */
+    uint64_t answered_ns;  /* The last answer, or the last send while nothing was in flight. */
     uint64_t checked_ns;   /* The last check that the servers run. */
-    bool has_stray;        /* An answer was to a record that was not under way. */
+    bool has_stray;        /* An answer was to a record that was not in flight. */
     uint64_t stray_sequence;
 };
 

@@ -15,7 +15,7 @@
 #include <semaphore.h>
 #include <stdlib.h>
 
-#define ASK_PART          32u /* Of the log: when so much may be written, ask for the status. */
+#define ASK_PART          32u /* Of the log: when this much may be written, ask for the status. */
 #define READ_PART         16u /* With less unread, a forecast of the run's bytes is too noisy. */
 #define ASK_NS            1000000000u /* At the latest, because other clients may write too. */
 #define STATUS_TIMEOUT_NS 20000000u   /* A node that is down must not delay the reading. */

@@ -57,7 +57,7 @@ struct verify_logs {
     uint32_t reachable_count;              /* In that status, as the next. */
     struct verify_logs_end committed_end;
     struct verify_logs_end read_end; /* At the last reading. */
-    uint64_t kept_bytes; /* For so many bytes of log an entry stays readable; UINT64_MAX: always. */
+    uint64_t kept_bytes; /* An entry is readable for this many bytes of log; UINT64_MAX: always. */
 };
 
 uint64_t verify_logs_memory_bytes(const struct verify_config *config);

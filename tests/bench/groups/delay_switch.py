@@ -34,7 +34,7 @@ def main():
                 continue
             frame = bytearray(source.recv(4096))
             if frame[12:14] == IPV4 and frame[23] == UDP:
-                frame[UDP_CHECKSUM] = bytes(2)  # None: a kernel leaves it to the card.
+                frame[UDP_CHECKSUM] = bytes(2)  # None: a kernel leaves it to the NIC.
             owners[bytes(frame[6:12])] = source
             held.append((time.monotonic() + delay_s, source, frame))
         while held and held[0][0] <= time.monotonic():

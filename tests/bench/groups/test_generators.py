@@ -13,7 +13,7 @@ LOAD = ["--rate", "1000", "--duration", "1s", "--warmup", "100ms", "--no-floor"]
 
 class Generators(cluster.Light):
     def generate(self, made, *delays_s):
-        """The results of generators that begin so long after a common time."""
+        """The results of generators that begin this long after a common time."""
         for start_s in later_and_later(5):
             ended = list(map(self.finished, [
                 self.background("bench", "run", "-c", made.path, *LOAD, "--json", "--out",

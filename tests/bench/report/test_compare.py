@@ -151,8 +151,8 @@ class Matching(Sides):
         save(self.path("a", "2"), result(rate=2000.0, outstanding=2))
         save(self.path("b"), result(rate=2000.0, outstanding=64))
         self.assertEqual(self.pairs()[0]["notes"], [
-            "the limit of records under way differs: `1024` in A, `64` in B",
-            "the limit of records under way differs between the runs of A: `1024` and `2`"])
+            "the limit of records in flight differs: `1024` in A, `64` in B",
+            "the limit of records in flight differs between the runs of A: `1024` and `2`"])
 
     def test_a_note_names_the_side_whose_nodes_moved_to_one_cpu(self):
         self.sides([200000], [200000], changes={"moved_to_one_cpu": True})

@@ -22,7 +22,7 @@ class Readers(Case):
         return made
 
     def bench(self, made, *arguments, records=RECORDS_MIN):
-        """The report and the result of a run in which so many records were acknowledged."""
+        """The report and the result of a run in which this many records were acknowledged."""
         out = os.path.join(made.folder, "out")
         for duration in harness.longer_and_longer(400):
             done = thole("bench", "run", "-c", made.path, *arguments, *duration, "--out", out)
