@@ -16,29 +16,6 @@ uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_requ
                : pace_overdue_ns(&writer->pace, request->sent_ns, WRITER_RETRY_MIN_NS);
 }
 
-/* The reply may be for any copy. After a timeout at the same leader the time counts from the first
- * one, or a path whose round trip exceeds the timeout would never be measured. Otherwise the time
- * since the last copy is only a lower bound, so it may only raise the estimate. */
-void writer_note_trip(struct writer *writer, uint32_t sends, uint64_t sent_ns, uint64_t begun_ns)
-{
-    struct round_trip *trip = &writer->pace.trip;
-    uint64_t took_ns = writer->now_ns - sent_ns;
-    if (UNLIKELY(sends > 1) && writer->awaited_leader == client_leader(writer->client) &&
-        !writer->pace.was_refused) {
-        uint64_t most_ns = 2 * round_trip_timeout_ns(trip, WRITER_RETRY_MIN_NS);
-        took_ns = max_u64(took_ns, min_u64(writer->now_ns - begun_ns, most_ns));
-    }
-    if (UNLIKELY(took_ns > CLIENT_RETRY_MAX_NS)) {
-        if (sent_ns < writer->pace.outlier_ns) {
-            return; /* One pause delays all requests in flight, and counts once. */
-        }
-        writer->pace.outlier_ns = writer->now_ns;
-    }
-    if (sends == 1 || took_ns > trip->smoothed_ns) {
-        round_trip_add(trip, took_ns);
-    }
-}
-
 /* ---- Repeats. ---- */
 
 /* The leader may still hold the requests that it has not refused, so the writer only probes them.
