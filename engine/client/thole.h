@@ -68,9 +68,9 @@ extern "C" {
 #define THOLE_LARGE_BATCH_BYTES_MAX   1572864u
 #define THOLE_BATCH_HEADER_BYTES      24u
 
-/* A record or batch above one of these is *large*. It needs feature level 6, and readers with
- * range.large. Its append returns -EMSGSIZE if the nodes have last reported a lower level, or if
- * the client was opened with THOLE_LARGE=off in the environment. */
+/* A record or batch above one of these limits is *large*. It needs feature level 6, and readers
+ * with range.large. Appending it returns -EMSGSIZE if the nodes have last reported a lower level,
+ * or if the client was opened with THOLE_LARGE=off in the environment. */
 #define THOLE_RECORD_BYTES_MAX  60000u
 #define THOLE_BATCH_RECORDS_MAX 1024u
 #define THOLE_BATCH_BYTES_MAX   65120u
@@ -80,8 +80,9 @@ extern "C" {
 #define THOLE_START      UINT64_MAX       /* Read from the start of the log. */
 #define THOLE_END        (UINT64_MAX - 1) /* Read from the committed end of the log. */
 
-/* As the timeout of a reader or request: only look at what earlier polls have received. So an event
- * loop can check all of them after one thole_poll(), and no check causes a new event. */
+/* Pass this as the timeout of a reader or request to check only what earlier polls have received.
+ * An event loop can thus check all readers and requests after one thole_poll(), and no check causes
+ * a new event. */
 #define THOLE_NO_POLL (-2)
 
 struct thole;
@@ -108,18 +109,18 @@ enum thole_reason {
     THOLE_FENCED,
 
     /* The session does not exist any more: an operator ended it, the nodes serve another log, or a
-     * new session replaced it. That happens to one without a name after the leader has not heard
-     * from its client for 10 s, and to a named one only at feature level 1. thole_error_text() says
-     * if it is another log.
+     * new session replaced it. An unnamed session can be replaced after the leader has not heard
+     * from its client for 10 s, and a named session only at feature level 1. thole_error_text()
+     * says whether the log has changed.
      *
      * If `detail` is THOLE_FORGOTTEN, only the outcome of this record has expired, and the client
      * continues. See thole_set_first(). */
     THOLE_EXPIRED,
 
     /* If `detail` is 0, the log of some node is full, or too small for a large batch. The outcome
-     * is THOLE_UNKNOWN if another copy of the request may still commit. Otherwise the session's
-     * name is new, and the cluster remembers its maximum of names, `detail`: an operator must end a
-     * session first. */
+     * is THOLE_UNKNOWN if another copy of the request may still commit. Any other `detail` is the
+     * maximum number of session names: the cluster has reached it, and this session's name is new.
+     * An operator must end a session first. */
     THOLE_FULL,
 
     /* thole_set_first() skipped numbers, or only some numbers of a batch were used before. `detail`
@@ -127,16 +128,16 @@ enum thole_reason {
     THOLE_GAP,
 
     /* The client had to send a batch to a node of a version before 0.3.0, or has accepted a large
-     * one before it knew that the feature level is below 6. */
+     * batch before it knew that the feature level is below 6. */
     THOLE_UNSUPPORTED,
 
-    /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second, or if
-     * settings.group_count is wrong. */
+    /* Like THOLE_TIMED_OUT, if the nodes have done nothing except refuse the client's key for a
+     * second, or if settings.group_count is wrong. */
     THOLE_DENIED,
 };
 
-/* A `detail` of THOLE_EXPIRED. It is no reason of its own, because the bindings of earlier versions
- * fail on a reason that they do not know. */
+/* A `detail` of THOLE_EXPIRED. It is not a separate reason, because the bindings of earlier
+ * versions fail on a reason that they do not know. */
 #define THOLE_FORGOTTEN 1u
 
 /* The outcome of one append. */
@@ -155,7 +156,8 @@ typedef void (*thole_on_completion)(void *context, const struct thole_completion
 /* ---- Opening ---- */
 
 /* Set `size`, and leave 0 in every member that you do not need. Later versions add members at the
- * end. A program works with a library of any version that knows the members which it sets. */
+ * end. A program works with any version of the library that knows all members that the program
+ * sets. */
 struct thole_settings {
     size_t size; /* sizeof(struct thole_settings) */
 
@@ -169,18 +171,18 @@ struct thole_settings {
 
     /* The name of the session. Its records are in the log exactly once even if the process is
      * restarted: a client that opens the same name later continues where this one ended, and fences
-     * it, so that records of this one cannot follow. NULL: a session without a name, which only
-     * this client uses. */
+     * this client, whose later records the cluster refuses. NULL: a session without a name, which
+     * only this client uses. */
     const char *session;
 
-    /* All memory of the client. 0: 16 MiB. If it is too little, the error says how much is
-     * needed. */
+    /* The size of the client's memory. 0: 16 MiB. If the size is too small, the error says how much
+     * is needed. */
     uint64_t memory_bytes;
-    /* Time limit for the outcome of an append, from the next poll on, and of a read that makes no
-     * progress. 0: 30 s. */
+    /* The time limit for the outcome of an append, counted from the next poll. It also limits a
+     * read that makes no progress. 0: 30 s. */
     uint64_t timeout_ns;
-    /* Limit of appends without an outcome, and of outcomes that thole_next() has not returned yet,
-     * both together. 0: 16384, or 8192 if memory_bytes is below 8 MiB or with THOLE_LARGE=off. */
+    /* The limit on appends without an outcome plus outcomes that thole_next() has not returned yet.
+     * 0: 16384, or 8192 if memory_bytes is below 8 MiB or with THOLE_LARGE=off. */
     uint32_t records_max;
 
     /* The Raft group, in a cluster with several. Each group is a log with its own order, offsets,
@@ -195,15 +197,16 @@ struct thole_settings {
 
     /* The text of a key file, such as one line of `thole key new`; the caller should wipe it
      * afterwards. NULL: the first key of the file that the variable THOLE_KEYS names, else of the
-     * one that the configuration names. The client reads that file again when the nodes refuse it.
-     * Keys take memory beside memory_bytes.
+     * file that the configuration names. The client reads that file again when the nodes refuse the
+     * key. Keys take memory in addition to memory_bytes.
      *
-     * If for a second the nodes only refuse a key that is missing, unknown or of too low a role,
-     * appends end with THOLE_DENIED. Reads, thole_connect(), thole_lock() and the calls for
-     * positions then fail with -EACCES, and thole_error_text() names the cause. */
+     * The nodes refuse a client whose key is missing, is unknown or has too low a role. After a
+     * second of nothing but refusals, appends end with THOLE_DENIED. Reads, thole_connect(),
+     * thole_lock() and the calls for positions then fail with -EACCES, and thole_error_text() names
+     * the cause. */
     const char *key;
 
-    /* The network port. NULL or "": the one that the variable THOLE_NET names, else "udp".
+    /* The network port. NULL or "": the port that the variable THOLE_NET names, else "udp".
      *
      *     udp                           a kernel socket
      *     memif:PATH, vhost:PATH        shared memory with the process that listens at PATH
@@ -211,15 +214,17 @@ struct thole_settings {
      *     virtio:PATH,address=A.B.C.D   a vhost-user port of a virtual switch
      *     pci:BDF,address=A.B.C.D       a NIC
      *
-     * All but udp are DPDK ports. They need the library libthole-dpdk, and memory beside
-     * memory_bytes. The address is the client's own, and no kernel may have it. The clients of a
-     * process share such a port, from any threads. Opening the first one takes a fraction of a
-     * second. A child of fork() cannot open a DPDK port if its parent has done so. */
+     * All but udp are DPDK ports. They need the library libthole-dpdk, and memory in addition to
+     * memory_bytes. The address is the client's own, and must not be assigned to any kernel
+     * interface. The clients of a process share such a port, from any threads. Opening the first
+     * client takes a fraction of a second. A child of fork() cannot open a DPDK port if its parent
+     * has done so. */
     const char *net;
 
-    /* If thole_group_of_key() has chosen `group`: the number of groups that it was given, or
-     * THOLE_GROUPS_OF_FILE for that of `config_path`. If the cluster has another number, or grows
-     * to one, all requests fail as for a refused key. 0: the client does not check the number. */
+    /* If thole_group_of_key() has chosen `group`: the number of groups passed to that function, or
+     * THOLE_GROUPS_OF_FILE for the number in `config_path`. If the cluster has another number of
+     * groups, now or later, all requests fail as they do for a refused key. 0: the client does not
+     * check the number. */
     uint64_t group_count;
 };
 
@@ -231,12 +236,12 @@ struct thole_error {
     char text[THOLE_ERROR_BYTES]; /* What failed, why, and what to do. */
 };
 
-/* Open a client. It sends no request yet; the first thole_poll() looks for the leader. The caller
- * may free `settings` and what it points to afterwards.
+/* Open a client. The client sends no request yet; the first thole_poll() looks for the leader. The
+ * caller may free `settings` and what it points to afterwards.
  *
- * Returns NULL, and fills `error` if that is not NULL, if the settings are wrong, the machine has
- * not enough memory, or the port cannot be opened. E2BIG: a member is set that only a later library
- * knows. ENOTSUP: libsodium or libthole-dpdk is missing. */
+ * Returns NULL if the settings are wrong, the machine has not enough memory, or the port cannot be
+ * opened. `error` then has the cause, unless it is NULL. E2BIG: a member is set that only a later
+ * library knows. ENOTSUP: libsodium or libthole-dpdk is missing. */
 struct thole *thole_client_open(const struct thole_settings *settings, struct thole_error *error);
 
 /* The group of a key among `group_count` groups; 0 counts as 1. Every version and the command
@@ -245,8 +250,8 @@ struct thole *thole_client_open(const struct thole_settings *settings, struct th
  * the client too, in settings.group_count. */
 uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count);
 
-/* Replace the key of an open client, or give it its first one. Its requests continue. Returns 0;
- * -EINVAL, -ENOTSUP or -ENOMEM, and nothing has changed; or -EBUSY in a callback. */
+/* Replace the key of an open client, or give it its first key. Pending requests continue. Returns
+ * 0; -EINVAL, -ENOTSUP or -ENOMEM, and nothing has changed; or -EBUSY in a callback. */
 int thole_set_key(struct thole *client, const char *key);
 
 /* Close the client at once. Appends without an outcome stay unknown, so call thole_flush() first.
@@ -258,9 +263,9 @@ void thole_close(struct thole *client);
 /* Queue a record of 0 to THOLE_LARGE_RECORD_BYTES_MAX bytes. `data` is copied. The outcome has the
  * same `tag`.
  *
- * Returns 0; -EAGAIN if records_max or the memory is reached: call thole_poll() and try again;
- * -EMSGSIZE if the record is too long, also for settings.memory_bytes, the feature level or
- * THOLE_LARGE; -ESHUTDOWN if the session has stopped: see thole_reopen(); -ENOLCK: see
+ * Returns 0; -EAGAIN if records_max is reached or the memory is full: call thole_poll() and try
+ * again; -EMSGSIZE if the record is too long for that limit, settings.memory_bytes, the feature
+ * level or THOLE_LARGE; -ESHUTDOWN if the session has stopped: see thole_reopen(); -ENOLCK: see
  * thole_lock().
  */
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag);
@@ -279,7 +284,7 @@ struct thole_data {
 /* Queue `count` records, at least 1, as a batch. They are committed together at adjacent offsets,
  * or none of them is. Each record gets a sequence number and an outcome with this `tag`, and the
  * outcomes differ only in their numbers and offsets. Unless `offset` is THOLE_ANY_OFFSET, the batch
- * is refused if its first record would get another one, as in thole_append_at().
+ * is refused if its first record would get another offset, as in thole_append_at().
  *
  * Returns like thole_append(), and queues nothing if it fails. -EMSGSIZE also means that the batch
  * exceeds THOLE_LARGE_BATCH_RECORDS_MAX, THOLE_LARGE_BATCH_BYTES_MAX or the client's own settings.
@@ -290,9 +295,9 @@ int thole_append_batch(struct thole *client,
                        uint64_t offset,
                        uint64_t tag);
 
-/* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (any negative
- * one: without limit) for an event: an outcome, a record, the end of a read or request, or a lock
- * that is acquired or lost.
+/* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (if negative:
+ * without limit) for an event: an outcome, a record, the end of a read or request, or a lock that
+ * is acquired or lost.
  *
  * Returns the number of events that callbacks got or that thole_next() can return; 0 if the time
  * has passed, or if there is no append without an outcome, no reader or request that waits, and no
@@ -302,25 +307,26 @@ int thole_poll(struct thole *client, int timeout_ms);
 
 /* Like thole_poll(), but it also waits while the client has nothing to do.
  *
- * Threads share a client in this way. One owns it, and repeats three steps: append the records of a
- * queue, call thole_serve(client, -1), and hand out the outcomes. The others add to that queue, and
- * call thole_wake(). threads.cpp is an example. */
+ * This lets threads share a client. One thread owns the client, and repeats three steps: append the
+ * records of a queue, call thole_serve(client, -1), and hand out the outcomes. The others add to
+ * that queue, and call thole_wake(). threads.cpp is an example. */
 int thole_serve(struct thole *client, int timeout_ms);
 
-/* End the current or the next wait of any call with -EINTR. The owner then sees what this thread
- * has written before. Several wakes may count as one. A call that has a result, or the timeout 0,
- * leaves the wake pending. A wake does not make thole_fd() readable, nor end a lookup of host
- * names.
+/* End the current or the next wait of any call with -EINTR. The thread that owns the client then
+ * sees all that the waking thread wrote before the wake. Several wakes may count as one. A call
+ * that has a result, or the timeout 0, leaves the wake pending. A wake does not make thole_fd()
+ * readable, nor end a lookup of host names.
  *
- * Any thread or signal handler may call it, but every call must have returned before thole_close().
- * It keeps errno, and makes a system call only while the owner sleeps.
+ * Any thread or signal handler may call thole_wake(), but every call must have returned before
+ * thole_close(). The call preserves errno, and makes a system call only while the owner sleeps.
  *
  * From the first wake or thole_serve() on, the client keeps a second descriptor. Until then, and
- * while the process has none left, a wake can take 2 ms. */
+ * while the process has no free descriptor, a wake can take 2 ms. */
 void thole_wake(struct thole *client);
 
 /* Get up to `count` outcomes, oldest first. Returns how many. If some are failures,
- * thole_error_text() then names the cause of the last one. It does so in a callback too. */
+ * thole_error_text() then names the cause of the last one. In on_completion, thole_error_text()
+ * likewise explains a failed outcome. */
 uint32_t thole_next(struct thole *client, struct thole_completion *completions, uint32_t count);
 
 /* Wait until every append has an outcome. Returns 0 or -EINTR. */
@@ -329,8 +335,8 @@ int thole_flush(struct thole *client);
 /* The number of appends without an outcome. */
 uint32_t thole_pending(const struct thole *client);
 
-/* Take back the newest `count` records, which then get no outcome. Returns 0, or -EINVAL if that is
- * more than thole_unsent() or divides a batch. */
+/* Take back the newest `count` records, which then get no outcome. Returns 0, or -EINVAL if `count`
+ * exceeds thole_unsent() or would split a batch. */
 int thole_withdraw(struct thole *client, uint32_t count);
 
 /* The number of queued records that the client has not sent yet. */
@@ -342,7 +348,7 @@ uint32_t thole_unsent(const struct thole *client);
  * never), and after appends. The loop may be edge-triggered: the timeout is 0 while frames may
  * remain, so get it again before each sleep.
  *
- * That holds on every port. A NIC, memif and vhost raise no interrupt, so there the descriptor
+ * This works on every port. A NIC, memif and vhost raise no interrupt, so there the descriptor
  * signals a frame up to 2 ms late. While a reply is due, thole_timeout_ms() therefore returns 0 for
  * a millisecond after the client's last frame, and the calls that wait poll for as long. */
 int thole_fd(const struct thole *client);
@@ -353,7 +359,8 @@ int thole_timeout_ms(const struct thole *client);
 int64_t thole_timeout_ns(const struct thole *client);
 
 /* thole_poll(client, 0) looks up no host names. If no node answers, a lookup becomes due, and an
- * event loop calls thole_look_up_hosts() where it may block. That returns false if none was due. */
+ * event loop calls thole_look_up_hosts() where it may block. That function returns false if no
+ * lookup was due. */
 bool thole_lookup_is_due(const struct thole *client);
 bool thole_look_up_hosts(struct thole *client);
 
@@ -381,9 +388,9 @@ struct thole_session {
     enum thole_reason stopped; /* Why the session has stopped; THOLE_NONE: it has not. */
 };
 
-/* Open the session and wait for that. Otherwise the first append opens it. With a named session,
- * thole_session() then returns in `next` the number with which a program that numbers its records
- * continues.
+/* Open the session and wait until it is open. Without this call, the first append opens the
+ * session. With a named session, thole_session() then returns in `next` the number with which a
+ * program that numbers its records continues.
  *
  * Returns 0; -ETIMEDOUT; -EINTR; or -ESHUTDOWN if the session has stopped, for example because the
  * cluster remembers no further name. thole_error_text() says why.
@@ -400,8 +407,8 @@ void thole_session(const struct thole *client, struct thole_session *session);
  *
  * The cluster compares only the numbers, so repeat each record with its data and its condition. A
  * session keeps the outcomes of its 12 newest runs of adjacent records. An older record without a
- * condition is committed with THOLE_NO_OFFSET. One with a condition may have been refused, so it
- * ends with THOLE_UNKNOWN, THOLE_EXPIRED and the detail THOLE_FORGOTTEN.
+ * condition is committed with THOLE_NO_OFFSET. An older record with a condition may have been
+ * refused, so it ends with THOLE_UNKNOWN, THOLE_EXPIRED and the detail THOLE_FORGOTTEN.
  *
  * Returns 0, or -EBUSY if it is too late.
  */
@@ -412,7 +419,7 @@ int thole_set_first(struct thole *client, uint64_t sequence);
  * records is known: those with a sequence number below the session's new `next` are in the log,
  * unless their condition failed, and the others are not.
  *
- * Returns 0, or -EBUSY if some appends have no outcome, or one that the caller has not received.
+ * Returns 0, or -EBUSY if some appends have no outcome, or the caller has yet to receive one.
  */
 int thole_reopen(struct thole *client);
 
@@ -432,8 +439,8 @@ int thole_reopen(struct thole *client);
  * thole_connect(), thole_set_first() and thole_reopen() return -EINVAL.
  *
  * The holder loses the lock if it does not renew it for `lease_ns` (0: the default). Contenders
- * wait for the holder's lease, whatever their own is. Every call that waits renews it. A busy
- * program calls thole_poll(client, 0) at least twenty times in a lease.
+ * wait for the holder's lease, whatever their own lease is. Every call that waits renews the lock.
+ * A busy program calls thole_poll(client, 0) at least twenty times per lease.
  *
  *     0              the client holds the lock
  *     -EAGAIN        the time has passed, and the client has seen that another holder is alive
@@ -449,7 +456,8 @@ int thole_reopen(struct thole *client);
  */
 int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int timeout_ms);
 
-/* The rest of the lease, or -ENOLCK if the client does not hold the lock. It does not wait. */
+/* Returns the remaining time of the lease, or -ENOLCK if the client does not hold the lock. The
+ * call does not wait. */
 int thole_lock_left_ms(struct thole *client);
 
 /* Wait until every append has an outcome. Then release the lock, or stop contending for it.
@@ -463,19 +471,20 @@ int thole_unlock(struct thole *client);
 /* ---- Reading ---- */
 
 /* From feature level 4 on, a record has the time at which the leader accepted it, in nanoseconds
- * since 1970 UTC. Times never decrease along the log, and several records may have the same. Older
- * records have THOLE_NO_TIME, which counts as earlier than any time. */
+ * since 1970 UTC. Times never decrease along the log, and several records may have the same time.
+ * Older records have THOLE_NO_TIME, which counts as earlier than any time. */
 #define THOLE_NO_TIME 0u
 
-/* Read a time as `thole read --since` does: "10min", "yesterday", "2026-12-28 14:30 UTC". A local
- * time that occurs twice is the earlier one. Returns 0, or -EINVAL and fills `error` if given. */
+/* Parse a time as `thole read --since` does: "10min", "yesterday", "2026-12-28 14:30 UTC". A local
+ * time that occurs twice means its first occurrence. Returns 0, or -EINVAL and fills `error` if
+ * given. */
 int thole_parse_time(const char *text, uint64_t *time_ns, struct thole_error *error);
 
-/* What to read. It grows like struct thole_settings. */
+/* What to read. Later versions add members at the end, as in struct thole_settings. */
 struct thole_range {
     size_t size;       /* sizeof(struct thole_range) */
     uint64_t from;     /* An offset, THOLE_START or THOLE_END. */
-    uint64_t last;     /* Start so many records earlier, but not before the start of the log. */
+    uint64_t last;     /* Start this many records earlier, but not before the start of the log. */
     uint64_t count;    /* The maximum number of records; 0: no limit. */
     uint64_t since_ns; /* Only records with at least this time; 0: no limit. */
     uint64_t until_ns; /* Only records with an earlier time; 0: no limit. */
@@ -484,7 +493,7 @@ struct thole_range {
     /* Include every record that was acknowledged to any client before this read began. Otherwise
      * the read ends where the log of the node ends, which may lack the newest records. */
     bool linearizable;
-    /* The program takes large records and batches. The reader then maps 4 MiB more, which take
+    /* The program accepts large records and batches. The reader then maps 4 MiB more, which take
      * memory only as far as they are used. */
     bool large;
     uint8_t reserved[1];
@@ -502,12 +511,12 @@ struct thole_item {
     bool continues; /* The next record is in the same batch. Never below feature level 5. */
 };
 
-/* What a reader has found when it began. Each end is the offset after the last record. */
+/* What a reader found when it began. Each end is the offset after the last record. */
 struct thole_bounds {
     size_t size;    /* The caller sets it to sizeof(struct thole_bounds). */
-    uint64_t start; /* Of the log. */
+    uint64_t start; /* The first offset of the log. */
     uint64_t end;
-    uint64_t period_start; /* Of the records from since_ns to until_ns that the node has. */
+    uint64_t period_start; /* The period is the node's records from since_ns to until_ns. */
     uint64_t period_end;
     bool may_lack_records; /* Trimmed records may have been in the range of since_ns. */
     uint8_t reserved[7];
@@ -516,17 +525,18 @@ struct thole_bounds {
 struct thole_reader;
 
 /* Open a reader, which returns committed records in order, each once, also when nodes restart or
- * the leader changes. It does not wait: the next poll asks for the bounds. A client can have any
- * number of readers. Each one after the first takes 1.5 MiB beside settings.memory_bytes.
+ * the leader changes. The call does not wait: the next poll asks for the bounds. A client can have
+ * any number of readers. Each reader after the first takes 1.5 MiB in addition to
+ * settings.memory_bytes.
  *
  * Returns 0 and sets `reader`; or -EINVAL, -E2BIG or -ENOMEM. */
 int thole_reader_open(struct thole *client,
                       const struct thole_range *range,
                       struct thole_reader **reader);
 
-/* Wait up to `timeout_ms` (-1: without limit) for the next record. After one with `continues` the
- * next call neither waits nor fails, unless range.count ends there. The records of a batch stay
- * valid until the call after its last one.
+/* Wait up to `timeout_ms` (-1: without limit) for the next record. After a record with `continues`
+ * the next call neither waits nor fails, unless range.count ends there. The records of a batch stay
+ * valid until the call after its last record.
  *
  *     1              `item` is set
  *     0              the range has ended
@@ -540,8 +550,8 @@ int thole_reader_open(struct thole *client,
  *                    that lies within the range
  *
  * Only the last three errors are final. Offsets are valid in the log that this client has read
- * last. So after -ESTALE a read from an offset fails again, and one from THOLE_START reads the new
- * log.
+ * last. So after -ESTALE a read from an offset fails again, and a read from THOLE_START reads the
+ * new log.
  */
 int thole_reader_next(struct thole_reader *reader, const struct thole_item **item, int timeout_ms);
 
@@ -580,15 +590,16 @@ void thole_release(struct thole *client, uint64_t end);
 /* The caller's memory for thole_reader_copy(). */
 struct thole_buffer {
     struct thole_item *items;
-    void *data;          /* It gets their bytes, without gaps. */
+    void *data;          /* Receives the bytes of the records, without gaps. */
     uint32_t item_bytes; /* sizeof(struct thole_item) */
     uint32_t items_max;  /* At least 1. */
     uint32_t data_bytes; /* At least THOLE_RECORD_BYTES_MAX. */
 };
 
-/* Drop the records below the offset `taken`, and copy the next ones. The copy ends with a batch,
- * unless the first one exceeds the buffer. Returns how many, or like thole_reader_next(). With
- * range.large, -EMSGSIZE means that the next record needs a larger buffer, and is not final. */
+/* Drop the records below the offset `taken`, and copy the next ones. The copy ends at the end of a
+ * batch, unless the first batch exceeds the buffer. Returns the number of records, or else what
+ * thole_reader_next() would return. With range.large, -EMSGSIZE means that the next record needs a
+ * larger buffer, and is not final. */
 int thole_reader_copy(struct thole_reader *reader,
                       uint64_t taken,
                       const struct thole_buffer *buffer,
@@ -610,7 +621,7 @@ struct thole_node {
     uint8_t id;
     bool reachable;
     bool durable;  /* The node keeps its log on disk, and not only in memory. */
-    bool degraded; /* Its disk stalls. */
+    bool degraded; /* The node's disk stalls. */
 };
 
 /* The answer to THOLE_GET_STATUS. */
@@ -626,31 +637,32 @@ struct thole_status {
 #define THOLE_READER_NAME_MAX 40u
 
 enum thole_verb {
-    /* The status of every member. One that is silent for the time limit is not `reachable`, nor
-     * is one that refuses the key. -EACCES: settings.group_count is wrong. */
+    /* The status of every member. A member is not `reachable` if it is silent for the time limit,
+     * or refuses the key. -EACCES: settings.group_count is wrong. */
     THOLE_GET_STATUS = 1,
 
     /* The number of groups that the nodes run, for thole_group_of_key(). */
     THOLE_GET_GROUP_COUNT,
 
     /* A position says that the reader `name` needs the records from the offset `value` on, so that
-     * `thole trim` and `thole status` warn before a trim passes it. SET only raises a stored one,
-     * and REWIND only lowers it. Each change costs a commit. All but FORGET answer with the stored
-     * position; just after a change of leader GET may find an earlier one.
+     * `thole trim` and `thole status` warn before a trim passes that offset. SET only raises a
+     * stored position, and REWIND only lowers it. Each change costs a commit. All but FORGET answer
+     * with the stored position; just after a change of leader GET may find an earlier one.
      *
-     * -ENOENT: GET or FORGET found none. -ERANGE: the log ends below `value`. -ENOSPC: the log is
-     * full, or the cluster stores no further name. -ENOTSUP: the cluster is too old. */
+     * -ENOENT: GET or FORGET found no position. -ERANGE: the log ends below `value`. -ENOSPC: the
+     * log is full, or the cluster stores no further name. -ENOTSUP: the cluster is too old. */
     THOLE_GET_POSITION,
     THOLE_SET_POSITION,
     THOLE_REWIND_POSITION,
     THOLE_FORGET_POSITION,
 
-    /* As thole_connect(). If it fails or is cancelled, the client stops opening the session. The
-     * answer is `next` of the session when its epoch began, whatever was appended since. */
+    /* As thole_connect(). If the request fails or is cancelled, the client stops opening the
+     * session. The answer is the session's `next` at the start of its epoch, regardless of later
+     * appends. */
     THOLE_CONNECT,
 
     /* End the session `name`: its writer stops, and its numbers begin at 1 again. -ENOENT: there is
-     * none. -EPERM: it belongs to a lock. -ENOSPC and -ENOTSUP as above. */
+     * no such session. -EPERM: the session belongs to a lock. -ENOSPC and -ENOTSUP as above. */
     THOLE_END_SESSION,
 
     /* As thole_lock(), with the lease in `value`. The answer is the epoch. -EAGAIN: a holder is
@@ -658,25 +670,27 @@ enum thole_verb {
      * thole_request_wait() has returned 0, the client gives the lock up. */
     THOLE_LOCK,
 
-    /* As thole_unlock(). If it is cancelled, the release no longer waits for appends. */
+    /* As thole_unlock(). If the request is cancelled, the release no longer waits for appends. */
     THOLE_UNLOCK,
 
-    /* As `thole trim`: remove the whole segments below the offset `value` from all nodes, for good.
-     * The answer is the offset at which the log then begins. With keys it needs the role admin.
+    /* As `thole trim`: remove the whole segments below the offset `value` from all nodes,
+     * permanently. The answer is the offset at which the log then begins. With keys the request
+     * needs the role admin.
      *
-     * -EBUSY: a reader has stored a lower position, which only FORCE passes. -ERANGE: the log ends
-     * below `value`. -ENOTSUP: the cluster is too old. After -ETIMEDOUT the trim may still happen.
+     * -EBUSY: a reader has stored a lower position, which only THOLE_FORCE_TRIM overrides. -ERANGE:
+     * the log ends below `value`. -ENOTSUP: the cluster is too old. After -ETIMEDOUT the trim may
+     * still happen.
      */
     THOLE_TRIM,
     THOLE_FORCE_TRIM,
 };
 
-/* What to request. It grows like struct thole_settings, so the caller sets `size`. */
+/* What to request. The caller sets `size`, because later versions add members at the end. */
 struct thole_query {
     size_t size;
     const char *name;
     uint64_t value;
-    uint64_t timeout_ns; /* Waiting time for the nodes. 0: settings.timeout_ns. */
+    uint64_t timeout_ns; /* How long to wait for the nodes. 0: settings.timeout_ns. */
     enum thole_verb verb;
     uint32_t reserved;
 };
@@ -689,7 +703,8 @@ struct thole_answer {
 };
 
 /* Carry out a request, and wait for its end. `answer` may be NULL. Returns 0, an error of the verb,
- * -ETIMEDOUT, -EACCES, -EINVAL, -E2BIG, -EBUSY in a callback, or -EINTR, which cancels it. */
+ * -ETIMEDOUT, -EACCES, -EINVAL, -E2BIG, -EBUSY in a callback, or -EINTR, which cancels
+ * the request. */
 int thole_ask(struct thole *client, const struct thole_query *query, struct thole_answer *answer);
 
 struct thole_request;
@@ -704,8 +719,8 @@ int thole_request_begin(struct thole *client,
  * request continues after -EINPROGRESS and after -EINTR. */
 int thole_request_wait(struct thole_request *request, struct thole_answer *answer, int timeout_ms);
 
-/* Free a request, and cancel it if it has not ended. A frame that has left may still take effect.
- * NULL is ignored. thole_close() closes the client's requests too. */
+/* Free a request, and cancel it if it has not ended. A frame that was already sent may still take
+ * effect. NULL is ignored. thole_close() closes the client's requests too. */
 void thole_request_close(struct thole_request *request);
 
 /* ---- Texts ---- */
@@ -713,8 +728,8 @@ void thole_request_close(struct thole_request *request);
 /* Explains the last call or append that failed; "" if none has. */
 const char *thole_error_text(const struct thole *client);
 
-/* For a program whose own limit has ended a wait for outcomes after `waited_ns`: why the nodes have
- * not answered. The result is the new thole_error_text(). */
+/* Explains why the nodes have not answered, for a program that has stopped waiting for outcomes
+ * after its own limit of `waited_ns`. The result also becomes thole_error_text(). */
 const char *thole_explain_wait(struct thole *client, uint64_t waited_ns);
 
 /* The version of the library that the program runs with. */

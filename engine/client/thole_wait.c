@@ -15,9 +15,10 @@
 #include <sched.h>
 #include <signal.h>
 
-/* A client polls a port that signals late for so long after its last work, ... */
+/* If a port signals frames late, the client polls it for this long after its last work. */
 #define DEVICE_POLL_NS 1000000u
-/* ... in turns. After each it yields its CPU, and looks for signals and other descriptors. */
+/* The client polls in turns of this length. After each turn it yields its CPU, and checks for
+ * signals and other descriptors. */
 #define DEVICE_TURN_NS 20000u
 
 /* What ends one wait. */
@@ -25,8 +26,8 @@ struct wait {
     struct pollfd wanted[2 + THOLE_WAIT_OTHERS_MAX];
     uint32_t count; /* Without the eventfd, which only a sleep needs. */
     struct wakeup *wakeup;
-    uint64_t until_ns;       /* UINT64_MAX: no time does. */
-    const sigset_t *blocked; /* The signals that do not; NULL: those that the thread blocks. */
+    uint64_t until_ns;       /* UINT64_MAX: no time limit. */
+    const sigset_t *blocked; /* The signal mask during the wait; NULL: the thread's own mask. */
 };
 
 /* The timeout for poll(2): rounded up, so that it does not end too early; -1: none. */
@@ -66,8 +67,8 @@ static int poll_once(struct wait *wait)
                : ppoll(wait->wanted, wait->count, &(struct timespec){0}, wait->blocked);
 }
 
-/* Poll until `end_ns`, unless a yield shows that another thread needs this CPU. The request is on
- * its way meanwhile, so that test adds no latency on a free CPU. */
+/* Poll until `end_ns`, unless a yield shows that another thread needs this CPU. The request is in
+ * flight meanwhile, so that test adds no latency on a free CPU. */
 static int poll_until_ready(struct wait *wait, uint64_t end_ns, enum busy_poll_result *result)
 {
     uint64_t preemptions = preemptions_count();
@@ -132,8 +133,9 @@ static bool poll_device(struct thole *client, uint64_t now_ns, uint64_t end_ns)
     return true;
 }
 
-/* Blocking signals would add a quarter to a commit over memif. So the first turn makes no system
- * call, and a signal within it ends the wait no more than one within a step does. */
+/* Blocking signals would make a commit over memif a quarter slower. So the first turn makes no
+ * system call. A signal during that turn does not end the wait, just like a signal during
+ * a step. */
 static int wait_for_device(struct thole *client, struct wait *wait, uint64_t now_ns)
 {
     uint64_t end_ns = client->worked_ns + DEVICE_POLL_NS;
@@ -190,7 +192,8 @@ void thole_wake(struct thole *client)
     wakeup_post(&client->wakeup);
 }
 
-/* When a sleep must end so that no wake is late. From `late_ns` on, the call needs an eventfd. */
+/* Returns when the next sleep must end, so that no wake is noticed late. From `late_ns` on, this
+ * opens an eventfd, with which a sleep needs no limit. */
 static uint64_t prepare_wakeup(struct wakeup *wakeup, uint64_t late_ns, uint64_t now_ns)
 {
     if (!wakeup->is_open && (wakeup->stays_open || now_ns >= late_ns)) {
@@ -219,7 +222,8 @@ static int step_until(struct thole *client, thole_finished finished, int timeout
         if (work == 0 && !thole_look_up_hosts(client)) {
             uint64_t until_ns = prepare_wakeup(&client->wakeup, late_ns, now_ns);
             if (thole_wait(client, NULL, 0, min_u64(until_ns, end_ns)) != 0) {
-                (void)wakeup_consume(&client->wakeup); /* The signal's handler may have woken. */
+                /* The signal's handler may have called thole_wake(). */
+                (void)wakeup_consume(&client->wakeup);
                 return -EINTR;
             }
         }
@@ -270,7 +274,7 @@ int thole_run_for(struct thole *client,
     if (result != -ETIMEDOUT) {
         return result;
     }
-    return awaited == client->compat.reader /* Its result does not reach the program. */
+    return awaited == client->compat.reader /* The program never sees this reader's result. */
                ? -EINPROGRESS
                : thole_fail_plain(client, -EINPROGRESS, "there is no result yet: call it again");
 }
@@ -350,13 +354,13 @@ int thole_flush(struct thole *client)
 
 int thole_fd(const struct thole *client)
 {
-    /* An event loop must get the socket that the child will use. */
+    /* An event loop must get the socket that a child of fork() will use. */
     thole_check_fork(client->self);
     return nic_wait_fd(client->nic);
 }
 
-/* When an event loop must poll. It polls a port that signals late for as long as wait_for_device()
- * would. */
+/* When an event loop must poll next. The loop busy-polls a port that signals late for as long as
+ * wait_for_device() would. */
 static uint64_t loop_due_ns(const struct thole *client, bool is_reply_due, uint64_t now_ns)
 {
     bool polls = is_reply_due && nic_signals_late(client->nic) &&

@@ -85,7 +85,7 @@ raft_set member_list_working(const struct member_list *members)
 
 /* ---- Positions and sessions. ---- */
 
-/* A further page begins with the last reader of the one before. */
+/* Each further page begins with the last reader of the previous page. */
 static enum ask_progress receive_positions(struct ask *ask, const struct wire_frame *reply)
 {
     struct position_list *positions = ask->answer;

@@ -15,16 +15,16 @@ void ask_exchange(struct ask *ask, struct ask_target target, struct wire_frame *
 
 /* The configuration that one node has reported. */
 struct member_list {
-    uint8_t from; /* 0: no node has. */
+    uint8_t from; /* The reporting node; 0: no node has answered. */
     struct log_sender sender;
     struct wire_members_reply reply;
     struct wire_member list[NODES_MAX]; /* reply.count of them. */
-    char address[MEMBER_ADDRESS_BYTES]; /* Of the requested member, as typed. */
+    char address[MEMBER_ADDRESS_BYTES]; /* The address of the requested member, as typed. */
 };
 
-/* Ask for the members, and for the address of one, unless that is 0. A node that is asked for its
- * own address reports no addresses of members that log_identity.h forbids to use. Without an answer
- * `members` stays as it is. */
+/* Ask for the members, and for the address of the member `address_of` unless that is 0. If a node
+ * is asked for its own address, and log_identity.h forbids using the addresses in its reply, all
+ * members get port 0. Without an answer, `members` does not change. */
 void ask_members(struct ask *ask,
                  struct ask_target target,
                  uint8_t address_of,
@@ -33,18 +33,18 @@ void ask_members(struct ask *ask,
 /* The member with this id, or NULL. */
 const struct wire_member *member_list_find(const struct member_list *members, uint8_t id);
 
-/* The members that follow the leader, if that has reported the list. */
+/* The members that follow the leader. Valid only if the leader has reported the list. */
 raft_set member_list_working(const struct member_list *members);
 
 /* The stored positions of readers. */
 struct position_list {
-    struct wire_position_reply reply; /* The last one. */
+    struct wire_position_reply reply; /* The reply with the last page. */
     uint32_t count;
     struct reader_position readers[READERS_MAX];
 };
 
-/* Carry out the request. The answer has the position of the reader that it names, if there is one;
- * without a name it has all. */
+/* Send a POSITION request. If the request names a reader, the answer has that reader's position, if
+ * one is stored. Otherwise the answer has all positions. */
 void ask_positions(struct ask *ask,
                    struct ask_target target,
                    struct wire_position request,
@@ -67,7 +67,7 @@ void ask_report(struct ask *ask,
                 enum report_scope scope,
                 struct report *report);
 
-/* All that a node reports, also the items that this version does not know. Large. */
+/* Everything that a node reports, including items unknown to this version. The struct is large. */
 struct whole_report {
     struct report report;
     struct report_list list;
@@ -75,7 +75,7 @@ struct whole_report {
 
 void ask_whole_report(struct ask *ask, struct ask_target target, struct whole_report *whole);
 
-/* Only for a node whose fact `histograms` is at least `number`. */
+/* Ask for one histogram. The node's fact `histograms` must be at least `number`. */
 void ask_histogram(struct ask *ask,
                    struct ask_target target,
                    uint8_t number,

@@ -17,7 +17,7 @@ static bool is_deferred(const struct ask *ask)
     return is_for_leader(ask) && client_defers(ask->target.client, ask->begun_ns);
 }
 
-/* Send the request anew from `at_ns` on. Replies to earlier copies no longer count. */
+/* Schedule the request for `at_ns` with a new token. Replies to earlier copies no longer count. */
 static void renew(struct ask *ask, uint64_t at_ns)
 {
     struct pending_asks *asks = &ask->target.client->asks;
@@ -70,7 +70,8 @@ void ask_cancel(struct ask *ask)
 
 /* ---- Sending. ---- */
 
-/* Operators come in no crowds, and a leader forgets a transfer that is not asked for again soon. */
+/* When to repeat the request. An admin's requests do not back off: there are few operators, and a
+ * leader forgets a transfer unless the request is repeated soon. */
 static uint64_t repeat_ns(struct ask *ask, uint64_t now_ns, uint64_t usual_ns)
 {
     return ask->is_of_admin ? now_ns + usual_ns : backoff_next_ns(&ask->backoff, now_ns, usual_ns);
@@ -81,7 +82,7 @@ static void send_request(struct ask *ask, struct client_node node, uint64_t now_
     struct client *client = ask->target.client;
     client_queue_at(client, &ask->request, node);
     if (ask->sent_to != node.id) {
-        /* A request that changes something is seldom, and not worth early copies. */
+        /* Requests that change something are rare, so they get no probes. */
         ask->probes = ask->is_privileged ? (struct probes){0} : client_begin_probes(client, now_ns);
     } else if (ask->probes.left > 0 && is_for_leader(ask)) {
         client_note_probe(client, &ask->probes, now_ns);
@@ -104,7 +105,8 @@ static uint32_t send_to_leader(struct ask *ask, uint64_t now_ns)
     if (!client_await_leader(client, now_ns)) {
         return 0;
     }
-    /* Another node would begin the answer again, whenever the presumed leader changes. */
+    /* Request all pages from one node, even if the presumed leader changes. Another node would
+     * restart the answer. */
     uint32_t slot = ask->page_node != 0 ? client_slot(client, ask->page_node) : client->leader_slot;
     send_request(ask, client->config.nodes[slot], now_ns);
     return 1;

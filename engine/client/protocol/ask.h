@@ -1,8 +1,9 @@
 /* ask.h: a request that is neither an append nor a read, such as STATUS or TRIM.
  *
- * An ask begins without waiting, and repeats its request until the answer is complete or its time
- * is over. So a request may arrive twice, and may take effect without an answer. A client can have
- * any number of asks. After an ask has ended or was cancelled, it sends nothing and writes nothing.
+ * An ask begins without waiting, and repeats its request until the answer is complete or its
+ * timeout has passed. So a request may arrive twice, and may take effect without an answer. A
+ * client can have any number of asks. After an ask has ended or was cancelled, it sends nothing and
+ * writes nothing.
  *
  * Must not know what a reply means: answers.h has the asks for each kind of request.
  */
@@ -12,54 +13,55 @@
 #include "engine/client/protocol/client.h"
 #include "engine/client/protocol/wait_limit.h"
 
-#define ASK_RESEND_NS   100000000u /* Then a silent leader is replaced by the next node. */
+#define ASK_RESEND_NS   100000000u /* After this time, an ask leaves a silent leader. */
 #define ASK_TIMEOUT_NS  500000000u /* The usual time after which a node counts as silent. */
-#define ASK_COMMIT_NS   1000000u   /* Between two requests to a leader that works on them. */
-#define ASK_ELECTION_NS 20000000u  /* Between two requests while no leader is known. */
+#define ASK_COMMIT_NS   1000000u   /* The interval of repeats while the leader works. */
+#define ASK_ELECTION_NS 20000000u  /* The interval of repeats while no leader is known. */
 
 struct ask_target {
     struct client *client;
-    /* With id 0, the leader of the log in use. Any other node is heard whatever log it serves, and
-     * the client concludes nothing from its replies. */
+    /* The node to ask; id 0 means the leader of the log in use. A node given by id may answer
+     * whatever log it serves, and its replies do not change the client's view of the cluster. */
     struct client_node node;
     uint64_t timeout_ns; /* For each page of the answer; UINT64_MAX: none. */
     uint64_t from_ns;    /* Optional: nothing is sent before this time. */
 };
 
 enum ask_state {
-    ASK_IDLE, /* It has not begun, or was cancelled. */
+    ASK_IDLE, /* The ask has not begun, or was cancelled. */
     ASK_PENDING,
     ASK_ANSWERED,
     ASK_TIMED_OUT, /* Also if there is no leader to ask, because the nodes serve different logs. */
     ASK_DENIED,
 };
 
-/* What a reply means for its ask. An ask of a certain node takes the last two as its answer. */
+/* What a reply means for its ask. If the ask targets a node by id, the last two values also
+ * complete the answer. */
 enum ask_progress {
     ASK_COMPLETE,
-    ASK_NEXT_PAGE, /* The receiver has changed ask->request. */
+    ASK_NEXT_PAGE, /* receive() has changed ask->request. */
     ASK_UNDER_WAY,
-    ASK_NOT_LEADER, /* The receiver has set ask->leader. */
+    ASK_NOT_LEADER, /* receive() has set ask->leader. */
 };
 
-/* It begins as zeros, and must not move while it is pending. */
+/* An ask must be zeroed before its first use, and must not move while it is pending. */
 struct ask {
     enum ask_state state;
-    bool has_reply;  /* Any, also one that has not completed the answer. */
+    bool has_reply;  /* A reply has arrived, even if it has not completed the answer. */
     bool is_refused; /* The node has refused the client's key. */
-    uint8_t leader;  /* The one that a reply names, or 0. */
+    uint8_t leader;  /* The leader that a reply names, or 0. */
     struct wire_frame request;
     void *answer;
 
     struct ask_target target;
     enum ask_progress (*receive)(struct ask *ask, const struct wire_frame *reply);
-    struct ask *next;   /* Of the client's pending asks. */
-    bool is_privileged; /* The role reader does not allow it. */
-    bool is_of_admin;   /* Nor does the role writer. */
+    struct ask *next;   /* The next in the client's list of pending asks. */
+    bool is_privileged; /* The request needs a higher role than reader. */
+    bool is_of_admin;   /* The request needs the role admin. */
     uint8_t sent_to;    /* 0: the request has yet to be sent. */
-    uint8_t page_node;  /* It has sent the last page, and is asked for the next one; 0: none. */
+    uint8_t page_node;  /* The node that sent the last page, and is asked for the next; 0: none. */
     uint32_t page_count;
-    uint64_t begun_ns; /* Its first poll. */
+    uint64_t begun_ns; /* When the ask was first polled. */
     uint64_t send_ns;
     struct backoff backoff;
     struct probes probes;
@@ -80,24 +82,25 @@ void ask_cancel(struct ask *ask);
 
 /* ---- All asks of a client. client_poll() receives their replies. ---- */
 
-/* Send what is due, and end the asks whose time is over. Returns the amount of work. */
+/* Send what is due, and end the asks whose timeout has passed. Returns the amount of work. */
 uint32_t asks_poll(struct client *client, uint64_t now_ns);
 
 /* When to call asks_poll() at the latest. */
 uint64_t asks_deadline_ns(const struct client *client);
 
-bool asks_are_privileged(const struct client *client); /* Whether any is. */
+bool asks_are_privileged(const struct client *client); /* Whether any pending ask is privileged. */
 
-/* The node at this address has refused the key. A privileged ask then lasts until that is final. */
+/* Note that the node at this address has refused the key. A privileged ask to that node gets enough
+ * time for the refusal to become final. */
 void asks_note_refusal(struct client *client, struct nic_address node);
 
-/* The replies that asks with `is_of_admin` have got. */
+/* How many replies the asks with `is_of_admin` have received. */
 uint64_t asks_admin_reply_count(const struct client *client);
 
 /* End all asks with ASK_DENIED, or only the privileged ones. Returns how many. */
 uint32_t asks_deny(struct client *client, bool all);
 
-/* The same for those with `is_of_admin`. */
+/* End the asks with `is_of_admin` with ASK_DENIED. Returns how many. */
 uint32_t asks_deny_admin(struct client *client);
 
 #endif

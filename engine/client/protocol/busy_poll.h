@@ -4,8 +4,8 @@
  * only if the reply comes soon and no other thread needs the CPU. So a client polls only after
  * several short waits, and backs off exponentially after each attempt that did not pay.
  *
- * Pure: times come in, answers go out. It begins with all members zero. Must not know how a client
- * polls or sleeps.
+ * The functions are pure: the caller passes all times. A zeroed struct busy_poll is ready for use.
+ * Must not know how a client polls or sleeps.
  */
 #ifndef ENGINE_CLIENT_PROTOCOL_BUSY_POLL_H
 #define ENGINE_CLIENT_PROTOCOL_BUSY_POLL_H
@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #define BUSY_POLL_NS          100000u /* A client polls at most so long in one wait. */
-#define BUSY_POLL_SHORT_WAITS 8u      /* Before that, so many waits in a row were shorter. */
+#define BUSY_POLL_SHORT_WAITS 8u      /* Polling begins after this many shorter waits in a row. */
 
 /* A failed attempt doubles the backoff, and BUSY_POLL_HITS hits in a row halve it. Another thread
  * may keep the CPU for a whole time slice, so the backoff is then a multiple of the wait. */
@@ -25,8 +25,8 @@
 
 enum busy_poll_result {
     BUSY_POLL_UNTRIED,   /* The client slept at once. */
-    BUSY_POLL_HIT,       /* A frame arrived while it polled. */
-    BUSY_POLL_MISS,      /* None arrived in BUSY_POLL_NS. */
+    BUSY_POLL_HIT,       /* A frame arrived while the client polled. */
+    BUSY_POLL_MISS,      /* No frame arrived within BUSY_POLL_NS. */
     BUSY_POLL_PREEMPTED, /* Another thread needed the CPU. */
 };
 
@@ -38,7 +38,7 @@ struct busy_poll_wait {
 
 struct busy_poll {
     uint32_t short_count; /* Short waits in a row, up to BUSY_POLL_SHORT_WAITS. */
-    uint32_t hit_count;   /* Since the last change of `backoff_ns`. */
+    uint32_t hit_count;   /* Hits since the last change of `backoff_ns`. */
     uint64_t backoff_ns;  /* The next failed attempt doubles it. */
     uint64_t resume_ns;   /* The end of the current backoff. */
 };

@@ -28,17 +28,19 @@ struct client_node {
 
 struct client_config {
     uint64_t cluster;
-    uint64_t id; /* Random, not 0. Replies to other processes have another one, and are dropped. */
+    uint64_t id; /* Random, not 0. The client drops replies that carry another id. */
     uint16_t group;
-    uint32_t node_count;                   /* 1 to NODES_MAX. */
-    struct client_node nodes[NODE_ID_MAX]; /* The rest is room for members that are learned. */
-    uint64_t read_timeout_ns;              /* Then client_read() ends unanswered. Not 0. */
-    uint64_t seed; /* For the choice of a node to begin with, and of tokens. */
+    uint32_t node_count; /* 1 to NODES_MAX. */
+    /* The slots from node_count on are for members that the client learns. */
+    struct client_node nodes[NODE_ID_MAX];
+    uint64_t read_timeout_ns; /* After this time a client_read() ends unanswered. Not 0. */
+    uint64_t seed;            /* Chooses the first presumed leader and the first token. */
     /* Use only the log and the nodes that log_identity.h allows. Otherwise all replies count. */
     bool watches_log;
     bool follows_members; /* With watches_log: learn further members, and their addresses. */
     bool negotiates;      /* Use the frames of LEVEL_CLIENTS with nodes that know them. */
-    /* Spend a round trip so that a node of version 0.1.0 gets no frame that it counts as a drop. */
+    /* Ask each node for its version before sending MEMBERS. This costs a round trip, but a node of
+     * version 0.1.0 would count MEMBERS as a dropped frame. */
     bool asks_version_first;
 };
 
@@ -51,16 +53,16 @@ struct __attribute__((may_alias)) client_record {
 enum client_outcome {
     CLIENT_ANSWERED,
     CLIENT_UNANSWERED, /* The timeout has passed. */
-    CLIENT_NEW_PROOF,  /* Only of a stream: the node has dropped the request. */
+    CLIENT_NEW_PROOF,  /* Only for a stream: the node dropped the request, and sent a new proof. */
 };
 
-/* The result of client_read(). Everything behind `node` is set only with CLIENT_ANSWERED. */
+/* The result of client_read(). The members after `node` are set only with CLIENT_ANSWERED. */
 struct client_read_result {
     enum client_outcome outcome;
     uint8_t node; /* The node that was read. */
     uint64_t token;
     uint64_t now_ns;
-    /* client_log_number() if the reply is from that log. 0: it is not, or that is not known yet. */
+    /* client_log_number() if the reply is known to come from the log in use; otherwise 0. */
     uint32_t log;
     struct wire_read_reply reply;
     const uint8_t *records; /* As in the body of an entry. Valid only during the callback. */
@@ -71,34 +73,35 @@ typedef void (*client_read_done)(void *context, const struct client_read_result 
 
 struct open_read {
     bool active;
-    bool to_leader; /* It was sent to the presumed leader. */
+    bool to_leader; /* The READ was sent to the presumed leader. */
     uint8_t node;
     uint64_t token;
     uint64_t sent_ns;
-    uint64_t successors; /* The client's counter then. */
+    uint64_t successors; /* The client's counter `successors` when the READ was sent. */
     struct wire_read what;
     struct probes probes;
-    struct round_trip trip; /* Of all reads that do not wait for records. */
+    struct round_trip trip; /* Measured over the reads that do not wait for records. */
     client_read_done done;
     void *context;
     struct expired expired; /* An earlier READ whose reply may still come. */
 };
 
 /* A lane carries one READ and one stream at a time. A node keeps one stream for each incarnation of
- * a client, so a lane adds its number to the client's. That works with nodes of every version. */
+ * a client, so a lane adds its number to the client's incarnation. That works with nodes of every
+ * version. */
 struct read_lane {
-    struct read_lane *next; /* The one with the next higher number. */
+    struct read_lane *next; /* The lane with the next higher number. */
     uint32_t number;
     struct open_read read;
     uint64_t proofs[NODE_ID_MAX + 1]; /* What a READ_RANGE must contain, by node. */
-    /* Gets every frame of a stream. A READ_PROOF counts as an empty one with CLIENT_NEW_PROOF, if
-     * it has changed `proofs`. */
+    /* Called for every frame of a stream. A READ_PROOF that changes `proofs` is passed as an empty
+     * result with CLIENT_NEW_PROOF. */
     client_read_done receive_stream;
     void *stream_context;
 };
 
 struct client_read {
-    struct read_lane *lane; /* NULL: the first one. */
+    struct read_lane *lane; /* NULL: the client's first lane. */
     uint8_t node;           /* 0: the presumed leader. */
     struct wire_read what;
     client_read_done done;
@@ -124,23 +127,23 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
 uint32_t client_poll(struct client *client, uint64_t now_ns);
 
 /* Whether the last poll may have left frames in the port. An edge-triggered loop gets no further
- * event for those. A caller that leaves out a poll says so with client_skip_poll(). */
+ * event for those. A caller that skips a poll must call client_skip_poll(). */
 bool client_may_have_frames(const struct client *client);
 void client_skip_poll(struct client *client);
 
 /* Request committed records. A later client_poll() calls `read->done`, which may read again.
  * Returns false if another read of the lane has no result yet.
  *
- * A read from the presumed leader also finds the actual one: if the node names another leader, or
- * does not answer, the client presumes that node or the next one to lead. A read changes nothing in
- * the cluster, so it can be repeated.
+ * A read from the presumed leader also finds the actual leader: if the node names another leader,
+ * or does not answer, the client presumes that node or the next one to lead. A read changes nothing
+ * in the cluster, so it can be repeated.
  */
 MUST_USE bool client_read(struct client *client, uint64_t now_ns, const struct client_read *read);
 
 /* When to call client_poll() at the latest, for the next timeout. UINT64_MAX: there is none. */
 uint64_t client_deadline_ns(const struct client *client);
 
-/* The same for the read of one lane. */
+/* Like client_deadline_ns(), for the read of one lane. */
 uint64_t client_lane_deadline_ns(const struct client *client, const struct read_lane *lane);
 
 uint8_t client_leader(const struct client *client); /* The presumed leader. Never 0. */
@@ -151,17 +154,19 @@ struct nic_address client_address(const struct client *client, uint8_t node);
 /* False if the cluster has reported members, and the node is not among them. */
 bool client_is_member(const struct client *client, uint8_t node);
 
-/* The members, as far as the client knows; at first its nodes. Returns how many. */
+/* Get the members that the client knows, initially the nodes of its config. Returns how many. */
 uint32_t client_members(const struct client *client, struct client_node members[NODES_MAX]);
 
-/* The member that commits need least, among those that follow the presumed leader in the log in use
- * and have answered their last request; 0: there is none but the `avoided` ones. */
+/* The member that commits need least: a learner if possible, and the highest id among equals. The
+ * member must have a current claim, must have answered its last request for one, and is neither the
+ * presumed leader nor in `avoided`. Returns 0 if there is none. */
 uint8_t client_spare_node(const struct client *client, raft_set avoided);
 
-/* Ask a node for its claim. It is no spare node before it has answered. */
+/* Ask a node for its claim. client_spare_node() skips the node until it answers. */
 void client_doubt_node(struct client *client, uint8_t node, uint64_t now_ns);
 
-/* The feature level by the latest list of members. It may have risen since; 0: not known. */
+/* The feature level in the latest committed list of members; 0: not known. The cluster's level may
+ * have risen since. */
 uint32_t client_level(const struct client *client);
 
 /* Whether the latest replies have shown a feature level below LEVEL_LARGE. */
@@ -182,23 +187,24 @@ void client_accept_outdated(struct client *client);
 /* Whether the client uses no log, because the nodes of its file serve different ones. */
 bool client_has_conflict(const struct client *client);
 
-/* Whether all nodes were asked repeatedly, and none has answered except with another log. */
+/* Whether repeated searches have got no answer, except from nodes that serve another log. */
 bool client_is_unanswered(const struct client *client);
 
-/* Whether requests may go to the presumed leader: it has confirmed the log in use. If not, this
- * asks the nodes, and the caller tries again after a frame has arrived, or at client_ready_ns().
- * That is 0 while requests may be sent. */
+/* Whether requests may go to the presumed leader: its claim is current, and the client is not held.
+ * If the claim is not current, this function asks the nodes. The caller tries again after a frame
+ * has arrived, or at client_ready_ns(), which is 0 while requests may be sent. */
 MUST_USE bool client_await_leader(struct client *client, uint64_t now_ns);
 uint64_t client_ready_ns(const struct client *client);
 
 /* Whether group_check.h forbids appends, reads and requests to the leader for now. */
 bool client_is_held(const struct client *client);
 
-/* Whether it allows only work that has begun before `begun_ns`. Its next round ends that wait. */
+/* Whether work that began at `begun_ns` must wait until the nodes have confirmed the number of
+ * groups again (group_check.h). */
 bool client_defers(const struct client *client, uint64_t begun_ns);
 
-/* Whether the presumed leader was heard within IDENTITY_WINDOW_NS, so that it still serves this
- * log. If not, client_request_leader_status() requests a reply. */
+/* Whether the presumed leader was heard within IDENTITY_WINDOW_NS, which proves that it still
+ * serves the log in use. If not, client_request_leader_status() requests a reply. */
 bool client_heard_leader(const struct client *client, uint64_t now_ns);
 void client_request_leader_status(struct client *client);
 
@@ -218,7 +224,7 @@ void client_listen(struct client *client,
                    client_listener receive,
                    void *context);
 
-/* Every client has one lane. A further one must not move until it is removed. */
+/* Every client has a first lane. An added lane must not move in memory until it is removed. */
 struct read_lane *client_first_lane(struct client *client);
 void client_add_lane(struct client *client, struct read_lane *lane);
 void client_remove_lane(struct client *client, const struct read_lane *lane);
@@ -232,13 +238,13 @@ void client_post_in_lane(struct client *client,
                          struct wire_frame *frame,
                          uint8_t node);
 
-/* The node is silent. It may have restarted as a version that drops what the client sends, so
- * ask it again. What is known of it counts until it answers. */
+/* Ask a silent node for its version again: it may have restarted as a version that drops the
+ * client's frames. The client assumes the previous version until the node answers. */
 void client_recheck_version(struct client *client, uint8_t node);
 
 struct nic *client_nic(const struct client *client);
 
-/* Use a layer that has been put around the client's port. */
+/* Replace the client's port by a layer that wraps the same device. */
 void client_set_nic(struct client *client, struct nic *nic);
 
 /* Queue a frame for a node, or for the presumed leader if `node` is 0. The caller sets header.kind,
@@ -247,15 +253,15 @@ void client_set_nic(struct client *client, struct nic *nic);
 uint8_t client_post(struct client *client, struct wire_frame *frame, uint8_t node);
 void client_flush(struct client *client);
 
-/* Flush at most one burst. Returns how many frames at its end a full port has refused. The caller
- * must send these again, from client_port_due_ns() on. */
+/* Flush `count` queued frames, at most one burst. Returns how many frames at the end of the burst a
+ * full port has refused. The caller must send these again, from client_port_due_ns() on. */
 uint32_t client_flush_burst(struct client *client, uint32_t count, uint64_t now_ns);
 uint64_t client_port_due_ns(const struct client *client);
 
 /* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
 bool client_node_is_current(const struct client *client, uint8_t node);
 
-/* The same for those of LEVEL_BATCHES, and of LEVEL_LARGE. */
+/* Whether the node is known to accept the frames of LEVEL_BATCHES, or of LEVEL_LARGE. */
 bool client_node_knows_batches(const struct client *client, uint8_t node);
 bool client_node_knows_large(const struct client *client, uint8_t node);
 /* Whether the presumed leader is known to accept requests with `wants_next`. */
@@ -264,26 +270,29 @@ bool client_leader_names_next(const struct client *client);
 /* False if the node is known not to answer MEMBERS. */
 bool client_node_lists_members(const struct client *client, uint8_t node);
 
-/* Whether it is known not to accept those of LEVEL_CLIENTS, or the client does not negotiate. */
+/* True if the node is known not to accept the frames of LEVEL_CLIENTS, or if the client does not
+ * negotiate. */
 bool client_node_is_older(const struct client *client, uint8_t node);
 
-/* The same for a node, or for the presumed leader if `node` is 0. If that is not known yet, ask the
- * node. */
+/* Like client_node_is_current(), but also asks the node for its version if that is not known yet. A
+ * `node` of 0 means the presumed leader. */
 bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns);
 
-/* Whether frames that were sent to these nodes from `sent_ns` on have reached only the log in use:
- * each node serves it, and was first heard in its incarnation within IDENTITY_WINDOW_NS from then.
- */
+/* Whether the frames sent to these nodes since `sent_ns` can have reached only the log in use. That
+ * holds if each node serves this log, and the client first heard the node's present incarnation
+ * within IDENTITY_WINDOW_NS after `sent_ns`. */
 bool client_had_restarted(const struct client *client, raft_set nodes, uint64_t sent_ns);
 
-/* Whether the presumed leader may know those frames although client_negotiate() does not say so. */
+/* Whether the presumed leader's version is still unknown, so that it may accept the frames of
+ * LEVEL_CLIENTS although client_negotiate() returns false. */
 bool client_version_is_open(const struct client *client);
 
-/* The admission number for a request to the presumed leader. Not 0. If it is outdated, the leader
- * answers `busy` with the right one. */
+/* The admission number for a request to the presumed leader. Not 0. If the number is outdated, the
+ * leader answers `busy` with the right one. */
 uint64_t client_admission(const struct client *client);
 
-/* Whether the presumed leader may want an admission number that its STATUS has yet to tell. */
+/* Whether the presumed leader may require an admission number that the client has yet to learn from
+ * its STATUS. */
 bool client_lacks_admission(const struct client *client);
 
 /* Change the address of a node. */
@@ -298,14 +307,14 @@ uint64_t client_new_token(struct client *client);
 bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns);
 
 /* The caller has sent a probe to the presumed leader: count it in `probes`. If that node has been
- * silent for long, ask all members whether one has succeeded it. A successor becomes the presumed
- * leader, and raises the counter `successors`. */
+ * silent for MEMBERS_DOUBT_NS, or this was the last probe, ask all voters whether one of them now
+ * leads. A successor becomes the presumed leader, and raises the counter `successors`. */
 void client_note_probe(struct client *client, struct probes *probes, uint64_t now_ns);
 
-/* The client's own questions slow down with this pace, which is that of its writer. */
+/* Let the client's own requests, such as searches, slow down with the pace of its writer. */
 void client_follow_pace(struct client *client, const struct pace *pace);
 
-/* The next search for a leader comes after the usual wait. */
+/* End the backoff of searches, so that the next round may follow after the usual interval. */
 void client_reset_search_backoff(struct client *client);
 
 /* The probes for a frame that is sent now. There are none while the searches for a leader have
@@ -317,19 +326,21 @@ void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_n
 
 uint64_t client_id(const struct client *client);
 
-/* Change the client's id to a new random one, so that replies to earlier frames are dropped. A
- * read that has no result yet will end unanswered. Only the nodes' claims still arrive. */
+/* Change the client's id to a new random one, so that replies to earlier frames are dropped. A read
+ * that has no result yet will end unanswered. Only replies to requests for claims are still
+ * accepted. */
 void client_set_id(struct client *client, uint64_t id);
 
 /* The size of the frames to and from a node, or the presumed leader if `node` is 0. Each call may
  * send a probe for a larger size. */
 uint32_t client_use_path(struct client *client, uint8_t node, uint64_t now_ns);
 
-/* Large frames to or from the node seem to be lost. Find out whether they must shrink. */
+/* Report that large frames to or from the node seem to be lost. The client then tests whether it
+ * must use smaller ones. */
 void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns);
 
-/* The length of the records, by record_body_bytes(), that one frame to the presumed leader has room
- * for. */
+/* How many bytes of records fit into one frame to the presumed leader, as record_body_bytes()
+ * counts them. */
 uint32_t client_request_bytes(const struct client *client);
 const struct client_counters *client_counters(const struct client *client);
 const struct wire_counters *client_wire_counters(const struct client *client);

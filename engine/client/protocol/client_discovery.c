@@ -1,14 +1,31 @@
-/* client_discovery.c: asks the nodes for their claims, and applies the rule of log_identity.h to
- * what a client sends and receives. */
+/* client_discovery.c: finds out which log each node serves, and which node leads.
+ *
+ * A node answers MEMBERS with its *claim*: its log id, its newest configuration, and its leader.
+ * log_identity.h chooses the log from these claims. A claim is *current* if it names that log and
+ * is not outdated. Requests for the leader wait until the presumed leader's claim is current
+ * (client_await_leader()), and replies are checked against their sender's claim
+ * (client_identify_log()).
+ *
+ * This file decides when the client asks for claims:
+ *
+ *   client_search()    asks all known nodes, in rounds that back off until a leader answers
+ *   inquire()          asks one node whose claim is needed before the next round
+ *   client_refresh()   asks the presumed leader periodically
+ *
+ * client_members.c receives the answers, and calls client_note_claim(). A node of version 0.1.0
+ * does not answer MEMBERS, so its STATUS serves as its claim. docs/internals/client.md follows a
+ * failover through these functions.
+ */
 #include "engine/client/protocol/client_internal.h"
 
 #include "engine/base/min_max.h"
 
-/* A busy leader answers slowly. So many round trips of the writer pass between two refreshes. */
+/* The interval between two refreshes, in round trips of the writer, if that is longer than
+ * MEMBERS_REFRESH_NS. A busy leader answers slowly, and is thus asked less often. */
 #define REFRESH_TRIPS 32u
 
-/* A node seldom returns as version 0.1.0. So a slow search asks for that in one of so many rounds.
- */
+/* Once searches have slowed down, only one in this many rounds asks a silent node for its version
+ * again, because a node seldom restarts as version 0.1.0. */
 #define VERSION_ROUNDS 4u
 
 uint32_t client_log_number(const struct client *client)
@@ -50,6 +67,7 @@ uint64_t client_repeat_ns(const struct client *client, uint64_t now_ns, uint64_t
     return backoff_due_ns(&backoff, now_ns, usual_ns);
 }
 
+/* Whether the search has failed for long enough that its rounds have backed off. */
 static bool searches_slowly(const struct client *client, uint64_t now_ns)
 {
     return backoff_waited_ns(&client->claims.backoff, now_ns) >
@@ -75,7 +93,8 @@ void client_request_status(struct client *client, uint32_t slot)
     client_queue(client, &frame, slot);
 }
 
-/* A node that does not answer MEMBERS may run version 0.1.0, which only STATS can show. */
+/* A node that has not answered MEMBERS may run version 0.1.0. Only STATS can show that, so the
+ * client also requests the version if it is unknown, or if the last request is unanswered. */
 void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     const struct client_node node = client->config.nodes[slot];
@@ -102,14 +121,16 @@ void client_search(struct client *client, uint64_t now_ns)
     if (!client->config.watches_log || now_ns < claims->search_ns) {
         return;
     }
-    /* A new round may end the wait for a node whose reply is still in the port. */
+    /* A new round adds to the time waited, so log_identity.h might give up on a node whose reply is
+     * still in the port. Let client_poll() begin the round after it has received the frames. */
     if (claims->is_receiving && log_identity_is_deciding(&client->log)) {
         claims->is_deferred = true;
         return;
     }
     uint64_t waited_ns = claims->search_ns == 0 ? 0 : now_ns - claims->round_ns;
     if (waited_ns > IDENTITY_PATIENCE_NS && client_has_conflict(client)) {
-        log_identity_init(&client->log, client->log.listed); /* It may have ended meanwhile. */
+        /* The conflict may have ended since the last round, so forget the old claims. */
+        log_identity_init(&client->log, client->log.listed);
     }
     log_identity_waited(&client->log, waited_ns);
     claims->round_ns = now_ns;
@@ -138,7 +159,8 @@ void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns)
     client_flush(client);
 }
 
-/* The claim of this node is missing, or may be out of date. */
+/* Request a claim that is missing or may be out of date. If a round is due, begin it. Otherwise ask
+ * only this node, at most once per round, and not while the round's own request is in flight. */
 static void inquire(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     raft_set node = set_of(client->config.nodes[slot].id);
@@ -168,8 +190,9 @@ void client_refresh(struct client *client, uint64_t now_ns)
     uint64_t usual_ns = client->pace != NULL ? REFRESH_TRIPS * client->pace->trip.smoothed_ns : 0;
     usual_ns = max_u64(usual_ns, MEMBERS_REFRESH_NS);
     claims->refresh_ns = client_repeat_ns(client, now_ns, min_u64(usual_ns, BACKOFF_MAX_NS));
-    /* A client that sends no request would never replace a leader that is silent or removed. One
-     * that reads from a chosen node would never find it at a new address. */
+    /* Search if the presumed leader is in doubt, or if a member may have moved. Otherwise an idle
+     * client would never replace a silent or removed leader, and a client that reads from a chosen
+     * node would never find that node's new address. */
     uint8_t leader = client_leader(client);
     bool may_have_moved = (client->log.elsewhere & ~client->members.retired) != 0;
     if (may_have_moved || client_ready_ns(client) != 0 || set_has(claims->pending, leader) ||
@@ -212,6 +235,7 @@ uint64_t client_ready_ns(const struct client *client)
         return 0;
     }
     uint64_t probe_ns = claim_probe_ns(client);
+    /* The first round is due at once, but a result of 0 would mean that the client is ready. */
     uint64_t search_ns = client->claims.search_ns == 0 ? 1 : client->claims.search_ns;
     return min_u64(probe_ns, search_ns);
 }
@@ -224,6 +248,8 @@ bool client_await_leader(struct client *client, uint64_t now_ns)
     if (client->is_held) {
         return false;
     }
+    /* The presumed leader has until the end of the round to send a current claim. Until then,
+     * probes repeat the request. Afterwards the client tries the next member. */
     bool is_round_over = now_ns >= client->claims.search_ns;
     inquire(client, client->leader_slot, now_ns);
     if (is_round_over) {
@@ -261,8 +287,10 @@ void client_request_leader_status(struct client *client)
 
 /* ---- Replies. ---- */
 
-/* A search has found a node that leads. Its STATUS shows whether it does so in a newer term, and
- * then ends the waits of writer and readers. */
+/* A search has found a node that names itself as the leader. A claim has no term, so request the
+ * node's STATUS. If that shows a newer term, client_leader_receive() follows the node, which ends
+ * the waits of writer and readers. The request is skipped if the first round has merely confirmed
+ * the presumed leader. */
 static void note_leading(struct client *client, uint32_t slot)
 {
     struct claim_requests *claims = &client->claims;
@@ -289,16 +317,17 @@ void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         set_has(client->log.current, node)) {
         note_leading(client, slot);
     } else if (log_identity_is_deciding(&client->log)) {
-        client_reset_search_backoff(client); /* The decision counts rounds. */
+        /* Only rounds advance the time that log_identity.h waits, so they must not slow down. */
+        client_reset_search_backoff(client);
     }
     if (log_identity_standing(&client->log, node) != LOG_OTHER) {
         client->claims.silent_rounds = 0;
     } else if (slot == client->leader_slot) {
-        client_search(client, now_ns); /* The others may serve that log, too. */
+        client_search(client, now_ns); /* The other nodes may have changed to that log too. */
     }
 }
 
-/* Whether another store has the sender's id among the members. */
+/* Whether the list of members names another store for the sender's node id. */
 static bool is_replaced(const struct client *client, struct log_sender sender)
 {
     uint64_t store = client->log.stores[sender.node];
@@ -316,6 +345,8 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
         return LOG_UNKNOWN;
     }
     const struct log_sender sender = log_sender_of(&frame->header);
+    /* Once STATS has shown the node's version, request the claim in the form that the node knows:
+     * STATUS for version 0.1.0, and otherwise MEMBERS. */
     if (UNLIKELY(client->versions[slot].lacks_members)) {
         if (frame->header.kind == WIRE_STATS_REPLY) {
             client_request_status(client, slot);

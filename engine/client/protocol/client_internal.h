@@ -16,48 +16,53 @@ struct listener {
 
 /* What nodes have reported about the members. */
 struct known_members {
-    uint32_t log;          /* client_log_number() when the list came. */
+    uint32_t log;          /* client_log_number() when the list arrived. */
     uint32_t level;        /* The feature level of the newest committed list. */
-    uint32_t newest_level; /* That of the newest list, committed or not. */
+    uint32_t newest_level; /* The feature level of the newest list, committed or not. */
     raft_set learners;
-    raft_set retired; /* Nodes of the client that the list lacks. */
+    raft_set retired; /* Nodes that are not in the list. */
     raft_set heard;   /* Nodes that have sent a frame since the last search. */
-    /* By slot. Where other nodes expect a node, and what it calls the address at which the client
-     * reaches it. These differ from the client's behind a forwarded port. */
+    /* By slot. `reported` is a node's address in the list of members. `own` is the address that the
+     * node gives for itself when the client reaches it. Behind a forwarded port, both differ from
+     * the address that the client uses. */
     struct nic_address reported[NODE_ID_MAX];
     struct nic_address own[NODE_ID_MAX];
 };
 
-/* Added to claim_requests.token. A probe goes to another address than the node's. */
+/* Offsets from claim_requests.token. PROBE_TOKEN marks a request to a node's reported address,
+ * instead of the address that the client uses. */
 enum claim_token { CLAIM_TOKEN, PROBE_TOKEN, CLAIM_TOKENS };
 
-/* When the nodes were asked for their claims. A round of requests to all nodes is a search. */
+/* The state of the requests for claims. A search asks all nodes, in rounds. */
 struct claim_requests {
     uint64_t token;
     uint64_t round_ns;      /* When the last round began. */
-    uint64_t search_ns;     /* When the next one is allowed; 0: there was none. */
-    struct backoff backoff; /* Of the rounds, since a leader last answered one. */
+    uint64_t search_ns;     /* When the next round may begin; 0: there has been none yet. */
+    struct backoff backoff; /* Slows the rounds down until a leader answers. */
     uint64_t refresh_ns;    /* When the leader is asked next. */
     raft_set pending;       /* Nodes that have not answered their last request. */
     raft_set inquired;      /* Nodes that were asked again in this round. */
     uint32_t round_count;
-    uint32_t silent_rounds;         /* Since a node answered, except with another log. */
+    /* Rounds since the last answer. Answers for another log do not count. */
+    uint32_t silent_rounds;
     uint64_t heard_ns[NODE_ID_MAX]; /* By slot: when the node last confirmed its claim. */
     struct probes probes;           /* For the claim of the presumed leader. */
-    struct round_trip trip;         /* Of the first reply in each round. */
-    bool is_timed;                  /* That reply has not come yet. */
-    bool is_receiving;              /* A poll is reading the port, ... */
-    bool is_deferred;               /* ... and begins a round afterwards. */
+    struct round_trip trip;         /* From the start of a round to its first reply. */
+    bool is_timed;                  /* The first reply of this round has not arrived yet. */
+    bool is_receiving;              /* client_poll() is reading the port. */
+    bool is_deferred; /* client_poll() must begin a round when it has read the port. */
 };
 
 /* Nodes that have said in their STATUS that they lead. */
 struct leader_news {
-    uint32_t log;            /* client_log_number() of the log that has `term`. */
-    uint64_t term;           /* The highest of a leader that the client has accepted. */
-    uint64_t successor_term; /* Of a leader whose claim is not known yet; 0: there is none. */
+    uint32_t log;  /* client_log_number() of the log that has `term`. */
+    uint64_t term; /* The highest term in which the client has accepted a leader. */
+    /* The term of `successor`, while its claim is not known; otherwise 0. */
+    uint64_t successor_term;
     uint8_t successor;
-    bool is_awaited; /* Searches were in vain, so even the presumed leader counts as a successor. */
-    uint64_t request_ns; /* When the client may ask all members again. */
+    /* The search needed several rounds, so even the presumed leader counts as a successor. */
+    bool is_awaited;
+    uint64_t request_ns; /* When the client may ask all voters for their STATUS again. */
 };
 
 /* What is known about the program that a node runs. */
@@ -65,25 +70,25 @@ struct node_version {
     uint64_t store;
     uint64_t incarnation;
     uint64_t since_ns;   /* When the client first heard this incarnation. */
-    uint64_t token;      /* Of the latest request for the version since then; 0: there is none. */
+    uint64_t token;      /* The token of the latest STATS to this incarnation; 0: none was sent. */
     uint64_t request_ns; /* When the client may ask again. */
-    uint64_t admission;  /* Its admission number if it leads; 0: not known. */
-    uint64_t level;      /* The newest feature level that it knows; 0: it has not said so yet. */
-    bool needs_recheck;  /* It was silent, and may have restarted with any incarnation. */
+    uint64_t admission;  /* The node's admission number if it leads; 0: not known. */
+    uint64_t level;      /* The newest feature level that the node knows; 0: not reported yet. */
+    bool needs_recheck;  /* The node was silent, and may have restarted with any incarnation. */
     bool is_known;
-    bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
-    bool lacks_members; /* It does not answer MEMBERS. */
+    bool is_current;    /* The node knows the frames of LEVEL_CLIENTS. */
+    bool lacks_members; /* The node does not answer MEMBERS. */
 };
 
 /* The path between the client and a node. */
 struct client_path {
     struct path_size size;
     uint32_t part_bytes;    /* See client_request_bytes(). */
-    uint32_t small_replies; /* Since the doubt began. */
+    uint32_t small_replies; /* Replies to small probes since the doubt began. */
     uint32_t base_polls;    /* With an older node: further polls that keep the base size. */
     bool is_doubted;
-    uint64_t doubted_since_ns; /* Without a long break. */
-    uint64_t next_doubt_ns;    /* Earlier doubts are ignored. */
+    uint64_t doubted_since_ns; /* When the present series of doubts began. */
+    uint64_t next_doubt_ns;    /* client_doubt_path() does nothing before this time. */
 };
 
 /* The asks have a range of tokens to themselves, so that even their late replies are recognized. */
@@ -100,12 +105,12 @@ struct client {
     struct nic *nic;
     uint64_t next_token;
     uint32_t leader_slot; /* The presumed leader's slot in config.nodes. */
-    bool checks_groups;   /* Each new process of a node sets `is_held`. */
+    bool checks_groups;   /* Set `is_held` whenever a new process of a node is heard. */
     bool is_held;
     bool may_have_frames;
-    uint64_t covered_ns;     /* See client_defers(). UINT64_MAX: it defers nothing. */
-    uint64_t emptied_ns;     /* When the port was last found empty. */
-    const struct pace *pace; /* NULL: it has no writer. */
+    uint64_t covered_ns; /* Work that began later waits (client_defers()); UINT64_MAX: none does. */
+    uint64_t emptied_ns; /* When the port was last found empty. */
+    const struct pace *pace; /* The writer's pace; NULL: the client has no writer. */
     struct pending_asks asks;
     struct log_identity log;
     struct claim_requests claims;
@@ -113,7 +118,7 @@ struct client {
     struct known_members members;
     struct node_version versions[NODE_ID_MAX]; /* By slot. */
     struct client_path paths[NODE_ID_MAX];     /* By slot. */
-    struct read_lane lanes;                    /* Number 0, and the head of the list. */
+    struct read_lane lanes;                    /* Lane 0, which is the head of the list. */
     struct port_retry port_retry;
     struct outbox outbox;
     struct listener listeners[LISTENERS];
@@ -126,7 +131,7 @@ struct client {
 /* Queue a frame for the node at this slot. Its payload must stay valid until client_flush(). */
 void client_queue(struct client *client, struct wire_frame *frame, uint32_t slot);
 
-/* The same, to another address than the node's. */
+/* Like client_queue(), but the caller gives the node's id and address. */
 void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node);
 
 /* ---- client_reads.c ---- */
@@ -157,8 +162,9 @@ uint32_t client_slot(const struct client *client, uint8_t node);
 /* Presume the next member to lead, and ask all nodes for the members. */
 void client_choose_next_leader(struct client *client, uint64_t now_ns);
 
-/* Note a STATUS_REPLY. Presume its sender to lead if it does so in a newer term, and has confirmed
- * the log in use. Otherwise client_follow_successor() does that after the sender's claim. */
+/* Process a STATUS_REPLY. A sender that leads in a newer term becomes the presumed leader if its
+ * claim is current. If the claim is not known yet, client_follow_successor() decides when the claim
+ * arrives. */
 void client_leader_receive(struct client *client, const struct wire_frame *frame);
 void client_follow_successor(struct client *client);
 
@@ -166,7 +172,7 @@ void client_follow_successor(struct client *client);
 
 void client_request_members(struct client *client, struct client_node node, enum claim_token token);
 
-/* Ask the members that are not at their addresses at the reported ones. */
+/* Send MEMBERS to the reported address of each member that does not answer at its known one. */
 void client_members_probe(struct client *client);
 void client_members_receive(struct client *client,
                             const struct wire_frame *reply,
@@ -185,23 +191,25 @@ void client_versions_receive(struct client *client,
 void client_request_status(struct client *client, uint32_t slot);
 void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns);
 
-/* The leader is not known: ask all nodes, unless that was just done. */
+/* Begin a round that asks all nodes for their claims. Does nothing before the round is due. */
 void client_search(struct client *client, uint64_t now_ns);
 
-/* When to repeat a question about the nodes that is sent now. */
+/* When to repeat one of the client's own requests that is sent now. The backoff of searches and the
+ * writer's pace can lengthen `usual_ns`. */
 uint64_t client_repeat_ns(const struct client *client, uint64_t now_ns, uint64_t usual_ns);
 
-/* Ask these nodes now, unless a request to them is under way. */
+/* Ask these nodes for their claims now, except those with a request in flight. */
 void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns);
 
-/* Ask the leader from time to time, so that the client still knows a member when all nodes of its
- * file are gone. */
+/* Renew the presumed leader's claim if that is due. The reply lists the members, so the client
+ * still knows one when all nodes of its file are gone. */
 void client_refresh(struct client *client, uint64_t now_ns);
 
-/* log_identity.h has got the claim of the node at this slot. */
+/* Update the search after log_identity.h has received the claim of the node at this slot. */
 void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns);
 
-/* The standing of the sender of any frame but a MEMBERS_REPLY. */
+/* Return the standing of a frame's sender, and request the sender's claim unless it is current. Not
+ * for a MEMBERS_REPLY. */
 enum log_standing
 client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns);
 

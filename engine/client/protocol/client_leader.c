@@ -13,7 +13,8 @@ static void set_leader(struct client *client, uint32_t slot)
     client->leader_slot = slot;
 }
 
-/* The first member from this slot on that may lead; else the node there. */
+/* The slot of the first member with a current claim, searching in a circle from `first`. If there
+ * is none, the slot at which the search began. */
 static uint32_t find_member(const struct client *client, uint32_t first)
 {
     uint32_t count = client->config.node_count;
@@ -28,7 +29,7 @@ static uint32_t find_member(const struct client *client, uint32_t first)
     return first % count;
 }
 
-/* The next member in turn, so that a client tries all of them. */
+/* The members take turns, so that the client tries all of them. */
 void client_choose_next_leader(struct client *client, uint64_t now_ns)
 {
     set_leader(client, find_member(client, client->leader_slot + 1));
@@ -84,10 +85,11 @@ void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_n
     }
 }
 
-/* ---- A leader that stops cleanly, or has failed while the client was quiet, leaves a successor
- * that is known already. So the client need not wait for timeouts. ---- */
+/* ---- Successors. If a leader has stopped cleanly, or has failed while the client was idle,
+ * another node leads already. The client can find that node without waiting for timeouts. ---- */
 
-/* A busy client asks only with its last probe, so that jitter causes few frames. */
+/* A client that has just heard the leader asks the voters only with its last probe, so that jitter
+ * causes few frames. */
 void client_note_probe(struct client *client, struct probes *probes, uint64_t now_ns)
 {
     probes_sent(probes, now_ns);

@@ -1,7 +1,7 @@
 /* client_members.c: a client learns the members and their addresses (MEMBERS).
  *
- * It changes the address of a node only when the member is not at the old one, and answers at the
- * reported one. client_discovery.c decides when to ask.
+ * The client changes the address of a node only when the member is not at the old one, and answers
+ * at the reported one. client_discovery.c decides when to ask.
  */
 #include "engine/client/protocol/client_internal.h"
 
@@ -114,8 +114,8 @@ static void accept_member(struct client *client, const struct wire_member *membe
     client->log.elsewhere |= may_have_moved(client, slot) ? set_of(member->id) : 0;
 }
 
-/* Every member knows the level in force. A node that has restarted on an old disk may have become
- * a newer version under the same incarnation. */
+/* Every member knows the feature level in force, so recheck the nodes that reported a lower one. A
+ * node that has restarted on an old disk may run a newer version under the same incarnation. */
 static void accept_level(struct client *client, uint32_t level)
 {
     for (uint32_t slot = 0; level > client->members.level && slot < client->config.node_count;
@@ -156,7 +156,7 @@ static bool has_moved(const struct client *client, const struct log_report *repo
            (report->reply->count == 0 || report->reply->index >= log->log.index);
 }
 
-/* Note what the member calls the address at which the client reaches it. */
+/* Note the address that the member gives for itself (known_members.own). */
 static void note_own_address(struct client *client, const struct log_report *report, uint32_t slot)
 {
     for (uint32_t i = 0; i < report->reply->count; i++) {
@@ -167,8 +167,9 @@ static void note_own_address(struct client *client, const struct log_report *rep
     }
 }
 
-/* The client reaches a node where the log expects it, so it is no client of a test bed. A silent
- * node that called its address by another name may then have been a copy of the member's disk. */
+/* The client has reached the leader at its address in the log, so it is not behind the forwarded
+ * ports of a test bed. A silent node that gave another address for itself may then have run on a
+ * copy of the member's disk. Forget that address, so that the client looks for the member there. */
 static void forget_own_addresses(struct client *client)
 {
     for (uint32_t slot = 0; slot < client->config.node_count; slot++) {

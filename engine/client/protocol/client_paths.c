@@ -1,7 +1,7 @@
 /* client_paths.c: the size of the frames between a client and each node (path_size.h).
  *
- * A client begins with the size of its port, so a path that carries it costs no probe. A probe is a
- * PATH. Its reply is as large, so one size holds for both directions.
+ * A client begins with the frame size of its port, so a path that carries this size costs no probe.
+ * A probe is a PATH frame. The reply is equally large, so one size holds for both directions.
  *
  * A writer or a reader that loses frames only *doubts* the path, because the node may be slow or
  * down. The client then sends pairs of a full and a small probe, and falls back if only small ones
@@ -90,7 +90,7 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
     }
     if (client->versions[slot].is_current) {
         path->is_doubted = true;
-        /* Doubts that go on and on come from congestion, to which the probes add. */
+        /* Persistent doubts indicate congestion. Probes add to it, so they back off. */
         if (now_ns - path->next_doubt_ns > PATH_DOUBT_MAX_NS || path->next_doubt_ns == 0) {
             path->doubted_since_ns = now_ns;
         }
@@ -104,7 +104,8 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
     }
 }
 
-/* The other pairs follow the first one together, so a doubt takes at most two round trips. */
+/* Count the reply to a small probe. After the first one, all remaining pairs leave at once, so a
+ * doubt is resolved within two round trips. */
 static void receive_small(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     struct client_path *path = &client->paths[slot];

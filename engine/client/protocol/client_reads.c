@@ -92,7 +92,7 @@ static struct client_read_result result_of(const struct client *client,
                                            enum log_standing standing,
                                            uint64_t now_ns)
 {
-    /* A follower that is outdated only lags. A leader has begun a history of its own. */
+    /* An outdated follower merely lags. An outdated leader has begun a history of its own. */
     bool is_of_log = standing == LOG_CURRENT ||
                      (standing == LOG_OUTDATED && frame->read_reply.leader != frame->header.from);
     return (struct client_read_result){
@@ -159,7 +159,7 @@ static void receive_read_reply(struct client *client,
     if (read->to_leader) {
         (void)client_follow_hint(client, read->node, frame->read_reply.leader, now_ns);
     }
-    lane->read.expired.sent_ns = 0; /* The timeout suffices. */
+    lane->read.expired.sent_ns = 0; /* This reply came in time, so the timeout is long enough. */
     if (!read->what.waits) {
         round_trip_add(&lane->read.trip, now_ns - read->sent_ns);
     }

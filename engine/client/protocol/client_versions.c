@@ -109,7 +109,8 @@ static void note_admission(struct node_version *version, const struct wire_frame
     }
 }
 
-/* Every version that has feature levels reports this in its first reply. */
+/* The newest feature level that the node knows. Every version that has feature levels reports it in
+ * the first page of STATS. */
 __attribute__((cold, noinline)) static uint64_t read_level_known(const struct wire_frame *reply)
 {
     struct report report = {0};
@@ -126,8 +127,10 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     }
     struct node_version *version = &client->versions[slot];
     bool is_same_store = header->from_store == version->store;
-    /* A node on an old disk has a lower incarnation too. It stays busy until its number is used,
-     * and it answers a request that left after its predecessor was heard. */
+    /* A lower incarnation usually marks a late frame, but the node may also have restarted on an
+     * old disk. So accept a reply `busy`, which that node repeats until the client uses its
+     * admission number. Also accept the reply to a request that left after the higher incarnation
+     * was heard. */
     bool is_awaited = version->token != 0 && header->token == version->token;
     bool is_busy = header->kind == WIRE_REPLY && frame->reply.status == WIRE_BUSY;
     if (is_same_store && header->from_incarnation < version->incarnation && !is_busy &&
@@ -140,7 +143,8 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
                                   .incarnation = header->from_incarnation,
                                   .since_ns = now_ns,
                                   .request_ns = version->store != 0 ? 0 : version->request_ns};
-        client->paths[slot].size.target_bytes = client->nic->frame_bytes_max; /* A new port. */
+        /* The new process has a new port, which may accept larger frames. */
+        client->paths[slot].size.target_bytes = client->nic->frame_bytes_max;
         client->counters.processes_met++;
         client->is_held |= client->checks_groups;
     }

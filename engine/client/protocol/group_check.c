@@ -119,7 +119,9 @@ static bool has_majority_grown(const struct group_check *check)
     return 2 * grown_count > voter_count;
 }
 
-/* A majority suffices, so a dead node delays nothing. A minority stops no running client. */
+/* Hold or release the client by the reports so far. A majority suffices, so a dead node causes no
+ * delay. Reports of a minority never cause the final refusal of a client that was
+ * confirmed before. */
 static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
 {
     struct client *client = check->client;
@@ -159,7 +161,8 @@ static bool is_void(const struct group_check *check, uint64_t now_ns)
            check->process_count != check->client->counters.processes_met;
 }
 
-/* Returns whether the client may not send everything. */
+/* Hold the client, or defer its newer work, if the confirmation is no longer valid. Returns whether
+ * any work must wait. */
 static bool apply_expiry(struct group_check *check, uint64_t now_ns)
 {
     struct client *client = check->client;
@@ -169,8 +172,8 @@ static bool apply_expiry(struct group_check *check, uint64_t now_ns)
     return client->is_held || has_expired;
 }
 
-/* A round takes a poll for each page of a report. So it goes on until it has a result, however far
- * the polls are apart. */
+/* A round needs one poll for each page of a report. So a renewal waits until the round has a
+ * result, however far apart the polls are. */
 static bool needs_renewal(const struct group_check *check, uint64_t now_ns)
 {
     return check->confirmed_ns == check->round_ns && check->again_ns == UINT64_MAX &&

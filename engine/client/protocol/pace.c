@@ -5,14 +5,14 @@
 #include "engine/base/limits.h"
 #include "engine/base/min_max.h"
 
-/* While so many requests are in flight, one that is not full follows the last after this part of a
- * round trip. Otherwise single records would use up the requests, and later ones would wait for a
- * commit. */
+/* With SPACED_REQUESTS or more in flight, a request that is not full waits 1/SPACED_PARTS of a
+ * round trip after the previous one. Otherwise single records would use up the session's requests,
+ * and later records would wait for a commit. */
 #define SPACED_REQUESTS (SESSION_REQUESTS_MAX / 2)
 #define SPACED_PARTS    (SESSION_REQUESTS_MAX - 2)
 
-/* The delay loses this part of itself with each prompt answer, and this part of the time that
- * passes. */
+/* The delay shrinks by 1/FADE_ANSWER_PARTS with each prompt answer, and by 1/FADE_TIME_PARTS of the
+ * time that passes. */
 #define FADE_ANSWER_PARTS 8u
 #define FADE_TIME_PARTS   4u
 
@@ -22,7 +22,8 @@ void pace_init(struct pace *pace, uint32_t bytes_min, uint32_t bytes_max, uint64
     window_init(&pace->window, (struct window_limits){bytes_min, WINDOW_FIRST_BYTES, bytes_max});
 }
 
-/* A policer drops large frames first, so a congested path may seem to shrink again and again. */
+/* A policer drops large frames first, so a congested path may seem to shrink again and again.
+ * Therefore a paced window does not restart a second time. */
 void pace_restart(struct pace *pace)
 {
     if (pace->has_restarted && window_is_paced(&pace->window)) {
@@ -64,8 +65,9 @@ void pace_progress(struct pace *pace, bool was_crowded, uint64_t now_ns)
     backoff_end(backoff);
 }
 
-/* A larger window shows less trouble, so the delay counts less, and not at all above the first
- * window. After a mere pause full requests keep no distance, or the window could never grow. */
+/* A larger window indicates less congestion, so the delay counts less, and not at all above the
+ * initial window. If the node was only silent, full requests are not spaced out, or the window
+ * could never grow. */
 uint64_t pace_gap_ns(const struct pace *pace, uint64_t in_flight, bool is_full)
 {
     const struct window *window = &pace->window;

@@ -61,7 +61,7 @@ static enum ask_progress receive_status(struct ask *ask, const struct wire_frame
 
 /* ---- Requests. ---- */
 
-/* Go on for at least this long, if answers are missing. */
+/* Let the survey wait `by_ns` from now for missing answers, within SURVEY_EXTRA_NS. */
 static void prolong(struct survey *survey, uint64_t by_ns)
 {
     uint64_t most_ns = survey->config.timeout_ns + SURVEY_EXTRA_NS;
@@ -118,7 +118,7 @@ struct progress {
     bool is_denied;
     raft_set answered;
     raft_set refusing;
-    raft_set doubtful; /* Their claims do not show that they have the newest members. */
+    raft_set doubtful; /* Nodes whose claims do not show that they have the newest members. */
 };
 
 static struct progress find_progress(const struct survey *survey)
@@ -165,7 +165,8 @@ uint32_t survey_poll(struct survey *survey, uint64_t now_ns)
     survey->claimed |= ~client->claims.pending;
     client_search(client, now_ns);
     struct progress progress = find_progress(survey);
-    /* Only lasting refusals deny a key. */
+    /* Wait for the choice of a log. Also wait if nodes only refuse the key, because a key counts as
+     * denied only after lasting refusals. */
     if (log_identity_is_deciding(&client->log) ||
         (progress.answered == 0 && progress.refusing != 0)) {
         progress.is_complete = false;

@@ -9,13 +9,13 @@
 
 #include "engine/client/protocol/ask.h"
 
-#define SURVEY_NODES_MAX (2u * NODES_MAX) /* Those of the file, and the members. */
+#define SURVEY_NODES_MAX (2u * NODES_MAX) /* The nodes of the file, and the members. */
 
-/* How far a survey outlasts its timeout at most, for new members or the choice of a log. */
+/* The most by which a survey exceeds its timeout, to ask new members or to choose a log. */
 #define SURVEY_EXTRA_NS (3ull * IDENTITY_PATIENCE_NS)
 
 struct survey_answer {
-    struct ask ask; /* Its target is the node. The rest is valid if it is ASK_ANSWERED. */
+    struct ask ask; /* Targets the node. The other members are valid once it is ASK_ANSWERED. */
     struct log_sender sender;
     struct wire_status_reply status;
 };
@@ -23,10 +23,10 @@ struct survey_answer {
 struct survey_config {
     struct client *client;
     uint64_t timeout_ns; /* For a node that does not answer. At most INT64_MAX. */
-    bool asks_outsiders; /* Also the nodes of the file that are no members. */
+    bool asks_outsiders; /* Also ask the nodes of the file that are not members. */
 };
 
-/* It begins as zeros, and must not move while it is active. */
+/* A survey must be zeroed before its first use, and must not move while it is active. */
 struct survey {
     bool is_active;
     struct survey_config config;
@@ -36,7 +36,7 @@ struct survey {
     raft_set elsewhere; /* Members that were sought at another address. */
     bool has_rechecked;
     struct wait_limit clock;
-    uint64_t end_ns; /* On that clock. */
+    uint64_t end_ns; /* The survey ends when clock.waited_ns reaches this value. */
 };
 
 /* Begin a survey, in place of any earlier one. The next survey_poll() sends the requests. */
@@ -51,10 +51,11 @@ uint64_t survey_deadline_ns(const struct survey *survey);
 /* End the survey. The answers that have arrived stay. */
 void survey_cancel(struct survey *survey);
 
-/* The answer of this node. That of a node that was not asked is ASK_IDLE. */
+/* The answer of this node. If the node was not asked, the answer's ask is ASK_IDLE. */
 const struct survey_answer *survey_answer_of(const struct survey *survey, uint8_t node);
 
-/* The standing of the very process that has given this answer. */
+/* The standing of the process that gave this answer; LOG_UNKNOWN if the node's claim comes from
+ * another process. */
 enum log_standing survey_standing(const struct survey *survey, const struct survey_answer *answer);
 
 #endif

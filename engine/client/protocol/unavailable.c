@@ -160,7 +160,7 @@ static void explain_silence(const struct unavailable *unavailable,
     }
 }
 
-/* No node has refused anything, so the cause is what has arrived, and what has not. */
+/* No node has refused anything, so infer the cause from which replies have arrived. */
 static void explain_replies(const struct config *config,
                             const char *path,
                             const struct unavailable *unavailable,

@@ -18,13 +18,13 @@ struct unavailable {
     bool is_committing; /* The leader has just settled a request of this client's writer. */
     struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
     bool is_outsider;           /* `node` is not a member. */
-    bool has_key;               /* Nodes without keys do not answer such a client. */
+    bool has_key;               /* The client has a key, so nodes without keys do not answer it. */
     raft_set lacking_key;       /* These nodes have refused that key as unknown. */
     raft_set bypassing;         /* These nodes have NODE_MARK_BYPASS on this machine. */
-    raft_set sharing;           /* The same for NODE_MARK_SHARED. */
+    raft_set sharing;           /* These nodes have NODE_MARK_SHARED on this machine. */
     bool is_by_key;             /* A key has chosen the group, which the nodes may lack. */
-    bool is_held;               /* Its number of groups is not confirmed. */
-    uint8_t busy_node;          /* It refused a read as busy; 0: none did. */
+    bool is_held;               /* The nodes have not confirmed the client's number of groups. */
+    uint8_t busy_node;          /* The node that refused a read as busy; 0: none did. */
     uint64_t busy_offset;       /* The next record of that read. */
     bool is_open_busy;          /* The leader refused to open a session as busy. */
     const struct log_identity *log; /* What the nodes claim; NULL only without `any_reply`. */
