@@ -4,7 +4,7 @@
 #include "engine/replica/internal.h"
 
 /* The receiver need not be a peer: a leader may be outside of this node's configuration. Its host
- * may be unresolved still. */
+ * name may not be resolved yet. */
 static void send_frame(struct replica *r, const struct wire_frame *frame)
 {
     struct nic_address address = replica_address_of(r, frame->header.to);
@@ -119,15 +119,15 @@ static uint32_t drain_core(struct replica *r)
     return work;
 }
 
-/* A follower with waiting readers gets an APPEND if no entry has brought it the commit index. That
- * could overtake the order of a transfer, and so make it void. */
+/* A follower with waiting readers gets an APPEND if no entry has brought it the commit index. None
+ * is sent during a transfer, because an APPEND that overtakes the TIMEOUT_NOW makes it void. */
 static uint32_t send_to_followers(struct replica *r)
 {
     uint32_t sent = 0;
     raft_set waiting = 0;
     r->batcher.gate.yields = false;
     const uint32_t count = r->context.peer_count;
-    /* At a full port the streams take turns in coming first. */
+    /* While the port is full, the streams take turns at sending first. */
     for (uint32_t turn = 0, i = r->first_stream; turn < count; turn++, i++) {
         i = i < count ? i : 0;
         sent += stream_out_send(&r->outs[i], &r->context);
@@ -149,7 +149,8 @@ static uint32_t send_to_followers(struct replica *r)
     return sent + replica_snapshot_send(r);
 }
 
-/* The first reader that waits at a follower causes an ACK, so that it misses no commit. */
+/* The first reader that waits at a follower triggers an ACK, which asks the leader to report every
+ * commit. */
 static void request_commits(struct replica *r)
 {
     bool wants = reader_awaits_commits(&r->reader, r->context.now_ns) &&

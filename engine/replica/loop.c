@@ -22,7 +22,7 @@
 #include <errno.h>
 
 struct loop_state {
-    uint64_t short_until_ns; /* From then on iterations are full ones; 0: already now. */
+    uint64_t short_until_ns; /* Iterations may be short until this time; 0: the next one is full. */
     uint64_t deadline_ns;    /* replica_deadline_ns(), unless short_until_ns is 0. */
     uint64_t worked_ns;      /* When replica_is_working() was last true. */
     bool has_more;           /* The last iteration may have left work that a commit waits for. */
@@ -40,7 +40,7 @@ static void require_full_iteration(struct replica *r)
 }
 
 /* The memory of the next entry was last used a whole ring ago, and has left the CPU's caches.
- * Requesting a page stalls the CPU, so only an iteration without work does it. */
+ * Prefetching a page stalls the CPU, so only an iteration without work does it. */
 static void prefetch_next_entry(struct replica *r)
 {
     if (UNLIKELY(r->loop->prefetched_position != r->log.end_position)) {
@@ -80,7 +80,7 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
     if (work == 0) {
         prefetch_next_entry(r);
     }
-    replica_expect_poll(r, replica_deadline_ns(r)); /* An idle loop sleeps so long. */
+    replica_expect_poll(r, replica_deadline_ns(r)); /* An idle loop sleeps until that deadline. */
     r->working =
         r->working || (r->disk->in_flight > 0 && wal_oldest_write_ns(r->wal) != UINT64_MAX);
     r->loop->worked_ns = r->working ? now_ns : r->loop->worked_ns;
@@ -142,13 +142,14 @@ static void limit_short_iterations(struct replica *r, uint64_t deadline_ns)
     loop->short_until_ns = replica_only_appends(r) ? min_u64(loop->short_until_ns, deadline_ns) : 0;
 }
 
-/* A full iteration has done this much work. Decide whether short ones may follow. */
+/* Decide whether short iterations may follow a full one that has done `work`. */
 static void allow_short_iterations(struct replica *r, uint32_t work)
 {
     uint64_t now_ns = r->context.now_ns;
-    bool did_other_work = work > 0 && !r->working; /* Than commits. It may have more steps. */
-    /* A trim can be proposed only while no entry is open, which under load is only in the iteration
-     * that has sealed one. */
+    /* Work other than commits may need further full iterations. */
+    bool did_other_work = work > 0 && !r->working;
+    /* A trim can be proposed only while no entry is open. Under load, that is true only in the
+     * iteration that has just sealed an entry. */
     if (r->context.stopping || did_other_work || batcher_is_open(&r->batcher)) {
         return;
     }
@@ -169,8 +170,8 @@ static uint32_t step_and_drain(struct replica *r)
     return work + replica_drain(r);
 }
 
-/* Finish an iteration that has received `*work` frames, and add what it does. False: the iteration
- * must be a full one. */
+/* Finish an iteration that has received `*work` frames, and add its further work to `*work`.
+ * Returns false if the iteration must be a full one. */
 static bool short_iteration(struct replica *r, uint32_t *work)
 {
     struct loop_state *loop = r->loop;
@@ -182,14 +183,16 @@ static bool short_iteration(struct replica *r, uint32_t *work)
     if (*work == 0 && !loop->has_more) {
         return true;
     }
-    /* The ACKs of an idle cluster's heartbeats must not cost a wake-up for a full iteration. */
+    /* In an idle cluster, handle the ACKs of heartbeats in a full iteration. After a short one, the
+     * loop would have to wake up again for the full one. */
     bool is_idle = !r->working && now_ns - loop->worked_ns > SHORT_POLLS_SLEEP_NS;
     bool has_new_role = raft_is_leader(r->raft) != r->was_leader;
     if (UNLIKELY(is_idle || has_new_role || wal_failed(r->wal) != 0)) {
         return false;
     }
     uint32_t done = step_and_drain(r);
-    /* A fast disk has finished already. The ACK need not wait for another look at the port. */
+    /* A fast disk may have finished the write already. Then the follower sends its ACK before it
+     * polls the port again. */
     uint32_t completed = !r->was_leader && r->disk->in_flight > 0 ? replica_poll_disk(r) : 0;
     if (completed > 0 && wal_failed(r->wal) == 0) {
         done += step_and_drain(r);
@@ -247,7 +250,8 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     work += replica_collect(r);
     step_health(r);
     if (r->failed != 0) {
-        r->outbox.count = 0; /* Their payloads and their term may be gone when it resumes. */
+        /* Drop the queued frames. Their payloads and term may be gone when the replica resumes. */
+        r->outbox.count = 0;
         return work;
     }
     replica_snapshot_install(r);
@@ -292,7 +296,7 @@ enum raft_transfer replica_transfer(struct replica *r, uint8_t to)
 
 void replica_note_unopened(struct replica *r, struct unopened_log log)
 {
-    if (set_has(replica_missing(r), log.node)) { /* Otherwise it has replied meanwhile. */
+    if (set_has(replica_missing(r), log.node)) { /* Otherwise the node has replied meanwhile. */
         require_full_iteration(r);
         replica_bootstrap_without(r, log);
     }

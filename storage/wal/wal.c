@@ -290,8 +290,8 @@ void wal_queue_range(struct wal *wal,
     }
 }
 
-/* Fill in the node header of every entry of a write. Counts their bodies, and returns their number.
- */
+/* Fill in the node header of every entry of a write. Adds to the counter `body_bytes`, and returns
+ * the number of entries. */
 static uint32_t node_headers_add(struct wal *wal, const struct wal_write *write)
 {
     uint32_t count = 0;
@@ -534,7 +534,8 @@ static uint32_t queue_submit(struct wal *wal, uint64_t now_ns)
     return submitted;
 }
 
-/* Note when work other than log writes and reads of the log was first seen under way. */
+/* Track since when a request has been in flight. Log writes and reads of the log have their own
+ * times. */
 static void since_track(bool under_way, uint64_t *since_ns, uint64_t now_ns)
 {
     if (!under_way) {

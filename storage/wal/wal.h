@@ -88,8 +88,8 @@ struct wal_snapshot {
 struct wal_checkpoint {
     struct entry_id last;
     uint64_t position; /* Where that entry begins. */
-    /* The snapshots of this segment and of all later ones have at most SNAPSHOT_SHORT_BYTES. A
-     * change of it makes the wal write all pages again. */
+    /* The snapshots of this segment and of all later ones have at most SNAPSHOT_SHORT_BYTES.
+     * Changing this number makes the wal write all pages again. */
     uint64_t first_segment;
     uint32_t byte_count;
 };
@@ -126,7 +126,7 @@ MUST_USE int wal_damage_refuse(const struct recovery *found, struct fault *fault
 /* The RECOVER_BUFFER_BYTES that wal_open() reads through. The caller may use them until wal_open()
  * has succeeded; every call of wal_open() overwrites them. */
 uint8_t *wal_recover_buffer(struct wal *wal);
-uint8_t *wal_checkpoint_buffer(struct wal *wal); /* Likewise, CHECKPOINT_BYTES_MAX. */
+uint8_t *wal_checkpoint_buffer(struct wal *wal); /* The same rules; CHECKPOINT_BYTES_MAX. */
 
 /* Queue a write. Entries follow each other without a gap, and their terms are at most
  * wal_hard_durable().entry_term.
@@ -141,8 +141,8 @@ MUST_USE bool wal_write(struct wal *wal, const struct wal_write *write);
 /* Request a hard state, no lower than the durable one. A later request replaces an earlier one. */
 void wal_set_hard_state(struct wal *wal, const struct hard_state *hard);
 
-/* Keep these members in the superblock. Entries wait until another index or other voters are there.
- */
+/* Store these members in the superblock. If their index or their voters have changed, writes of
+ * entries wait until the superblock is durable. */
 void wal_set_members(struct wal *wal, const struct kept_members *members);
 
 /* Keep this `diverged_index` in the superblock. */
@@ -152,22 +152,23 @@ void wal_set_diverged(struct wal *wal, uint64_t index);
  * opening writes them. */
 void wal_add_protection(struct wal *wal, uint32_t protection);
 
-/* Allow entries of this feature level (engine/base/level.h). None is written before the superblock
- * has the version of that level. A lower level than before changes nothing. */
+/* Allow entries of this feature level (engine/base/level.h). No such entry is written before the
+ * superblock has the version of that level. A lower level than before changes nothing. */
 void wal_set_feature_level(struct wal *wal, uint32_t level);
 
-/* Request a truncation after entry `keep`, which ends at `position`. It is done when wal_epoch()
- * has risen by one. Until then the memory of queued entries above `keep` must not change. The
- * truncation waits for all entries up to `keep`, so the caller must queue those that it has not
- * queued yet. One truncation at a time. */
+/* Request a truncation after entry `keep`, which ends at `position`. The truncation is done when
+ * wal_epoch() has risen by one. Until then the memory of queued entries above `keep` must not
+ * change. The truncation waits for all entries up to `keep`, so the caller must queue those that it
+ * has not queued yet. Only one truncation may be pending. */
 void wal_truncate(struct wal *wal, struct entry_id keep, uint64_t position);
 
-/* Request that the log starts at this boundary. Its snapshot was given to wal_put_snapshot()
- * before. The start moves when that snapshot and everything below the boundary are durable. */
+/* Request that the log starts at this boundary. The boundary's snapshot must have been passed to
+ * wal_put_snapshot() before. The start moves when that snapshot and everything below the boundary
+ * are durable. */
 void wal_trim(struct wal *wal, const struct log_start *start);
 
-/* The same for a start from which the replicated state cannot be rebuilt completely. After a
- * restart recovery.start_incomplete reports it. */
+/* Like wal_trim(), for a start from which the replicated state cannot be rebuilt completely. After
+ * a restart recovery.start_incomplete reports this. */
 void wal_trim_incomplete(struct wal *wal, const struct log_start *start);
 
 /* Queue the snapshot of a segment boundary. `bytes`, at most SNAPSHOT_BYTES_MAX, are
@@ -182,36 +183,37 @@ MUST_USE bool wal_put_snapshot(struct wal *wal,
  * after polling. */
 MUST_USE bool wal_check_snapshot(struct wal *wal);
 
-/* The same, and a later wal_poll() fills `snapshot` from a valid copy. If both copies are bad,
- * `snapshot` does not change. */
+/* Like wal_check_snapshot(), and a later wal_poll() fills `snapshot` from a valid copy. If both
+ * copies are bad, `snapshot` does not change. */
 MUST_USE bool wal_read_snapshot(struct wal *wal, struct wal_snapshot *snapshot);
 
 /* Replace the log with an empty one that begins at the snapshot, above the present start. The wal
- * must be idle. `snapshot` is copied. It is done when wal_epoch() has risen by one; until then the
- * caller must not write entries, truncate or trim. After a power cut the disk has the old log or
- * the new one. */
+ * must be idle. `snapshot` is copied. The replacement is done when wal_epoch() has risen by one;
+ * until then the caller must not write entries, truncate or trim. After a power cut the disk has
+ * the old log or the new one. */
 void wal_install(struct wal *wal, const struct wal_snapshot *snapshot);
 
 /* Whether a checkpoint waits or is being written. Meanwhile no other one may be put or written. */
 bool wal_checkpoint_is_busy(const struct wal *wal);
 
-/* Change some bytes of the next checkpoint. The others stay as they were put last. */
+/* Change some bytes of the next checkpoint. All other bytes keep their last values. */
 void wal_checkpoint_put(struct wal *wal, uint32_t at, const void *bytes, uint32_t byte_count);
 
-/* Compute the CRC of one page of those bytes, unless it is known. Returns whether it has done so.
- * A caller can spread this work, which wal_poll() would otherwise do for many pages at once. */
+/* Compute the CRC of one page of the next checkpoint, unless the CRC is known. Returns whether the
+ * call has computed it. A caller can spread this work, which wal_poll() would otherwise do for many
+ * pages at once. */
 bool wal_checkpoint_sum(struct wal *wal, uint32_t page);
 
 /* Whether the log has room for this checkpoint. The room never shrinks, until wal_install(). */
 MUST_USE bool wal_checkpoint_fits(const struct wal *wal, const struct wal_checkpoint *checkpoint);
 
-/* Request a checkpoint with those bytes, which must fit. The snapshots of all boundaries up to its
- * entry were given to wal_put_snapshot() before. */
+/* Request a checkpoint with the bytes of wal_checkpoint_put(), which must fit. The snapshots of all
+ * boundaries up to its entry must have been passed to wal_put_snapshot() before. */
 void wal_checkpoint_write(struct wal *wal, const struct wal_checkpoint *checkpoint);
 
 /* Write page `number` of a durable, committed entry in its place, because the page there is not
- * intact. `entry` has passed entry_check(), and must not change until wal_repairing() is false. It
- * gets a node header of the current epoch that claims no more durable bytes than the entry's own
+ * intact. `entry` has passed entry_check(), and must not change until wal_repairing() is false. The
+ * entry gets a node header of the current epoch, whose durable position is the entry's own
  * position. False: nothing was queued; try again after polling. */
 MUST_USE bool wal_repair(struct wal *wal, uint8_t *entry, uint32_t number);
 bool wal_repairing(const struct wal *wal);
@@ -222,7 +224,7 @@ bool wal_repairing(const struct wal *wal);
 MUST_USE bool
 wal_read(struct wal *wal, uint64_t position, uint32_t byte_count, void *buffer, uint32_t cookie);
 
-/* Store the cookie of a read that has ended. False: there is none. Pages that the disk could not
+/* Get the cookie of a completed read. Returns false if there is none. Pages that the disk could not
  * read are filled with bytes that fail every check. */
 MUST_USE bool wal_read_done(struct wal *wal, uint32_t *cookie);
 
@@ -230,7 +232,7 @@ MUST_USE bool wal_read_done(struct wal *wal, uint32_t *cookie);
  * WATERMARK_IDLE_NS without a write. Returns the number of requests submitted and completed. */
 uint32_t wal_poll(struct wal *wal, uint64_t now_ns);
 
-/* The log for scan_page_judge() and scan_page_is_intact(); it has no disk. */
+/* Describe the log for scan_page_judge() and scan_page_is_intact(). The result has no disk. */
 struct scan_log wal_scan_log(const struct wal *wal);
 
 /* What is durable. Within an epoch it never decreases. */
@@ -251,8 +253,8 @@ bool wal_is_idle(const struct wal *wal);
 /* Log writes that are queued or in flight. */
 uint32_t wal_writes_in_flight(const struct wal *wal);
 uint64_t wal_bytes_in_flight(const struct wal *wal);
-/* Since when the oldest write is under way, or the oldest read of a snapshot check; UINT64_MAX:
- * there is none. Requests are timed from the first attempt to submit them. */
+/* The start time of the oldest write in flight, counting the reads of a snapshot check too;
+ * UINT64_MAX: there is none. Requests are timed from the first attempt to submit them. */
 uint64_t wal_oldest_write_ns(const struct wal *wal);
 /* The same for the requests of wal_read(). */
 uint64_t wal_oldest_read_ns(const struct wal *wal);
@@ -277,7 +279,7 @@ void wal_stop_begin(struct wal *wal);
 COUNTERS_DECLARE(wal, WAL_COUNTERS);
 const struct wal_counters *wal_counters(const struct wal *wal);
 
-/* The times from the submit of a log write until it and all before it were durable. */
+/* The latency of log writes, from submission until the write and all earlier ones are durable. */
 const struct latency *wal_write_latency(const struct wal *wal);
 
 #endif

@@ -70,7 +70,8 @@ uint32_t replica_make_room(struct replica *r)
     return !r->context.stopping && replica_propose_trim(r) ? 2 : 1;
 }
 
-/* Without an entry that is not joined, abandoned batches could leave the log no boundary. */
+/* Propose a no-op after an abandoned batch. A segment boundary needs an entry that is not joined,
+ * so a series of abandoned batches could otherwise leave the log without one. */
 static bool close_abandoned_batch(struct replica *r)
 {
     const struct batcher_content content = {.kind = ENTRY_NOOP};
@@ -162,8 +163,8 @@ bool replica_propose_positions(struct replica *r, const struct positions *positi
 
 /* ---- Trims. ---- */
 
-/* Restate sessions that a log which starts at the goal could not restore, as many as one entry
- * holds. */
+/* Restate the sessions that could not be restored after a trim to `goal`, as many as fit into one
+ * entry. */
 static bool propose_sessions(struct replica *r, const struct log_start *goal)
 {
     struct session_records records;

@@ -1,9 +1,9 @@
 /* catch_up.c: finds the entries that a follower needs, and paces those that are committed already.
  *
  * A follower that has fallen behind gets as many bytes as the log grows by, and catchup_bytes_per_s
- * more. So commits lose only a known share of the leader's link and disk. If these lack that share,
- * a voter's *deficit* grows, and writers give way. Entries that the leader no longer has in memory
- * are read from its disk, and checked like entries from the network.
+ * more. So commits lose only a known share of the leader's link and disk. If link or disk cannot
+ * provide that share, a voter's *deficit* grows, and writers give way. Entries that the leader no
+ * longer has in memory are read from its disk, and checked like entries from the network.
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
@@ -13,9 +13,10 @@
 /* The log grows by up to a pipeline at once. */
 #define GROWTH_BYTES_MAX (UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX)
 
-/* Whether the rate does not apply to the next entry: appends wait for this follower or give way to
- * it, or the leader has nothing to commit. Then the next record may come at any time, so it must
- * find no long queue on the link. */
+/* Whether the next entry is exempt from the rate limit. That holds if appends wait for this
+ * follower or give way to it. It also holds if the leader has nothing to commit, but only while
+ * little is in flight: a new record may arrive at any time, and must not find a long queue on the
+ * link. */
 static bool is_unlimited(const struct stream_out *out, const struct replica_context *context)
 {
     uint64_t in_flight = out->next_index - 1 - out->received_index;
@@ -25,8 +26,8 @@ static bool is_unlimited(const struct stream_out *out, const struct replica_cont
            (context->has_spare_disk && in_flight * out->pace.entry_bytes < STREAM_FETCH_BYTES);
 }
 
-/* Whether a voter could take more: it has left half of its credit, and the leader can read its log.
- */
+/* Whether a voter could accept more: half of its credit is unused, and the leader can read its own
+ * log. */
 static bool is_hungry(const struct stream_out *out, const struct replica_context *context)
 {
     return !out->is_learner && context->now_ns >= out->fetch.retry_ns &&
@@ -51,7 +52,8 @@ bool catch_up_allows(struct stream_out *out, const struct replica_context *conte
     if (waits) {
         out->fetch.has_waited = true;
         out->resume_ns = pace->due_ns;
-        stream_hold(out, STREAM_LIMIT_NONE, context->now_ns); /* At the rate the lag shrinks. */
+        /* The rate does not count as a limit, because the lag shrinks at that rate. */
+        stream_hold(out, STREAM_LIMIT_NONE, context->now_ns);
     }
     return !waits;
 }
@@ -181,8 +183,8 @@ bool catch_up_has_next(const struct stream_out *out)
     return position + (uint64_t)header->pages * PAGE_BYTES <= fetch->position + fetch->bytes;
 }
 
-/* The index of the log is coarse, but the stream knows where the entries in flight and the next one
- * begin. */
+/* Choose where the read begins. The log's index is coarse, but the stream knows the exact positions
+ * of the entries in flight and of the next entry. */
 static void aim_fetch(struct stream_out *out, uint64_t index)
 {
     const struct stream_sent *sent = stream_sent_at(out, index);

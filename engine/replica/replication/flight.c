@@ -12,7 +12,8 @@
 
 #include "engine/base/min_max.h"
 
-/* While the window is a limit, or gaps are open, an ACK is requested for each such part of it. */
+/* While the window limits the stream, or gaps are open, the leader requests this many ACKs per
+ * window. */
 #define ASK_PARTS 4u
 
 void flight_begin(struct stream_out *out)
@@ -38,7 +39,8 @@ uint32_t flight_room(struct stream_out *out, uint64_t now_ns)
     uint64_t frames = flight->sent_number - flight->arrived_number;
     if (UNLIKELY(frames >= window_frames(out))) {
         flight->window.was_full = true;
-        /* Lost polls may fill it. If the follower has everything, no further poll would free it. */
+        /* Lost polls may fill the window. If the follower has all entries, no further poll would
+         * free the window, so allow one frame. */
         return out->durable_index >= out->latest.id.index ? 1 : 0;
     }
     uint32_t burst = window_burst(&flight->window, out->frame_size.path.current_bytes, now_ns);
@@ -170,7 +172,7 @@ bool flight_ack(struct stream_out *out,
     const uint64_t echo =
         ack->echo != 0 ? min_u64(ack->echo, flight->sent_number) : flight->sent_number;
     if (UNLIKELY(flight->has_echo && (ack->echo == 0 || echo < before))) {
-        return false; /* A later ACK has overtaken it. */
+        return false; /* A later ACK has overtaken this one. */
     }
     flight->has_echo = ack->echo != 0;
     flight->arrived_number = echo;

@@ -32,7 +32,7 @@ shrink(struct stream_out *out, const struct replica_context *context, uint32_t f
     uint32_t fragment_bytes = wire_fragment_bytes(frame_bytes);
     for (uint32_t i = 0; i < STREAM_ENTRIES_MAX; i++) {
         struct stream_sent *sent = &out->sent[i];
-        if (sent->fragment_bytes > fragment_bytes) { /* Its bits are those of larger fragments. */
+        if (sent->fragment_bytes > fragment_bytes) { /* The bitmaps refer to larger fragments. */
             sent->fragment_bytes = fragment_bytes;
             sent->missing = sent->missing != 0 && sent->index < out->next_index ? ~0ull : 0;
             sent->repeated = 0;

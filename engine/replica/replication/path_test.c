@@ -17,7 +17,8 @@ void stream_out_test_path(struct stream_out *out, const struct replica_context *
     size->path.probed_bytes = 0;
     out->path_test = (struct path_test){
         .is_running = true,
-        .is_lossy = out->path_test.is_lossy, /* Another client may not have read it yet. */
+        /* Another client may not have read the last result yet. */
+        .is_lossy = out->path_test.is_lossy,
         .first_number = (uint8_t)(size->probe_number % UINT8_MAX + 1),
         .next_ns = context->now_ns,
     };

@@ -33,7 +33,7 @@ enum stream_fetch_state { FETCH_NONE, FETCH_WANTED, FETCH_READING, FETCH_READY }
 struct stream_fetch {
     enum stream_fetch_state state;
     uint64_t want_index;
-    uint64_t position; /* Of the buffer's first byte. */
+    uint64_t position; /* The log position of the buffer's first byte. */
     uint32_t bytes;
     uint32_t repair_bytes; /* The pages of the wanted entry, if only that one is needed; else 0. */
     bool has_waited;       /* The pace has held the stream back since the last read. */
@@ -41,20 +41,20 @@ struct stream_fetch {
     uint8_t *buffer;       /* STREAM_FETCH_BYTES. */
 };
 
-/* What the leader may send of committed entries (catch_up.c). */
+/* How fast the leader may send committed entries (catch_up.c). */
 struct catch_up_pace {
     uint64_t log_position; /* The end of the log, as far as `growth_bytes` has counted it. */
     uint64_t growth_bytes; /* What the log has grown by, and the stream has not sent yet. */
     uint64_t due_ns;       /* When the rate allows more than that. */
-    uint32_t entry_bytes;  /* Of the last entry. The next one is expected to be as large. */
-    /* Twice the growth of the log less what the stream has sent, while only the leader limits it.
-     */
+    uint32_t entry_bytes;  /* The size of the last entry, and the estimate for the next one. */
+    /* Twice the growth of the log, minus the bytes sent. It accumulates only while the leader
+     * itself limits the stream. */
     uint64_t deficit_bytes;
 };
 
 enum stream_limit {
     STREAM_LIMIT_NONE,
-    STREAM_LIMIT_LEADER,   /* Its disk, its port or its CPU. */
+    STREAM_LIMIT_LEADER,   /* The leader's disk, port or CPU. */
     STREAM_LIMIT_PATH,     /* What is sent does not arrive fast enough. */
     STREAM_LIMIT_FOLLOWER, /* What has arrived is not written fast enough. */
     STREAM_LIMIT_COUNT,
@@ -72,23 +72,23 @@ struct stream_sent {
     uint64_t index;
     uint64_t position; /* 0 if it is no longer known. */
     uint32_t fragment_bytes;
-    uint32_t fragmented_bytes; /* Of all fragments. */
-    uint64_t sent_ns;          /* Of its latest frame. */
+    uint32_t fragmented_bytes; /* The total size of the entry's fragments. */
+    uint64_t sent_ns;          /* When the entry's latest frame was sent. */
     uint64_t missing;          /* Bit i: fragment i must be sent again. */
-    uint64_t repeated;         /* Bit i: it was, in a frame up to this number. */
+    uint64_t repeated; /* Bit i: fragment i was sent again, in a frame up to repeat_number. */
     uint64_t repeat_number;
 };
 
 /* The frames in flight (flight.c). */
 struct stream_flight {
     struct window window;
-    uint64_t sent_number;  /* Of the latest frame, ... */
-    uint64_t data_number;  /* ... of the latest that was no poll, ... */
-    uint64_t asked_number; /* ... and of the latest that has asked for an ACK. */
+    uint64_t sent_number;  /* The number of the latest frame. */
+    uint64_t data_number;  /* The number of the latest frame that was not a poll. */
+    uint64_t asked_number; /* The number of the latest frame that asked for an ACK. */
     uint64_t asked_ns;
     uint64_t arrived_number; /* The frames up to this one have arrived, or are lost. */
-    bool has_echo;           /* The follower says so. */
-    struct round_trip trip;  /* Of a frame that asks, so without the follower's disk. */
+    bool has_echo;           /* The follower's ACKs echo frame numbers. */
+    struct round_trip trip;  /* Timed on frames that ask for an ACK, so it excludes the disk. */
     uint64_t timed_number;   /* 0: no frame is being timed. */
     uint64_t timed_ns;
 };
@@ -97,11 +97,11 @@ struct stream_flight {
 struct frame_size {
     struct path_size path;
     uint8_t probe_number;   /* The number of the last probe. */
-    uint8_t acked_number;   /* The one that the follower's ACKs repeat. */
-    uint32_t probes_failed; /* Since the search has settled. */
-    uint32_t losses;        /* How often in a row the same gap was filled in vain. */
-    bool is_congested;      /* Frames of this size have filled a gap in spite of heavy loss. */
-    uint64_t lost_index;    /* The gap: an entry, and its missing fragments. */
+    uint8_t acked_number;   /* The probe number that the follower's ACKs repeat. */
+    uint32_t probes_failed; /* Failed probes since the search has settled. */
+    uint32_t losses;     /* How many retransmissions in a row have failed to fill the same gap. */
+    bool is_congested;   /* Frames of this size have filled a gap in spite of heavy loss. */
+    uint64_t lost_index; /* The gap: an entry, and its missing fragments. */
     uint64_t lost_bitmap;
 };
 
@@ -109,8 +109,8 @@ struct frame_size {
 struct path_test {
     bool is_running;
     bool is_lossy;        /* The result of the last test. */
-    uint8_t first_number; /* Of its probes. */
-    uint32_t pair_count;  /* Sent. */
+    uint8_t first_number; /* The number of the test's first probe. */
+    uint32_t pair_count;  /* The pairs sent so far. */
     uint32_t small_pairs; /* Bit N: the small probe of pair N has arrived. */
     uint64_t next_ns;     /* When the next pair is due. */
 };
@@ -119,12 +119,12 @@ struct path_test {
 struct stream_out {
     uint8_t peer;
     struct nic_address address;
-    bool is_learner; /* No commit waits for it. */
+    bool is_learner; /* No commit waits for this peer. */
     bool active;
     bool wants_commits; /* As of the last ACK. */
     uint32_t stream_number;
     uint64_t incarnation;
-    uint64_t sent_commit_index; /* The highest that the follower was sent. */
+    uint64_t sent_commit_index; /* The highest commit index sent to the follower. */
     uint64_t sent_all_index;    /* While the log ends here, no entry or repair is left to send. */
     uint64_t next_index;        /* The next entry to send for the first time. */
     uint32_t next_offset;       /* How many of its bytes after the node header were sent. */
@@ -134,7 +134,8 @@ struct stream_out {
     uint64_t space_position;    /* Where the follower's log is full; 0: not reported yet. */
     uint64_t heard_ns;          /* When the last ACK of the stream arrived. */
     uint64_t progress_ns;       /* When the follower's disk last made progress or was idle. */
-    uint64_t gap_index; /* Entries from here to before the next may have `missing`; 0: none has. */
+    /* Entries in [gap_index, gap_end_index) may have missing fragments; 0: no entry has any. */
+    uint64_t gap_index;
     uint64_t gap_end_index;
     uint64_t resume_ns; /* When the pace or the rate of a catch-up allows more; else UINT64_MAX. */
     struct wire_entry latest; /* The entry that was begun last, for polls; index 0: none. */
@@ -168,8 +169,8 @@ struct stream_in {
     uint64_t gap_since_ns; /* When the gap at gap_index was noticed; 0: no gap. */
     uint64_t gap_index;
     uint64_t later_gap_ns; /* When a gap was noticed that no ACK has reported; 0: none. */
-    uint64_t echo;         /* The highest number of a frame; 0: the leader numbers none. */
-    struct wire_gap gaps[STREAM_GAPS_MAX]; /* Of the latest ACK. */
+    uint64_t echo; /* The highest frame number received; 0: the leader does not number frames. */
+    struct wire_gap gaps[STREAM_GAPS_MAX]; /* The gaps that the latest ACK reports. */
     uint64_t reported_index;               /* The last reported gap, and when it was reported. */
     uint64_t reported_ns;
     uint64_t credit_position;        /* The highest credit granted in this stream. */
@@ -177,8 +178,9 @@ struct stream_in {
     uint64_t allowed_index;          /* Later entries wait. The caller sets it. */
     uint8_t *staging;                /* ENTRY_BYTES_MAX. */
     struct reassembly *reassemblies; /* By index & (REASSEMBLY_MAX - 1). */
-    /* The runs of the entry that was checked last, and its index; 0: it was invalid. Only after a
-     * loss does another entry complete before the log has appended that one. */
+    /* The runs of records in the entry that was checked last, and that entry's index; 0: the entry
+     * was invalid. One list suffices: only after a loss does another entry complete before the log
+     * has appended this one. */
     struct entry_runs *runs;
     uint64_t runs_index;
 };
@@ -227,7 +229,8 @@ static inline bool stream_out_loses_ground(const struct stream_out *out)
     return out->pace.deficit_bytes > CATCHUP_DEFICIT_BYTES;
 }
 
-/* Leader: what has mostly held the stream back of late, if it has entries that it cannot send. */
+/* Leader: the limit that has recently held the stream back the longest. STREAM_LIMIT_NONE if
+ * nothing holds the stream back now. */
 enum stream_limit stream_out_limit(const struct stream_out *out);
 
 /* Leader: how much to read from disk for the stream. fetch.state must be FETCH_WANTED. */

@@ -100,8 +100,8 @@ static uint64_t stable_position(const struct replica_context *context)
         return position;
     }
     if (!log_end_at(context->log, verified, &end)) {
-        /* The log in memory no longer has this entry's position. It has that of every entry that
-         * may be truncated, so what lies below the oldest of these is stable. */
+        /* The log in memory no longer has this entry's position. The log has the position of every
+         * entry that may be truncated, so what lies below the oldest of these is stable. */
         const struct log_entry *oldest = log_entry(context->log, context->log->known_index);
         end.position = oldest == NULL ? context->log->start.position : oldest->position;
     }
@@ -124,7 +124,7 @@ static uint64_t received_index(const struct stream_in *in, const struct replica_
 }
 
 /* A bitmap of the fragments of an incomplete entry that are missing, although later frames show
- * that the leader has sent them. Of an entry without any fragment all bits are set. */
+ * that the leader has sent them. If no fragment of the entry has arrived, all bits are set. */
 static uint64_t missing_fragments(const struct stream_in *in, uint64_t index)
 {
     if (index > in->seen_index) {
@@ -236,7 +236,8 @@ static struct reassembly *find_or_begin(struct stream_in *in,
     } else if (UNLIKELY(entry->position != context->log->end_position) &&
                entry->id.index == context->log->last.index + 1 &&
                entry->previous_term == context->log->last.term) {
-        context->counters->entries_unfit++; /* It continues an entry of another size. */
+        /* The leader's previous entry has another size than the one in this log. */
+        context->counters->entries_unfit++;
         return NULL;
     }
     release_reassembly(in, reassembly);
@@ -331,8 +332,9 @@ static const uint8_t *slot_of_complete(struct stream_in *in,
         return NULL; /* A disk write in flight may still use the memory of truncated entries. */
     }
     if (reassembly->bitmap == 0 || reassembly->position != context->log->end_position) {
-        /* The log was truncated after the entry had arrived. Before that the log had the entry, so
-         * that no bytes were copied, or another end. The next ACK requests the entry again. */
+        /* The log was truncated after the entry had arrived. Before the truncation, the log either
+         * had the entry, so that no bytes were copied, or ended elsewhere. The next ACK requests
+         * the entry again. */
         release_reassembly(in, reassembly);
         return NULL;
     }
@@ -450,7 +452,7 @@ uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *c
     return delivered;
 }
 
-/* A leader that numbers its frames gets all gaps, and any other leader the first one. */
+/* Report all gaps to a leader that numbers its frames, and only the first gap to any other. */
 __attribute__((noinline)) static void
 report_gaps(struct stream_in *in, const struct replica_context *context, struct wire_ack *ack)
 {
@@ -461,7 +463,7 @@ report_gaps(struct stream_in *in, const struct replica_context *context, struct 
         return;
     }
     if (raft_truncate_pending(context->raft)) {
-        return; /* The follower would drop the repairs too, which would look like congestion. */
+        return; /* The follower would drop retransmissions too, which would look like congestion. */
     }
     /* Entries that conflict with the log are accepted one at a time. */
     uint64_t last =
@@ -512,8 +514,9 @@ void stream_in_fill_ack(struct stream_in *in,
     bool may_report = in->polled || (in->gap_since_ns != 0 &&
                                      context->now_ns - in->gap_since_ns >= STREAM_GAP_NS);
     if (may_report) {
-        /* Also if this ACK cannot name the gap, because the core knows a newer stream whose first
-         * frame has not arrived. Otherwise an ACK would be due in every poll. */
+        /* Count the gap as reported even if this ACK cannot name the gap, because the core knows a
+         * newer stream whose first frame has not arrived. Otherwise an ACK would be due in every
+         * poll. */
         in->reported_ns = context->now_ns;
         in->reported_index = in->gap_index;
         in->later_gap_ns = 0;

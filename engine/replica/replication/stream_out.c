@@ -20,7 +20,7 @@ void stream_out_init(struct stream_out *outs, uint32_t count, struct mem *mem)
 
 void stream_out_reuse(struct stream_out *out, uint8_t peer)
 {
-    /* A read in flight still ends in the buffer. */
+    /* A read in flight will still write into the buffer. */
     struct stream_fetch fetch = {.buffer = out->fetch.buffer};
     *out = (struct stream_out){
         .peer = peer,
@@ -70,8 +70,8 @@ static uint64_t late_after_ns(const struct round_trip *trip)
     return probes_due_ns(&(struct probes){.left = PROBES_MAX}, trip);
 }
 
-/* The follower's disk may delay an ACK much longer than the network, and a loss must not wait for
- * that. */
+/* The follower's disk may delay an ACK much longer than the network does. Cap the wait, so that a
+ * slow disk does not delay the detection of a loss. */
 static void restart_poll_timer(struct stream_out *out, uint64_t now_ns)
 {
     uint64_t wait_ns = late_after_ns(&out->trip);
@@ -175,7 +175,8 @@ room_for(struct stream_out *out, const struct replica_context *context, uint32_t
     if (UNLIKELY(frames == 0)) {
         out->pace.deficit_bytes = 0;
         stream_hold(out, STREAM_LIMIT_PATH, context->now_ns);
-        if (out->flight.sent_number > out->flight.data_number + 1) { /* It ignores the polls. */
+        /* The follower is not answering the polls. */
+        if (out->flight.sent_number > out->flight.data_number + 1) {
             catch_up_rest(out, context);
         }
     }
@@ -218,7 +219,8 @@ static uint32_t send_new(struct stream_out *out,
 {
     struct stream_sent *sent = stream_sent_at(out, out->next_index);
     if (out->next_offset == 0) {
-        /* An entry begins again when the frames shrink. Its fragments must not grow with them. */
+        /* An entry begins again when the frames shrink. Its fragments must keep their size if the
+         * frames grow afterwards. */
         out->latest = reassembly_describe(
             entry, UNLIKELY(sent->index == out->next_index)
                        ? sent->fragment_bytes
@@ -253,7 +255,8 @@ static uint32_t send_new(struct stream_out *out,
     return count;
 }
 
-/* The follower has no room for more. Most of what fills it is either on the way or not written. */
+/* The follower has no room for more entries. The path is the limit if most outstanding entries are
+ * still in flight. The follower is the limit if most have arrived but are not durable. */
 __attribute__((noinline)) static void wait_for_room(struct stream_out *out,
                                                     const struct replica_context *context)
 {
@@ -262,8 +265,8 @@ __attribute__((noinline)) static void wait_for_room(struct stream_out *out,
     catch_up_rest(out, context);
 }
 
-/* Go on with the next entry, after the `sent` frames of this drain. Returns the number of frames.
- */
+/* Send fragments of the next entry, after the `sent` frames of this drain. Returns the number of
+ * frames. */
 static uint32_t
 send_next(struct stream_out *out, const struct replica_context *context, uint32_t sent)
 {
@@ -300,7 +303,7 @@ send_next(struct stream_out *out, const struct replica_context *context, uint32_
     return send_new(out, context, entry, frames_max);
 }
 
-/* The same for the first gap, or for the next entry if no gap is left. */
+/* Like send_next(), but retransmit the first gap if there is one. */
 __attribute__((noinline)) static uint32_t
 fill_gap(struct stream_out *out, const struct replica_context *context, uint32_t sent)
 {
@@ -310,7 +313,8 @@ fill_gap(struct stream_out *out, const struct replica_context *context, uint32_t
         if (gap->index != out->gap_index || gap->missing == 0) {
             continue;
         }
-        /* There is one buffer for reads from disk, so its new entries leave first. */
+        /* The stream has one buffer for reads from disk. Send the new entries in that buffer before
+         * a read for the gap overwrites them. */
         bool needs_buffer = gap->position < out->fetch.position && catch_up_has_next(out);
         uint32_t count = needs_buffer ? send_next(out, context, sent) : 0;
         uint32_t frames_max = count == 0 ? room_for(out, context, sent) : 0;
@@ -333,7 +337,7 @@ static uint32_t poll_peer(struct stream_out *out, const struct replica_context *
                                     round_trip_patience_ns(&out->flight.trip, STREAM_POLL_MAX_NS));
     out->poll_ns = context->now_ns + out->poll_interval_ns;
     if (out->latest.id.index <= context->log->start.last.index) {
-        return 0; /* A follower that lacks it needs a snapshot. */
+        return 0; /* A follower that lacks this trimmed entry needs a snapshot. */
     }
     struct wire_frame frame = entry_frame(out, context, out->latest); /* Without payload: a poll. */
     uint64_t token = flight_number(out, 1, true, context->now_ns);

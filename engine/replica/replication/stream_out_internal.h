@@ -18,7 +18,8 @@ uint32_t flight_room(struct stream_out *out, uint64_t now_ns);
 /* Whether the last of the next `count` frames should ask for an ACK. */
 bool flight_wants_ack(const struct stream_out *out, uint32_t count);
 
-/* Number the next run of frames, and return its token. A frame that asks is a run of its own. */
+/* Number the next run of frames, and return its token. A frame that asks for an ACK is a run of its
+ * own. */
 uint64_t flight_number(struct stream_out *out, uint32_t count, bool asks, uint64_t now_ns);
 
 /* Process the echo and the gaps of an ACK. Returns whether fragments have left the network. */
@@ -35,16 +36,16 @@ catch_up_entry(struct stream_out *out, const struct replica_context *context, ui
 /* Whether the last read has brought the next entry. */
 bool catch_up_has_next(const struct stream_out *out);
 
-/* Whether the stream may begin its next entry, which is committed. If it does, it calls
- * catch_up_charge() with the entry's bytes in the log. */
+/* Whether the stream may begin its next entry, which is committed. A stream that begins the entry
+ * must call catch_up_charge() with the entry's bytes in the log. */
 bool catch_up_allows(struct stream_out *out, const struct replica_context *context);
 void catch_up_charge(struct stream_out *out, const struct replica_context *context, uint32_t bytes);
 
-/* The stream has more to send, and must wait. */
+/* Note that the stream has more to send, and that `limit` holds it back. */
 void stream_hold(struct stream_out *out, enum stream_limit limit, uint64_t now_ns);
 
-/* The follower has been sent every entry, or all that it has room for, or it is silent. So it saves
- * up nothing. */
+/* Reset the allowance of a catch-up. A follower accumulates none while it has been sent every
+ * entry, has no room for more, or is silent. */
 static inline void catch_up_rest(struct stream_out *out, const struct replica_context *context)
 {
     out->pace.log_position = context->log->end_position;

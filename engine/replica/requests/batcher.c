@@ -294,7 +294,7 @@ static void answer_records(struct batcher *batcher,
         request->bytes -= record_body_bytes(record.bytes);
     }
     request->sequence += count;
-    request->expected_offset += count; /* The client expects it for the first record. */
+    request->expected_offset += count; /* The condition applies to the first remaining record. */
     request->count -= count;
 }
 
@@ -365,9 +365,10 @@ static void append_records(struct batcher *batcher,
                    (struct wire_reply){.status = WIRE_OK, .first_offset = offset});
 }
 
-/* The condition is not met: append a refusal instead of the records. With a session, it uses up
- * their sequence numbers. Without one, it only has to commit before the reply, which proves that
- * this node still leads: a deposed leader may have another end of the log. */
+/* The condition is not met: append a refusal instead of the records. With a session, the refusal
+ * uses up their sequence numbers. Without a session, the refusal only has to commit before the
+ * reply, which proves that this node still leads: a deposed leader may have another end of
+ * the log. */
 static void refuse_condition(struct batcher *batcher,
                              const struct replica_context *context,
                              struct request *request)
@@ -389,9 +390,9 @@ static void refuse_condition(struct batcher *batcher,
                    (struct wire_reply){.status = WIRE_CONDITION, .detail = tail});
 }
 
-/* Whether the new records of a request may be appended. WIRE_FULL promises that no copy
- * with a number up to batcher->admission ever commits. Copies that earlier leaders have accepted
- * are excluded only when an entry of this term is committed. */
+/* Whether the new records of a request may be appended. WIRE_FULL promises that no copy of the
+ * request with an admission number up to batcher->admission ever commits. Copies that earlier
+ * leaders have accepted are ruled out only once an entry of this term is committed. */
 static enum wire_status
 admit(struct batcher *batcher, const struct replica_context *context, const struct request *request)
 {

@@ -1,8 +1,8 @@
-/* batcher.h: makes entries of client requests. It holds the leader's open entry.
+/* batcher.h: makes entries of client requests. The batcher holds the leader's open entry.
  *
  * Records go from the frame into the log slot of their entry, directly or through staging.h. At the
  * end of a burst the entry is sealed if gate.h and the setting `small_entries` allow it. Otherwise
- * it grows.
+ * the entry stays open for more records.
  *
  * Every complete request is answered: with the offsets of its records, or with the reason why they
  * were not appended (docs/internals/protocol.md, section 8, also for fragments). The leader decides
@@ -48,15 +48,18 @@ struct batcher_run {
 struct batcher_limits {
     uint64_t space_position; /* Where the smallest log among the voters is full. */
     uint64_t ring_bytes;     /* The size of that log. */
-    uint64_t reserve_bytes;  /* The part of it that client entries must leave free. */
-    /* The size of the smallest log that a member has reported, also one that does not count. */
+    uint64_t reserve_bytes;  /* The part of that log that client entries must leave free. */
+    /* The size of the smallest log that a member has reported, including members that do not count
+     * for space_position. */
     uint64_t member_ring_bytes;
-    /* Where entries that batcher_create() makes must end, at the latest, in this node's log. */
+    /* The position in this node's log that entries of batcher_create() must not pass. */
     uint64_t create_position;
-    uint32_t level;      /* The feature level in force. */
-    bool trims;          /* A trim will make room in a full log, as with a retention. */
-    bool trims_once;     /* Only an operator's trim is under way. */
-    uint32_t last_level; /* At the end of the log. It decides about times and marks of batches. */
+    uint32_t level;  /* The feature level in force. */
+    bool trims;      /* A trim will make room in a full log, as with a retention. */
+    bool trims_once; /* `trims` is set only because an operator's trim is in progress. */
+    /* The feature level at the end of the log. It decides whether entries get times, and whether
+     * batches are marked. */
+    uint32_t last_level;
 };
 
 /* The large batch whose pieces enter the log. Its request is staging.cut. */
@@ -69,17 +72,18 @@ struct batcher_cutting {
 
 struct batcher {
     struct batcher_limits limits;
-    uint8_t *slot; /* Of the open entry; NULL: no entry is open. */
+    uint8_t *slot; /* The slot of the open entry; NULL: no entry is open. */
     uint32_t body_bytes;
     uint32_t record_count;         /* Records that clients appended. */
     uint32_t session_record_count; /* Records of sessions, including registrations and refusals. */
     uint64_t opened_ns;
     struct batcher_run *runs; /* A queue, ordered by index. */
-    uint64_t run_head;        /* The next to answer. */
+    uint64_t run_head;        /* The next run to answer. */
     uint64_t run_tail;        /* The next free place. */
     struct staging staging;
-    /* A request with another admission number is not accepted. Once a request with a number was
-     * refused as full, the next accepted one needs a higher number. So no late copy gets in. */
+    /* The leader refuses requests with another admission number. After it has refused a numbered
+     * request as full, it raises the number before it accepts the next one. So a late copy of the
+     * refused request cannot enter the log. */
     uint64_t admission;
     bool admission_is_spent;
     /* The least time between two entries of less than half a page; 0: none. */
@@ -100,7 +104,7 @@ MUST_USE bool batcher_request(struct batcher *batcher,
                               const struct wire_frame *frame,
                               struct nic_address from);
 
-/* Allow the next piece of a large batch. One in each iteration keeps the iterations short. */
+/* Allow the next piece of a large batch. One piece per iteration keeps the iterations short. */
 static inline void batcher_begin_iteration(struct batcher *batcher)
 {
     batcher->cutting.has_cut = false;
@@ -111,8 +115,8 @@ static inline bool batcher_is_cutting(const struct batcher *batcher)
     return batcher->staging.cut != NULL;
 }
 
-/* Whether the log ends within a large batch that will never be complete. The next one then waits
- * for any other entry. */
+/* Whether the log ends within a large batch that will never be complete. The next large batch must
+ * then wait until some other entry has followed. */
 static inline bool batcher_has_abandoned(const struct batcher *batcher)
 {
     return batcher->cutting.ends_joined && !batcher->cutting.is_joined;
@@ -139,7 +143,7 @@ static inline bool batcher_is_open(const struct batcher *batcher)
     return batcher->slot != NULL;
 }
 
-/* When time alone may release the open entry; UINT64_MAX: it cannot. */
+/* When the open entry may become due without any other event; UINT64_MAX: never. */
 static inline uint64_t batcher_deadline_ns(const struct batcher *batcher, uint64_t now_ns)
 {
     if (LIKELY(!batcher_is_open(batcher))) {
@@ -168,7 +172,7 @@ struct batcher_content {
     uint32_t session_record_count; /* Only ENTRY_CLIENT has any, and no other records. */
 };
 
-/* Create and seal an entry with this content. It need not wait for the gate, and may use the
+/* Create and seal an entry with this content. The entry need not wait for the gate, and may use the
  * reserve. No entry may be open. Returns its bytes, or NULL if the log has no room. */
 const uint8_t *batcher_create(struct batcher *batcher,
                               const struct replica_context *context,

@@ -7,7 +7,8 @@
  *
  * A request of several frames that would begin the next entry is placed in that entry's slot of the
  * log (staging.h). Invariant: a request is placed only while no entry is open, and every other use
- * of the log's end by this leader evicts it first. A node that does not lead adds nothing to it.
+ * of the log's end by this leader evicts the request first. A node that does not lead adds nothing
+ * to a placed request.
  */
 #include "engine/replica/requests/batcher_internal.h"
 
@@ -17,7 +18,7 @@
 #define PASSING_BYTES_MAX (REQUEST_BYTES_MAX - PIECE_BODY_BYTES_MAX)
 
 enum order {
-    ORDER_NEXT,    /* It has the next record of its session, or no session. */
+    ORDER_NEXT,    /* The request has the next record of its session, or has no session. */
     ORDER_AHEAD,   /* Earlier records are missing. */
     ORDER_DECIDED, /* No record is new, so the head of the request suffices for the reply. */
 };
@@ -72,7 +73,7 @@ static void report_missing(const struct batcher *batcher,
     }
 }
 
-/* The same for a large request, whose receipts also move the window of its client. */
+/* Send a receipt for a large request. These receipts also advance the client's window. */
 static void report_upload(const struct batcher *batcher,
                           const struct replica_context *context,
                           const struct staging_request *staged,
@@ -89,7 +90,8 @@ static void report_upload(const struct batcher *batcher,
     send_receipt(context, request, receipt);
 }
 
-/* `sender` needs no invitation, because its frames are arriving. */
+/* Grant free buffers to large requests, and invite their clients with a receipt. `sender` needs no
+ * invitation, because its frames are already arriving. */
 static void grant_buffers(struct batcher *batcher,
                           const struct replica_context *context,
                           const struct staging_request *sender)
@@ -107,8 +109,7 @@ void batcher_invite(struct batcher *batcher, const struct replica_context *conte
     grant_buffers(batcher, context, NULL);
 }
 
-/* Whether the frame begins a request that an entry can take whole, once its other frames are there.
- */
+/* Whether the frame begins a request that can be reassembled in place, in the next entry's slot. */
 static bool is_placeable(const struct batcher *batcher,
                          const struct wire_frame *frame,
                          struct standing standing)
@@ -126,7 +127,8 @@ static bool is_behind(const struct batcher *batcher, const struct wire_request *
            !batcher_has_room(batcher, batcher_request_need(head));
 }
 
-/* The slot of the request, which may be new. NULL: there is none, or it has other records. */
+/* Find or allocate the staging slot of the request. Returns NULL if no slot is free, or if the
+ * request's slot holds other records. */
 static struct staging_request *slot_of(struct batcher *batcher,
                                        const struct replica_context *context,
                                        const struct client_request *request,
@@ -189,7 +191,8 @@ static struct staging_request *stage(struct batcher *batcher,
     return NULL;
 }
 
-/* The records are checked when they are cut, because all at once would take too long. */
+/* The records of a large request are checked piece by piece, when the request is cut. Checking all
+ * of them here would take too long. */
 __attribute__((noinline)) static void receive_large(struct batcher *batcher,
                                                     const struct replica_context *context,
                                                     const struct client_request *request,
@@ -271,7 +274,7 @@ static bool decide_frame(struct batcher *batcher,
                                            : batcher_end(batcher, context, frame, from);
 }
 
-/* Whether a leader has no room for this, and may not seal the open entry yet. */
+/* Whether a leader has no room for `need`, and may not seal the open entry yet. */
 static bool must_wait(const struct batcher *batcher,
                       const struct replica_context *context,
                       struct batcher_need need)
@@ -324,7 +327,7 @@ static const uint8_t *records_of(const struct staging *staging,
         return staged->request.head.large ? NULL : staged->bytes;
     }
     if (!raft_accepts_proposals(context->raft)) {
-        return NULL; /* Entries of another leader may have overwritten them. */
+        return NULL; /* Entries of another leader may have overwritten the records. */
     }
     ASSERT(staging->placed_entry == log_slot(context->log, context->log->end_position));
     ASSERT(staged->request.head.first_sequence ==
@@ -365,7 +368,9 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
         const struct client_request *request = &staged->request;
         enum order order = standing_of(context, request).order;
         if (order == ORDER_AHEAD && batcher_is_cutting(batcher)) {
-            staging_park_next(staging); /* It may follow that batch, however long the cut takes. */
+            /* The request may be next after the batch that is being cut, however long
+             * that takes. */
+            staging_park_next(staging);
             continue;
         }
         if (order == ORDER_AHEAD) {

@@ -27,8 +27,8 @@ static inline struct batcher_need batcher_open_need(void)
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need);
 
 /* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
- * if this node accepts no requests now. For a placed request it is the entry that has them. Of a
- * large one it appends only the next piece. */
+ * if this node accepts no requests now. For a placed request `records` is the entry that holds
+ * them. For a large request, only the next piece is appended. */
 void batcher_decide(struct batcher *batcher,
                     const struct replica_context *context,
                     const struct client_request *request,
@@ -101,10 +101,11 @@ void batcher_invite(struct batcher *batcher, const struct replica_context *conte
 
 /* ---- batcher_large.c ---- */
 
-/* The large request whose turn has come is cut from now on. */
+/* Begin to cut the large request whose turn has come into pieces. */
 void batcher_begin_cutting(struct batcher *batcher);
 
-/* Open an entry with its next piece, unless that must wait or the request is refused. */
+/* Open an entry with the next piece of that request, unless the piece must wait or the request is
+ * refused. */
 void batcher_cut(struct batcher *batcher, const struct replica_context *context);
 
 /* Whether the log has room for the rest of that request, or trims can make it. */

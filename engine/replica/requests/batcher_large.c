@@ -18,7 +18,7 @@ void batcher_begin_cutting(struct batcher *batcher)
                                                     .first_sequence = head->first_sequence};
 }
 
-/* No trim can remove a part of the batch, and one may leave a segment before it. */
+/* A trim cannot remove a part of the batch, and may have to keep a segment before the batch. */
 bool batcher_fits_batch(const struct batcher *batcher, const struct replica_context *context)
 {
     const struct batcher_limits *limits = &batcher->limits;
@@ -45,7 +45,8 @@ __attribute__((noinline)) bool batcher_put_piece(struct batcher *batcher)
     return !cutting->is_joined;
 }
 
-/* A refusal for lack of memory, or while a trim is under way, would cost the whole upload. */
+/* Whether the next piece must wait. Refusing it for lack of memory, or during a trim, would make
+ * the client send the whole batch again. */
 static bool must_wait(struct batcher *batcher, const struct replica_context *context)
 {
     return (batcher->cutting.has_cut || batcher_has_abandoned(batcher) ||
@@ -54,7 +55,8 @@ static bool must_wait(struct batcher *batcher, const struct replica_context *con
            batcher_may_accept(batcher, context, (struct batcher_need){0}) == WIRE_OK;
 }
 
-/* Whether the session has used some numbers of the request. The rest is no batch. */
+/* Whether the session has already used some of the request's sequence numbers, but not all.
+ * Appending only the rest would split the batch. */
 static bool is_partly_used(const struct replica_context *context, const struct wire_request *head)
 {
     const struct session *session = sessions_find(context->sessions, head->session);
@@ -76,7 +78,8 @@ __attribute__((noinline)) void batcher_cut(struct batcher *batcher,
     if (must_wait(batcher, context)) {
         return;
     }
-    cutting->is_joined = false; /* Unless the decision adds a piece that is not the last. */
+    /* batcher_put_piece() sets this again unless it adds the last piece. */
+    cutting->is_joined = false;
     if (batcher->limits.level < LEVEL_LARGE || is_partly_used(context, &request->head)) {
         batcher_refuse_request(context, request, WIRE_BUSY);
     } else {

@@ -80,8 +80,9 @@ static uint32_t unnamed_max(const struct batcher_limits *limits)
 /* The idle session that a new unnamed one replaces, or NULL.
  *
  * A new leader knows of no idle session, so new clients could not join a full table at first. Hence
- * replacing begins while a quarter of the table is free. Sessions whose owners have left do not
- * even fill the smallest table further, because each one enlarges the reserve. */
+ * replacing begins while a quarter of the table is free. Sessions whose owners have left are
+ * replaced sooner, from three quarters of the smallest table on, because each session enlarges the
+ * reserve. */
 static const struct session *next_replaced(const struct batcher *batcher,
                                            const struct replica_context *context)
 {
@@ -93,8 +94,9 @@ static const struct session *next_replaced(const struct batcher *batcher,
     return sessions_longest_idle(context->sessions, is_crowded ? context->now_ns : 0);
 }
 
-/* Every replica removes the sessions that an entry ends in one iteration of its loop. So beyond its
- * share an entry replaces a session only if the new one has no room otherwise. */
+/* A replica removes all sessions that an entry ends within one iteration, so each entry may end
+ * only a few. Beyond that share, a session is replaced only if the new one has no
+ * room otherwise. */
 static void end_idle_sessions(struct batcher *batcher, const struct replica_context *context)
 {
     uint64_t index = raft_last(context->raft).index + 1;
@@ -107,9 +109,10 @@ static void end_idle_sessions(struct batcher *batcher, const struct replica_cont
     }
 }
 
-/* At the first level a registration removes an unnamed session if the table is full. Names never
- * leave room for unnamed sessions there, so a client waits only if these have half of the table.
- * Otherwise a single writer beside old names would keep all others out. */
+/* At feature level 1, a registration evicts an unnamed session if the table is full. Named sessions
+ * never make room for unnamed ones at that level, so a client waits only if unnamed sessions fill
+ * half of the table. Otherwise one writer in a table of old names would keep all other
+ * writers out. */
 static bool must_wait_for_eviction(const struct replica_context *context)
 {
     const struct sessions *sessions = context->sessions;
@@ -135,7 +138,8 @@ static enum wire_status check_registration(const struct batcher *batcher,
     if (has_name) {
         return check_name_limit(batcher, context);
     }
-    /* Until the entry that raises the level to LEVEL_SESSIONS commits, none can be replaced. */
+    /* Until the entry that raises the level to LEVEL_SESSIONS commits, no session can
+     * be replaced. */
     bool has_room = sessions->tail->unnamed < unnamed_max(&batcher->limits) ||
                     next_replaced(batcher, context) != NULL;
     return has_room ? WIRE_OK : WIRE_BUSY;

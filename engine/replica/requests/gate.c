@@ -3,15 +3,15 @@
 
 #include "engine/base/min_max.h"
 
-/* The depth is so many times what the rate needs. So it doubles in each commit time until entries
- * begin to queue. */
+/* The depth is this multiple of the bytes that the measured rate needs. So the depth doubles in
+ * each commit time until entries begin to queue. */
 #define DEPTH_GAIN      2u
 #define DEPTH_BYTES_MIN (7ull * ENTRY_BYTES_MAX / 2)
 
-/* The depth loses this part with each commit that shows a longer queue than it intends. */
+/* The depth shrinks by 1/QUEUED_PARTS with each commit that shows a longer queue than intended. */
 #define QUEUED_PARTS 32u
 
-/* A period lasts so many base times. The drain at its end costs up to two of them. */
+/* The length of a period, in multiples of base_ns. The drain at its end costs up to two of them. */
 #define PERIOD_BASES 128u
 
 /* With idle disks so many small entries leave in one commit time, but none sooner than PACE_MIN_NS
@@ -24,8 +24,8 @@ void gate_reset(struct gate *gate)
     *gate = (struct gate){.depth_bytes = UNCOMMITTED_USUAL * ENTRY_BYTES_MAX};
 }
 
-/* A leader hands over when its disk lacks half of the log's memory. A deep pipeline alone must not
- * cause that, so it leaves room for a usual one. */
+/* A leader transfers leadership when its disk lags by half of the log's memory. A deep pipeline
+ * alone must not cause that, so the gate keeps a margin of one usual pipeline. */
 static bool disk_keeps_up(struct pipeline pipeline)
 {
     const uint64_t usual_bytes = UNCOMMITTED_USUAL * ENTRY_BYTES_MAX;
@@ -55,8 +55,8 @@ uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline)
     return gate->sealed_ns + max_u64(gap_ns, PACE_MIN_NS);
 }
 
-/* The core may have committed entries of which the gate has not heard yet. They lose their slots.
- */
+/* The ring can be full, because the core may have committed entries before gate_note_commit()
+ * reports them. The oldest entry is then dropped. */
 void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns)
 {
     gate->head += gate->tail - gate->head == GATE_TIMED_MAX;
@@ -75,7 +75,8 @@ void gate_note_large(struct gate *gate, uint32_t bytes, struct pipeline ahead)
     gate->was_full |= !has_room(gate, ahead);
 }
 
-/* A low rate may be that of the clients. So the depth falls only if it was the limit. */
+/* A low rate may only mean that the clients send little. So the depth falls only if it has closed
+ * the gate in this period. */
 static void end_period(struct gate *gate, uint64_t now_ns)
 {
     if (gate->was_full) {
@@ -88,7 +89,7 @@ static void end_period(struct gate *gate, uint64_t now_ns)
     gate->was_full = false;
 }
 
-/* The bytes up to the entry's end have committed in its commit time, which gives a rate. */
+/* Adjust the depth to one sample of the rate: the entry's flight_bytes over its commit time. */
 static void measure(struct gate *gate, const struct gate_entry *entry, uint64_t now_ns)
 {
     uint64_t took_ns = now_ns - entry->sealed_ns + 1;

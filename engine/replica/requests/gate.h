@@ -6,9 +6,9 @@
  * the depth is a small multiple of their product. So a long path gets many entries, and a small
  * request finds only a short queue before a busy link or disk.
  *
- * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN are uncommitted. Beyond that
- * it grows while the disks work. If they are idle, the earlier entries only travel, and such
- * entries leave at a steady pace.
+ * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN are uncommitted. Beyond that,
+ * the entry gathers records while the disks work. If the disks are idle, the earlier entries only
+ * wait for the network, and the leader seals further ones at a steady pace.
  *
  * Must not know requests or peers.
  */
@@ -29,15 +29,16 @@ struct pipeline {
     uint64_t count;
     uint64_t bytes;
     uint32_t level;           /* The feature level in force. */
-    uint64_t memory_bytes;    /* Of the log in memory. */
-    uint64_t unwritten_bytes; /* Of the entries that the leader's disk lacks, committed or not. */
+    uint64_t memory_bytes;    /* The size of the log in memory. */
+    uint64_t unwritten_bytes; /* The bytes that the leader's disk lacks, committed or not. */
 };
 
 struct gate_entry {
     uint64_t index;
     uint64_t sealed_ns;
-    uint32_t flight_bytes; /* With the uncommitted entries before it; 0: it is not large. */
-    bool is_alone;         /* There were none. */
+    /* The bytes of this entry and of the uncommitted ones before it; 0: the entry is not large. */
+    uint32_t flight_bytes;
+    bool is_alone; /* No earlier entry was uncommitted when this one was sealed. */
 };
 
 struct gate {
@@ -47,11 +48,13 @@ struct gate {
     uint64_t period_ns;    /* When this period began. */
     bool was_full;         /* A large entry has closed the gate in this period. */
     bool drains;           /* The next large entry travels alone, to measure base_ns anew. */
-    bool is_measured;      /* A period has set the depth. Until then it stays near the usual one or
-                              above. */
-    bool yields; /* Large entries travel alone, so that a voter can catch up. The owner sets it. */
+    /* A period has set the depth. Before that, the depth does not fall much below its initial
+     * value. */
+    bool is_measured;
+    /* Large entries travel alone, so that a voter can catch up. The replica sets this. */
+    bool yields;
     uint64_t commit_ns; /* The time that the latest commit took; 0: not known. */
-    uint64_t sealed_ns; /* Of the latest entry. */
+    uint64_t sealed_ns; /* When the latest entry was sealed. */
     uint32_t head;      /* The uncommitted client entries are [head, tail). */
     uint32_t tail;
     struct gate_entry entries[GATE_TIMED_MAX];
