@@ -4,7 +4,7 @@
  * The port has one or more queues. Each is a `struct nic` with a UDP port, a receive queue and a
  * transmit queue of its own. It needs no offload, and copies each frame into a buffer of its own.
  * The port itself replies to ARP and ping for the node's address (net/ethernet/endpoint.h), unless
- * it shares that address with the kernel (net/kernel/shared_card.h).
+ * it shares that address with the kernel (net/kernel/shared_nic.h).
  *
  * This header needs none of DPDK's. All ports of a process share one EAL; see nic_dpdk.h.
  */

@@ -13,7 +13,7 @@
 #include "net/ethernet/endpoint.h"
 #include "net/kernel/interface.h"
 #include "net/kernel/packet_ring.h"
-#include "net/kernel/shared_card.h"
+#include "net/kernel/shared_nic.h"
 #include "net/kernel/xdp.h"
 
 #include <rte_ethdev.h>

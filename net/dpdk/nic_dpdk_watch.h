@@ -9,7 +9,7 @@
 
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/dpdk/tx_progress.h"
-#include "net/kernel/shared_card.h"
+#include "net/kernel/shared_nic.h"
 
 #include <pthread.h>
 #include <semaphore.h>

@@ -4,7 +4,7 @@
 #include "net/kernel/interface.h"
 
 #include "engine/os/host.h"
-#include "net/kernel/shared_card.h"
+#include "net/kernel/shared_nic.h"
 #include "net/kernel/xdp.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
-/* shared_card.c: see shared_card.h. */
+/* shared_nic.c: see shared_nic.h. */
 #define _GNU_SOURCE /* SOCK_CLOEXEC */
-#include "net/kernel/shared_card.h"
+#include "net/kernel/shared_nic.h"
 
 #include "net/ethernet/arp.h"
 #include "net/kernel/filter.h"

@@ -1,4 +1,4 @@
-/* shared_card.h: the kernel's sockets for a queue of af_xdp, which shares its card with the kernel.
+/* shared_nic.h: the kernel's sockets for a queue of af_xdp, which shares its card with the kernel.
  *
  * An XDP program gives each packet to only one side. The queue reads copies of the kernel's ARP
  * packets, because those announce the new MAC addresses of neighbours. If it also shares the IPv4
@@ -8,8 +8,8 @@
  * Common cards cannot steer ARP. So the kernel also gets requests for the port's own address, on
  * the queues that the port does not read.
  */
-#ifndef NET_KERNEL_SHARED_CARD_H
-#define NET_KERNEL_SHARED_CARD_H
+#ifndef NET_KERNEL_SHARED_NIC_H
+#define NET_KERNEL_SHARED_NIC_H
 
 #include "engine/base/fault.h"
 #include "net/ethernet/endpoint.h"
