@@ -22,7 +22,7 @@ struct client_port_config {
 
     /* Only the benchmark sets the rest. */
     uint32_t queue_count;                /* Of the port. 0: one. */
-    uint16_t udp_ports[PORT_QUEUES_MAX]; /* The own one of each queue, which a card can steer. */
+    uint16_t udp_ports[PORT_QUEUES_MAX]; /* The own one of each queue, which a NIC can steer. */
     uint32_t queue;                      /* Of this client. */
     bool owns_queue;                     /* The client gets the queue's own UDP port. */
     uint32_t eal_argc;

@@ -5,13 +5,13 @@
  *     af_packet:IF[,force]
  *     af_xdp:IF[,q=N][,generic][,force]
  *     tap:NAME                   creates the kernel interface NAME; the node is its other end
- *     pci:BDF[,force][,arg=K=V]  a card that is bound to a driver for user space, e.g. 0000:03:00.0
+ *     pci:BDF[,force][,arg=K=V]  a NIC that is bound to a driver for user space, e.g. 0000:03:00.0
  *     memif:PATH, vhost:PATH     a link in shared memory; the node listens at the socket PATH
  *     virtio:PATH[,server]       a link to a vhost-user port of a virtual switch
  *     vdev:RAW                   any driver of DPDK, e.g. net_pcap0,iface=eth1
  *
  * af_packet, af_xdp, tap, pci and virtio also accept mtu=N, vlan=N and gateway=A.B.C.D/N, where the
- * last N is the length of the subnet's prefix. `arg` is for the card's driver, and may be repeated.
+ * last N is the length of the subnet's prefix. `arg` is for the NIC's driver, and may be repeated.
  */
 #ifndef NET_SPEC_H
 #define NET_SPEC_H
@@ -67,7 +67,7 @@ struct nic_spec {
     uint32_t gateway_ipv4;          /* 0: every destination is on the segment. */
     uint32_t prefix_bits;           /* Of the subnet that needs no gateway. */
     bool has_queue;                 /* `queue` was given. */
-    char arguments[NIC_SPEC_BYTES]; /* For a card's driver, each behind a comma. */
+    char arguments[NIC_SPEC_BYTES]; /* For a NIC's driver, each behind a comma. */
     bool generic;                   /* Use generic XDP although the driver has native XDP. */
     bool server;                    /* The port listens, and the switch connects. */
 };

@@ -131,7 +131,7 @@ enum page_state {
 /* The number of pages of an entry whose body has this length. */
 uint32_t entry_pages(uint32_t body_bytes);
 
-/* The longest body of an entry with so many pages. */
+/* The longest body of an entry with this many pages. */
 uint32_t entry_body_bytes_max(uint32_t pages);
 
 /* The offset in the entry at which the body ends and the zeros begin. Frames carry the bytes from

@@ -51,7 +51,7 @@
 #define TERM_JUMP_MAX (1ull << 32) /* A message cannot raise the term by more: rule A11. */
 
 /* The commit gate (engine/replica/requests/gate.h), in entries. */
-#define UNCOMMITTED_MIN   2u /* So many small ones never wait. */
+#define UNCOMMITTED_MIN   2u /* This many small ones never wait. */
 #define UNCOMMITTED_USUAL 8u /* The depth until the gate has measured one. */
 /* The gate leaves room for a trim, and for the entry that a transfer seals. */
 #define UNCOMMITTED_SPARE 2u
@@ -85,13 +85,13 @@
 /* Proven channels with one address, and as many unproven ones. */
 #define SEAL_ADDRESS_CHANNELS 4u
 #define SEAL_EVICTION_STEPS   64u           /* Slots among which a new channel finds its own. */
-#define SEAL_IDLE_NS          5000000000ull /* A channel that is silent so long may be evicted. */
+#define SEAL_IDLE_NS          5000000000ull /* A channel silent this long may be evicted. */
 #define SEAL_SWEEP_NS         100000000u /* Between two searches for expired channels, to wipe. */
 #define SEAL_SWEEP_STEPS      64u
 #define SEAL_RENEW_FRAMES     (1u << 25)
-#define SEAL_END_FACTOR       4u /* A channel that is not renewed ends after so many times that. */
+#define SEAL_END_FACTOR       4u /* Unless renewed, a channel ends after this many times that. */
 #define SEAL_RENEW_NS         600000000000ull
-#define SEAL_WINDOW_FRAMES    1024u /* A frame that so many others have overtaken is dropped. */
+#define SEAL_WINDOW_FRAMES    1024u /* A frame that this many others have overtaken is dropped. */
 #define SEAL_CIPHERS          64u   /* Channels whose expanded keys are cached. */
 #define SEAL_HELD_FRAMES      4u    /* That wait for the channel with one address. */
 #define SEAL_HELD_BYTES       512u  /* Of each. */
@@ -109,7 +109,7 @@
 /* ---- Probes for late replies (engine/base/time/round_trip.h) ---- */
 
 #define PROBES_MAX 2u /* For one reply. So a pause causes a fixed number of frames. */
-/* A thread that sleeps may answer so much later than usual. */
+/* A thread that sleeps may answer this much later than usual. */
 #define PROBE_MIN_NS 150000u
 /* Before a round trip is measured. A slower path pays PROBES_MAX needless frames, once. */
 #define PROBE_FIRST_NS 2000000u
@@ -147,7 +147,7 @@
 /* Times of records count from 1970 UTC, and end in April 2262. */
 #define TIME_NS_MAX 0x7fffffffffffffffull
 /* A new leader waits for further clocks if they could change its time by more than this, for at
- * most so many heartbeats. */
+ * most this many heartbeats. */
 #define CLOCKS_CLOSE_NS        100000000u
 #define CLOCKS_WAIT_HEARTBEATS 2u
 #define CLOCK_WRONG_NS         1000000000u /* `thole check` warns about larger differences. */
@@ -171,19 +171,17 @@
 #define STREAM_PROBES_REPORTED 5u /* Failed probes after which the node reports small frames. */
 
 /* A test of a path sends pairs of a small and a full frame. It fails when only the small frames of
- * so many pairs have arrived. With 20 % loss that happens by chance in 2 of 100,000 tests. */
+ * this many pairs have arrived. With 20 % loss that happens by chance in 2 of 100,000 tests. */
 #define PATH_PAIRS_LOSSY 8u
 #define PATH_PAIRS_MAX   32u /* That a leader sends, one in each PATH_PROBE_MIN_NS. */
 #define PATH_LOSSES_MAX  4u  /* Failed retransmissions or pairs after which frames shrink. */
 
 /* A peer is unreached after PATH_TRIES_MAX tries without an answer. A client that joins a test
  * waits for at least PATH_TRIES_OWN further ones, which outlast the repeat of a handshake. */
-#define PATH_TRY_NS    20000000u
-#define PATH_TRIES_MAX 50u
-#define PATH_TRIES_OWN 25u
-#define PATH_CLIENTS_MAX                                                                           \
-    32u /* With a wait of their own. Others wait until all tries have ended.                       \
-         */
+#define PATH_TRY_NS      20000000u
+#define PATH_TRIES_MAX   50u
+#define PATH_TRIES_OWN   25u
+#define PATH_CLIENTS_MAX 32u /* With a wait of their own. Others wait until all tries end. */
 
 /* Catch-up (engine/replica/replication/catch_up.c). A stream may save CATCHUP_BURST_BYTES of its
  * rate, or what that allows in CATCHUP_BURST_NS. */
@@ -193,9 +191,9 @@
 #define CATCHUP_DEFICIT_BYTES (4u * 1024u * 1024u)
 /* A stream remembers for about this long what has held it back. */
 #define STREAM_LIMIT_MEMORY_NS 500000000u
-/* After so long with nothing to commit, only a rate below the default applies. */
+/* After this long with nothing to commit, only a rate below the default applies. */
 #define CATCHUP_IDLE_NS 2000000u
-/* After so long without a commit, the quorum may need the follower, and no rate applies. */
+/* After this long without a commit, the quorum may need the follower, and no rate applies. */
 #define CATCHUP_COMMIT_WAIT_NS 10000000u
 
 /* ---- Repair and scrubbing ---- */
@@ -256,7 +254,7 @@
 #define CHECKPOINT_BYTES_MAX   (2112u * PAGE_BYTES)
 #define CHECKPOINT_HEAD_BYTES  (24u * PAGE_BYTES) /* These share one write with the header. */
 /* Writes of the log may wait behind those of a checkpoint. So these go to the disk in rounds, each
- * with at most so many writes and pages. */
+ * with at most this many writes and pages. */
 #define CHECKPOINT_WRITES_MAX  4u
 #define CHECKPOINT_ROUND_PAGES ENTRY_PAGES_MAX
 
@@ -294,7 +292,7 @@
 #define JOINING_RECENT_FRAMES 256u  /* The joined frames with which repeats are compared. */
 #define JOINING_PAUSE_FRAMES  4096u /* The first pause. */
 #define JOINING_DOUBLINGS_MAX 12u
-/* After about so many joined frames, more than any sender has in flight, pauses are short again. */
+/* After about this many joined frames, more than a sender has in flight, pauses are short again. */
 #define JOINING_TRUSTED_FRAMES 65536u
 
 #define PORT_BUFFERS     8191u /* Of one Ethernet port. vmxnet3 fills two receive rings. */
@@ -303,7 +301,7 @@
 #define PORT_MTU_DEFAULT 1500u
 #define PORT_MTU_MAX     9000u
 #define PORT_CHECK_NS    100000000u /* Between two checks of a port's link. */
-/* A port has failed if it got packets in so many checks and sent none. The counts of some cards
+/* A port has failed if it got packets in this many checks and sent none. The counts of some NICs
  * advance only every two seconds. */
 #define PORT_MUTE_CHECKS 50u
 
@@ -311,13 +309,13 @@
 #define PORT_XDP_QUEUES_MAX  32u       /* Each is a device, and DPDK has RTE_MAX_ETHPORTS. */
 #define PORT_XDP_PACKET_MAX  3456u     /* What is left of a page with cache lines of 128 bytes. */
 #define PORT_INBOX_SLOTS     2048u     /* Packets that other queues have received for one queue. */
-#define PORT_ABSENT_NS       20000000u /* A stand-in empties a queue that is not polled so long. */
+#define PORT_ABSENT_NS       20000000u /* A stand-in empties a queue unpolled for this long. */
 #define PORT_STAND_IN_NAP_NS 100000u   /* Between its polls while it finds packets. */
 
 /* At start a port sends ARP probes for its own address, and waits for a conflict after each one. */
 #define PORT_PROBES   2u
 #define PORT_PROBE_NS 60000000u
-/* Before that it waits so long for the link, which a driver resets when it starts. */
+/* Before that it waits this long for the link, which a driver resets when it starts. */
 #define PORT_LINK_WAIT_NS 10000000000ull
 
 #define ENDPOINT_ANSWERS_MAX 2000u /* To ARP, and to ping, in each ENDPOINT_ANSWERS_NS. */
@@ -335,7 +333,7 @@
 #define IDLE_FDS_MAX        32u
 #define IDLE_SPIN_NS        50000u    /* Time without work before a loop waits. */
 #define IDLE_NAP_NS         100000u   /* Longest wait if a port has no descriptor to wait for. */
-#define IDLE_BUSY_NS        10000000u /* `auto` yields for so long after client or log work. */
+#define IDLE_BUSY_NS        10000000u /* `auto` yields for this long after client or log work. */
 
 /* ---- Packet capture ---- */
 
@@ -348,7 +346,7 @@
 
 /* ---- Trims by command ---- */
 
-/* So long after a TRIM a full log answers `busy`, and the leader may use its whole reserve. */
+/* For this long after a TRIM a full log answers `busy`, and the leader may use all its reserve. */
 #define TRIM_REQUEST_NS 2000000000ull
 
 /* ---- Snapshots between nodes ---- */
@@ -387,11 +385,11 @@
 #define PENDING_READS_MAX 64u   /* READs that wait for a proof of leadership. */
 
 #define READ_HOLD_NS           100000000u  /* Longest wait of a READ for a commit or a block. */
-#define READ_STREAM_SILENCE_NS 1000000000u /* A stream ends so long after its last READ_RANGE. */
-/* So long a node reports that it has refused a large batch to a reader of an older version. */
+#define READ_STREAM_SILENCE_NS 1000000000u /* A stream outlives its last READ_RANGE by this. */
+/* For this long a node reports that it has refused a large batch to an older version's reader. */
 #define READ_REFUSAL_REPORT_NS 60000000000ull
 
-/* One poll sends so many frames of streams. The turn of one read counts as at least
+/* One poll sends this many frames of streams. The turn of one read counts as at least
  * READ_TURN_FRAMES_MIN, because a port joins only frames to one client. It counts as more if the
  * turns of a poll would take longer than READ_POLL_NS. */
 #define READ_FRAMES_PER_POLL (2u * TX_BURST_MAX)
@@ -408,7 +406,7 @@
 #define READ_BLOCK_HOLD_NS  20000000u
 #define READS_IN_FLIGHT_MAX 4u /* Disk reads for clients. */
 
-#define READ_SEARCHES         8u /* Searches for an offset on the disk that are under way. */
+#define READ_SEARCHES         8u /* Searches for an offset on the disk that are in progress. */
 #define SEARCH_INTERPOLATIONS 3u /* Steps of a search before every other one bisects. */
 
 /* ---- Client sessions ---- */
@@ -507,7 +505,7 @@
 #define WRITER_WINDOW_BYTES_MAX (SESSION_REQUESTS_MAX * ENTRY_BYTES_MAX)
 #define WRITER_TIMEOUTS_MAX     2u /* In a row; then the writer tries the next node. */
 #define WRITER_FULL_REPLIES_MAX 4u /* Refusals to open a session; then the log counts as full. */
-#define WRITER_RETRY_MIN_NS     10000000u /* A timeout: a host or a disk may pause so long. */
+#define WRITER_RETRY_MIN_NS     10000000u /* A timeout: a host or a disk may pause this long. */
 /* After this time an older leader, or one at feature level 1, may have removed an unnamed session.
  */
 #define WRITER_IDLE_NS 100000000u
@@ -554,7 +552,7 @@ _Static_assert((LOAD_OUTSTANDING_MAX & (LOAD_OUTSTANDING_MAX - 1)) == 0,
                "slot = number & (max - 1)");
 _Static_assert((VERIFY_RUNS_MAX & (VERIFY_RUNS_MAX - 1)) == 0, "slot = number & (max - 1)");
 _Static_assert(CLUSTER_FRAMES_MAX <= LOAD_OUTSTANDING_MAX, "the load accepts every --outstanding");
-_Static_assert(CLUSTER_SLOTS_MAX <= NIC_RING_SLOTS_MAX, "a port can have so many slots");
+_Static_assert(CLUSTER_SLOTS_MAX <= NIC_RING_SLOTS_MAX, "a port can have this many slots");
 _Static_assert(SESSION_REQUESTS_MAX < SESSION_RUNS_MAX, "a repeated request finds its answer");
 _Static_assert(REQUEST_RECORDS_MAX <= ENTRY_SESSION_RECORDS_MAX, "a request fits an entry");
 _Static_assert(READ_BLOCK_BYTES / PAGE_BYTES <= 64, "a set of a block's pages is one word");

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* A piece but the last takes at least so much of its batch. It may repeat the header of a record,
+/* A piece but the last takes at least this much of its batch. It may repeat the header of a record,
  * and lack the room for the next one. */
 #define PIECE_TAKEN_BYTES_MIN (PIECE_BODY_BYTES_MAX - PIECE_SLICES_OFFSET - 2 * RECORD_HEADER_BYTES)
 

@@ -36,7 +36,7 @@ _Static_assert(sizeof(struct piece) == 40, "40 bytes in a body");
 #define PIECE_SLICES_OFFSET  (RECORD_HEADER_BYTES + (uint32_t)sizeof(struct piece))
 #define PIECE_BODY_BYTES_MAX (RECORD_HEADER_BYTES + RECORD_BYTES_MAX)
 
-/* Whether a batch of so many records, and bytes with headers, is large. */
+/* Whether a batch of this many records, and bytes with headers, is large. */
 static inline bool batch_is_large(uint32_t count, uint32_t bytes, uint32_t longest_payload_bytes)
 {
     return count > REQUEST_RECORDS_MAX || bytes > REQUEST_BYTES_MAX ||

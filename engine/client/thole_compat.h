@@ -48,7 +48,7 @@ typedef bool (*thole_on_record)(void *context, const struct thole_record *record
 
 struct thole_read {
     uint64_t from;  /* An offset, THOLE_START or THOLE_END. */
-    uint64_t last;  /* Start so many records earlier, but not before the start of the log. */
+    uint64_t last;  /* Start this many records earlier, but not before the start of the log. */
     uint64_t count; /* The maximum number of records; 0: no limit. */
     bool follow;    /* Continue with records that are committed later. */
     /* Include every record that was acknowledged to any client before this read began. Otherwise

@@ -70,7 +70,7 @@ static void free_large(struct thole_reader *reader)
     }
 }
 
-/* Free spare readers until so many remain. That in the client's own memory always does. */
+/* Free spare readers until this many remain. The one in the client's own memory always stays. */
 static void free_spares(struct thole *client, uint32_t count)
 {
     struct thole_reader **link = &client->spare_readers;

@@ -15,7 +15,7 @@
 
 #define PAUSE_S 2 /* Between two rounds. */
 
-/* A host is resolved in every so many rounds; 0: in none. */
+/* The number of rounds between two lookups of a host; 0: it is never looked up. */
 static const uint32_t rounds_between[] = {
     [HOST_WATCH_NEVER] = 0,
     [HOST_WATCH_SELDOM] = 5,

@@ -7,7 +7,7 @@
 #include "storage/layout/segment.h"
 
 /* The leader of a quiet log must fill a segment with no-ops in half of `retention_age`. A segment
- * of so many bytes for each second of the age allows it about 25 ms for a commit. */
+ * of this many bytes for each second of the age allows it about 25 ms for a commit. */
 #define SEGMENT_BYTES_PER_AGE_S (1u << 20)
 
 static bool is_given(const struct config *config, enum config_key key)

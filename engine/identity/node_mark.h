@@ -19,7 +19,7 @@ enum node_mark {
 /* Explains the silence of such a node. Its subject precedes it. */
 #define NODE_MARK_BYPASS_TEXT                                                                      \
     "runs on this machine with a DPDK port, to which the kernel may have no path. Ask from "       \
-    "another machine, and read the node's messages. Local programs need a second card, two "       \
+    "another machine, and read the node's messages. Local programs need a second NIC, two "        \
     "macvlans, an address on the virtual switch, or THOLE_NET for memif and vhost"
 #define NODE_MARK_SHARED_TEXT                                                                      \
     "runs on this machine with af_xdp on the kernel's own address, which local programs cannot "   \

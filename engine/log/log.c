@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* `entries` holds at least so many, because it needs every entry that may be truncated, however
+/* `entries` holds at least this many, because it needs every entry that may be truncated, however
  * short they are. */
 #define ENTRIES_MIN 4096u
 

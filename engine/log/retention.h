@@ -23,7 +23,7 @@ struct retention {
     uint64_t kept_bytes;     /* The retention; 0: nothing is trimmed. */
     uint64_t segment_bytes;  /* The log begins near a segment boundary. */
     uint64_t own_ring_bytes; /* Of the log of this node. */
-    /* A voter that reports the same space for so long will not follow the trim. Together with the
+    /* A voter that reports the same space for this long will not follow the trim. Together with the
      * last two members this matters only if a voter does not report the size of its log. */
     uint64_t patience_ns;
     uint64_t start_position; /* Where the log begins after the last trim. */

@@ -20,7 +20,7 @@ _Static_assert(BODY_BYTES / RESTATED_BYTES_MAX * SESSIONS_RESTATED_ENTRY_BYTES >
 
 _Static_assert(ENTRY_BODY_OFFSET + SESSIONS_RESTATED_BYTES + 5 * PAGE_MARK_BYTES <=
                    SESSIONS_RESTATED_ENTRY_BYTES,
-               "so many pages hold them");
+               "this many pages hold them");
 _Static_assert(SEGMENT_BYTES_MIN *SEGMENTS_MIN / RING_SHARE / SESSIONS_RESTATED_ENTRY_BYTES *
                        SESSIONS_RESTATED_MAX >=
                    SESSIONS_FIRST_MAX + SESSIONS_UNNAMED_MIN,

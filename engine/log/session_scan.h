@@ -21,7 +21,7 @@ struct session_visitor {
     void *context;
 };
 
-/* All zeros: no scan is under way. */
+/* All zeros: no scan is in progress. */
 struct session_scan {
     struct session_table *table;
     struct session_visitor visitor;

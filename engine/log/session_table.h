@@ -18,7 +18,7 @@
 #define SESSION_SLOTS  (SESSIONS_MAX + SESSIONS_UNNAMED_MAX)
 #define SESSION_CHAINS 16384u /* Each links the slots whose keys have the same hash. */
 
-/* A block is so many adjacent slots. */
+/* A block is this many adjacent slots. */
 #define SESSION_BLOCK_SLOTS 40u
 #define SESSION_BLOCKS      ((SESSION_SLOTS + SESSION_BLOCK_SLOTS - 1) / SESSION_BLOCK_SLOTS)
 

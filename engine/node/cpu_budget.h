@@ -17,7 +17,7 @@
 #define CPU_BUDGET_QUOTA_PERCENT 90u
 /* The budget saves or lacks at most this CPU time, a small part of what a period allows. */
 #define CPU_BUDGET_BURST_NS 5000000
-/* After so long without cpu_budget_account() the budget starts again at 0. */
+/* After this long without cpu_budget_account() the budget starts again at 0. */
 #define CPU_BUDGET_GAP_NS 500000000u
 
 struct cpu_budget {

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* If so many checks in a row find another thread, the loop gives up its claim for this time. */
+/* If this many checks in a row find another thread, the loop gives up its claim for this time. */
 #define CPU_CLAIM_CHECKS  8u
 #define CPU_CLAIM_LOST_NS 1000000000u
 

@@ -22,14 +22,14 @@
  * that. It would only cost latency: logs on one disk then no longer share flushes. */
 #define CPU_SHARING_PAUSE_MIN_NS 8000000u
 
-/* So many pauses within this time make the loops move together. */
+/* This many pauses within this time make the loops move together. */
 #define CPU_SHARING_PAUSES    3u
 #define CPU_SHARING_PAUSES_NS 1000000000u
 
 #define CPU_SHARING_STAY_MIN_NS 60000000000ull
 #define CPU_SHARING_STAY_MAX_NS 3600000000000ull
 
-/* A load counts as concurrent for so long after several records were outstanding. If only pauses
+/* A load counts as concurrent for this long after several records were outstanding. If only pauses
  * make records queue up, fewer than 1 % of the records then meet one. */
 #define CPU_SHARING_CONCURRENT_NS 3000000000ull
 
@@ -50,7 +50,7 @@ void cpu_sharing_init(struct cpu_sharing *sharing, bool limited);
 /* A pause of the machine of at least CPU_SHARING_PAUSE_MIN_NS was detected. */
 void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns);
 
-/* So many records are outstanding now. */
+/* This many records are outstanding now. */
 static inline void cpu_sharing_load(struct cpu_sharing *sharing, uint64_t now_ns, uint64_t count)
 {
     if (count > 1) {

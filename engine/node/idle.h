@@ -34,7 +34,7 @@
 #define IDLE_CROWDED_NS 1000000000u
 #define IDLE_ACCOUNT_NS 500000u /* Between two checks of pauses and CPU times. */
 
-/* Writes of so many bytes are *long* if the loop has waited IDLE_SPIN_NS for them. Waking up then
+/* Writes of this many bytes are *long* if the loop has waited IDLE_SPIN_NS for them. Waking up then
  * adds little to a commit, so the loop sleeps. It keeps doing so for IDLE_LONG_WRITE_NS, while the
  * other nodes finish the same writes. */
 #define IDLE_LONG_WRITE_BYTES (96u * 1024u)

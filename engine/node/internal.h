@@ -47,7 +47,7 @@ void node_port_print(const struct node *node, FILE *out);
 /* Whether the node uses DPDK: for its port, or for a capture. */
 bool node_has_eal(const struct node *node);
 
-/* Let all memory that is touched from now on lie on the NUMA node of the port's card. */
+/* Let all memory that is touched from now on lie on the NUMA node of the port's NIC. */
 void node_port_prefer_memory(const struct node *node);
 
 /* node_disk.c */

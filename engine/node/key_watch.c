@@ -9,8 +9,8 @@
 #include <stdatomic.h>
 #include <string.h>
 
-/* A file is read when it has not changed for so long, so that a writer has probably finished. Twice
- * this is well below the time for which a client with a new key bears refusals. */
+/* A file is read when it has not changed for this long, so that a writer has probably finished.
+ * Twice this is well below the time for which a client with a new key bears refusals. */
 #define WATCH_NS 100000000u
 
 static struct {

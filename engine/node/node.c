@@ -210,7 +210,7 @@ static struct replica_host open_stats(struct node *node)
 }
 
 /* On the loop's thread: the kernel takes the pages from the NUMA node of its CPU. A node with one
- * group, or without a CPU of its own, prefers that of the card. */
+ * group, or without a CPU of its own, prefers that of the NIC. */
 static int open_memory(void *context, struct fault *fault)
 {
     struct node *node = context;

@@ -71,10 +71,10 @@ struct node_cause {
     struct fault fault; /* Code 0: only the errno is known. */
 };
 
-/* An attempt to open the disk. While it is under way, its thread owns `outcome`, and the group's
+/* An attempt to open the disk. While it is in progress, its thread owns `outcome`, and the group's
  * memory, disk and device. */
 struct node_opening {
-    _Atomic bool is_under_way;
+    _Atomic bool is_in_progress;
     uint64_t since_ns;
     uint64_t locked_bytes; /* The memory of this group and of those before it. */
     struct node_cause outcome;

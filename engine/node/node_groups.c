@@ -7,7 +7,7 @@
 
 #define NAP_NS 1000000u /* Between two looks at a loop's thread. */
 
-/* The groups wait so long for each other's disks, one of which may refuse the whole start. */
+/* The groups wait this long for each other's disks, one of which may refuse the whole start. */
 #define OPEN_NAPS_MAX 3000u
 /* Closing a disk can hang too. This exceeds a stop, a stuck submit and the wait for requests. */
 #define END_NAPS_MAX (2 * DISK_DEAD_NS / NAP_NS)

@@ -218,7 +218,7 @@ static void report_link(struct node *node)
 }
 
 /* The node goes on, because a new start would refuse the interface. One that began with fewer
- * queues than the interface has rules of the card, which still apply. */
+ * queues than the interface has rules of the NIC, which still apply. */
 static void report_queues(struct node *node)
 {
     const char *device = node->config.spec->device;
@@ -299,9 +299,9 @@ void node_port_describe(const struct node *node, struct report *report)
 static void print_numa(const struct node *node, int buffers_node, FILE *out)
 {
     char cpus[HOST_LIST_BYTES];
-    int card_node = card_numa_node("", node->config.spec);
-    host_numa_cpus(card_node, cpus);
-    fprintf(out, "port has its card on NUMA node %d, and its buffers on %d", card_node,
+    int nic_node = card_numa_node("", node->config.spec);
+    host_numa_cpus(nic_node, cpus);
+    fprintf(out, "port has its card on NUMA node %d, and its buffers on %d", nic_node,
             buffers_node);
     if (node->config.cpu >= 0 && cpus[0] != '\0' && !host_list_has(cpus, node->config.cpu)) {
         fprintf(out, "; --cpu %d is on another one, and slower than any of %s", node->config.cpu,
@@ -314,12 +314,12 @@ static void print_steering(const struct node *node, uint32_t queue, FILE *out)
 {
     const struct nic_spec *spec = node->config.spec;
     fprintf(out,
-            "port receives only on queue %u of %s. The card must steer the node's packets there: "
+            "port receives only on queue %u of %s. The NIC must steer the node's packets there: "
             "`ethtool -K %s ntuple on; ethtool -N %s flow-type udp4 dst-port %u action %u`\n",
             queue, spec->device, spec->device, spec->device, node->nic->self.port, queue);
 }
 
-static void print_card_steering(enum nic_steering steering, FILE *out)
+static void print_nic_steering(enum nic_steering steering, FILE *out)
 {
     static const char *const texts[] = {
         [NIC_NOT_STEERED] = "has no steering: this group's packets may pass through other threads",
@@ -370,7 +370,7 @@ void node_port_print(const struct node *node, FILE *out)
         print_numa(node, facts.numa_node, out);
     }
     if (node->loop_count > 1 && node->config.spec->kind == NIC_PCI) {
-        print_card_steering(facts.steering, out);
+        print_nic_steering(facts.steering, out);
     }
     if (facts.needs_steering) {
         print_steering(node, facts.queue, out);
@@ -404,9 +404,9 @@ bool node_port_has_failed(const struct node *node, struct fault *fault)
     static const char *const causes[] = {
         [NIC_PORT_MUTE] = "has sent none of its packets for seconds, although its link is up",
         [NIC_PORT_BLOCKED] = "has been within one call to send for seconds",
-        [NIC_PORT_RESET] = "has a card that asks for a reset",
+        [NIC_PORT_RESET] = "has a NIC that asks for a reset",
         [NIC_PORT_REMOVED] =
-            "has lost its card or interface, or may no longer connect to its switch",
+            "has lost its NIC or interface, or may no longer connect to its switch",
         [NIC_PORT_READDRESSED] = "has an interface whose addresses have changed",
     };
     enum nic_port_failure failure =

@@ -434,7 +434,7 @@ void node_print_low_mtu_peers(struct node *node, FILE *out)
                 out,
                 "the largest frames that the ports of node %u and node %u accept do not reach "
                 "node %u: the network between them carries only smaller ones, which are sent "
-                "instead. Raise the MTU of every switch, bridge and card between them (`ip link "
+                "instead. Raise the MTU of every switch, bridge and NIC between them (`ip link "
                 "set dev IF mtu N`), or lower `mtu=` in `[net] spec`; larger frames are sent as "
                 "soon as they arrive\n",
                 node->config.self->id, id, id);

@@ -26,7 +26,7 @@ static void *open_disk(void *context)
         cause.result = node_disk_open(node, opening->locked_bytes, &cause.fault);
     }
     opening->outcome = cause;
-    atomic_store(&opening->is_under_way, false);
+    atomic_store(&opening->is_in_progress, false);
     return NULL;
 }
 
@@ -34,7 +34,7 @@ void node_begin_opening(struct node *node)
 {
     struct node_opening *opening = &node->opening;
     opening->since_ns = clock_now_ns();
-    atomic_store(&opening->is_under_way, true);
+    atomic_store(&opening->is_in_progress, true);
     pthread_t thread;
     if (node->config.find_log == NULL) {
         (void)open_disk(node);
@@ -45,13 +45,13 @@ void node_begin_opening(struct node *node)
         opening->outcome.result = -EAGAIN;
         fault_set(&opening->outcome.fault, FAULT_ENVIRONMENT,
                   "cannot create the thread that opens the log; see `ulimit -u`");
-        atomic_store(&opening->is_under_way, false);
+        atomic_store(&opening->is_in_progress, false);
     }
 }
 
 bool node_is_opening(const struct node *node)
 {
-    return atomic_load(&node->opening.is_under_way);
+    return atomic_load(&node->opening.is_in_progress);
 }
 
 bool node_has_disk(const struct node *node)

@@ -142,7 +142,7 @@ struct raft {
     raft_set new_logs; /* Voters whose logs were never opened, before the first entry commits. */
 
     /* A leadership transfer. */
-    uint8_t transfer_to;       /* RAFT_NO_NODE: none is under way. */
+    uint8_t transfer_to;       /* RAFT_NO_NODE: none is in progress. */
     raft_set transfers_failed; /* The targets that did not take over this leadership. */
     bool transfer_ordered;     /* TIMEOUT_NOW has become due since the last heartbeat. */
     uint64_t transfer_due_ns;

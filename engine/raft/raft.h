@@ -451,7 +451,7 @@ raft_set raft_heard_after(const struct raft *r, uint64_t token);
 raft_set raft_silent_members(const struct raft *r, uint64_t silence_ns);
 
 /* Whether a client's entry may be proposed: this node leads and is a voter, its first entry of the
- * term is in the log, and no transfer is under way. */
+ * term is in the log, and no transfer is in progress. */
 bool raft_accepts_proposals(const struct raft *r);
 /* Whether a configuration may be proposed: as above, and the last configuration and an entry of
  * this term are committed (rule I2). */
@@ -477,7 +477,7 @@ struct raft_change {
 enum raft_change_outcome {
     RAFT_CHANGE_OK,
     RAFT_CHANGE_NOT_LEADER,
-    RAFT_CHANGE_TOO_EARLY, /* No entry of this term is committed yet, or a transfer is under way. */
+    RAFT_CHANGE_TOO_EARLY, /* No entry of this term is committed, or a transfer is in progress. */
     RAFT_CHANGE_UNDER_WAY, /* Another change is. */
     RAFT_CHANGE_IS_MEMBER,
     RAFT_CHANGE_NO_MEMBER,
@@ -515,7 +515,7 @@ enum raft_transfer raft_transfer_check(const struct raft *r, uint8_t to);
 raft_set raft_transfer_candidates(const struct raft *r);
 /* The candidate that a transfer would choose among these nodes, or RAFT_NO_NODE. */
 uint8_t raft_transfer_choice(const struct raft *r, raft_set among);
-/* The target of the transfer under way, or RAFT_NO_NODE. A transfer ends when this node sees a
+/* The target of the transfer in progress, or RAFT_NO_NODE. A transfer ends when this node sees a
  * newer term. If that does not happen within one election timeout, the leader accepts proposals
  * again. */
 uint8_t raft_transfer_target(const struct raft *r);
@@ -523,7 +523,7 @@ uint8_t raft_transfer_target(const struct raft *r);
 /* Linearizable reads (section 6.4). The leader may answer a read when a quorum has confirmed its
  * leadership since the read came, and the commit index of that moment is applied. */
 enum raft_read_state {
-    RAFT_READ_PENDING,   /* The confirming round of heartbeats is under way, or comes next. */
+    RAFT_READ_PENDING,   /* The confirming round of heartbeats is in progress, or comes next. */
     RAFT_READ_CONFIRMED, /* This node led when the read came. */
     RAFT_READ_LOST       /* The read will not be confirmed: the client must repeat it. */
 };

@@ -7,18 +7,18 @@
  *
  * Rounds of heartbeats are numbered, and a read's ticket is the number of the round that confirms
  * it. So any number of reads share a round, and the core stores nothing for each of them. One round
- * is under way at a time. It begins as soon as a read waits for it, and the next heartbeats repeat
- * what is lost. All tickets are lost when the leadership ends or becomes uncertain: by a transfer,
- * or because the node did not run for a while.
+ * is in progress at a time. It begins as soon as a read waits for it, and the next heartbeats
+ * repeat what is lost. All tickets are lost when the leadership ends or becomes uncertain: by a
+ * transfer, or because the node did not run for a while.
  */
 #include "engine/raft/internal.h"
 
-static bool read_round_under_way(const struct raft *r)
+static bool read_round_in_progress(const struct raft *r)
 {
     return r->read_round > r->read_confirmed && r->read_round > r->read_lost;
 }
 
-/* Whether a quorum has answered the round under way. The leader counts itself if it votes. */
+/* Whether a quorum has answered the round in progress. The leader counts itself if it votes. */
 static bool read_round_answered(const struct raft *r)
 {
     raft_set heard = r->read_answered & ~r->rolled_back;
@@ -28,7 +28,7 @@ static bool read_round_answered(const struct raft *r)
 static void read_begin_round(struct raft *r)
 {
     ASSERT(r->role == RAFT_LEADER);
-    ASSERT(!read_round_under_way(r));
+    ASSERT(!read_round_in_progress(r));
     r->read_round++;
     r->read_token = r->token;
     r->read_answered = 0;
@@ -37,11 +37,11 @@ static void read_begin_round(struct raft *r)
     r->counters.read_rounds++;
 }
 
-/* Confirm the round under way if a quorum has answered it, and begin the next one if a read waits
+/* Confirm the round in progress if a quorum has answered it, and begin the next one if a read waits
  * for it. A leader that is the only voter confirms each round at once. */
 static void read_advance(struct raft *r)
 {
-    while (read_round_under_way(r) && read_round_answered(r)) {
+    while (read_round_in_progress(r) && read_round_answered(r)) {
         r->read_confirmed = r->read_round;
         r->counters.read_rounds_confirmed++;
         if (r->read_ticket > r->read_round) {
@@ -53,7 +53,7 @@ static void read_advance(struct raft *r)
 }
 
 /* Register a read. A round confirms it if none of its heartbeats was sent before the read came:
- * that is the round under way as long as it has no token yet, and otherwise the next one. */
+ * that is the round in progress as long as it has no token yet, and otherwise the next one. */
 enum raft_result read_register(struct raft *r, bool only_leadership)
 {
     bool is_ready = only_leadership
@@ -62,7 +62,7 @@ enum raft_result read_register(struct raft *r, bool only_leadership)
     if (!is_ready) {
         return RAFT_REFUSED;
     }
-    if (!read_round_under_way(r)) {
+    if (!read_round_in_progress(r)) {
         read_begin_round(r);
     }
     r->read_ticket = r->read_token == r->token ? r->read_round : r->read_round + 1;
@@ -74,7 +74,7 @@ enum raft_result read_register(struct raft *r, bool only_leadership)
 void read_on_answer(struct raft *r, uint8_t from, uint64_t token)
 {
     ASSERT(r->role == RAFT_LEADER);
-    if (LIKELY(!read_round_under_way(r)) || token <= r->read_token) {
+    if (LIKELY(!read_round_in_progress(r)) || token <= r->read_token) {
         return;
     }
     r->read_answered |= set_of(from);

@@ -251,7 +251,7 @@ const struct raft *replica_raft(const struct replica *replica);
  * replica_trace_stages() is on. */
 void replica_trace_stages(struct replica *replica, bool on);
 
-/* A request for the histogram of a stage makes the replica trace its stages for so long. */
+/* A request for the histogram of a stage makes the replica trace its stages for this long. */
 #define REPLICA_STAGES_TIMED_NS 3600000000000ull
 const struct histogram *replica_stages(const struct replica *replica);
 

@@ -24,7 +24,7 @@ static struct destination *destination_find(struct seal *seal, struct nic_addres
     return NULL;
 }
 
-/* The channel of the handshake that is under way, or NULL. */
+/* The channel of the handshake that is in progress, or NULL. */
 static struct channel *handshake_channel(struct seal *seal, const struct destination *destination)
 {
     struct channel *channel = channel_find(seal, destination->opening, destination->address);
@@ -128,7 +128,7 @@ void initiator_hello_written(struct seal *seal, const struct job *job)
 }
 
 /* A new frame brings the next HELLO forward, so that the frame is still held when the channel is
- * there. A client waits at least half as long as the backoff says. Elections cannot wait so long.
+ * there. A client waits at least half as long as the backoff says. Elections cannot wait that long.
  */
 static bool may_repeat_early(const struct seal *seal, const struct destination *destination)
 {

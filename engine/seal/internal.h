@@ -128,8 +128,8 @@ struct job {
 };
 
 #define JOBS_MAX 64u
-/* A job that a frame asks for begins only while fewer are under way. So the frames of others cannot
- * keep this side from beginning a handshake, and peers pass the queue of clients. */
+/* A job that a frame asks for begins only while fewer are in progress. So the frames of others
+ * cannot keep this side from beginning a handshake, and peers pass the queue of clients. */
 #define JOBS_BEFORE_READING   (JOBS_MAX - SEAL_DESTINATIONS)
 #define JOBS_BEFORE_ANSWERING 2u
 
@@ -270,7 +270,7 @@ void channels_sweep(struct seal *seal);
 
 /* ---- jobs.c: computes handshakes, at once or by the worker. ---- */
 
-/* How many jobs are under way. */
+/* How many jobs are in progress. */
 uint32_t jobs_count(const struct seal *seal);
 /* The next job, of which the caller fills in the rest. There must be room. */
 struct job *job_add(struct seal *seal, enum job_kind kind, struct channel *channel);

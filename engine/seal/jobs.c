@@ -8,7 +8,7 @@
  */
 #include "engine/seal/internal.h"
 
-/* The layer looks for results so often, which is about the time of one job. */
+/* The layer looks for results at this interval, which is about the time of one job. */
 #define JOB_POLL_NS 100000u
 
 _Static_assert((JOBS_MAX & (JOBS_MAX - 1)) == 0, "the counts may wrap");

@@ -510,7 +510,7 @@ struct wire_frame {
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
-    /* ENTRY and REQUEST: the frame also stands for so many further fragments (successors.h). A
+    /* ENTRY and REQUEST: the frame also stands for this many further fragments (successors.h). A
      * sender has their payloads behind `payload`, and a receiver has their frames in `successors`.
      */
     uint32_t successor_count;
@@ -540,8 +540,8 @@ struct wire_self {
     uint16_t group;
     uint8_t node;      /* 0: a client. */
     raft_set peers;    /* The nodes that may send to this node. Unused for a client. */
-    uint32_t lane_max; /* A client also has so many incarnations above its own, for its reads. */
-    /* A client accepts replies with so many tokens, from `lasting_token` on, for any of its ids. */
+    uint32_t lane_max; /* A client also has this many incarnations above its own, for its reads. */
+    /* A client accepts replies with this many tokens, from `lasting_token` on, for all its ids. */
     uint32_t lasting_count;
     uint64_t lasting_token;
 };

@@ -50,26 +50,26 @@ int device_polling_socket(const struct port_plan *plan, uint32_t number)
     return SOCKET_ID_ANY;
 }
 
-/* A card must have its memory on its own NUMA node. Other ports only prefer that. */
-static int card_socket(const struct port_plan *plan)
+/* A NIC must have its memory on its own NUMA node. Other ports only prefer that. */
+static int required_socket(const struct port_plan *plan)
 {
     bool is_bound = plan->spec->kind == NIC_PCI && plan->numa_node != CARD_NO_NODE;
     return is_bound ? plan->numa_node : SOCKET_ID_ANY;
 }
 
-/* Buffers that no card is near lie with the CPU that polls them, if its node has the memory. */
+/* Buffers that no NIC is near lie with the CPU that polls them, if its node has the memory. */
 static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_t number)
 {
     int near =
         plan->numa_node == CARD_NO_NODE ? device_polling_socket(plan, number) : SOCKET_ID_ANY;
     uint32_t name = plan->first_number + number;
     struct rte_mempool *pool = near != SOCKET_ID_ANY ? pool_open(&plan->pool, name, near) : NULL;
-    return pool != NULL ? pool : pool_open(&plan->pool, name, card_socket(plan));
+    return pool != NULL ? pool : pool_open(&plan->pool, name, required_socket(plan));
 }
 
 /* ---- The driver ---- */
 
-/* Whether the driver shares the card with an interface of the kernel, whose MTU it would change. */
+/* Whether the driver shares the NIC with an interface of the kernel, whose MTU it would change. */
 static bool is_shared(const struct port_plan *plan, const struct rte_eth_dev_info *info)
 {
     return plan->spec->kind == NIC_PCI && info->if_index != 0;
@@ -100,7 +100,7 @@ driver_fit(struct port_plan *plan, const struct rte_eth_dev_info *info, struct f
     /* It offers LRO only with that format, and would crash when it creates the queues. */
     if (is_early_gve(info) && (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "the card %s has queues in the format DQO, which needs DPDK 23.11 or later",
+                  "the NIC %s has queues in the format DQO, which needs DPDK 23.11 or later",
                   spec->device);
         return -ENOTSUP;
     }
@@ -191,12 +191,12 @@ static int pair_setup(const struct start *start, uint16_t queue_id)
     ASSERT(start->count > 0);
     const struct nic_queue *queue = start->port->queues[start->first + queue_id % start->count];
     uint16_t id = start->device->id;
-    uint32_t socket = (uint32_t)card_socket(start->plan);
+    uint32_t socket = (uint32_t)required_socket(start->plan);
     bool is_spare = queue_id >= start->pair_count;
     uint16_t rx_descriptors = is_spare ? start->info.rx_desc_lim.nb_min : PORT_DESCRIPTORS;
     uint16_t tx_descriptors = is_spare ? start->info.tx_desc_lim.nb_min : PORT_DESCRIPTORS;
     if (device_may_be_zero_copy(start->port)) {
-        /* The card receives the kernel's packets into the same PORT_DESCRIPTORS buffers. So the
+        /* The NIC receives the kernel's packets into the same PORT_DESCRIPTORS buffers. So the
          * ring of a stopped process must not hold them all. */
         rx_descriptors = PORT_DESCRIPTORS / 2;
     }
@@ -230,7 +230,7 @@ static int queues_start(const struct start *start)
         start->device->started = result == 0;
     }
     if (result == 0 && start->plan->spec->vlan != 0) {
-        /* Otherwise many cards drop packets with the tag of a VLAN that they do not know. A driver
+        /* Otherwise many NICs drop packets with the tag of a VLAN that they do not know. A driver
          * that cannot do it has no such filter. */
         (void)rte_eth_promiscuous_enable(start->device->id);
     }

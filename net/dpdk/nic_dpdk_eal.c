@@ -216,15 +216,15 @@ static int arguments_choose(const struct eal_needs *needs,
                             char text[3][LINE_BYTES],
                             const char **chosen)
 {
-    bool is_card = needs->pci != NULL;
+    bool is_pci = needs->pci != NULL;
     bool chooses_pages = !sets_pages(arguments);
     bool is_huge = needs->huge_pages;
     uint64_t bytes = needs->memory_bytes + EAL_OVERHEAD_BYTES;
     (void)snprintf(text[0], LINE_BYTES, "%llu", (unsigned long long)(bytes >> 20) + 1);
     /* With one lcore EAL starts no worker threads. The threads that poll are not EAL's. */
     (void)snprintf(text[1], LINE_BYTES, "0@%d", cpu);
-    (void)snprintf(text[2], LINE_BYTES, "%s%s", is_card ? needs->pci : "",
-                   is_card ? needs->pci_arguments : "");
+    (void)snprintf(text[2], LINE_BYTES, "%s%s", is_pci ? needs->pci : "",
+                   is_pci ? needs->pci_arguments : "");
     const struct {
         bool is_wanted;
         const char *option;
@@ -233,9 +233,9 @@ static int arguments_choose(const struct eal_needs *needs,
     } options[] = {
         {true, "--no-telemetry", NULL, "--no-telemetry --telemetry"},
         {true, "-m", text[0], "-m --memory-size --socket-mem --numa-mem"},
-        {!is_card, "--no-pci", NULL, "--no-pci"},
-        {!is_card, "--iova-mode=va", NULL, "--iova-mode"},
-        {is_card, "-a", text[2], "-a --allow"},
+        {!is_pci, "--no-pci", NULL, "--no-pci"},
+        {!is_pci, "--iova-mode=va", NULL, "--iova-mode"},
+        {is_pci, "-a", text[2], "-a --allow"},
         {chooses_pages, is_huge ? "--in-memory" : "--no-huge", NULL, ""},
         {chooses_pages && !is_huge, "--no-shconf", NULL, "--no-shconf"},
         {true, "--lcores", text[1], "-l -c --lcores --coremask"},
@@ -376,7 +376,7 @@ static int eal_first_start(const struct eal_needs *needs,
     eal.state = result == 0 ? EAL_RUNNING : EAL_FAILED;
     if (result != 0) {
         start_fault(-result, mib, arguments, fault);
-    } else if (needs->pci == NULL) { /* EAL has probed a card, and starts even if that fails. */
+    } else if (needs->pci == NULL) { /* EAL has probed a NIC, and starts even if that fails. */
         eal_forget_errors();
     }
     return result;

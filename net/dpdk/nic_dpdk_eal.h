@@ -24,7 +24,7 @@ struct eal_needs {
     uint64_t memory_bytes;
     /* Use huge pages if the process can get enough. Otherwise EAL uses small pages. */
     bool huge_pages;
-    const char *pci; /* The card to use, which needs huge pages. NULL: EAL scans no PCI bus. */
+    const char *pci; /* The NIC to use, which needs huge pages. NULL: EAL scans no PCI bus. */
     const char *pci_arguments; /* For its driver, each behind a comma. */
     bool has_numa_node;        /* The memory should lie on `numa_node`. */
     int numa_node;
@@ -34,7 +34,7 @@ struct eal_needs {
     bool is_guest;
 };
 
-/* Start EAL without a device or with one card. Only the first call of a process does something. The
+/* Start EAL without a device or with one NIC. Only the first call of a process does something. The
  * calling thread keeps its CPU affinity. Returns 0, or -errno with `fault` set. */
 MUST_USE int eal_start(const struct eal_needs *needs,
                        const struct eal_arguments *arguments,

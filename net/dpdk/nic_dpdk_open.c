@@ -97,7 +97,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         queue->socket_fd = -1;
         queue->event_fd = -1;
         queue->epoll_fd = -1;
-        queue->shared_card = SHARED_CARD_CLOSED;
+        queue->shared_nic = SHARED_NIC_CLOSED;
         (void)pthread_mutex_init(&queue->own_mutex, NULL);
         port->udp_ports[number] = queue->nic.self.port;
         port->queues[port->queue_count++] = queue;
@@ -187,7 +187,7 @@ static int queue_init(struct nic_queue *queue, const struct port_plan *plan, str
         .mask = nic_spec_mask(plan->spec),
     };
     if (plan->shares_address && plan->spec->gateway_ipv4 == 0) {
-        queue->endpoint.gateway = shared_card_gateway(&queue->shared_card);
+        queue->endpoint.gateway = shared_nic_gateway(&queue->shared_nic);
     }
     queue->nic.ops = &nic_port_ops;
     uint32_t frame_bytes = plan->mtu - IPV4_UDP_BYTES;
@@ -259,7 +259,7 @@ static int threads_start(struct nic_port *port, const struct port_plan *plan, st
     return result;
 }
 
-/* A card's link goes down for seconds when its driver starts or gets an XDP program, and probes
+/* A NIC's link goes down for seconds when its driver starts or gets an XDP program, and probes
  * would be lost meanwhile. A port whose link stays down opens all the same. */
 static void link_wait(const struct nic_port *port)
 {
@@ -328,9 +328,9 @@ void nic_port_free(struct nic_port *port)
     devices_close(port);
     xdp_unmute();
     xdp_detach(&port->xdp);
-    shared_card_close(&port->missed_arp);
+    shared_nic_close(&port->missed_arp);
     for (uint32_t i = 0; i < port->queue_count; i++) {
-        shared_card_close(&port->queues[i]->shared_card);
+        shared_nic_close(&port->queues[i]->shared_nic);
         hand_over_close(port->queues[i]);
         rte_mempool_free(port->queues[i]->pool);
         rte_free(port->queues[i]->inbox);
@@ -435,12 +435,12 @@ static int xdp_start(struct nic_port *port, struct fault *fault)
     int result = 0;
     for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
         struct nic_queue *queue = port->queues[i];
-        result = shared_card_open(&queue->shared_card,
-                                  port->plan.shares_address ? &queue->nic.self : NULL,
-                                  &port->interface, match.vlan, fault);
+        result =
+            shared_nic_open(&queue->shared_nic, port->plan.shares_address ? &queue->nic.self : NULL,
+                            &port->interface, match.vlan, fault);
     }
     if (result == 0 && !port->plan.shares_address) {
-        result = shared_card_open(&port->missed_arp, NULL, &port->interface, match.vlan, fault);
+        result = shared_nic_open(&port->missed_arp, NULL, &port->interface, match.vlan, fault);
     }
     xdp_mute();
     result = result == 0 ? xdp_attach(&port->xdp, &port->interface, &match, fault) : result;
@@ -502,7 +502,7 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
     port->xdp = (struct xdp_link){.fd = -1, .mode.is_generic = config->spec->generic};
     port->connection = (struct link_connection){-1, -1};
     port->link_lock_fd = -1;
-    port->missed_arp = SHARED_CARD_CLOSED;
+    port->missed_arp = SHARED_NIC_CLOSED;
     port->spec = *config->spec;
     port->config = *config;
     port->plan = plan;

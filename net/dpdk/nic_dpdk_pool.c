@@ -16,8 +16,8 @@
 
 #define CACHE_MAX          256u
 #define OBJECT_EXTRA       128u /* Pool header and padding. */
-#define CARD_UNIT          2048u
-#define CARD_EXTRA         28u   /* Drivers count a CRC, two VLAN tags and virtio's header. */
+#define NIC_BUFFER_UNIT    2048u
+#define NIC_BUFFER_EXTRA   28u   /* Drivers count a CRC, two VLAN tags and virtio's header. */
 #define PACKET_BUFFERS     1023u /* af_packet and memif copy packets at once. */
 #define VHOST_BUFFERS      3071u /* The end that connects has two rings of them. */
 #define PACKET_FRAME_EXTRA 128u  /* The kernel's packet header, and padding. */
@@ -41,7 +41,8 @@ uint32_t pool_packet_frame_bytes(uint32_t mtu)
 
 struct pool_plan pool_plan(enum nic_kind kind, uint32_t mtu, uint32_t count)
 {
-    uint32_t bytes = (mtu + ETHERNET_BYTES + CARD_EXTRA + CARD_UNIT - 1) / CARD_UNIT * CARD_UNIT;
+    uint32_t bytes = (mtu + ETHERNET_BYTES + NIC_BUFFER_EXTRA + NIC_BUFFER_UNIT - 1) /
+                     NIC_BUFFER_UNIT * NIC_BUFFER_UNIT;
     struct pool_plan plan = {kind, PORT_BUFFERS, RTE_PKTMBUF_HEADROOM + bytes};
     if (kind == NIC_AF_PACKET) {
         plan.count = PACKET_BUFFERS;
@@ -89,7 +90,7 @@ static int pages_populate(struct rte_mempool *pool, int socket)
     return count;
 }
 
-/* A card reads buffers by physical address, so only its objects must not cross pages.
+/* A NIC reads buffers by physical address, so only its objects must not cross pages.
  *
  * A stack hands out the buffer that was freed last, which is still in the cache of the CPU. With a
  * ring, a client would cycle through all buffers, because its threads have no cache of the pool. */

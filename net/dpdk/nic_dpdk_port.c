@@ -31,8 +31,8 @@ uint64_t nic_port_coarse_now_ns(void)
 void nic_queue_read_copies(struct nic_queue *queue)
 {
     queue->awaits_arp = false;
-    if (queue->shared_card.arp_fd >= 0) {
-        shared_card_learn(&queue->shared_card, &queue->endpoint, queue->now_ns);
+    if (queue->shared_nic.arp_fd >= 0) {
+        shared_nic_learn(&queue->shared_nic, &queue->endpoint, queue->now_ns);
     }
 }
 

@@ -1,4 +1,4 @@
-/* nic_dpdk_port.h: a port over one Ethernet device of DPDK: af_packet, af_xdp, tap, a card, a link,
+/* nic_dpdk_port.h: a port over one Ethernet device of DPDK: af_packet, af_xdp, tap, a NIC, a link,
  * or any other driver.
  *
  * The port has one or more queues. Each is a `struct nic` with a UDP port, a receive queue and a
@@ -68,9 +68,9 @@ struct nic_port_facts {
     uint8_t mac[6];
     uint32_t mtu;
     uint64_t memory_bytes; /* For buffers, from EAL. */
-    int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the card has none. */
+    int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the NIC has none. */
     uint32_t queue;        /* Its number in the device or the interface. */
-    bool is_zero_copy;     /* AF_XDP: the card reads and writes the buffers itself. */
+    bool is_zero_copy;     /* AF_XDP: the NIC reads and writes the buffers itself. */
     struct xdp_mode xdp;
     bool shares_address; /* With the kernel. */
     bool needs_steering; /* The interface has other queues than the port's. */
@@ -82,8 +82,8 @@ enum nic_port_failure {
     NIC_PORT_WORKS,
     NIC_PORT_MUTE,        /* See tx_progress.h. */
     NIC_PORT_BLOCKED,     /* The same, and the driver does not return, so nothing can be closed. */
-    NIC_PORT_RESET,       /* The card has asked for a reset. */
-    NIC_PORT_REMOVED,     /* The card or interface is gone, or the other end of a client's link. */
+    NIC_PORT_RESET,       /* The NIC has asked for a reset. */
+    NIC_PORT_REMOVED,     /* The NIC or interface is gone, or the other end of a client's link. */
     NIC_PORT_READDRESSED, /* The interface has another MAC address, or has got or lost the port's
                              IPv4 address. */
 };
@@ -101,7 +101,8 @@ nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, stru
  * against RLIMIT_MEMLOCK. */
 uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind);
 
-/* Whether a port with so many queues would get huge pages. Returns 0, or -ENOMEM with `fault` set.
+/* Whether a port with this many queues would get huge pages. Returns 0, or -ENOMEM with `fault`
+ * set.
  */
 MUST_USE int nic_dpdk_port_huge_pages_check(const struct nic_spec *spec,
                                             uint32_t queue_count,

@@ -29,7 +29,7 @@ struct port_plan {
     uint32_t mtu;
     uint32_t mtu_min;      /* That the frames need. */
     struct pool_plan pool; /* Of each queue. */
-    int numa_node;         /* Of the card, or CARD_NO_NODE. */
+    int numa_node;         /* Of the NIC, or CARD_NO_NODE. */
     uint32_t first_number; /* Counts the queues of this process, for unique names. */
     struct link_end link;
     bool shares_address; /* With the kernel. */
@@ -55,7 +55,7 @@ struct nic_queue {
     bool is_detached;       /* Its device is being replaced. `mutex` protects this. */
     pthread_mutex_t *mutex; /* To hold during a burst. NULL: there is no need. */
     pthread_mutex_t own_mutex;
-    struct shared_card shared_card;
+    struct shared_nic shared_nic;
     int socket_fd;           /* Of the driver; -1: none. */
     struct packet_ring ring; /* Open for af_packet on a veth. */
     struct queue_watch watch;
@@ -92,7 +92,7 @@ struct nic_port {
     struct nic_device devices[PORT_QUEUES_MAX];
     struct interface interface; /* Before the open. An empty name: there is none. */
     struct xdp_link xdp;
-    struct shared_card
+    struct shared_nic
         missed_arp; /* For the watch, which also runs while a queue's owner does not. */
     struct link_connection connection;
     int link_lock_fd; /* Of link_socket_claim(); -1: none. */

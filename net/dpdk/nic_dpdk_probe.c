@@ -64,7 +64,7 @@ static void device_describe(struct probe *probe)
     case NIC_AF_XDP:
         device_name(probe, "net_af_xdp");
         /* Without a budget the driver makes no system call to receive. But it then waits for up to
-         * a second when a zero-copy card lacks buffers. */
+         * a second when a zero-copy NIC lacks buffers. */
         (void)snprintf(probe->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u%s", spec->device,
                        spec->queue + probe->number,
                        device_may_be_zero_copy(probe->port) ? "" : ",busy_budget=0,force_copy=1");
@@ -119,8 +119,8 @@ static const char *probe_remedy(enum nic_kind kind, const char *message)
                               : "See the interface with `ip -d link`";
 }
 
-/* Drivers name the ports of a card in their own ways. Of several ports the first is used. */
-static int card_port_find(const char *bdf, uint16_t *port_id)
+/* Drivers name the ports of a NIC in their own ways. Of several ports the first is used. */
+static int pci_port_find(const char *bdf, uint16_t *port_id)
 {
     for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
         struct rte_eth_dev_info info;
@@ -158,11 +158,11 @@ int device_probe(struct nic_port *port, uint32_t number, struct fault *fault)
     struct nic_device *device = probe->device;
     const struct nic_spec *spec = probe->plan->spec;
     device_describe(probe);
-    bool is_card = spec->kind == NIC_PCI;
-    int result = is_card ? card_port_find(device->name, &device->id)
-                         : rte_vdev_init(device->name, probe->arguments);
+    bool is_pci = spec->kind == NIC_PCI;
+    int result = is_pci ? pci_port_find(device->name, &device->id)
+                        : rte_vdev_init(device->name, probe->arguments);
     device->exists = result == 0;
-    if (result == 0 && !is_card) {
+    if (result == 0 && !is_pci) {
         result = rte_eth_dev_get_port_by_name(device->name, &device->id);
     }
     if (result == 0 && probe->plan->config->is_for_clients) {

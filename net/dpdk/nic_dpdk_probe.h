@@ -1,4 +1,4 @@
-/* nic_dpdk_probe.h: creates a device of a port from its spec, or finds that of a card. The names
+/* nic_dpdk_probe.h: creates a device of a port from its spec, or finds that of a NIC. The names
  * and arguments of DPDK's drivers are here. Only nic_dpdk_device.c uses it.
  */
 #ifndef NET_DPDK_NIC_DPDK_PROBE_H

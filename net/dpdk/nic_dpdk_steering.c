@@ -178,7 +178,7 @@ uint16_t steering_pair_count(const struct steering *steering, const struct rte_e
 }
 
 /* Even with the driver's key, RSS keeps the first queue from having to hand all packets over. But
- * a virtio card without RSS receives a flow where it last sent it, which is better. */
+ * a virtio NIC without RSS receives a flow where it last sent it, which is better. */
 void steering_configure(struct steering *steering,
                         const struct rte_eth_dev_info *info,
                         struct rte_eth_conf *settings)

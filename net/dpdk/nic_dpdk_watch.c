@@ -14,7 +14,7 @@
 #include <string.h>
 #include <time.h>
 
-#define THOROUGH_CHECKS 10u /* One of so many checks reads addresses and queues for af_xdp. */
+#define THOROUGH_CHECKS 10u /* One in this many checks reads addresses and queues for af_xdp. */
 #define DEFAULT_TIMERS  0u  /* The list to which rte_timer_reset() adds. */
 
 /* After each of these the port works only when it is opened again. */
@@ -188,7 +188,7 @@ static void check(struct port_watch *watch)
         fail(watch, NIC_PORT_REMOVED);
     }
     if (target->missed_arp != NULL) {
-        shared_card_answer(target->missed_arp, &target->self);
+        shared_nic_answer(target->missed_arp, &target->self);
     }
     for (uint32_t i = 0; i < watch->target.queue_count; i++) {
         queue_check(watch, watch->target.queues[i], &device);
@@ -245,7 +245,7 @@ static void *watch_run(void *context)
     return NULL;
 }
 
-/* Only a card has such events, and it is one device. */
+/* Only a NIC has such events, and it is one device. */
 static uint16_t events_device(const struct port_watch *watch)
 {
     return watch->target.queues[0]->device_id;

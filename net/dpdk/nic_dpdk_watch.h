@@ -1,7 +1,7 @@
 /* nic_dpdk_watch.h: a thread that watches an Ethernet port: its link, its losses, and whether it
  * still works.
  *
- * Drivers answer these questions through the card's firmware, and some sleep for milliseconds
+ * Drivers answer these questions through the NIC's firmware, and some sleep for milliseconds
  * meanwhile. So the poll loop asks nothing itself, and only reads what this thread has found.
  */
 #ifndef NET_DPDK_NIC_DPDK_WATCH_H
@@ -48,7 +48,7 @@ struct watch_target {
     const char *driver;
     const struct interface *interface; /* As the open found it. NULL: the kernel has none. */
     struct headers_end self;
-    const struct shared_card *missed_arp; /* The thread answers its requests. May be NULL. */
+    const struct shared_nic *missed_arp; /* The thread answers its requests. May be NULL. */
     bool shares_address;
     const int *connection_fd; /* Of a link: see nic_dpdk_link.h. NULL: the driver knows its link. */
     /* The thread calls this while the connection is lost. NULL: the port fails instead. */

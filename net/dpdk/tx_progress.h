@@ -1,7 +1,7 @@
 /* tx_progress.h: decides from a port's counts whether it has stopped sending. Pure.
  *
  * A driver accepts packets until its ring is full, which can take minutes in an idle cluster. So
- * the card's own count decides, once it has been seen to rise. Only checks are counted, not time,
+ * the NIC's own count decides, once it has been seen to rise. Only checks are counted, not time,
  * so that a pause of the process proves nothing.
  */
 #ifndef NET_DPDK_TX_PROGRESS_H
@@ -16,7 +16,7 @@
 struct tx_sample {
     uint64_t offered;
     uint64_t accepted; /* By the driver. */
-    uint64_t sent;     /* As the driver or the card counts; 0: it does not. */
+    uint64_t sent;     /* As the driver or the NIC counts; 0: it does not. */
     bool is_link_up;
     bool is_sending; /* The driver has not returned yet. That of af_xdp retries without a limit. */
 };

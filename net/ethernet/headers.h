@@ -61,7 +61,7 @@ static inline bool mac_equal(const struct mac *a, const struct mac *b)
     return memcmp(a->bytes, b->bytes, MAC_BYTES) == 0;
 }
 
-/* Whether one card can have this address: it is neither a group address nor zero. */
+/* Whether one NIC can have this address: it is neither a group address nor zero. */
 static inline bool mac_is_unicast(const struct mac *mac)
 {
     static const struct mac zero;

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CARD_PATH "%s/sys/bus/pci/devices/%s" /* Of the root folder and the PCI address. */
+#define PCI_PATH "%s/sys/bus/pci/devices/%s" /* Of the root folder and the PCI address. */
 
 static bool is_one_of(const char *name, const char *const *names)
 {
@@ -25,7 +25,7 @@ static bool is_one_of(const char *name, const char *const *names)
 /* An interface may also carry traffic for a bond, a bridge or a VLAN above it. */
 static bool has_upper_interface(const char *root, const char *bdf, const char *name)
 {
-    return folder_count("upper_", CARD_PATH "/net/%.15s", root, bdf, name) > 0;
+    return folder_count("upper_", PCI_PATH "/net/%.15s", root, bdf, name) > 0;
 }
 
 static int
@@ -39,20 +39,20 @@ interface_use_check(const char *root, const char *bdf, const char *name, struct 
         return 0;
     }
     fault_set(fault, FAULT_ENVIRONMENT,
-              "the machine itself uses the card %s as %.15s, and DPDK would receive all packets to "
-              "its MAC address. Use `pci:%s,force` if that is fine, or choose another card or a "
+              "the machine itself uses the NIC %s as %.15s, and DPDK would receive all packets to "
+              "its MAC address. Use `pci:%s,force` if that is fine, or choose another NIC or a "
               "virtual function:",
               bdf, name, bdf);
     fault_remedy(fault, "dpdk-devbind.py --status");
     return -EBUSY;
 }
 
-/* The kernel keeps its interfaces of a card whose driver it shares with DPDK. */
+/* The kernel keeps its interfaces of a NIC whose driver it shares with DPDK. */
 static int shared_check(const char *root, const struct nic_spec *spec, struct fault *fault)
 {
     struct folder interfaces;
     int result = 0;
-    folder_open(&interfaces, CARD_PATH "/net", root, spec->device);
+    folder_open(&interfaces, PCI_PATH "/net", root, spec->device);
     while (!spec->force && result == 0 && folder_next(&interfaces)) {
         result = interface_use_check(root, spec->device, interfaces.name, fault);
     }
@@ -67,7 +67,7 @@ int card_check(const char *root, const struct nic_spec *spec, struct fault *faul
     const char *bdf = spec->device;
     char path[PATH_MAX];
     char driver[PATH_MAX];
-    (void)snprintf(path, sizeof path, CARD_PATH, root, bdf);
+    (void)snprintf(path, sizeof path, PCI_PATH, root, bdf);
     if (access(path, F_OK) != 0) {
         fault_set(
             fault, FAULT_ENVIRONMENT,
@@ -85,12 +85,12 @@ int card_check(const char *root, const struct nic_spec *spec, struct fault *faul
     if (is_one_of(name, shared_drivers)) {
         return shared_check(root, spec, fault);
     }
-    (void)snprintf(path, sizeof path, CARD_PATH "/iommu_group", root, bdf);
+    (void)snprintf(path, sizeof path, PCI_PATH "/iommu_group", root, bdf);
     if (access(path, F_OK) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "the PCI device %s is bound to %.40s, which DPDK cannot use, and has no IOMMU, "
                   "as in most guests. "
-                  "Turn one on, or use uio_pci_generic, or vfio's no-IOMMU mode. Both let the card "
+                  "Turn one on, or use uio_pci_generic, or vfio's no-IOMMU mode. Both let the NIC "
                   "write all memory. If the machine does not need the device:",
                   bdf, name);
         fault_remedy(
@@ -119,7 +119,7 @@ int card_numa_node(const char *root, const struct nic_spec *spec)
     }
     char text[16];
     uint64_t node = 0;
-    bool is_known = file_read_line(text, sizeof text, CARD_PATH "/numa_node", root, bdf) &&
+    bool is_known = file_read_line(text, sizeof text, PCI_PATH "/numa_node", root, bdf) &&
                     units_parse_number(text, 0, HOST_NUMA_NODES_MAX - 1, &node);
     return is_known ? (int)node : CARD_NO_NODE;
 }

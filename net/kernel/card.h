@@ -1,4 +1,4 @@
-/* card.h: what the kernel says about the PCI card of a port, in /sys/bus/pci. Nothing here changes
+/* card.h: what the kernel says about the PCI NIC of a port, in /sys/bus/pci. Nothing here changes
  * a binding. `root` is put before every path: "" for this machine, a folder in tests.
  */
 #ifndef NET_KERNEL_CARD_H
@@ -9,11 +9,11 @@
 
 #define CARD_NO_NODE (-1)
 
-/* Check that the card of a `pci` port exists, has a driver that DPDK can use, and carries no
+/* Check that the NIC of a `pci` port exists, has a driver that DPDK can use, and carries no
  * traffic of the machine. Returns 0, or -errno with `fault` set. */
 MUST_USE int card_check(const char *root, const struct nic_spec *spec, struct fault *fault);
 
-/* The NUMA node of the card behind a `pci`, `af_xdp` or `af_packet` port, or CARD_NO_NODE. */
+/* The NUMA node of the NIC behind a `pci`, `af_xdp` or `af_packet` port, or CARD_NO_NODE. */
 int card_numa_node(const char *root, const struct nic_spec *spec);
 
 #endif

@@ -34,7 +34,7 @@ uint32_t driver_socket_drops(int fd);
 /* All packets that an AF_XDP socket has dropped because its receive ring was full. */
 uint64_t driver_socket_ring_drops(int fd);
 
-/* Whether the card of an AF_XDP socket uses its buffers directly. */
+/* Whether the NIC of an AF_XDP socket uses its buffers directly. */
 bool driver_socket_is_zero_copy(int fd);
 
 /* Whether the kernel has unbound a socket of AF_PACKET or AF_XDP, because its interface was

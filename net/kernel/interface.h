@@ -23,13 +23,13 @@ struct interface {
     uint32_t flags; /* IFF_* */
     struct mac mac;
     char driver[INTERFACE_TEXT_BYTES]; /* Empty if the driver does not say. */
-    char bus[INTERFACE_TEXT_BYTES];    /* Of a card: its PCI address. */
+    char bus[INTERFACE_TEXT_BYTES];    /* Of a NIC: its PCI address. */
     uint32_t rx_queues;                /* In use. */
     uint32_t tx_queues;
     uint32_t tx_queues_max;   /* That ethtool can set. */
     bool has_combined_queues; /* ethtool counts pairs of queues. */
     bool has_channels;        /* ethtool can show and change its queues. */
-    bool strips_tags;         /* The card removes VLAN tags before XDP sees them. */
+    bool strips_tags;         /* The NIC removes VLAN tags before XDP sees them. */
     struct netlink_link link;
 };
 

@@ -177,9 +177,9 @@ static int address_check(const struct interface_needs *needs,
     if (!interface_shares_address(needs)) {
         return interface_address_check(needs->spec, needs->self.ipv4, fault);
     }
-    struct shared_card trial;
-    int result = shared_card_open(&trial, &needs->self, interface, 0, fault);
-    shared_card_close(&trial);
+    struct shared_nic trial;
+    int result = shared_nic_open(&trial, &needs->self, interface, 0, fault);
+    shared_nic_close(&trial);
     return result == 0 ? gateway_check(needs->spec, needs->self.ipv4, fault) : result;
 }
 
@@ -222,7 +222,7 @@ static int kind_check(const struct interface_needs *needs,
                      spec->vlan);
     } else if (is_xdp && spec->vlan != 0 && interface->strips_tags && !spec->force) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "the card of %s removes VLAN tags before XDP sees them. Add `,force` if its "
+                  "the NIC of %s removes VLAN tags before XDP sees them. Add `,force` if its "
                   "driver keeps them for XDP, or turn that off with",
                   name);
         fault_remedy(fault, "ethtool -K %s rxvlan off", name);
@@ -233,7 +233,7 @@ static int kind_check(const struct interface_needs *needs,
 }
 
 /* A bond's members have its MAC address. A port on an idle member would draw the machine's packets
- * there, where the bond drops them. The virtual function below a cloud's card is such a member. */
+ * there, where the bond drops them. The virtual function below a cloud's NIC is such a member. */
 static int
 use_check(const struct nic_spec *spec, const struct interface *interface, struct fault *fault)
 {
@@ -319,7 +319,7 @@ static void queues_fault(const struct interface_needs *needs, uint32_t count, st
     }
 }
 
-/* A socket of AF_XDP receives from one queue, and a card spreads packets over all of them. */
+/* A socket of AF_XDP receives from one queue, and a NIC spreads packets over all of them. */
 static int queues_check(const struct interface_needs *needs,
                         const struct interface *interface,
                         struct fault *fault)
@@ -343,7 +343,7 @@ static int queues_check(const struct interface_needs *needs,
     if (!interface->has_channels) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s has too %s queues: it has %u, af_xdp needs %u, and its driver cannot change "
-                  "that. Use af_packet, or a macvlan with so many queues. Create one with",
+                  "that. Use af_packet, or a macvlan with that many queues. Create one with",
                   spec->device, count < wanted ? "few" : "many", count, wanted);
         fault_remedy(
             fault,

@@ -26,8 +26,7 @@ static int bound_socket(int type, const struct sockaddr *address, socklen_t byte
     return result;
 }
 
-static int
-udp_port_reserve(struct shared_card *shared, struct nic_address self, struct fault *fault)
+static int udp_port_reserve(struct shared_nic *shared, struct nic_address self, struct fault *fault)
 {
     const struct sockaddr_in udp = {AF_INET, htons(self.port), {htonl(self.ipv4)}};
     char text[NIC_ADDRESS_BYTES];
@@ -67,14 +66,14 @@ static int arp_socket_open(const struct interface *interface, uint16_t vlan)
     return fd;
 }
 
-int shared_card_open(struct shared_card *shared,
-                     const struct nic_address *address,
-                     const struct interface *interface,
-                     uint16_t vlan,
-                     struct fault *fault)
+int shared_nic_open(struct shared_nic *shared,
+                    const struct nic_address *address,
+                    const struct interface *interface,
+                    uint16_t vlan,
+                    struct fault *fault)
 {
     int fd = arp_socket_open(interface, vlan);
-    *shared = SHARED_CARD_CLOSED;
+    *shared = SHARED_NIC_CLOSED;
     shared->arp_fd = fd < 0 ? -1 : fd;
     shared->vlan = vlan;
     if (fd < 0 && (address != NULL || fd != -EAFNOSUPPORT)) {
@@ -99,7 +98,7 @@ int shared_card_open(struct shared_card *shared,
     return udp_port_reserve(shared, *address, fault);
 }
 
-void shared_card_close(struct shared_card *shared)
+void shared_nic_close(struct shared_nic *shared)
 {
     if (shared->arp_fd >= 0) {
         (void)close(shared->arp_fd);
@@ -108,7 +107,7 @@ void shared_card_close(struct shared_card *shared)
         (void)close(shared->udp_fd);
     }
     routes_close(&shared->routes);
-    *shared = SHARED_CARD_CLOSED;
+    *shared = SHARED_NIC_CLOSED;
 }
 
 static uint32_t find_hop(const void *routes, uint32_t ipv4)
@@ -116,13 +115,13 @@ static uint32_t find_hop(const void *routes, uint32_t ipv4)
     return routes_next_hop(routes, ipv4);
 }
 
-struct endpoint_gateway shared_card_gateway(const struct shared_card *shared)
+struct endpoint_gateway shared_nic_gateway(const struct shared_nic *shared)
 {
     return (struct endpoint_gateway){ENDPOINT_BY_ROUTES, .find = find_hop,
                                      .routes = &shared->routes};
 }
 
-void shared_card_learn(const struct shared_card *shared, struct endpoint *endpoint, uint64_t now_ns)
+void shared_nic_learn(const struct shared_nic *shared, struct endpoint *endpoint, uint64_t now_ns)
 {
     if (endpoint->gateway.ipv4 == ENDPOINT_BY_ROUTES && routes_have_changed(&shared->routes)) {
         neighbours_forget_hops(&endpoint->neighbours);
@@ -141,7 +140,7 @@ void shared_card_learn(const struct shared_card *shared, struct endpoint *endpoi
     endpoint->only_learns = false;
 }
 
-void shared_card_answer(const struct shared_card *shared, const struct headers_end *self)
+void shared_nic_answer(const struct shared_nic *shared, const struct headers_end *self)
 {
     uint8_t packet[ETHERNET_PACKET_MIN];
     uint16_t tag[] = {htons(ETHERTYPE_VLAN), htons(shared->vlan)};

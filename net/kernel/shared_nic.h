@@ -1,11 +1,11 @@
-/* shared_nic.h: the kernel's sockets for a queue of af_xdp, which shares its card with the kernel.
+/* shared_nic.h: the kernel's sockets for a queue of af_xdp, which shares its NIC with the kernel.
  *
  * An XDP program gives each packet to only one side. The queue reads copies of the kernel's ARP
  * packets, because those announce the new MAC addresses of neighbours. If it also shares the IPv4
  * address, it gets no others. It then reserves its UDP port, because its program would take the
  * datagrams of any socket that got that port. It also follows the kernel's routes.
  *
- * Common cards cannot steer ARP. So the kernel also gets requests for the port's own address, on
+ * Common NICs cannot steer ARP. So the kernel also gets requests for the port's own address, on
  * the queues that the port does not read.
  */
 #ifndef NET_KERNEL_SHARED_NIC_H
@@ -17,34 +17,32 @@
 #include "net/kernel/route.h"
 
 /* -1 stands for no descriptor. */
-struct shared_card {
+struct shared_nic {
     int udp_fd;
     int arp_fd;
     struct routes routes;
     uint16_t vlan;
 };
-#define SHARED_CARD_CLOSED ((struct shared_card){-1, -1, {-1, -1}})
+#define SHARED_NIC_CLOSED ((struct shared_nic){-1, -1, {-1, -1}})
 
 /* `address` is the shared one, or NULL. Without one, a sandbox may forbid the copies, as the
  * service of earlier versions does. Returns 0, or -errno with `fault` set. Close it in either case.
  */
-MUST_USE int shared_card_open(struct shared_card *shared,
-                              const struct nic_address *address,
-                              const struct interface *interface,
-                              uint16_t vlan,
-                              struct fault *fault);
-void shared_card_close(struct shared_card *shared);
+MUST_USE int shared_nic_open(struct shared_nic *shared,
+                             const struct nic_address *address,
+                             const struct interface *interface,
+                             uint16_t vlan,
+                             struct fault *fault);
+void shared_nic_close(struct shared_nic *shared);
 
 /* With a shared address: the gateway of an endpoint that follows the kernel's routes. */
-struct endpoint_gateway shared_card_gateway(const struct shared_card *shared);
+struct endpoint_gateway shared_nic_gateway(const struct shared_nic *shared);
 
 /* Let the endpoint learn from the ARP packets and changed routes since the last call. It does not
  * block. */
-void shared_card_learn(const struct shared_card *shared,
-                       struct endpoint *endpoint,
-                       uint64_t now_ns);
+void shared_nic_learn(const struct shared_nic *shared, struct endpoint *endpoint, uint64_t now_ns);
 
 /* Or else answer the requests for the address of `self` among those packets. */
-void shared_card_answer(const struct shared_card *shared, const struct headers_end *self);
+void shared_nic_answer(const struct shared_nic *shared, const struct headers_end *self);
 
 #endif

@@ -50,8 +50,8 @@ struct nic_socket_config {
     const struct filter_clients *clients;
     uint32_t rx_buffer_bytes; /* Requested from the kernel. 0: NIC_SOCKET_BYTES. */
     uint32_t tx_buffer_bytes;
-    /* Receive runs into so many buffers of 64 KiB, at most RX_BURST_MAX. One burst takes at most so
-     * many runs or single datagrams from the kernel, and the caller must heed has_more_frames.
+    /* Receive runs into this many buffers of 64 KiB, at most RX_BURST_MAX. One burst takes at most
+     * this many runs or single datagrams from the kernel, and the caller must heed has_more_frames.
      * 0: the kernel splits runs. */
     uint32_t run_buffers;
 };

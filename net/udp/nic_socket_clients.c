@@ -11,7 +11,7 @@
 #include "engine/base/min_max.h"
 #include "net/udp/nic_socket_internal.h"
 
-/* A backlog has so many datagrams, or fills half of the buffer. */
+/* A backlog has this many datagrams, or fills half of the buffer. */
 #define BACKLOG_DATAGRAMS  256u
 #define DATAGRAM_BYTES_MIN 768u /* About what the kernel charges for a small one. */
 
@@ -23,7 +23,7 @@
 #define QUEUE_BYTES_MIN (128u * 1024u)
 
 /* A late datagram or a broadcast may reach the second socket at any time, and would keep the caller
- * from sleeping. So one in so many empty fills is followed by a look at it. */
+ * from sleeping. So one in this many empty fills is followed by a look at it. */
 #define EMPTY_FILLS 256u
 
 _Static_assert(RX_BURST_MAX < 64, "diverted_slots has a bit for each slot");

@@ -18,7 +18,7 @@
 
 #define DISK_SURVEY_NAME_BYTES  64u
 #define DISK_SURVEY_EXTENTS     64u   /* For each query ... */
-#define DISK_SURVEY_QUERIES_MAX 4096u /* ... and so many queries at most. */
+#define DISK_SURVEY_QUERIES_MAX 4096u /* ... and this many queries at most. */
 
 /* The disk below a path: the whole device, below partitions and stacks. */
 struct disk_device {

@@ -26,7 +26,7 @@ static inline uint16_t checkpoint_other_area(uint16_t area)
     return (uint16_t)((area + 1u) % CHECKPOINT_AREAS);
 }
 
-/* How many bytes an area holds if it may use the ends of so many snapshot slots. */
+/* How many bytes an area holds if it may use the ends of this many snapshot slots. */
 uint64_t checkpoint_room_bytes(uint64_t slot_count);
 
 /* Where page `number` of a checkpoint's bytes is in the file, with the pages that follow it without

@@ -536,9 +536,9 @@ static uint32_t queue_submit(struct wal *wal, uint64_t now_ns)
 
 /* Track since when a request has been in flight. Log writes and reads of the log have their own
  * times. */
-static void since_track(bool under_way, uint64_t *since_ns, uint64_t now_ns)
+static void since_track(bool in_flight, uint64_t *since_ns, uint64_t now_ns)
 {
-    if (!under_way) {
+    if (!in_flight) {
         *since_ns = 0;
     } else if (*since_ns == 0) {
         *since_ns = now_ns;

@@ -16,7 +16,7 @@
  *     voters of the last configuration.
  *   - A position is overwritten only after the superblock durably has a start above it.
  *   - A repair writes one page that is durable and committed. None begins while a truncation or a
- *     new start is requested or under way, and neither of these begins while a repair is in
+ *     new start is requested or in progress, and neither of these begins while a repair is in
  *     flight. So the page still belongs to this log when the write ends. A page is never read and
  *     repaired at the same time.
  *   - A checkpoint is written only when its entries and their snapshots are durable.
@@ -132,7 +132,7 @@ uint8_t *wal_checkpoint_buffer(struct wal *wal); /* The same rules; CHECKPOINT_B
  * wal_hard_durable().entry_term.
  *
  * Returns false if nothing was queued: too much is in flight, the ring has no free space there, the
- * superblock lacks the version of the feature level or the voters, or a truncation is under way.
+ * superblock lacks the version of the feature level or the voters, or a truncation is in progress.
  * Entries below a requested truncation are still accepted. Try again after polling, unless
  * wal_failed(): after a failed write it returns false for ever.
  */

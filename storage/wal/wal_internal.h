@@ -134,8 +134,8 @@ struct wal {
     uint64_t watermark_epoch;
     uint64_t watermark_sequence;
     uint64_t idle_since_ns;
-    /* Since when the request of each kind is under way, reads of a snapshot check included; 0:
-     * there is none. */
+    /* Since when the request of each kind has been in flight, reads of a snapshot check included;
+     * 0: there is none. */
     uint64_t update_since_ns;
     uint64_t watermark_since_ns;
     uint64_t snapshot_since_ns;
@@ -217,8 +217,8 @@ static inline bool install_is_pending(const struct wal *wal)
     return UNLIKELY(wal->snapshot.work == SNAPSHOT_INSTALL) && wal->snapshot.copy == 1;
 }
 
-/* Whether no log write and no superblock update is under way or requested. Watermark pages wait for
- * that. */
+/* Whether no log write and no superblock update is in progress or requested. Watermark pages wait
+ * for that. */
 static inline bool log_is_quiet(const struct wal *wal)
 {
     return flights_none(wal) && !wal->updating && !wal->want_hard_state && !wal->want_truncate &&
@@ -243,7 +243,7 @@ void wal_queue_range(struct wal *wal,
 /* Process the end of one request of the read in this slot. */
 void wal_read_part_done(struct wal *wal, uint32_t slot, int32_t result);
 
-/* The earlier of two times. If b_ns is 0, that request is not under way: returns a_ns. */
+/* The earlier of two times. If b_ns is 0, that request is not in flight: returns a_ns. */
 static inline uint64_t wal_earlier_ns(uint64_t a_ns, uint64_t b_ns)
 {
     return b_ns != 0 && b_ns < a_ns ? b_ns : a_ns;
@@ -256,7 +256,7 @@ bool wal_read_overlaps(const struct wal *wal, uint64_t position, uint32_t byte_c
 /* Whether [position, position + bytes) holds the page that is being repaired. */
 bool wal_repair_overlaps(const struct wal *wal, uint64_t position, uint32_t bytes);
 
-/* Whether a truncation or a new start is requested or under way. */
+/* Whether a truncation or a new start is requested or in progress. */
 bool wal_bounds_change(const struct wal *wal);
 
 /* A copy of a snapshot is durable: write the other one, or end the work. */
@@ -275,7 +275,7 @@ void wal_checkpoint_write_done(struct wal *wal);
 /* Drop a checkpoint that waits, and assume that the areas have none of its pages. */
 void wal_checkpoint_reset(struct wal *wal);
 
-/* Begin a superblock update, if none is under way and a request can proceed. */
+/* Begin a superblock update, if none is in progress and a request can proceed. */
 void wal_update_begin(struct wal *wal);
 
 /* A superblock copy is durable: write the other one, or end the update. */

@@ -1,6 +1,6 @@
 /* wal_update.c: superblock updates and watermark pages of the running log.
  *
- * One superblock update is under way at a time. It carries everything that was requested and can
+ * One superblock update is in progress at a time. It carries everything that was requested and can
  * proceed: hard state, truncation, start. It counts when both copies of its slot are durable.
  * Watermark pages are written while the log is quiet.
  *

@@ -4,7 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/min_max.h"
 
-/* The wait reaches BACKOFF_MAX_NS after so long without progress. */
+/* The wait reaches BACKOFF_MAX_NS after this long without progress. */
 #define OUTAGE_NS (2ull * BACKOFF_MAX_NS)
 
 void backoff_fail(struct backoff *backoff, uint64_t sent_ns)

@@ -16,7 +16,7 @@
  *
  * The same epochs have other owners in another log. So a contender starts again when the log
  * changes, and a holder asks whether it still owns its epoch before it frees the lock. A request
- * does not name its log, so one that is under way during the change can still free the new lock.
+ * does not name its log, so one that is in flight during the change can still free the new lock.
  *
  * The lock uses a client and its writer, and no clock or socket of its own.
  */

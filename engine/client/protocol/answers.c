@@ -20,13 +20,13 @@ static enum ask_progress receive_frame(struct ask *ask, const struct wire_frame 
     if (reply->header.kind == WIRE_TRIM_REPLY) {
         const struct wire_trim_reply *trim = &reply->trim_reply;
         return trim->outcome == WIRE_TRIM_NOT_LEADER  ? redirect(ask, 0)
-               : trim->outcome == WIRE_TRIM_UNDER_WAY ? ASK_UNDER_WAY
+               : trim->outcome == WIRE_TRIM_UNDER_WAY ? ASK_IN_PROGRESS
                                                       : ASK_COMPLETE;
     }
     if (reply->header.kind == WIRE_OPEN_REPLY) {
         const struct wire_open_reply *end = &reply->open_reply;
         return end->status == WIRE_NOT_LEADER ? redirect(ask, end->leader)
-               : end->status == WIRE_BUSY     ? ASK_UNDER_WAY
+               : end->status == WIRE_BUSY     ? ASK_IN_PROGRESS
                                               : ASK_COMPLETE;
     }
     return ASK_COMPLETE;
@@ -97,7 +97,7 @@ static enum ask_progress receive_positions(struct ask *ask, const struct wire_fr
         return redirect(ask, positions->reply.leader);
     }
     if (positions->reply.outcome == WIRE_POSITION_UNDER_WAY) {
-        return ASK_UNDER_WAY;
+        return ASK_IN_PROGRESS;
     }
     for (uint32_t i = 0; i < positions->reply.count && positions->count < READERS_MAX; i++) {
         const struct reader_position reader = wire_reader_at(reply, i);

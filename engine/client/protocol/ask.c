@@ -185,7 +185,7 @@ static void accept_reply(struct ask *ask, const struct wire_frame *reply, uint64
         }
     } else if (progress == ASK_COMPLETE || !is_for_leader(ask)) {
         finish(ask, ASK_ANSWERED);
-    } else if (progress == ASK_UNDER_WAY) {
+    } else if (progress == ASK_IN_PROGRESS) {
         renew(ask, repeat_ns(ask, now_ns, ASK_COMMIT_NS));
     } else {
         bool is_named = client_follow_hint(client, reply->header.from, ask->leader, now_ns);

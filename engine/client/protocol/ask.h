@@ -40,7 +40,7 @@ enum ask_state {
 enum ask_progress {
     ASK_COMPLETE,
     ASK_NEXT_PAGE, /* receive() has changed ask->request. */
-    ASK_UNDER_WAY,
+    ASK_IN_PROGRESS,
     ASK_NOT_LEADER, /* receive() has set ask->leader. */
 };
 

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define BUSY_POLL_NS          100000u /* A client polls at most so long in one wait. */
+#define BUSY_POLL_NS          100000u /* A client polls at most this long in one wait. */
 #define BUSY_POLL_SHORT_WAITS 8u      /* Polling begins after this many shorter waits in a row. */
 
 /* A failed attempt doubles the backoff, and BUSY_POLL_HITS hits in a row halve it. Another thread

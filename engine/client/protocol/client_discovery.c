@@ -164,11 +164,11 @@ void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns)
 static void inquire(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     raft_set node = set_of(client->config.nodes[slot].id);
-    raft_set under_way =
+    raft_set in_flight =
         now_ns - client->claims.round_ns < MEMBERS_SEARCH_NS ? client->claims.pending : 0;
     if (now_ns >= client->claims.search_ns) {
         client_search(client, now_ns);
-    } else if (((client->claims.inquired | under_way) & node) == 0) {
+    } else if (((client->claims.inquired | in_flight) & node) == 0) {
         client->claims.inquired |= node;
         client_request_claim(client, slot, now_ns);
         client_flush(client);

@@ -11,7 +11,7 @@
 
 #include "engine/base/min_max.h"
 
-/* With an older node the base size lasts for a time, and then for so many polls that use it. The
+/* With an older node the base size lasts for a time, and then for this many polls that use it. The
  * time alone could pass before a client that polls seldom has sent one small frame. */
 #define BASE_POLLS 16u
 

@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-/* After a burst of so many reports, one follows in each interval. A report has up to 3 lines. */
+/* After a burst of this many reports, one follows in each interval. A report has up to 3 lines. */
 #define LEADER_REPORT_BURST       10u
 #define LEADER_REPORT_INTERVAL_NS 3000000000ull
 

@@ -175,4 +175,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} of group {{ $labels.group }} receives damaged frames."
-          description: Check cables, cards and memory.
+          description: Check cables, NICs and memory.

@@ -13,7 +13,7 @@ from ._native import library
 from ._values import ROLES, Node, Status, Unnoticed
 
 SESSION_WAIT_S = 30
-# After an exception a lock() block waits so long for the release. Then its lease frees the lock.
+# After an exception a lock() block waits this long for the release. Then its lease frees the lock.
 GIVE_UP_S = 0.5
 
 

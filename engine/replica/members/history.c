@@ -16,10 +16,10 @@
 
 #include <string.h>
 
-/* A diverged node campaigns after so many election timeouts without a leader. The other history has
- * then no quorum, and this one may have. */
+/* A diverged node campaigns after this many election timeouts without a leader. The other history
+ * has then no quorum, and this one may have. */
 #define DIVERGED_WAIT_ELECTIONS 10u
-/* So many frames replace the answer of a leader that cannot tell. One may be forged (rule C2). */
+/* This many frames replace the answer of a leader that cannot tell. One may be forged (rule C2). */
 #define CONTRADICTIONS_MAX 3u
 
 bool replica_is_diverged(const struct replica *r)

@@ -102,7 +102,7 @@ struct path_results {
     raft_set lossy; /* Reached, but only by small frames. */
 };
 
-/* Test the path to each peer for a client, or let the client join a test that is under way. */
+/* Test the path to each peer for a client, or let the client join a test that is in progress. */
 void replica_paths_begin(struct replica *r, struct nic_address client);
 /* The peers whose results may be older than that client's request. */
 raft_set replica_paths_awaited(const struct replica *r, struct nic_address client);
@@ -165,7 +165,7 @@ bool replica_yields_to_others(const struct replica *r);
 void replica_note_heartbeat(struct replica *r,
                             const struct wire_header *header,
                             struct nic_address from);
-/* Request the comparison that the stream waits for, unless it is under way. */
+/* Request the comparison that the stream waits for, unless it is in flight. */
 void replica_compare_history(struct replica *r);
 void replica_receive_comparison(struct replica *r, const struct wire_frame *frame);
 /* A frame has contradicted committed entries of this log. */

@@ -190,9 +190,9 @@ bool replica_propose_trim(struct replica *r)
     bool takes_entry =
         raft_accepts_proposals(r->raft) && !batcher_is_open(&r->batcher) &&
         r->log.last.index - committed < uncommitted_client_max(replicated_level(&r->replicated));
-    bool is_under_way = r->proposals->trim_index > committed;
+    bool is_in_progress = r->proposals->trim_index > committed;
     struct log_start goal;
-    if (!takes_entry || is_under_way || !replica_trim_goal(r, &goal)) {
+    if (!takes_entry || is_in_progress || !replica_trim_goal(r, &goal)) {
         return false;
     }
     if (!replicated_restores_sessions(&r->replicated, &goal)) {

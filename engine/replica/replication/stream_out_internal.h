@@ -28,7 +28,7 @@ bool flight_ack(struct stream_out *out,
                 const struct wire_ack *ack);
 
 /* catch_up.c: the bytes of entry `index`, from memory or as read from disk. Returns NULL if they
- * are not available yet. Then the stream wants a fetch, or has one under way, or waits to try again
+ * are not available yet. Then the stream wants a fetch, or has one in flight, or waits to try again
  * after a failed one. */
 const uint8_t *
 catch_up_entry(struct stream_out *out, const struct replica_context *context, uint64_t index);

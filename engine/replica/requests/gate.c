@@ -14,8 +14,9 @@
 /* The length of a period, in multiples of base_ns. The drain at its end costs up to two of them. */
 #define PERIOD_BASES 128u
 
-/* With idle disks so many small entries leave in one commit time, but none sooner than PACE_MIN_NS
- * after the last one. On a short path, more entries would cost more CPU time than they save. */
+/* With idle disks this many small entries leave in one commit time, but none sooner than
+ * PACE_MIN_NS after the last one. On a short path, more entries would cost more CPU time than they
+ * save. */
 #define PACE_ENTRIES 4u
 #define PACE_MIN_NS  50000u
 

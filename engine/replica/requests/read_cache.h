@@ -135,7 +135,7 @@ bool read_cache_narrow(const struct read_cache *cache,
                        struct offset_search *search);
 
 /* Carry out a search whose first page is chosen. It goes on while it has a waiter. Returns NULL if
- * too many are under way. */
+ * too many are in flight. */
 struct read_search *read_cache_search(struct read_cache *cache, const struct offset_search *search);
 
 #endif

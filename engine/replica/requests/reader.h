@@ -36,7 +36,7 @@ struct reader {
     struct read_cache cache; /* The replica carries out its disk reads. */
     struct siphash_key key;
     uint64_t wake_offset;  /* No read of READ_QUEUE_COMMIT waits for a lower one. */
-    uint32_t wake_count;   /* So many reads at the head of that queue may have records by now. */
+    uint32_t wake_count;   /* This many reads at the head of that queue may have records by now. */
     uint64_t waited_ns;    /* When a read last entered that queue; 0: none has. */
     uint64_t turn_ns;      /* What the loop needs for a turn that reaches the committed end. */
     uint64_t served_ns;    /* When the last poll began, ... */

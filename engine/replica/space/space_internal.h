@@ -42,7 +42,7 @@ struct space_state {
     struct expiry expiry;
 };
 
-/* Whether a requested trim is under way, or the followers may still be carrying it out. */
+/* Whether a requested trim is in progress, or the followers may still be carrying it out. */
 static inline bool replica_trim_is_requested(const struct replica *r)
 {
     return UNLIKELY(r->context.now_ns < r->space->trim_request.until_ns);

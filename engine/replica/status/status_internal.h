@@ -55,7 +55,7 @@ struct status_state {
     uint64_t damage_ns;    /* When that number last grew. */
     bool has_found_damage;
     uint64_t yielded_index;    /* The commit index at which damage has last ended its leadership. */
-    uint64_t yielded_after_ns; /* Commits had stalled for so long then. */
+    uint64_t yielded_after_ns; /* Commits had stalled for this long then. */
     uint64_t yields_until_ns;
 
     uint8_t stats[STATS_BYTES_MAX]; /* Items of a STATS_REPLY, until the outbox is flushed. */

@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-/* A slice ends when it has saved so many bytes, which takes about 10 us. */
+/* A slice ends when it has saved this many bytes, which takes about 10 us. */
 #define CHECKPOINT_SLICE_BYTES (16u * 1024u)
 /* Other work counts as the bytes that take as long. */
 #define ROW_WORK_BYTES  (3u * CHECKPOINT_ROW_BYTES)

@@ -47,7 +47,7 @@ void replica_snapshot_request(struct replica *r, uint8_t peer)
     r->store->snapshot_out.request_count++;
 }
 
-/* A trim that is under way would outdate the snapshot at once. Its commit may need the peer, so
+/* A trim that is in progress would outdate the snapshot at once. Its commit may need the peer, so
  * only the first ACK waits for it. */
 static bool awaits_trim(const struct replica *r)
 {

@@ -38,7 +38,7 @@ uint64_t replica_queued_index(const struct replica *r);
 /* Queue the snapshot of a segment boundary, from which the log can start later, if one is due. */
 void replica_write_snapshot(struct replica *r);
 
-/* checkpoint_save.c: save one slice of a checkpoint, if one is due or under way. The last slice
+/* checkpoint_save.c: save one slice of a checkpoint, if one is due or in progress. The last slice
  * hands it to the wal. Returns the number of slices. */
 uint32_t replica_write_checkpoint(struct replica *r);
 

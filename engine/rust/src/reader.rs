@@ -39,7 +39,7 @@ impl Range {
         Self::new(sys::THOLE_END, count)
     }
 
-    /// At most so many records.
+    /// At most this many records.
     pub fn count(mut self, count: NonZeroU64) -> Self {
         self.0.count = count.get();
         self

@@ -213,7 +213,7 @@ static void request_transfer(struct cluster_view *cluster, struct transfer *tran
     }
 }
 
-/* A transfer is under way: find out whether it has ended, and how. */
+/* A transfer is in progress: find out whether it has ended, and how. */
 static void check_transfer(struct cluster_view *cluster, struct transfer *transfer)
 {
     const struct health *health = &cluster->health;

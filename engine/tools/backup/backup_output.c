@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Stdout gets nothing before so much is copied, so that the copy can begin again after a trim. By
+/* Stdout gets nothing before this much is copied, so that the copy can begin again after a trim. By
  * then it is several segments ahead of the log's start. */
 #define STDOUT_BUFFER_BYTES (4u * SEGMENT_BYTES_DEFAULT)
 

@@ -33,7 +33,7 @@ MUST_USE int backup_each_group(struct backup_flags *flags,
                                int (*run)(void *));
 
 /* During backup_each_group(): set the header's format, and its place in the set. The source has
- * this feature level, and is this one of at least so many groups. */
+ * this feature level, and is this one of at least this many groups. */
 void backup_describe(struct backup_header *header,
                      uint32_t level,
                      uint32_t group,

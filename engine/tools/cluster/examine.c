@@ -4,9 +4,9 @@
 
 #include "engine/base/level.h"
 
-/* ---- Elections under way. ---- */
+/* ---- Elections in progress. ---- */
 
-/* The voters whose answers may change within a moment, because an election is under way: they do
+/* The voters whose answers may change within a moment, because an election is in progress: they do
  * not follow the leader of the newest term, or it is not ready yet. 0 if too few nodes answer to
  * elect a leader. */
 static raft_set find_unsettled(const struct config *config, const struct node_answer *answers)

@@ -9,7 +9,7 @@
  * node that keeps up learns of it by the next heartbeat or entry; one that catches up does not. */
 #define EXAMINE_LAG_NS 500000000u
 
-/* Wait for an election under way: so many election timeouts, at most EXAMINE_SETTLE_NS. */
+/* Wait for an election in progress: this many election timeouts, at most EXAMINE_SETTLE_NS. */
 #define EXAMINE_ELECTIONS 3u
 #define EXAMINE_SETTLE_NS 1000000000u
 
@@ -26,7 +26,7 @@ view_step examine_members;
 
 /* ---- Steps that add to the answers. ---- */
 
-view_step examine_election;  /* Give one that is under way time to end. */
+view_step examine_election;  /* Give one that is in progress time to end. */
 view_step examine_facts;     /* The reports of the nodes that answer. */
 view_step examine_versions;  /* Of their programs. That takes their whole reports. */
 view_step examine_unheard;   /* Give a leader time to hear a node that has just started. */

@@ -320,7 +320,7 @@ static void judge_memory(const struct doctor_facts *facts, struct doctor_rows *r
     }
     if (plan->spec.kind == NIC_PCI) {
         struct doctor_row *row = doctor_add_fault(
-            rows, "huge pages", "enough for the card's buffers", &facts->huge_pages, "available");
+            rows, "huge pages", "enough for the NIC's buffers", &facts->huge_pages, "available");
         doctor_excuse_use(row, facts);
     } else if (plan->spec.kind == NIC_UDP) {
         doctor_add(rows, "huge pages", DOCTOR_OK, "none", "not needed");

@@ -152,12 +152,12 @@ static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows
     }
 }
 
-/* The card's rules are not read, so this is always a note. */
+/* The NIC's rules are not read, so this is always a note. */
 static void judge_steering(const struct doctor_plan *plan, struct doctor_rows *rows)
 {
     uint32_t queue = plan->spec.queue + plan->group;
     struct doctor_row *row =
-        doctor_add(rows, "steering", DOCTOR_NOTE, "a rule of the card for each group",
+        doctor_add(rows, "steering", DOCTOR_NOTE, "a rule of the NIC for each group",
                    "not checked: without a rule for queue %u, %s", queue,
                    plan->spec.has_queue ? "packets of this group may be lost"
                                         : "other groups hand packets over");
@@ -273,7 +273,7 @@ void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows
         struct doctor_row *row =
             doctor_add_fault(rows, "device of the port",
                              spec->kind == NIC_TAP ? "a new name, and CAP_NET_ADMIN"
-                                                   : "a card bound to a driver for user space",
+                                                   : "a NIC bound to a driver for user space",
                              &facts->device, spec->device);
         if (spec->kind == NIC_TAP && facts->has_interface) {
             doctor_excuse_use(row, facts);

@@ -25,10 +25,10 @@
 /* ... and about the number of session names. */
 #define HEALTH_NAMES_PERCENT 80u
 
-/* Entries that have waited so long, and for `disk_stall` and an election, do not commit. */
+/* Entries that have waited this long, and for `disk_stall` and an election, do not commit. */
 #define HEALTH_STALL_NS 2000000000u
 
-/* Warn for so long about a disk on which damage was found. */
+/* Warn for this long about a disk on which damage was found. */
 #define HEALTH_DAMAGE_NS 3600000000000ull
 
 /* With that leader, and the nodes that name it. */

@@ -6,7 +6,7 @@
  */
 #include "engine/tools/health/health_rules.h"
 
-#define MTU_REMEDY "Raise the MTU of every tunnel, switch and card on the way to at least 1280"
+#define MTU_REMEDY "Raise the MTU of every tunnel, switch and NIC on the way to at least 1280"
 
 /* A node that repairs its log, or has another store id, is not expected to take part. An
  * overloaded one loses the frames of a test on any path. */

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The leader has so many entries in flight, so a follower that keeps up may lack them. */
+/* The leader has this many entries in flight, so a follower that keeps up may lack them. */
 #define LAG_FEW_ENTRIES UNCOMMITTED_CLIENT_MAX
 
 #define LAG_PERIODS   5u

@@ -67,7 +67,7 @@ void collector_close(struct collector *collector)
     }
 }
 
-/* Use this file with so many groups, unless its ports do not allow them. */
+/* Use this file with this many groups, unless its ports do not allow them. */
 static bool use_file(struct config *file, uint32_t group_count)
 {
     struct fault ignored;

@@ -1,6 +1,6 @@
 /* cmd_append.c: `thole append`: append the lines of stdin, one record a line.
  *
- * The command reads stdin and prints offsets while records are under way. While it searches the log
+ * The command reads stdin and prints offsets while records are in flight. While it searches the log
  * for the offset of a repeated line (append_outcomes.c), it appends no further line.
  */
 #include "engine/tools/common/command.h"

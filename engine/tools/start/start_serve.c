@@ -53,7 +53,7 @@ static sigset_t block_signals(void)
 
 /* Give a cause that may end by itself the exit code after which the service manager tries again: an
  * address that the machine does not have yet, or the lock of an ended process whose disk hangs. A
- * service may also start before its card, its interface or its host name is ready. */
+ * service may also start before its NIC, its interface or its host name is ready. */
 static void adjust_code(int result, struct fault *fault)
 {
     bool temporary = result == -EADDRNOTAVAIL || result == -ETIMEDOUT ||

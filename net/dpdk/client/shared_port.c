@@ -44,8 +44,8 @@ static _Atomic pid_t owner;              /* The process that has used the table;
 
 /* ---- The port's thread ---- */
 
-/* DPDK finds a card only when EAL starts, so a card stays open until the process ends. */
-static bool is_card(const struct shared_port *port)
+/* DPDK finds a NIC only when EAL starts, so a NIC stays open until the process ends. */
+static bool is_pci(const struct shared_port *port)
 {
     return port->config.spec.kind == NIC_PCI;
 }
@@ -82,7 +82,7 @@ static int device_open(struct shared_port *port, struct fault *fault)
         .queues = queues,
         .queue_count = port->queue_count,
         .frame_bytes_min = frame_bytes != 0 ? frame_bytes : client->frame_bytes_min,
-        .port_count = is_card(port) ? 1 : PORTS_MAX,
+        .port_count = is_pci(port) ? 1 : PORTS_MAX,
         .eal_argc = client->eal_argc,
         .eal_argv = client->eal_argv,
         .peers = client->peers,
@@ -141,7 +141,7 @@ static void take_turn(struct shared_port *port)
     if (device == NULL) {
         struct fault ignored; /* The endpoints report that the link is down. */
         (void)device_open(port, &ignored);
-    } else if (nic_dpdk_port_failure(device) != NIC_PORT_WORKS && !is_card(port)) {
+    } else if (nic_dpdk_port_failure(device) != NIC_PORT_WORKS && !is_pci(port)) {
         device_close(port);
     } else {
         for (uint32_t i = 0; i < port->queue_count; i++) {
@@ -275,7 +275,7 @@ static int port_find(const struct client_port_config *config, struct fault *faul
 
 static void port_free_if_unused(struct shared_port *port)
 {
-    if (port->endpoint_count == 0 && !is_card(port)) {
+    if (port->endpoint_count == 0 && !is_pci(port)) {
         port_free(port);
     }
 }

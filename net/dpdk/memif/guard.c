@@ -17,9 +17,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define EVENTS_US         20u       /* The interrupt thread handles events for so long, ... */
-#define CONNECTED_WAIT_NS 50000000u /* ... and then waits so long if all links are up, ... */
-#define HANDSHAKE_WAIT_NS 2000000u  /* ... or so long: a handshake takes about ten turns. */
+#define EVENTS_US         20u       /* The interrupt thread handles events for this long, ... */
+#define CONNECTED_WAIT_NS 50000000u /* ... and then waits this long if all links are up, ... */
+#define HANDSHAKE_WAIT_NS 2000000u  /* ... or this long: a handshake takes about ten turns. */
 
 /* A process has one interrupt thread, so this is global. */
 static struct {

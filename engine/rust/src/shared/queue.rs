@@ -120,7 +120,7 @@ pub struct Queue {
     pub waiting: BTreeMap<Id, Job>,
     pub tasks: Vec<Task>,
     last_id: Id,
-    /// The session has stopped, and no [`Job::Reopen`] is under way.
+    /// The session has stopped, and no [`Job::Reopen`] is in progress.
     pub needs_reopen: bool,
     /// Why it accepts nothing more.
     pub closed: Option<&'static str>,

@@ -1,4 +1,4 @@
-//! The requests, the readers and the lock that the owner has under way. Nothing here waits.
+//! The requests, the readers and the lock that the owner has in progress. Nothing here waits.
 
 use super::promise::Promise;
 use super::queue::{Answer, Chunk, Id, Task, CLOSED};
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
-/// A closing client waits so long for a release that no caller awaits. Then the lease ends it.
+/// A closing client waits this long for a release that no caller awaits. Then the lease ends it.
 const GIVE_UP: Duration = Duration::from_millis(500);
 
 struct Asked<'client> {
