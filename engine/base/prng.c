@@ -69,8 +69,8 @@ uint64_t prng_below(struct prng *prng, uint64_t bound)
 uint64_t prng_between(struct prng *prng, uint64_t low, uint64_t high)
 {
     ASSERT(low <= high);
-    uint64_t span = high - low;
-    return span == UINT64_MAX ? prng_next(prng) : low + prng_below(prng, span + 1);
+    uint64_t distance = high - low;
+    return distance == UINT64_MAX ? prng_next(prng) : low + prng_below(prng, distance + 1);
 }
 
 bool prng_chance(struct prng *prng, uint32_t parts_per_million)

@@ -71,14 +71,15 @@ void config_group(const struct config *all, uint32_t group, struct config *one)
 
 static int check_node(const struct config_node *node, uint32_t count, struct fault *fault)
 {
-    uint32_t span = GROUP_PORT_STEP * (count - 1);
+    uint32_t port_range = GROUP_PORT_STEP * (count - 1);
     uint32_t port =
         config_node_port(node) > node->listen.port ? config_node_port(node) : node->listen.port;
-    if (port + span > UINT16_MAX) {
+    if (port + port_range > UINT16_MAX) {
         return fault_set(fault, FAULT_USAGE,
                          "group %u of [node %u] would have port %u, because each group adds %u: "
                          "give the node a port of at most %u",
-                         count - 1, node->id, port + span, GROUP_PORT_STEP, UINT16_MAX - span);
+                         count - 1, node->id, port + port_range, GROUP_PORT_STEP,
+                         UINT16_MAX - port_range);
     }
     if (count > 1 && strlen(node->data) + strlen(DATA_SUFFIX_MAX) >= CONFIG_PATH_BYTES) {
         return fault_set(fault, FAULT_USAGE,

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A client that claims a session. The functions ignore it unless it owns an unnamed one. */
+/* A client that uses a session. The functions ignore it unless it owns an unnamed one. */
 struct session_user {
     uint64_t session;
     uint64_t owner;

@@ -60,7 +60,7 @@ struct poll_loop_config {
     bool shares_cpu;     /* Another loop polls on this CPU: yield to it between tasks. */
     int common_cpu;      /* idle_share_cpu(); -1: none. */
     bool exclusive_core; /* poll_loop_cpu_is_own(). The thread must also be pinned to one CPU. */
-    struct mem *mem;     /* To be sealed when all tasks are open; NULL: none. */
+    struct mem *mem;     /* To be frozen when all tasks are open; NULL: none. */
     /* Called on the pinned thread first, so that it touches the memory that it will use. Returns 0
      * or -errno. May be NULL. */
     int (*prepare)(void *context, struct fault *fault);

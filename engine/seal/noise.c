@@ -42,7 +42,7 @@ static void mix_key(const struct sodium *sodium, struct noise *noise, const uint
          (uint8_t *const[]){noise->chaining_key, noise->key, NULL});
 }
 
-/* The token `e`, as it is in a handshake with a psk. */
+/* The Noise token `e`, as it is in a handshake with a psk. */
 static void mix_ephemeral(const struct sodium *sodium, struct noise *noise, const uint8_t *point)
 {
     mix_hash(sodium, noise, point, CRYPTO_KEY_BYTES);
@@ -62,7 +62,7 @@ static void read_ephemeral(const struct sodium *sodium, struct noise *noise, con
     mix_ephemeral(sodium, noise, message);
 }
 
-/* The token `ee`. */
+/* The Noise token `ee`. */
 static bool mix_shared(const struct sodium *sodium, struct noise *noise)
 {
     uint8_t shared[CRYPTO_KEY_BYTES];

@@ -23,7 +23,7 @@ struct noise {
     uint8_t remote[CRYPTO_KEY_BYTES]; /* The other side's, public. */
 };
 
-/* Initialize, and process the token `psk`. */
+/* Initialize, and process the Noise token `psk`. */
 void noise_init(const struct sodium *sodium,
                 struct noise *noise,
                 enum suite suite,

@@ -109,7 +109,7 @@ static enum nic_role receive_plain(struct seal *seal,
         responder_refuse(seal, frame, WIRE_REFUSED_PLAIN);
         return NIC_ROLE_NONE;
     }
-    if (prefix.kind >= WIRE_REQUEST && !wire_claims_client_reply(frame->data, frame->bytes)) {
+    if (prefix.kind >= WIRE_REQUEST && !wire_looks_like_client_reply(frame->data, frame->bytes)) {
         note_plain_client(seal, frame->from);
     }
     memcpy(out, frame->data, frame->bytes);

@@ -106,7 +106,7 @@ void seal_note_refusal(struct seal *seal, enum seal_cause cause, struct nic_addr
 {
     struct seal_refusal *refusal = &seal->refusal;
     if (refusal->cause == SEAL_ROLE_TOO_LOW && cause != SEAL_ROLE_TOO_LOW) {
-        return; /* What is certain outweighs what is claimed. */
+        return; /* A proven cause outweighs an unauthenticated one. */
     }
     if (refusal->cause != cause) {
         *refusal = (struct seal_refusal){.cause = cause, .since_ns = seal->now_ns};

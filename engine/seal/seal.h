@@ -90,7 +90,7 @@ enum seal_cause {
 };
 
 /* Why the frames of this port have no effect. A missing or unknown key is only what REFUSED frames
- * claim, and the next authentic frame clears it. A low role is certain, because the handshake
+ * report, and the next authentic frame clears it. A low role is certain, because the handshake
  * names the role: it stays until a handshake grants enough. */
 struct seal_refusal {
     enum seal_cause cause;

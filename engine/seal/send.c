@@ -93,7 +93,7 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
     for (uint32_t i = 0; i < count; i++) {
         const struct nic_send *send = &sends[i];
         ASSERT(send->head_bytes >= FRAME_BYTES_MIN);
-        bool is_reply = wire_claims_client_reply(send->head, send->head_bytes);
+        bool is_reply = wire_looks_like_client_reply(send->head, send->head_bytes);
         struct channel *channel = channel_choose(seal, send->to, is_reply);
         bool is_plain =
             is_reply ? channel != NULL && channel->state == CHANNEL_PLAIN : seal->keys.sends_plain;

@@ -549,7 +549,7 @@ struct wire_self {
 /* Decode and check a frame. `data` may be any bytes, without alignment.
  *
  * Returns WIRE_DROP_ok (0) and fills `out`, or the reason to drop the frame. Counts both in
- * `counters`. For an unknown sender out->header.from is the node id that it claims, or 0; for other
+ * `counters`. For an unknown sender out->header.from is the node id in its frame, or 0; for other
  * reasons `out` is undefined.
  */
 MUST_USE enum wire_reason wire_decode(const struct wire_self *self,
@@ -631,8 +631,8 @@ void wire_address_text(const struct wire_frame *frame, char text[MEMBER_ADDRESS_
 /* Reader number `at` of a POSITION_REPLY. */
 struct reader_position wire_reader_at(const struct wire_frame *reply, uint32_t at);
 
-/* Whether these bytes claim to be a reply to a client. Nothing is checked. */
-bool wire_claims_client_reply(const uint8_t *data, uint32_t bytes);
+/* Whether these bytes look like a reply to a client. Nothing is checked. */
+bool wire_looks_like_client_reply(const uint8_t *data, uint32_t bytes);
 
 /* The append reply in an ACK, as a message for the core. */
 void wire_ack_message(const struct wire_frame *frame, struct raft_message *message);

@@ -276,11 +276,11 @@ static void link_wait(const struct nic_port *port)
 }
 
 /* The first queue speaks for all. It gets every ARP packet. */
-static int address_claim(const struct nic_port *port, struct fault *fault)
+static int address_acquire(const struct nic_port *port, struct fault *fault)
 {
     struct nic_queue *first = port->queues[0];
     link_wait(port);
-    if (port->plan.shares_address) { /* The kernel has claimed it. */
+    if (port->plan.shares_address) { /* The kernel has the address already. */
         return 0;
     }
     for (uint32_t i = 0; i < PORT_PROBES; i++) {
@@ -454,7 +454,7 @@ static int port_start(struct nic_port *port, struct fault *fault)
     const struct port_plan *plan = &port->plan;
     int result = queues_create(port, plan, fault);
     if (result == 0 && nic_kind_is_link(port->kind) && !plan->link.listens) {
-        result = link_socket_claim(&plan->link, &port->link_lock_fd, fault);
+        result = link_socket_lock(&plan->link, &port->link_lock_fd, fault);
     }
     if (result == 0) {
         result = port->kind == NIC_AF_XDP ? xdp_start(port, fault) : devices_start(port, fault);
@@ -468,7 +468,7 @@ static int port_start(struct nic_port *port, struct fault *fault)
     if (result == 0) {
         result = threads_start(port, plan, fault);
     }
-    return result == 0 ? address_claim(port, fault) : result;
+    return result == 0 ? address_acquire(port, fault) : result;
 }
 
 int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, struct fault *fault)

@@ -48,7 +48,7 @@ struct nic_queue {
     uint32_t held_count;  /* Frames that the caller has not released. */
     uint64_t now_ns;      /* Of the latest receive call, from a coarse clock. */
     uint32_t check_count; /* Of the watch, when its findings were last read. */
-    bool has_address;     /* No other host has claimed it. */
+    bool has_address;     /* No other host uses the address. */
     bool open;
     bool is_for_clients;
     bool awaits_arp;        /* The kernel may get the reply that a frame needs. */
@@ -95,7 +95,7 @@ struct nic_port {
     struct shared_nic
         missed_arp; /* For the watch, which also runs while a queue's owner does not. */
     struct link_connection connection;
-    int link_lock_fd; /* Of link_socket_claim(); -1: none. */
+    int link_lock_fd; /* Of link_socket_lock(); -1: none. */
     /* For devices_reconnect(). The plan points to the other two, whose own pointers are stale. */
     struct port_plan plan;
     struct nic_port_config config;

@@ -223,7 +223,7 @@ int link_socket_prepare(const struct link_end *end, struct fault *fault)
     return result;
 }
 
-int link_socket_claim(const struct link_end *end, int *lock_fd, struct fault *fault)
+int link_socket_lock(const struct link_end *end, int *lock_fd, struct fault *fault)
 {
     /* A mistyped path gets no lock file. */
     int result = access(end->path, W_OK) != 0 ? link_socket_check(end, fault) : 0;

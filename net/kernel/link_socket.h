@@ -34,7 +34,7 @@ MUST_USE int link_socket_prepare(const struct link_end *end, struct fault *fault
 
 /* For an end that connects: lock the file PATH.lock. The vhost driver would accept a second
  * connection, and take the link from the first. */
-MUST_USE int link_socket_claim(const struct link_end *end, int *lock_fd, struct fault *fault);
+MUST_USE int link_socket_lock(const struct link_end *end, int *lock_fd, struct fault *fault);
 void link_socket_release(int lock_fd);
 
 /* The descriptor of the connection that a driver has made since `before` was listed, or else of the

@@ -28,7 +28,7 @@ struct route_reply {
 };
 
 /* A list of attributes, or the value of one. It is empty if the kernel has reported none. */
-struct span {
+struct slice {
     const uint8_t *data;
     size_t bytes;
 };
@@ -48,16 +48,16 @@ static struct route_request request_of(const struct routes *routes, uint32_t to_
 }
 
 /* The kernel has queued its reply when send() returns. */
-static struct span ask(int fd, const struct route_request *request, struct route_reply *reply)
+static struct slice ask(int fd, const struct route_request *request, struct route_reply *reply)
 {
     bool is_sent = send(fd, request, sizeof *request, 0) > 0;
     ssize_t bytes = is_sent ? recv(fd, reply, sizeof *reply, MSG_DONTWAIT) : 0;
     bytes -= (ssize_t)NLMSG_LENGTH(sizeof reply->route);
     bool is_route = bytes > 0 && reply->header.nlmsg_type == RTM_NEWROUTE;
-    return (struct span){reply->attributes, is_route ? (size_t)bytes : 0};
+    return (struct slice){reply->attributes, is_route ? (size_t)bytes : 0};
 }
 
-static struct span find(struct span list, uint16_t type)
+static struct slice find(struct slice list, uint16_t type)
 {
     struct rtattr head;
     for (size_t at = 0; at + sizeof head <= list.bytes; at += RTA_ALIGN(head.rta_len)) {
@@ -66,13 +66,13 @@ static struct span find(struct span list, uint16_t type)
             break;
         }
         if ((head.rta_type & NLA_TYPE_MASK) == type) {
-            return (struct span){list.data + at + sizeof head, head.rta_len - sizeof head};
+            return (struct slice){list.data + at + sizeof head, head.rta_len - sizeof head};
         }
     }
-    return (struct span){list.data, 0};
+    return (struct slice){list.data, 0};
 }
 
-static bool copy(struct span value, void *out, size_t bytes)
+static bool copy(struct slice value, void *out, size_t bytes)
 {
     if (value.bytes >= bytes) {
         memcpy(out, value.data, bytes);
@@ -83,7 +83,7 @@ static bool copy(struct span value, void *out, size_t bytes)
 static uint32_t find_mtu(int fd, struct route_request *request)
 {
     struct route_reply reply;
-    struct span route = ask(fd, request, &reply);
+    struct slice route = ask(fd, request, &reply);
     struct rta_cacheinfo cache;
     struct ifreq interface = {0};
     if (!copy(find(route, RTA_CACHEINFO), &cache, sizeof cache) || cache.rta_expires == 0 ||

@@ -120,46 +120,46 @@ static int length_check(uint64_t file_bytes, uint64_t needed_bytes, struct fault
  * count, because the entries below it may have been truncated since. The truncation position serves
  * instead: the node truncates only when everything below is durable. An unreadable watermark page
  * only makes D lower. */
-static void evidence_read(struct recover_run *run)
+static void evidence_read(struct recover_pass *pass)
 {
-    struct recovery *found = run->found;
+    struct recovery *found = pass->found;
     for (uint32_t i = 0; i < WATERMARK_PAGES; i++) {
         struct watermark mark;
-        uint8_t *page = run->scan.buffer;
-        if (disk_read(run->scan.log.disk, layout_watermark_at(i), PAGE_BYTES, page) != 0 ||
+        uint8_t *page = pass->scan.buffer;
+        if (disk_read(pass->scan.log.disk, layout_watermark_at(i), PAGE_BYTES, page) != 0 ||
             !watermark_decode(page, found->cluster, found->store, &mark)) {
             continue;
         }
-        run->superblock_old = run->superblock_old || mark.epoch > found->epoch;
+        pass->superblock_old = pass->superblock_old || mark.epoch > found->epoch;
         if (mark.epoch == found->epoch && mark.position > found->watermark_position) {
             found->watermark_position = mark.position;
             found->watermark_last.term = mark.last_term;
             found->watermark_last.index = mark.last_index;
         }
     }
-    run->watermark.position = found->watermark_position;
-    run->watermark.last = found->watermark_last;
+    pass->watermark.position = found->watermark_position;
+    pass->watermark.last = found->watermark_last;
     if (found->truncate_position > found->start.position) {
-        run->truncation.position = found->truncate_position;
-        run->truncation.last = found->truncate_last;
+        pass->truncation.position = found->truncate_position;
+        pass->truncation.last = found->truncate_last;
     }
     found->durable_position = max_u64(max_u64(found->start.position, found->truncate_position),
                                       found->watermark_position);
 }
 
 /* Read the snapshot at the start of a trimmed log. */
-static void start_snapshot_read(struct recover_run *run)
+static void start_snapshot_read(struct recover_pass *pass)
 {
-    struct recovery *found = run->found;
-    const struct recover_visitor *visitor = run->visitor;
+    struct recovery *found = pass->found;
+    const struct recover_visitor *visitor = pass->visitor;
     if (found->start.position == 0) {
         return;
     }
     const struct snapshot_copies copies =
-        snapshot_read(&run->scan.log, &found->start, run->scan.buffer);
+        snapshot_read(&pass->scan.log, &found->start, pass->scan.buffer);
     memcpy(found->snapshot_errors, copies.errors, sizeof found->snapshot_errors);
-    run->snapshot_bad = copies.pages == NULL;
-    if (!run->snapshot_bad && visitor != NULL && visitor->snapshot != NULL) {
+    pass->snapshot_bad = copies.pages == NULL;
+    if (!pass->snapshot_bad && visitor != NULL && visitor->snapshot != NULL) {
         visitor->snapshot(visitor->context, &found->start, copies.pages + PAGE_BYTES,
                           copies.byte_count);
     }
@@ -178,10 +178,10 @@ static void evidence_match(struct evidence *evidence, const struct scan *scan)
 
 /* Add the entry just scanned to the prefix. It says what was durable when it was written, which may
  * raise D. */
-static void prefix_extend(struct recover_run *run, const uint8_t *entry)
+static void prefix_extend(struct recover_pass *pass, const uint8_t *entry)
 {
-    struct recovery *found = run->found;
-    const struct scan *scan = &run->scan;
+    struct recovery *found = pass->found;
+    const struct scan *scan = &pass->scan;
     struct node_header node;
     memcpy(&node, entry, sizeof node);
     found->durable_position = max_u64(found->durable_position, node.durable_position);
@@ -189,19 +189,19 @@ static void prefix_extend(struct recover_run *run, const uint8_t *entry)
     found->entry_count = scan->last.index - found->start.last.index;
     found->end_position = scan->position;
     found->last = scan->last;
-    run->prefix_epoch = node.epoch;
-    evidence_match(&run->truncation, scan);
-    evidence_match(&run->watermark, scan);
+    pass->prefix_epoch = node.epoch;
+    evidence_match(&pass->truncation, scan);
+    evidence_match(&pass->watermark, scan);
 }
 
 /* Scan the last entry of a checkpoint. NULL: the checkpoint does not prove that this log has that
  * entry and all below it. After a loss the log may have been truncated below a checkpoint, so one
  * of an earlier epoch counts only below the truncation position. */
-static const uint8_t *checkpoint_entry(struct recover_run *run,
+static const uint8_t *checkpoint_entry(struct recover_pass *pass,
                                        const struct checkpoint_header *header)
 {
-    struct scan *scan = &run->scan;
-    if (header->position < run->found->start.position || header->position >= scan->log.limit ||
+    struct scan *scan = &pass->scan;
+    if (header->position < pass->found->start.position || header->position >= scan->log.limit ||
         !scan_epoch_counts(&scan->log, header->epoch, header->position)) {
         return NULL;
     }
@@ -213,37 +213,37 @@ static const uint8_t *checkpoint_entry(struct recover_run *run,
 }
 
 /* Extend the prefix to the newest checkpoint that is intact and belongs to the log, if any is. */
-static void checkpoint_begin(struct recover_run *run, uint8_t *bytes)
+static void checkpoint_begin(struct recover_pass *pass, uint8_t *bytes)
 {
-    struct recovery *found = run->found;
+    struct recovery *found = pass->found;
     struct checkpoint_header headers[CHECKPOINT_AREAS];
-    uint32_t count = checkpoint_read_headers(&run->scan.log, bytes, headers);
+    uint32_t count = checkpoint_read_headers(&pass->scan.log, bytes, headers);
     for (const struct checkpoint_header *header = headers; header < headers + count; header++) {
         const uint8_t *entry =
-            checkpoint_read(&run->scan.log, header, bytes) ? checkpoint_entry(run, header) : NULL;
+            checkpoint_read(&pass->scan.log, header, bytes) ? checkpoint_entry(pass, header) : NULL;
         if (entry != NULL) {
             found->checkpoint_index = header->index;
             found->checkpoint_area = header->area;
             found->next_offset = entry_header_of(entry)->first_offset;
-            prefix_extend(run, entry);
-            if (run->visitor != NULL && run->visitor->checkpoint != NULL) {
-                run->visitor->checkpoint(run->visitor->context, entry_header_of(entry), bytes,
-                                         header->byte_count);
+            prefix_extend(pass, entry);
+            if (pass->visitor != NULL && pass->visitor->checkpoint != NULL) {
+                pass->visitor->checkpoint(pass->visitor->context, entry_header_of(entry), bytes,
+                                          header->byte_count);
             }
             return;
         }
     }
-    run->scan.position = found->start.position;
-    run->scan.last = found->start.last;
+    pass->scan.position = found->start.position;
+    pass->scan.last = found->start.last;
 }
 
 /* Find T: read entries until one is missing, bad, or no successor of the one before. */
-static void prefix_read(struct recover_run *run)
+static void prefix_read(struct recover_pass *pass)
 {
-    struct recovery *found = run->found;
-    const struct recover_visitor *visitor = run->visitor;
+    struct recovery *found = pass->found;
+    const struct recover_visitor *visitor = pass->visitor;
     const uint8_t *entry = NULL;
-    while (scan_next(&run->scan, &entry) == SCAN_ENTRY) {
+    while (scan_next(&pass->scan, &entry) == SCAN_ENTRY) {
         const struct entry_header *header = entry_header_of(entry);
         /* The superblock names the last entry below the truncation position. One below it with a
          * higher index is a leftover: it was truncated earlier, and the disk lost the write that
@@ -252,14 +252,14 @@ static void prefix_read(struct recover_run *run)
             header->index > found->truncate_last.index) {
             break;
         }
-        prefix_extend(run, entry);
+        prefix_extend(pass, entry);
         if (visitor != NULL && visitor->entry != NULL) {
             visitor->entry(visitor->context, entry);
         }
     }
     found->true_last = found->last;
-    run->readable_end = found->end_position;
-    run->maybe_acked.last = found->last;
+    pass->readable_end = found->end_position;
+    pass->maybe_acked.last = found->last;
 }
 
 /* For an inspection: this error keeps a node from starting with the log. Make it a part of the
@@ -289,7 +289,7 @@ int recover(struct disk *disk,
         return set.absent ? former_log_refuse(disk, config->buffer, result, fault) : result;
     }
     recovery_init(recovery, &set.newest);
-    struct recover_run run = {
+    struct recover_pass pass = {
         .found = recovery, .visitor = config->visitor, .inspects = config->inspect};
     struct scan_log log = scan_log_from(disk, recovery);
     result = identity_check(recovery, config, fault);
@@ -304,15 +304,15 @@ int recover(struct disk *disk,
     if (result != 0 && !config->inspect) {
         return result;
     }
-    scan_init(&run.scan, &log, config->buffer, recovery->start.position, recovery->start.last);
-    evidence_read(&run);
-    start_snapshot_read(&run);
-    if (config->checkpoint_buffer != NULL && !run.snapshot_bad) {
-        checkpoint_begin(&run, config->checkpoint_buffer);
+    scan_init(&pass.scan, &log, config->buffer, recovery->start.position, recovery->start.last);
+    evidence_read(&pass);
+    start_snapshot_read(&pass);
+    if (config->checkpoint_buffer != NULL && !pass.snapshot_bad) {
+        checkpoint_begin(&pass, config->checkpoint_buffer);
     }
-    prefix_read(&run);
-    recover_compare(&run);
-    recover_tail(&run);
+    prefix_read(&pass);
+    recover_compare(&pass);
+    recover_tail(&pass);
     /* Recovery counts failed reads as bad pages, so a disk that hangs would look like damage. */
     int unavailable = disk_check(disk, fault);
     if (unavailable != 0) {
@@ -320,8 +320,8 @@ int recover(struct disk *disk,
     }
     /* Again, because recover_tail() may have set true_last to an entry of the same index as the
      * evidence. Then the evidence is right. */
-    recover_compare(&run);
-    recover_judge(&run);
+    recover_compare(&pass);
+    recover_judge(&pass);
     if (slot_lost || result != 0) {
         refusal_keep(recovery, fault);
     }

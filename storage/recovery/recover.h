@@ -132,7 +132,7 @@ struct recover_config {
     bool inspect;
 };
 
-/* Read the superblock and the ring of `disk`, and judge the log. A second run gives the same
+/* Read the superblock and the ring of `disk`, and judge the log. A second call gives the same
  * result.
  *
  * Returns 0 with `recovery` filled, also for a damaged log. Otherwise a negative errno with `fault`

@@ -27,7 +27,7 @@ struct maybe_acked {
     uint32_t hidden_entries; /* Bad pages after `last` that may have begun an entry. */
 };
 
-struct recover_run {
+struct recover_pass {
     struct scan scan;
     struct recovery *found;
     const struct recover_visitor *visitor; /* Or NULL. */
@@ -59,20 +59,20 @@ struct recover_run {
 };
 
 /* No log write was in flight at or above this position, as far as the readable headers show. */
-static inline uint64_t recover_window_end(const struct recover_run *run)
+static inline uint64_t recover_window_end(const struct recover_pass *pass)
 {
-    return max_u64(run->readable_end, run->found->durable_position) +
-           run->scan.log.geometry.window_bytes + ENTRY_BYTES_MAX;
+    return max_u64(pass->readable_end, pass->found->durable_position) +
+           pass->scan.log.geometry.window_bytes + ENTRY_BYTES_MAX;
 }
 
 /* Examine every page above T, up to the end of the window, and up to the end of the ring if
  * a power cut does not explain what is there. */
-void recover_tail(struct recover_run *run);
+void recover_tail(struct recover_pass *pass);
 
 /* Compare the evidence with the prefix. Evidence above the prefix shows what the log has lost. */
-void recover_compare(struct recover_run *run);
+void recover_compare(struct recover_pass *pass);
 
 /* Conclude from all of it what kind of log this is, and what it may have lost. */
-void recover_judge(struct recover_run *run);
+void recover_judge(struct recover_pass *pass);
 
 #endif

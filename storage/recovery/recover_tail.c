@@ -15,9 +15,9 @@
  * about 190 samples, and one of 1 TiB about 300. */
 #define SAMPLE_SHARE 16u
 
-static void visit_known(const struct recover_run *run, struct entry_id id, uint64_t position)
+static void visit_known(const struct recover_pass *pass, struct entry_id id, uint64_t position)
 {
-    const struct recover_visitor *visitor = run->visitor;
+    const struct recover_visitor *visitor = pass->visitor;
     if (visitor != NULL && visitor->known != NULL) {
         visitor->known(visitor->context, id, position);
     }
@@ -26,20 +26,20 @@ static void visit_known(const struct recover_run *run, struct entry_id id, uint6
 /* Compare the predecessor's term that this entry names with the entry that was read at that index.
  * If they differ, the disk lost a write, and the entry of the older epoch is a leftover. In the
  * same epoch the named term is right. */
-static void predecessor_compare(struct recover_run *run,
+static void predecessor_compare(struct recover_pass *pass,
                                 const struct entry_header *header,
                                 uint64_t epoch,
                                 uint64_t position)
 {
-    struct recovery *found = run->found;
+    struct recovery *found = pass->found;
     if (header->index == found->last.index + 1) {
         if (found->entry_count > 0 && header->previous_term != found->last.term &&
-            epoch >= run->prefix_epoch) {
+            epoch >= pass->prefix_epoch) {
             found->mismatch_index = found->last.index;
         }
-    } else if (header->index - 1 != run->noted_index || epoch >= run->noted_epoch) {
+    } else if (header->index - 1 != pass->noted_index || epoch >= pass->noted_epoch) {
         struct entry_id id = {.term = header->previous_term, .index = header->index - 1};
-        visit_known(run, id, position);
+        visit_known(pass, id, position);
     }
 }
 
@@ -72,10 +72,10 @@ bool recover_entry_counts(const struct recovery *found,
 /* Note an entry that begins on `page` and whose headers can be read. `page_valid`: the rest of that
  * page is valid too. */
 static void
-entry_note(struct recover_run *run, uint64_t position, const uint8_t *page, bool page_valid)
+entry_note(struct recover_pass *pass, uint64_t position, const uint8_t *page, bool page_valid)
 {
-    struct recovery *found = run->found;
-    if (!recover_entry_counts(found, &run->scan.log, position, page, page_valid)) {
+    struct recovery *found = pass->found;
+    if (!recover_entry_counts(found, &pass->scan.log, position, page, page_valid)) {
         return;
     }
     struct node_header node;
@@ -85,38 +85,38 @@ entry_note(struct recover_run *run, uint64_t position, const uint8_t *page, bool
     const struct entry_id id = {.term = header.term, .index = header.index};
     if (page_valid) {
         found->durable_position = max_u64(found->durable_position, node.durable_position);
-        run->entry_begun = true;
+        pass->entry_begun = true;
     }
-    run->entry_known = true;
-    predecessor_compare(run, &header, node.epoch, position);
-    visit_known(run, id, position);
-    run->noted_index = header.index;
-    run->noted_epoch = node.epoch;
+    pass->entry_known = true;
+    predecessor_compare(pass, &header, node.epoch, position);
+    visit_known(pass, id, position);
+    pass->noted_index = header.index;
+    pass->noted_epoch = node.epoch;
     if (header.index >= found->true_last.index) {
         found->true_last = id;
     }
     uint64_t end = position + (uint64_t)header.pages * PAGE_BYTES;
-    if (!run->r_is_found) {
-        run->before_entry = run->maybe_acked;
-        run->entry_head_valid = page_valid;
-        run->maybe_acked.last = id;
-        run->maybe_acked.hidden_entries = 0; /* The index of `last` includes them. */
-        run->entry_end = end;
+    if (!pass->r_is_found) {
+        pass->before_entry = pass->maybe_acked;
+        pass->entry_head_valid = page_valid;
+        pass->maybe_acked.last = id;
+        pass->maybe_acked.hidden_entries = 0; /* The index of `last` includes them. */
+        pass->entry_end = end;
     }
-    if (end > run->readable_end) {
-        if (run->bad_below + run->bad_above == 0) {
-            run->first_bad = run->first_outside;
+    if (end > pass->readable_end) {
+        if (pass->bad_below + pass->bad_above == 0) {
+            pass->first_bad = pass->first_outside;
         }
-        run->bad_below += run->bad_above + run->bad_outside;
-        run->bad_above = 0;
-        run->bad_outside = 0;
-        run->readable_end = end;
+        pass->bad_below += pass->bad_above + pass->bad_outside;
+        pass->bad_above = 0;
+        pass->bad_outside = 0;
+        pass->readable_end = end;
     }
 }
 
 /* Whether nothing was written to this page in this generation of the ring, or nothing since a
  * truncation at or below it: the page is absent, or it begins a void entry. */
-static bool never_written(const struct recover_run *run,
+static bool never_written(const struct recover_pass *pass,
                           uint64_t position,
                           const uint8_t *page,
                           struct scan_page judged)
@@ -126,64 +126,64 @@ static bool never_written(const struct recover_run *run,
     }
     struct node_header node;
     memcpy(&node, page, sizeof node);
-    return !scan_epoch_counts(&run->scan.log, node.epoch, position);
+    return !scan_epoch_counts(&pass->scan.log, node.epoch, position);
 }
 
 /* Whether a bad page may be the first one of an entry. It is not if its mark gives it the number of
  * a later page, unless an entry header can be read there: then the mark itself is damaged. */
-static bool may_begin_entry(const struct recover_run *run, uint64_t position, const uint8_t *page)
+static bool may_begin_entry(const struct recover_pass *pass, uint64_t position, const uint8_t *page)
 {
     uint64_t marked = page_mark_of(page).position;
     uint64_t number = marked % PAGE_BYTES;
     bool later = marked - number == position && number >= 1 && number < ENTRY_PAGES_MAX &&
-                 position - run->found->end_position >= number * PAGE_BYTES;
-    return !later || entry_header_check(entry_header_of(page), run->found->cluster) == NULL;
+                 position - pass->found->end_position >= number * PAGE_BYTES;
+    return !later || entry_header_check(entry_header_of(page), pass->found->cluster) == NULL;
 }
 
 /* If this page was never written, R is found. Otherwise it may have been acknowledged: count it if
  * it is bad. */
-static void maybe_acked_extend(struct recover_run *run,
+static void maybe_acked_extend(struct recover_pass *pass,
                                uint64_t position,
                                const uint8_t *page,
                                struct scan_page judged)
 {
-    if (run->r_is_found) {
+    if (pass->r_is_found) {
         return;
     }
-    bool within_entry = position < run->entry_end;
-    if (never_written(run, position, page, judged)) {
+    bool within_entry = position < pass->entry_end;
+    if (never_written(pass, position, page, judged)) {
         /* An entry with a page that was never written was not acknowledged: R is its beginning.
          * R is not lowered if the entry's first page is bad, because that page may be a shorter
          * entry that was acknowledged. Besides, wal_open() would zero the page. A power cut
          * meanwhile could leave it bad and without a header, and the next recovery would find the
          * log suspect that this one found whole. */
-        if (within_entry && run->entry_head_valid) {
-            run->maybe_acked = run->before_entry;
+        if (within_entry && pass->entry_head_valid) {
+            pass->maybe_acked = pass->before_entry;
         }
-        run->r_is_found = true;
+        pass->r_is_found = true;
     } else if (judged.state == PAGE_BAD) {
-        run->maybe_acked.bad_pages++;
-        run->maybe_acked.bad_end = position + PAGE_BYTES;
-        run->maybe_acked.hidden_entries += !within_entry && may_begin_entry(run, position, page);
+        pass->maybe_acked.bad_pages++;
+        pass->maybe_acked.bad_end = position + PAGE_BYTES;
+        pass->maybe_acked.hidden_entries += !within_entry && may_begin_entry(pass, position, page);
     }
 }
 
-static void bad_page_count(struct recover_run *run, uint64_t position, const char *why)
+static void bad_page_count(struct recover_pass *pass, uint64_t position, const char *why)
 {
-    uint32_t in_window = run->bad_below + run->bad_above;
-    if (in_window + run->bad_outside == 0) {
-        run->why = why;
+    uint32_t in_window = pass->bad_below + pass->bad_above;
+    if (in_window + pass->bad_outside == 0) {
+        pass->why = why;
     }
-    if (position >= recover_window_end(run)) {
-        run->first_outside = run->bad_outside == 0 ? position : run->first_outside;
-        run->bad_outside++;
+    if (position >= recover_window_end(pass)) {
+        pass->first_outside = pass->bad_outside == 0 ? position : pass->first_outside;
+        pass->bad_outside++;
         return;
     }
-    run->first_bad = in_window == 0 ? position : run->first_bad;
-    if (position < run->readable_end) {
-        run->bad_below++;
+    pass->first_bad = in_window == 0 ? position : pass->first_bad;
+    if (position < pass->readable_end) {
+        pass->bad_below++;
     } else {
-        run->bad_above++;
+        pass->bad_above++;
     }
 }
 
@@ -196,13 +196,13 @@ struct end_bounds {
 /* Checkpoints are a window apart, or more if the state is large. The limit allows another window
  * for the entries that a node writes while it saves one. A long log without checkpoints may end
  * anywhere. */
-static struct end_bounds end_bounds_read(struct recover_run *run)
+static struct end_bounds end_bounds_read(struct recover_pass *pass)
 {
-    const struct recovery *found = run->found;
-    const struct scan_log *log = &run->scan.log;
+    const struct recovery *found = pass->found;
+    const struct scan_log *log = &pass->scan.log;
     struct checkpoint_header headers[CHECKPOINT_AREAS];
-    uint32_t count = checkpoint_read_headers(log, run->scan.buffer, headers);
-    run->scan.buffer_bytes = 0;
+    uint32_t count = checkpoint_read_headers(log, pass->scan.buffer, headers);
+    pass->scan.buffer_bytes = 0;
     uint64_t window_bytes = log->geometry.window_bytes;
     uint64_t limit = found->end_position + 2 * window_bytes;
     if (count == 0) {
@@ -250,50 +250,50 @@ static bool has_written_sample(struct scan *scan, uint64_t position)
 
 /* Whether the ring above the window, which ends at `position`, may show lost entries. A power cut
  * explains bad pages within the window, but it leaves nothing above. */
-static bool needs_rest_of_ring(struct recover_run *run, uint64_t position)
+static bool needs_rest_of_ring(struct recover_pass *pass, uint64_t position)
 {
-    const struct recovery *found = run->found;
-    if (found->mismatch_index != 0 || run->snapshot_bad || run->superblock_old ||
+    const struct recovery *found = pass->found;
+    if (found->mismatch_index != 0 || pass->snapshot_bad || pass->superblock_old ||
         found->end_position < found->durable_position) {
         return true;
     }
-    const struct end_bounds bounds = end_bounds_read(run);
-    if (bounds.is_above_prefix || run->bad_below + run->bad_above == 0) {
+    const struct end_bounds bounds = end_bounds_read(pass);
+    if (bounds.is_above_prefix || pass->bad_below + pass->bad_above == 0) {
         return bounds.is_above_prefix;
     }
     /* The samples are for a disk that has lost the later checkpoints too. */
-    return run->inspects || has_written_page(&run->scan, position, bounds.limit) ||
-           has_written_sample(&run->scan, max_u64(position, bounds.limit));
+    return pass->inspects || has_written_page(&pass->scan, position, bounds.limit) ||
+           has_written_sample(&pass->scan, max_u64(position, bounds.limit));
 }
 
-static void page_examine(struct recover_run *run, uint64_t position)
+static void page_examine(struct recover_pass *pass, uint64_t position)
 {
-    struct scan *scan = &run->scan;
+    struct scan *scan = &pass->scan;
     const uint8_t *page = scan_pages(scan, position, PAGE_BYTES);
     struct scan_page judged = scan_page_judge(&scan->log, position, page);
     if (judged.begins_entry) {
-        entry_note(run, position, page, judged.state == PAGE_VALID);
+        entry_note(pass, position, page, judged.state == PAGE_VALID);
     }
-    if (scan->broken && position == run->found->end_position && judged.state != PAGE_BAD) {
+    if (scan->broken && position == pass->found->end_position && judged.state != PAGE_BAD) {
         judged = (struct scan_page){.state = PAGE_BAD, .why = "entry contradicts itself"};
     }
-    maybe_acked_extend(run, position, page, judged);
+    maybe_acked_extend(pass, position, page, judged);
     if (judged.state == PAGE_BAD) {
-        bad_page_count(run, position, judged.why);
+        bad_page_count(pass, position, judged.why);
     }
 }
 
-void recover_tail(struct recover_run *run)
+void recover_tail(struct recover_pass *pass)
 {
-    const struct scan_log *log = &run->scan.log;
-    uint64_t at = run->found->end_position;
-    for (; can_read(log, at) && at < recover_window_end(run); at += PAGE_BYTES) {
-        page_examine(run, at);
+    const struct scan_log *log = &pass->scan.log;
+    uint64_t at = pass->found->end_position;
+    for (; can_read(log, at) && at < recover_window_end(pass); at += PAGE_BYTES) {
+        page_examine(pass, at);
     }
-    if (!can_read(log, at) || !needs_rest_of_ring(run, at)) {
+    if (!can_read(log, at) || !needs_rest_of_ring(pass, at)) {
         return;
     }
     for (; can_read(log, at); at += PAGE_BYTES) {
-        page_examine(run, at);
+        page_examine(pass, at);
     }
 }

@@ -26,10 +26,10 @@ static void evidence_compare(struct recovery *found, const struct evidence *evid
     }
 }
 
-void recover_compare(struct recover_run *run)
+void recover_compare(struct recover_pass *pass)
 {
-    evidence_compare(run->found, &run->watermark, &run->entry_known);
-    evidence_compare(run->found, &run->truncation, &run->entry_known);
+    evidence_compare(pass->found, &pass->watermark, &pass->entry_known);
+    evidence_compare(pass->found, &pass->truncation, &pass->entry_known);
 }
 
 /* Evidence is written after the entry that it names. So if the prefix has an entry of another term
@@ -45,19 +45,19 @@ static void true_last_correct(struct recovery *found, const struct evidence *evi
 /* Compute the vote threshold: a candidate whose last entry is at least this has all that this node
  * may have acknowledged. `nothing_known`: durable entries are gone, and nothing names any of them.
  */
-static struct entry_id threshold_choose(const struct recover_run *run, bool nothing_known)
+static struct entry_id threshold_choose(const struct recover_pass *pass, bool nothing_known)
 {
-    const struct recovery *found = run->found;
-    uint64_t hidden = run->bad_above;
+    const struct recovery *found = pass->found;
+    uint64_t hidden = pass->bad_above;
     if (nothing_known) {
         hidden += (found->durable_position - found->end_position) / PAGE_BYTES +
-                  run->scan.log.geometry.window_bytes / PAGE_BYTES;
+                  pass->scan.log.geometry.window_bytes / PAGE_BYTES;
     }
     struct entry_id threshold = {
         .term = max_u64(found->hard.entry_term, found->true_last.term),
         .index = max_u64(found->true_last.index, found->last.index) + hidden,
     };
-    uint64_t maybe_acked = run->maybe_acked.last.index + run->maybe_acked.hidden_entries;
+    uint64_t maybe_acked = pass->maybe_acked.last.index + pass->maybe_acked.hidden_entries;
     if (found->kind == RECOVER_SUSPECT || threshold.index < maybe_acked) {
         threshold.index = maybe_acked; /* Bad pages may reach beyond the window. */
     }
@@ -68,13 +68,13 @@ static struct entry_id threshold_choose(const struct recover_run *run, bool noth
                                                                        : threshold;
 }
 
-static const char *problem_text(const struct recover_run *run)
+static const char *problem_text(const struct recover_pass *pass)
 {
-    const struct recovery *found = run->found;
-    if (run->snapshot_bad) {
+    const struct recovery *found = pass->found;
+    if (pass->snapshot_bad) {
         return "neither copy of the snapshot at the log's start can be read";
     }
-    if (run->superblock_old) {
+    if (pass->superblock_old) {
         return "the disk lost an update of the superblock";
     }
     if (found->mismatch_index != 0) {
@@ -86,47 +86,47 @@ static const char *problem_text(const struct recover_run *run)
     if (found->kind == RECOVER_SUSPECT) {
         return "its end is torn within a page, or corrupt";
     }
-    return run->entry_begun ? "a write was in flight when the power failed"
-                            : "damaged pages above the end, where nothing was acknowledged";
+    return pass->entry_begun ? "a write was in flight when the power failed"
+                             : "damaged pages above the end, where nothing was acknowledged";
 }
 
-static void describe(const struct recover_run *run)
+static void describe(const struct recover_pass *pass)
 {
-    struct recovery *found = run->found;
+    struct recovery *found = pass->found;
     char bad[128] = "";
     if (found->bad_pages > 0) {
         snprintf(bad, sizeof bad, "; %" PRIu32 " bad pages, the first at position %" PRIu64 " (%s)",
-                 found->bad_pages, found->bad_position, run->why);
+                 found->bad_pages, found->bad_position, pass->why);
     }
     snprintf(found->what, sizeof found->what,
              "%s: whole up to index %" PRIu64 " (position %" PRIu64
              "), durable up to position %" PRIu64 "%s",
-             problem_text(run), found->last.index, found->end_position, found->durable_position,
+             problem_text(pass), found->last.index, found->end_position, found->durable_position,
              bad);
 }
 
-void recover_judge(struct recover_run *run)
+void recover_judge(struct recover_pass *pass)
 {
-    struct recovery *found = run->found;
-    true_last_correct(found, &run->watermark);
-    true_last_correct(found, &run->truncation);
-    found->beyond_repair = run->snapshot_bad || run->superblock_old;
-    found->window_end = recover_window_end(run);
-    found->bad_pages = run->bad_below + run->bad_above;
-    found->bad_position = found->bad_pages > 0 ? run->first_bad : found->end_position;
-    found->suspect_end = run->maybe_acked.bad_end;
+    struct recovery *found = pass->found;
+    true_last_correct(found, &pass->watermark);
+    true_last_correct(found, &pass->truncation);
+    found->beyond_repair = pass->snapshot_bad || pass->superblock_old;
+    found->window_end = recover_window_end(pass);
+    found->bad_pages = pass->bad_below + pass->bad_above;
+    found->bad_position = found->bad_pages > 0 ? pass->first_bad : found->end_position;
+    found->suspect_end = pass->maybe_acked.bad_end;
     bool durable_gone = found->end_position < found->durable_position;
     if (durable_gone || found->mismatch_index != 0 || found->beyond_repair) {
         found->kind = RECOVER_DAMAGED;
-    } else if (run->maybe_acked.bad_pages > 0) {
+    } else if (pass->maybe_acked.bad_pages > 0) {
         found->kind = RECOVER_SUSPECT;
     } else {
-        found->kind = run->entry_begun || found->bad_pages > 0 ? RECOVER_TORN : RECOVER_CLEAN;
+        found->kind = pass->entry_begun || found->bad_pages > 0 ? RECOVER_TORN : RECOVER_CLEAN;
     }
-    bool nothing_known = durable_gone && !run->entry_known;
-    found->tail_unreadable = run->bad_above > 0 || nothing_known;
-    found->vote_threshold = threshold_choose(run, nothing_known);
+    bool nothing_known = durable_gone && !pass->entry_known;
+    found->tail_unreadable = pass->bad_above > 0 || nothing_known;
+    found->vote_threshold = threshold_choose(pass, nothing_known);
     if (found->kind != RECOVER_CLEAN) {
-        describe(run);
+        describe(pass);
     }
 }

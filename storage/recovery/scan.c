@@ -110,7 +110,7 @@ static const char *headers_check(const struct scan_log *log, uint64_t position, 
         return "node header of an epoch that the superblock does not know";
     }
     if (node.durable_position > position) {
-        return "node header claims that later positions were durable";
+        return "node header states that later positions were durable";
     }
     struct entry_header header;
     memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);

@@ -69,7 +69,7 @@ bool wal_repair(struct wal *wal, uint8_t *entry, uint32_t number)
         .node = wal->config.node,
         .store = wal->current.store,
         .epoch = wal->current.epoch,
-        .durable_position = header->position, /* The most that a node header may claim. */
+        .durable_position = header->position, /* The most that a node header may state. */
         .position = header->position,
     };
     node_header_seal(entry, &node);

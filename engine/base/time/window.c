@@ -93,7 +93,7 @@ static uint64_t period_ns(const struct window *window)
 }
 
 /* A policer is empty at each heavy loss, so what has passed between two of them shows its rate.
- * Send a little less, so that it has tokens for other senders too. Rates are times per smallest
+ * Send a little less, so that it has capacity for other senders too. Rates are times per smallest
  * window. */
 static void match_rate(struct window *window, uint64_t now_ns)
 {

@@ -11,7 +11,7 @@ from ._values import Error, Unnoticed
 
 
 class _LockFields(NamedTuple):
-    token: int  # It grows with each holder.
+    token: int  # The fencing token, which grows with each holder.
 
 
 class AsyncLock(_LockFields):

@@ -78,7 +78,7 @@ class Append(Outcome):
 class Lock:
     """A lock that Client.lock() has acquired. The end of a `with` block releases it."""
 
-    token: int  # It grows with each holder.
+    token: int  # The fencing token, which grows with each holder.
 
     def __init__(self, client: Client) -> None:
         self._client = client

@@ -113,7 +113,7 @@ bool replica_decode_reply(struct replica *r,
                           struct wire_frame *reply)
 {
     if (LIKELY(r->context.now_ns >= r->members->queries.timeout_ns) ||
-        !wire_claims_client_reply(received->data, received->bytes)) {
+        !wire_looks_like_client_reply(received->data, received->bytes)) {
         return false;
     }
     const struct wire_self client = {

@@ -22,20 +22,20 @@ macro_rules! header {
         )*
 
         #[cfg(test)]
-        fn claims() -> Vec<String> {
+        fn assertions() -> Vec<String> {
             use std::mem::size_of;
-            let mut claims = vec![$(format!("{} == {}u", stringify!($constant), $constant),)*];
+            let mut assertions = vec![$(format!("{} == {}u", stringify!($constant), $constant),)*];
             $(
                 let (name, value) = (stringify!($name), $name::default());
-                claims.push(format!("sizeof(struct {name}) == {}", size_of::<$name>()));
+                assertions.push(format!("sizeof(struct {name}) == {}", size_of::<$name>()));
                 $(
                     let (member, bytes) = (stringify!($member), size_of::<$type>());
                     let at = &value.$member as *const _ as usize - &value as *const _ as usize;
-                    claims.push(format!("offsetof(struct {name}, {member}) == {at}"));
-                    claims.push(format!("sizeof((struct {name} *)0)->{member} == {bytes}"));
+                    assertions.push(format!("offsetof(struct {name}, {member}) == {at}"));
+                    assertions.push(format!("sizeof((struct {name} *)0)->{member} == {bytes}"));
                 )*
             )*
-            claims
+            assertions
         }
     };
 }
@@ -271,9 +271,9 @@ fn constants_and_layouts_are_those_of_the_header() {
         .stdin(Stdio::piped())
         .spawn()
         .unwrap();
-    for claim in claims() {
+    for assertion in assertions() {
         let source = compiler.stdin.as_mut().unwrap();
-        writeln!(source, "_Static_assert({claim}, {claim:?});").unwrap();
+        writeln!(source, "_Static_assert({assertion}, {assertion:?});").unwrap();
     }
     assert!(compiler.wait().unwrap().success());
 }

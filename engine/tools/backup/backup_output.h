@@ -1,6 +1,6 @@
 /* backup_output.h: opens stdout or a file for a backup. The file gets its name when it is complete.
  * Until then it is locked, so only one backup at a time writes to a path. The files of several
- * groups get their names together, so a run that fails leaves the older set whole.
+ * groups get their names together, so a backup that fails leaves the older set whole.
  *
  * An older backup that reaches a higher offset or belongs to another cluster is not replaced unless
  * the caller asks for it: the log may be new or have lost records. Does not know where the records

@@ -7,20 +7,20 @@
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 
-struct restore_run {
+struct restore_state {
     const struct restore_job *job;
     struct restore_set set;
     uint64_t number; /* Of every group's restore id. */
     struct restore_id ids[GROUPS_MAX];
 };
 
-static struct restore_arguments *enter_group(const struct restore_run *run)
+static struct restore_arguments *enter_group(const struct restore_state *state)
 {
     static char name[PATH_MAX + 8];
-    struct restore_arguments *arguments = run->job->arguments;
-    bool has_file = run->set.headers[groups_current()].version != 0;
+    struct restore_arguments *arguments = state->job->arguments;
+    bool has_file = state->set.headers[groups_current()].version != 0;
     arguments->backup_path = has_file ? groups_file_name(arguments->backup_path, name) : NULL;
-    arguments->level = run->set.level;
+    arguments->level = state->set.level;
     return arguments;
 }
 
@@ -28,36 +28,36 @@ static int check_group(void *context)
 {
     static struct config config; /* Large, like the next. */
     static struct restore restore;
-    struct restore_run *run = context;
-    const struct restore_arguments *arguments = enter_group(run);
+    struct restore_state *state = context;
+    const struct restore_arguments *arguments = enter_group(state);
     struct fault fault = {0};
     if (restore_load_config(&config, arguments, &fault) != 0 ||
         restore_check(&restore, &config, arguments, &fault) != 0) {
         return command_fail(&fault);
     }
-    if (restore.source.crc != run->set.headers[groups_current()].crc) {
+    if (restore.source.crc != state->set.headers[groups_current()].crc) {
         fault_set(&fault, FAULT_FAILED, "the backup was replaced while it was read");
         return command_fail(&fault);
     }
-    restore.id = restore_id_of(run->number, &config, &restore.source, &restore.trailer);
-    run->ids[groups_current()] = restore.id;
+    restore.id = restore_id_of(state->number, &config, &restore.source, &restore.trailer);
+    state->ids[groups_current()] = restore.id;
     return restore_check_nodes(&restore, arguments, &fault) != 0 ? command_fail(&fault) : 0;
 }
 
 static int restore_group(void *context)
 {
-    const struct restore_run *run = context;
-    enter_group(run)->id = run->ids[groups_current()];
-    return run->job->run(run->job->context);
+    const struct restore_state *state = context;
+    enter_group(state)->id = state->ids[groups_current()];
+    return state->job->run(state->job->context);
 }
 
 /* Compute the restore id of the whole. Returns 0 or -errno. */
-static int join_groups(const struct restore_run *run, struct fault *fault)
+static int join_groups(const struct restore_state *state, struct fault *fault)
 {
-    struct restore_arguments *arguments = run->job->arguments;
-    struct restore_id whole = {.number = run->number};
+    struct restore_arguments *arguments = state->job->arguments;
+    struct restore_id whole = {.number = state->number};
     for (uint32_t group = 0; group < groups_covered(); group++) {
-        const struct restore_id *id = &run->ids[group];
+        const struct restore_id *id = &state->ids[group];
         whole.configuration_crc =
             crc32c(whole.configuration_crc, &id->configuration_crc, sizeof(uint32_t));
         whole.backup_crc = crc32c(whole.backup_crc, &id->backup_crc, sizeof(uint32_t));
@@ -77,22 +77,22 @@ int restore_groups(const struct restore_job *job)
 {
     const struct restore_arguments *arguments = job->arguments;
     struct fault fault = {0};
-    struct restore_run run = {
+    struct restore_state state = {
         .job = job,
         .number = arguments->id.number != 0 ? arguments->id.number : random_id(),
     };
     if (groups_load(arguments->path, &fault) != 0 ||
-        restore_set_read(&run.set, arguments, &fault) != 0) {
+        restore_set_read(&state.set, arguments, &fault) != 0) {
         return command_fail(&fault);
     }
     if (groups_covered() == 1) {
         return job->run(job->context);
     }
     struct groups_job each = {
-        groups_covered(), GROUPS_UNTIL_FAILURE, arguments->json, check_group, &run,
-        job->context,     job->context_bytes};
+        groups_covered(), GROUPS_UNTIL_FAILURE, arguments->json,   check_group,
+        &state,           job->context,         job->context_bytes};
     int code = groups_each(&each);
-    if (code == 0 && join_groups(&run, &fault) != 0) {
+    if (code == 0 && join_groups(&state, &fault) != 0) {
         code = command_fail(&fault);
     }
     each.run = restore_group;

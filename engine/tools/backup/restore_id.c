@@ -33,7 +33,7 @@ static uint32_t configuration_crc(const struct config *config, const struct back
 }
 
 /* Leaves out the checksums in both structs: a CRC over data and its own CRC is constant. Also
- * leaves out the run, because `thole recover` writes the backup again after an interruption. */
+ * leaves out `run_ns`, because `thole recover` writes the backup again after an interruption. */
 static uint32_t backup_crc(const struct backup_header *header, const struct backup_trailer *trailer)
 {
     struct backup_header timeless = *header;

@@ -1,4 +1,4 @@
-/* restore_set.h: checks that the files of a backup are all groups of one cluster, from one run.
+/* restore_set.h: checks that the files are all groups of one cluster, from one backup run.
  *
  * It reads only their headers. Files of formats 1 and 2, and those of `thole backup --group`, name
  * no run, so of them it can check only the order.

@@ -36,7 +36,7 @@ struct backup_header {
     uint16_t version;
     uint8_t node;  /* That the records were read from. */
     uint8_t level; /* From format 3 on; see backup_level(). */
-    /* From format 3 on, a run for all groups of a cluster writes a set of files. */
+    /* From format 3 on, a backup of all groups of a cluster writes a set of files. */
     uint8_t group;
     uint8_t group_count; /* Of the cluster; 0: the file belongs to no set. */
     uint8_t protection;  /* From format 3 on: what the node required (PROTECTION_*). */
@@ -44,7 +44,7 @@ struct backup_header {
     uint64_t cluster;
     uint64_t first_offset;
     uint64_t end_offset; /* Behind the last record. */
-    uint64_t run_ns;     /* When the run of the set began, since 1970. */
+    uint64_t run_ns;     /* When the backup of the set began, since 1970. */
     uint8_t more[12];
     uint32_t crc; /* Of the 60 bytes before. */
 };
