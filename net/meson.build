@@ -46,7 +46,7 @@ net_lib = static_library(
   'dpdk/nic_dpdk_drivers.c', 'dpdk/nic_dpdk_eal.c', 'dpdk/nic_dpdk_hand_over.c',
   'dpdk/nic_dpdk_open.c', 'dpdk/nic_dpdk_pool.c', 'dpdk/nic_dpdk_port.c', 'dpdk/nic_dpdk_steering.c',
   'dpdk/nic_dpdk_link.c', 'dpdk/nic_dpdk_probe.c', 'dpdk/nic_dpdk_watch.c',
-  'kernel/capture_file.c', 'kernel/card.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
+  'kernel/capture_file.c', 'kernel/pci_nic.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
   'kernel/link_socket.c', 'kernel/packet_ring.c', 'kernel/survey.c', 'kernel/xdp.c', 'kernel/xdp_program.c',
   'kernel/driver_socket.c', 'kernel/shared_nic.c', 'kernel/xdp_mode.c', pcapng_sources,
   include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,

@@ -19,7 +19,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
 #include "engine/node/cpu_budget.h"
-#include "engine/node/cpu_claim.h"
+#include "engine/node/cpu_ownership.h"
 #include "engine/node/cpu_sharing.h"
 
 #include <poll.h>

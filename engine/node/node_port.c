@@ -8,8 +8,8 @@
 #include "engine/wire/seal_frames.h"
 #include "net/dpdk/nic_dpdk_capture.h"
 #include "net/dpdk/nic_dpdk_port.h"
-#include "net/kernel/card.h"
 #include "net/kernel/filter.h"
+#include "net/kernel/pci_nic.h"
 #include "net/udp/nic_socket.h"
 
 #include <linux/mempolicy.h>

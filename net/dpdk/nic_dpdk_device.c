@@ -7,7 +7,7 @@
 #include "net/dpdk/memif/guard.h"
 #include "net/dpdk/nic_dpdk_eal.h"
 #include "net/dpdk/nic_dpdk_probe.h"
-#include "net/kernel/card.h"
+#include "net/kernel/pci_nic.h"
 
 #include <errno.h>
 #include <fcntl.h>

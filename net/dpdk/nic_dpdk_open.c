@@ -10,8 +10,8 @@
 #include "net/dpdk/nic_dpdk_device.h"
 #include "net/dpdk/nic_dpdk_eal.h"
 #include "net/dpdk/nic_dpdk_hand_over.h"
-#include "net/kernel/card.h"
 #include "net/kernel/filter.h"
+#include "net/kernel/pci_nic.h"
 
 #include <errno.h>
 #include <linux/mempolicy.h>

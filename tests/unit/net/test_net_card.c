@@ -1,8 +1,8 @@
 /* test_net_card.c: the checks of a PCI NIC, in folders like those of the kernel, its mode of XDP,
  * and the rule that finds a mute port. */
 #include "net/dpdk/tx_progress.h"
-#include "net/kernel/card.h"
 #include "net/kernel/interface.h"
+#include "net/kernel/pci_nic.h"
 #include "net/kernel/xdp_mode.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/root_folder.h"

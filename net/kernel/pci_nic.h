@@ -1,8 +1,8 @@
-/* card.h: what the kernel says about the PCI NIC of a port, in /sys/bus/pci. Nothing here changes
- * a binding. `root` is put before every path: "" for this machine, a folder in tests.
+/* pci_nic.h: what the kernel says about the PCI NIC of a port, in /sys/bus/pci. Nothing here
+ * changes a binding. `root` is put before every path: "" for this machine, a folder in tests.
  */
-#ifndef NET_KERNEL_CARD_H
-#define NET_KERNEL_CARD_H
+#ifndef NET_KERNEL_PCI_NIC_H
+#define NET_KERNEL_PCI_NIC_H
 
 #include "engine/base/fault.h"
 #include "net/spec.h"

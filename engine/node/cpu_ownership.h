@@ -1,4 +1,4 @@
-/* cpu_claim.h: whether a pinned poll loop really has its CPU for itself.
+/* cpu_ownership.h: whether a pinned poll loop really has its CPU for itself.
  *
  * A process cannot know at start whether another node or a client is pinned to the same CPU, or
  * where the disk's interrupts will go later. So a loop that spins checks regularly whether another
@@ -7,8 +7,8 @@
  *
  * Pure: counts and times come in, answers go out. It begins with all members zero.
  */
-#ifndef ENGINE_NODE_CPU_CLAIM_H
-#define ENGINE_NODE_CPU_CLAIM_H
+#ifndef ENGINE_NODE_CPU_OWNERSHIP_H
+#define ENGINE_NODE_CPU_OWNERSHIP_H
 
 #include <stdbool.h>
 #include <stdint.h>

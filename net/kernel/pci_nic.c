@@ -1,5 +1,5 @@
-/* card.c: see card.h. */
-#include "net/kernel/card.h"
+/* pci_nic.c: see pci_nic.h. */
+#include "net/kernel/pci_nic.h"
 
 #include "engine/base/text/units.h"
 #include "engine/os/file.h"
