@@ -46,7 +46,7 @@ struct reader {
 
 /* ---- The text. ---- */
 
-static int load_file(const char *path, struct config_span *text, struct fault *fault)
+static int load_file(const char *path, struct config_slice *text, struct fault *fault)
 {
     static char bytes[WORKLOAD_BYTES_MAX + 1];
     FILE *file = fopen(path, "rb");
@@ -64,7 +64,7 @@ static int load_file(const char *path, struct config_span *text, struct fault *f
         return option_refuse(fault, "%.200s: a workload has at most %u KiB: is it another file?",
                              path, WORKLOAD_BYTES_MAX / 1024);
     }
-    *text = (struct config_span){bytes, (uint32_t)count};
+    *text = (struct config_slice){bytes, (uint32_t)count};
     const char *encoding = config_text_encoding(text->text, text->bytes);
     if (encoding != NULL) {
         return option_refuse(fault,
@@ -75,7 +75,7 @@ static int load_file(const char *path, struct config_span *text, struct fault *f
     return 0;
 }
 
-static int load_text(const char *workload, struct config_span *text, struct fault *fault)
+static int load_text(const char *workload, struct config_slice *text, struct fault *fault)
 {
     const unsigned char *shipped = option_is_word(workload, "latency")      ? workload_latency
                                    : option_is_word(workload, "steady")     ? workload_steady
@@ -84,31 +84,31 @@ static int load_text(const char *workload, struct config_span *text, struct faul
     if (shipped == NULL) {
         return load_file(workload, text, fault);
     }
-    *text = (struct config_span){(const char *)shipped, (uint32_t)strlen((const char *)shipped)};
+    *text = (struct config_slice){(const char *)shipped, (uint32_t)strlen((const char *)shipped)};
     return 0;
 }
 
 /* ---- One line. ---- */
 
 /* Count the bytes at the start that are `c` or an equivalent; if `negated`, those that are not. */
-static uint32_t run_bytes(struct config_span span, char c, bool negated)
+static uint32_t run_bytes(struct config_slice slice, char c, bool negated)
 {
     uint32_t at = 0;
     uint32_t bytes = 0;
-    while (at < span.bytes &&
-           (ascii_character(span.text + at, span.bytes - at, &bytes) == c) != negated) {
+    while (at < slice.bytes &&
+           (ascii_character(slice.text + at, slice.bytes - at, &bytes) == c) != negated) {
         at += bytes;
     }
     return at;
 }
 
-static struct config_span skip(struct config_span span, char c)
+static struct config_slice skip(struct config_slice slice, char c)
 {
-    uint32_t bytes = run_bytes(span, c, false);
-    return (struct config_span){span.text + bytes, span.bytes - bytes};
+    uint32_t bytes = run_bytes(slice, c, false);
+    return (struct config_slice){slice.text + bytes, slice.bytes - bytes};
 }
 
-static const struct option_row *find_option(const struct reader *reader, struct config_span name)
+static const struct option_row *find_option(const struct reader *reader, struct config_slice name)
 {
     name = skip(name, '-');
     for (uint32_t i = 0; i < reader->options.count; i++) {
@@ -132,7 +132,7 @@ static const struct option_row *find_option(const struct reader *reader, struct 
 /* Read a line as on a command line: `closed`, or `--rate 20k`. */
 static void read_as_typed(struct reader *reader, struct config_line *line)
 {
-    struct config_span text = skip(line->whole, ' ');
+    struct config_slice text = skip(line->whole, ' ');
     uint32_t word_bytes = run_bytes(text, ' ', true);
     memcpy(reader->rewritten, text.text, word_bytes);
     reader->rewritten[word_bytes] = '=';
@@ -142,7 +142,7 @@ static void read_as_typed(struct reader *reader, struct config_line *line)
     ASSERT(found);
 }
 
-static const char *keep_value(struct reader *reader, struct config_span value)
+static const char *keep_value(struct reader *reader, struct config_slice value)
 {
     ASSERT(reader->value_bytes + value.bytes < sizeof(reader->values));
     char *kept = memcpy(reader->values + reader->value_bytes, value.text, value.bytes);
@@ -165,7 +165,7 @@ static int read_switch(const struct flag *flag, bool *is_on, struct fault *fault
 
 static int add_flag(struct reader *reader,
                     const struct option_row *option,
-                    struct config_span value,
+                    struct config_slice value,
                     struct fault *fault)
 {
     struct flag flag = {option, keep_value(reader, value), reader->line};
@@ -206,7 +206,7 @@ static int read_line(struct reader *reader, struct config_line line, struct faul
     }
     const struct option_row *option = find_option(reader, line.name);
     if (option == NULL) {
-        struct config_span name = first.kind == CONFIG_LINE_KEY ? first.name : line.name;
+        struct config_slice name = first.kind == CONFIG_LINE_KEY ? first.name : line.name;
         int bytes = (int)min_u32(name.bytes, QUOTED_BYTES);
         return option_refuse(fault, "`%.*s` is no flag of this command", bytes, name.text);
     }

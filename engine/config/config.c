@@ -103,18 +103,18 @@ static void begin_node(struct parse *parse, const char *number)
 }
 
 /* Returns the number in a section name such as "node 1", or NULL for another name. */
-static const char *node_number(const struct config_span *name, char number[16])
+static const char *node_number(const struct config_slice *name, char number[16])
 {
     uint32_t word_bytes = (uint32_t)strlen("node");
     if (name->bytes <= word_bytes ||
-        !config_name_is((struct config_span){name->text, word_bytes}, "node")) {
+        !config_name_is((struct config_slice){name->text, word_bytes}, "node")) {
         return NULL;
     }
     (void)snprintf(number, 16, "%.*s", (int)(name->bytes - word_bytes), name->text + word_bytes);
     return number + strspn(number, " \t-_");
 }
 
-static void begin_section(struct parse *parse, const struct config_span *name)
+static void begin_section(struct parse *parse, const struct config_slice *name)
 {
     char number[16];
     const char *node = node_number(name, number);
@@ -144,7 +144,7 @@ static void begin_section(struct parse *parse, const struct config_span *name)
 /* ---- Keys. ---- */
 
 /* Returns the key with this name in the current section, or CONFIG_KEY_COUNT. */
-static enum config_key find_key(const struct parse *parse, struct config_span name)
+static enum config_key find_key(const struct parse *parse, struct config_slice name)
 {
     enum config_key key = 0;
     while (key < CONFIG_KEY_COUNT && (config_section_of(key) != parse->section ||
@@ -154,7 +154,7 @@ static enum config_key find_key(const struct parse *parse, struct config_span na
     return key;
 }
 
-static void refuse_key(struct parse *parse, struct config_span name)
+static void refuse_key(struct parse *parse, struct config_slice name)
 {
     char allowed[128] = "";
     int name_bytes = (int)min_u32(name.bytes, 40);
@@ -183,9 +183,9 @@ static bool join_path(const struct parse *parse, const char *value, char out[PAT
     return bytes > 0 && bytes < PATH_MAX;
 }
 
-static void copy_span(struct config_span span, char out[CONFIG_VALUE_BYTES])
+static void copy_slice(struct config_slice slice, char out[CONFIG_VALUE_BYTES])
 {
-    (void)snprintf(out, CONFIG_VALUE_BYTES, "%.*s", (int)span.bytes, span.text);
+    (void)snprintf(out, CONFIG_VALUE_BYTES, "%.*s", (int)slice.bytes, slice.text);
 }
 
 /* Whether a path needs a shell to expand it, as ~/n1 and $HOME/n1 do. ~n1 and $n1 are ordinary
@@ -220,8 +220,8 @@ static void set_data(struct parse *parse, const struct config_line *line)
     char value[CONFIG_VALUE_BYTES];
     char legacy[CONFIG_VALUE_BYTES];
     char path[PATH_MAX];
-    copy_span(line->value, value);
-    copy_span(line->legacy, legacy);
+    copy_slice(line->value, value);
+    copy_slice(line->legacy, legacy);
     if (value[0] == '\0' && is_hash_name(legacy)) {
         memcpy(value, legacy, sizeof value);
     }
@@ -259,7 +259,7 @@ static void set_key_file(struct parse *parse, const struct config_line *line)
 {
     char value[CONFIG_VALUE_BYTES];
     char path[PATH_MAX];
-    copy_span(line->value, value);
+    copy_slice(line->value, value);
     if (config_text_has_secret(value)) {
         refuse(
             parse, parse->line,
@@ -279,7 +279,7 @@ static void set_key_file(struct parse *parse, const struct config_line *line)
 static void set_value(struct parse *parse, enum config_key key, const struct config_line *line)
 {
     char value[CONFIG_VALUE_BYTES];
-    copy_span(line->value, value);
+    copy_slice(line->value, value);
     if (!config_key_is_text(key)) {
         value[strcspn(value, ";#")] = '\0'; /* Here a comment needs no space before it. */
     }
@@ -481,7 +481,7 @@ static void finish_nodes(struct config *config)
     }
 }
 
-static int parse_text(struct parse *parse, struct config_span all)
+static int parse_text(struct parse *parse, struct config_slice all)
 {
     struct config *config = parse->config;
     struct config_text text = {.rest = all};
@@ -526,7 +526,7 @@ int config_parse(struct config *config,
     ASSERT(path != NULL);
     ASSERT(text_bytes <= CONFIG_FILE_BYTES_MAX);
     struct parse parse = {.config = config, .fault = fault, .path = path};
-    return parse_text(&parse, (struct config_span){text, text_bytes});
+    return parse_text(&parse, (struct config_slice){text, text_bytes});
 }
 
 /* ---- The file. ---- */
@@ -618,7 +618,7 @@ int config_load_with(struct config *config,
         .config = config, .fault = fault, .path = path, .origin = origin, .has_log = has_log};
     int64_t bytes = read_file(path, text, fault);
     int result =
-        bytes < 0 ? (int)bytes : parse_text(&parse, (struct config_span){text, (uint32_t)bytes});
+        bytes < 0 ? (int)bytes : parse_text(&parse, (struct config_slice){text, (uint32_t)bytes});
     free(text);
     for (uint32_t i = 0; result == 0 && config->group_count > 1 && i < config->node_count; i++) {
         config->nodes[i].data_is_device = is_device(config->nodes[i].data);

@@ -38,7 +38,7 @@ const char *config_text_encoding(const char *text, uint32_t text_bytes)
     return zeros[1] > 0 ? "UTF-16LE" : "UTF-16BE";
 }
 
-int config_text_check_encoding(struct config_span text, const char *path, struct fault *fault)
+int config_text_check_encoding(struct config_slice text, const char *path, struct fault *fault)
 {
     const char *encoding = config_text_encoding(text.text, text.bytes);
     if (encoding == NULL) {
@@ -64,62 +64,62 @@ bool config_text_has_secret(const char *value)
 /* ---- Parts of a line. ---- */
 
 /* The part from offset `at` on. */
-static struct config_span from(struct config_span span, uint32_t at)
+static struct config_slice from(struct config_slice slice, uint32_t at)
 {
-    ASSERT(at <= span.bytes);
-    return (struct config_span){span.text + at, span.bytes - at};
+    ASSERT(at <= slice.bytes);
+    return (struct config_slice){slice.text + at, slice.bytes - at};
 }
 
 /* Remove the spaces at both ends. */
-static struct config_span trim(struct config_span span)
+static struct config_slice trim(struct config_slice slice)
 {
-    uint32_t first = span.bytes;
+    uint32_t first = slice.bytes;
     uint32_t end = 0;
     uint32_t bytes = 0;
-    for (uint32_t at = 0; at < span.bytes; at += bytes) {
-        if (ascii_character(span.text + at, span.bytes - at, &bytes) != ' ') {
-            first = first == span.bytes ? at : first;
+    for (uint32_t at = 0; at < slice.bytes; at += bytes) {
+        if (ascii_character(slice.text + at, slice.bytes - at, &bytes) != ' ') {
+            first = first == slice.bytes ? at : first;
             end = at + bytes;
         }
     }
-    return (struct config_span){span.text + first, end > first ? end - first : 0};
+    return (struct config_slice){slice.text + first, end > first ? end - first : 0};
 }
 
-static bool is_blank_or_comment(struct config_span span)
+static bool is_blank_or_comment(struct config_slice slice)
 {
     uint32_t bytes = 0;
     uint32_t at = 0;
-    while (at < span.bytes && ascii_character(span.text + at, span.bytes - at, &bytes) == ' ') {
+    while (at < slice.bytes && ascii_character(slice.text + at, slice.bytes - at, &bytes) == ' ') {
         at += bytes;
     }
-    return at == span.bytes || span.text[at] == ';' || span.text[at] == '#';
+    return at == slice.bytes || slice.text[at] == ';' || slice.text[at] == '#';
 }
 
 /* Returns the offset of the first character that is equivalent to `a` or `b`, and sets its length.
- * Returns span.bytes if there is none. */
-static uint32_t find(struct config_span span, char a, char b, uint32_t *bytes)
+ * Returns slice.bytes if there is none. */
+static uint32_t find(struct config_slice slice, char a, char b, uint32_t *bytes)
 {
     uint32_t at = 0;
-    for (; at < span.bytes; at += *bytes) {
-        char c = ascii_character(span.text + at, span.bytes - at, bytes);
+    for (; at < slice.bytes; at += *bytes) {
+        char c = ascii_character(slice.text + at, slice.bytes - at, bytes);
         if (c == a || c == b) {
             break;
         }
     }
-    return min_u32(at, span.bytes);
+    return min_u32(at, slice.bytes);
 }
 
 /* Get the text between quotes. The closing quote is the first one with nothing but a comment behind
  * it, so the value may contain quotes. Returns false if there is none. */
-static bool read_quoted(struct config_span value, char quote, struct config_span *inside)
+static bool read_quoted(struct config_slice value, char quote, struct config_slice *inside)
 {
     uint32_t bytes = 0;
     (void)ascii_character(value.text, value.bytes, &bytes);
-    struct config_span rest = from(value, bytes);
+    struct config_slice rest = from(value, bytes);
     for (uint32_t at = 0; at < rest.bytes; at += bytes) {
         at += find(from(rest, at), quote, quote, &bytes);
         if (at < rest.bytes && is_blank_or_comment(from(rest, at + bytes))) {
-            *inside = (struct config_span){rest.text, at};
+            *inside = (struct config_slice){rest.text, at};
             return true;
         }
     }
@@ -127,7 +127,7 @@ static bool read_quoted(struct config_span value, char quote, struct config_span
 }
 
 /* Get a value without quotes. It ends at a comment behind a space. */
-static struct config_span read_unquoted(struct config_span value)
+static struct config_slice read_unquoted(struct config_slice value)
 {
     bool spaced = true;
     uint32_t bytes = 0;
@@ -138,7 +138,7 @@ static struct config_span read_unquoted(struct config_span value)
         }
         spaced = ascii_character(value.text + at, value.bytes - at, &bytes) == ' ';
     }
-    return trim((struct config_span){value.text, at});
+    return trim((struct config_slice){value.text, at});
 }
 
 /* isspace() of the C locale, which earlier programs used. */
@@ -147,7 +147,7 @@ static bool is_legacy_space(char c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-static struct config_span read_legacy(struct config_span value)
+static struct config_slice read_legacy(struct config_slice value)
 {
     uint32_t end = 0;
     while (end < value.bytes &&
@@ -161,16 +161,16 @@ static struct config_span read_legacy(struct config_span value)
     while (end > first && is_legacy_space(value.text[end - 1])) {
         end--;
     }
-    return (struct config_span){value.text + first, end - first};
+    return (struct config_slice){value.text + first, end - first};
 }
 
 /* ---- Lines. ---- */
 
-static void read_section(struct config_span text, struct config_line *line)
+static void read_section(struct config_slice text, struct config_line *line)
 {
     uint32_t bytes = 0;
     (void)ascii_character(text.text, text.bytes, &bytes);
-    struct config_span inside = from(text, bytes);
+    struct config_slice inside = from(text, bytes);
     uint32_t end = find(inside, ']', ']', &bytes);
     if (end == inside.bytes) {
         line->error = "the section has no closing ]";
@@ -178,11 +178,11 @@ static void read_section(struct config_span text, struct config_line *line)
         line->error = "there is text behind the ] of the section";
     } else {
         line->kind = CONFIG_LINE_SECTION;
-        line->name = trim((struct config_span){inside.text, end});
+        line->name = trim((struct config_slice){inside.text, end});
     }
 }
 
-static void read_key(struct config_span text, struct config_line *line)
+static void read_key(struct config_slice text, struct config_line *line)
 {
     uint32_t bytes = 0;
     uint32_t end = find(text, '=', ':', &bytes);
@@ -191,9 +191,9 @@ static void read_key(struct config_span text, struct config_line *line)
                       "with ; or #";
         return;
     }
-    struct config_span value = from(text, end + bytes);
+    struct config_slice value = from(text, end + bytes);
     line->kind = CONFIG_LINE_KEY;
-    line->name = trim((struct config_span){text.text, end});
+    line->name = trim((struct config_slice){text.text, end});
     line->legacy = read_legacy(value);
     value = trim(value);
     char quote = value.bytes == 0 ? ' ' : ascii_character(value.text, value.bytes, &bytes);
@@ -208,12 +208,12 @@ static void read_key(struct config_span text, struct config_line *line)
 bool config_text_next(struct config_text *text, struct config_line *line)
 {
     while (text->rest.bytes > 0) {
-        struct config_span all = {text->rest.text, 0};
+        struct config_slice all = {text->rest.text, 0};
         while (all.bytes < text->rest.bytes && all.text[all.bytes] != '\n' &&
                all.text[all.bytes] != '\r') {
             all.bytes++;
         }
-        struct config_span rest = from(text->rest, all.bytes);
+        struct config_slice rest = from(text->rest, all.bytes);
         bool windows = rest.bytes >= 2 && rest.text[0] == '\r' && rest.text[1] == '\n';
         text->rest = from(rest, windows ? 2 : rest.bytes > 0);
         text->line++;
@@ -237,7 +237,7 @@ bool config_text_next(struct config_text *text, struct config_line *line)
     return false;
 }
 
-bool config_name_is(struct config_span read, const char *name)
+bool config_name_is(struct config_slice read, const char *name)
 {
     uint32_t bytes = 0;
     bool gap = false; /* The last character was a separator between words. */

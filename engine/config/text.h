@@ -13,13 +13,13 @@
 
 #include <stdint.h>
 
-struct config_span {
+struct config_slice {
     const char *text; /* Not terminated. */
     uint32_t bytes;
 };
 
 struct config_text {
-    struct config_span rest;
+    struct config_slice rest;
     uint32_t line; /* The number of the last line that was read. */
 };
 
@@ -27,12 +27,12 @@ enum config_line_kind { CONFIG_LINE_SECTION, CONFIG_LINE_KEY, CONFIG_LINE_INVALI
 
 struct config_line {
     enum config_line_kind kind;
-    struct config_span whole; /* Without the end of the line. */
-    struct config_span name;  /* Of a section or a key. */
-    struct config_span value;
+    struct config_slice whole; /* Without the end of the line. */
+    struct config_slice name;  /* Of a section or a key. */
+    struct config_slice value;
     /* The value as programs up to commit 500b0a7 read it: quotes and # are parts of it. There are
      * logs in folders with such names. */
-    struct config_span legacy;
+    struct config_slice legacy;
     const char *error; /* What is wrong with the line or with the value; NULL: nothing. */
 };
 
@@ -42,7 +42,7 @@ const char *config_text_encoding(const char *text, uint32_t text_bytes);
 
 /* Refuse such a text, which `path` names. Returns 0, or -EINVAL with the fault set. */
 MUST_USE int
-config_text_check_encoding(struct config_span text, const char *path, struct fault *fault);
+config_text_check_encoding(struct config_slice text, const char *path, struct fault *fault);
 
 /* Whether a value has a word that may be the secret of a key, so that no message must quote it. */
 bool config_text_has_secret(const char *value);
@@ -52,6 +52,6 @@ MUST_USE bool config_text_next(struct config_text *text, struct config_line *lin
 
 /* Whether a name in the file means `name`, which is in lower case with _ between its words. Letter
  * case does not matter, and spaces or - may replace a _. */
-MUST_USE bool config_name_is(struct config_span read, const char *name);
+MUST_USE bool config_name_is(struct config_slice read, const char *name);
 
 #endif

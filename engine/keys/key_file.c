@@ -152,7 +152,7 @@ static int read_text(struct key_file *file, int fd, const char *path, struct fau
 }
 
 static int parse(struct key_file *file,
-                 struct config_span text,
+                 struct config_slice text,
                  const char *source,
                  enum key_holder holder,
                  struct fault *fault)
@@ -198,7 +198,7 @@ int key_file_open(struct key_file *file,
     }
     if (result == 0) {
         result =
-            parse(file, (struct config_span){file->text, file->text_bytes}, path, holder, fault);
+            parse(file, (struct config_slice){file->text, file->text_bytes}, path, holder, fault);
     }
     if (result != 0) {
         key_file_close(file);
@@ -208,10 +208,10 @@ int key_file_open(struct key_file *file,
 
 int key_file_open_text(struct key_file *file, const char *text, struct fault *fault)
 {
-    struct config_span span = {text, (uint32_t)strnlen(text, KEY_FILE_BYTES_MAX + 1)};
+    struct config_slice slice = {text, (uint32_t)strnlen(text, KEY_FILE_BYTES_MAX + 1)};
     int result = open_memory(file, fault);
     if (result == 0) {
-        result = parse(file, span, "`key`", KEY_HOLDER_CLIENT, fault);
+        result = parse(file, slice, "`key`", KEY_HOLDER_CLIENT, fault);
     }
     if (result != 0) {
         key_file_close(file);

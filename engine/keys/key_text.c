@@ -18,13 +18,13 @@ const char *const key_role_names[] = {
 };
 
 struct parse {
-    struct config_span rest;
+    struct config_slice rest;
     const char *source;
     struct seal_keys *keys;
     struct fault *fault;
     uint32_t line; /* The current one, and its words. */
     uint32_t word_count;
-    struct config_span words[WORDS_MAX];
+    struct config_slice words[WORDS_MAX];
     uint32_t key_lines[KEYS_MAX];
     uint32_t send_line; /* Of `send plain`, and of `accept plain`; 0: there is none. */
     uint32_t accept_line;
@@ -47,18 +47,18 @@ static int refuse(const struct parse *parse, uint32_t line, const char *format, 
 /* ---- Words. ---- */
 
 /* Remove the first character, and return its ASCII equivalent. */
-static char take_character(struct config_span *span)
+static char take_character(struct config_slice *slice)
 {
     uint32_t bytes = 0;
-    char c = ascii_character(span->text, span->bytes, &bytes);
-    *span = (struct config_span){span->text + bytes, span->bytes - bytes};
+    char c = ascii_character(slice->text, slice->bytes, &bytes);
+    *slice = (struct config_slice){slice->text + bytes, slice->bytes - bytes};
     return c;
 }
 
 /* Split the next line into words, up to its comment. */
 static void read_words(struct parse *parse)
 {
-    struct config_span *rest = &parse->rest;
+    struct config_slice *rest = &parse->rest;
     bool in_word = false;
     bool ignores = false;
     parse->line++;
@@ -70,7 +70,7 @@ static void read_words(struct parse *parse)
         ignores |= c == '#' || c == ';' || (begins && parse->word_count == WORDS_MAX);
         in_word = c != ' ' && !ignores;
         if (in_word && begins) {
-            parse->words[parse->word_count++] = (struct config_span){at, 0};
+            parse->words[parse->word_count++] = (struct config_slice){at, 0};
         }
         if (in_word) {
             parse->words[parse->word_count - 1].bytes += (uint32_t)(rest->text - at);
@@ -78,7 +78,7 @@ static void read_words(struct parse *parse)
     }
     bool windows = rest->bytes >= 2 && rest->text[0] == '\r' && rest->text[1] == '\n';
     uint32_t end_bytes = windows ? 2 : rest->bytes > 0;
-    *rest = (struct config_span){rest->text + end_bytes, rest->bytes - end_bytes};
+    *rest = (struct config_slice){rest->text + end_bytes, rest->bytes - end_bytes};
 }
 
 static bool has_word(const struct parse *parse, uint32_t number, const char *word)
@@ -111,7 +111,7 @@ bool key_text_is_name(const char *name)
     return name[count] == '\0' && count >= 1 && count <= KEY_NAME_MAX;
 }
 
-static bool read_name(struct config_span word, char name[KEY_NAME_MAX + 1])
+static bool read_name(struct config_slice word, char name[KEY_NAME_MAX + 1])
 {
     uint32_t count = 0;
     while (word.bytes > 0 && count < KEY_NAME_MAX) {
@@ -136,7 +136,7 @@ static int digit_value(char c)
 static int read_secret(const struct parse *parse, uint8_t secret[KEY_SECRET_BYTES])
 {
     uint32_t count = 0;
-    for (struct config_span word = parse->words[2]; word.bytes > 0; count++) {
+    for (struct config_slice word = parse->words[2]; word.bytes > 0; count++) {
         int value = digit_value(take_character(&word));
         if (value < 0) {
             return refuse(parse, parse->line,
@@ -229,7 +229,7 @@ static int read_line(struct parse *parse)
     return 0;
 }
 
-int key_text_parse(struct config_span text,
+int key_text_parse(struct config_slice text,
                    const char *source,
                    struct seal_keys *keys,
                    struct fault *fault)

@@ -28,7 +28,7 @@ extern const char *const key_role_names[];
 
 /* Fill `keys`, whose `count` may be 0, and whose `own` is 0. `source` names the text in messages.
  * Returns 0, or -EINVAL with FAULT_USAGE and the line. */
-MUST_USE int key_text_parse(struct config_span text,
+MUST_USE int key_text_parse(struct config_slice text,
                             const char *source,
                             struct seal_keys *keys,
                             struct fault *fault);

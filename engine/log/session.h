@@ -140,7 +140,7 @@ struct session_decision {
     uint64_t next_sequence;
 };
 
-struct session_claim {
+struct session_range {
     uint64_t session;
     uint64_t sequence;
     uint32_t epoch;
@@ -148,12 +148,12 @@ struct session_claim {
 };
 
 struct session_decision sessions_decide(const struct sessions *sessions,
-                                        const struct session_claim *claim);
+                                        const struct session_range *range);
 
 /* Returns false if another client opened this epoch of the session. Then this client opened its
  * session in another log, which uses the same id. */
 bool sessions_owned(const struct sessions *sessions,
-                    const struct session_claim *claim,
+                    const struct session_range *range,
                     uint64_t owner);
 
 /* At feature level 1: the session that the next registration evicts, or NULL if there is room. */

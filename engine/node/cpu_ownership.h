@@ -2,7 +2,7 @@
  *
  * A process cannot know at start whether another node or a client is pinned to the same CPU, or
  * where the disk's interrupts will go later. So a loop that spins checks regularly whether another
- * thread has run. If so, it yields until the next check. If that goes on, it gives up its claim for
+ * thread has run. If so, it yields until the next check. If that goes on, it gives up ownership for
  * a while, and behaves like a loop that is not pinned.
  *
  * Pure: counts and times come in, answers go out. It begins with all members zero.
@@ -13,35 +13,37 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* If this many checks in a row find another thread, the loop gives up its claim for this time. */
-#define CPU_CLAIM_CHECKS  8u
-#define CPU_CLAIM_LOST_NS 1000000000u
+/* If this many checks in a row find another thread, the loop gives up ownership for this time. */
+#define CPU_OWNERSHIP_CHECKS  8u
+#define CPU_OWNERSHIP_LOST_NS 1000000000u
 
-struct cpu_claim {
+struct cpu_ownership {
     uint64_t preemptions;     /* At the last check. */
     uint64_t contested_count; /* Checks in a row that found another thread. */
     uint64_t lost_until_ns;
 };
 
 /* `preemptions` is how often the loop has lost its CPU to another thread so far. */
-static inline void cpu_claim_check(struct cpu_claim *claim, uint64_t now_ns, uint64_t preemptions)
+static inline void
+cpu_ownership_check(struct cpu_ownership *ownership, uint64_t now_ns, uint64_t preemptions)
 {
-    claim->contested_count = preemptions == claim->preemptions ? 0 : claim->contested_count + 1;
-    claim->preemptions = preemptions;
-    if (claim->contested_count > 0 && claim->contested_count % CPU_CLAIM_CHECKS == 0) {
-        claim->lost_until_ns = now_ns + CPU_CLAIM_LOST_NS;
+    ownership->contested_count =
+        preemptions == ownership->preemptions ? 0 : ownership->contested_count + 1;
+    ownership->preemptions = preemptions;
+    if (ownership->contested_count > 0 && ownership->contested_count % CPU_OWNERSHIP_CHECKS == 0) {
+        ownership->lost_until_ns = now_ns + CPU_OWNERSHIP_LOST_NS;
     }
 }
 
-static inline bool cpu_claim_holds(const struct cpu_claim *claim, uint64_t now_ns)
+static inline bool cpu_ownership_holds(const struct cpu_ownership *ownership, uint64_t now_ns)
 {
-    return now_ns >= claim->lost_until_ns;
+    return now_ns >= ownership->lost_until_ns;
 }
 
 /* Whether the last check found another thread. */
-static inline bool cpu_claim_is_contested(const struct cpu_claim *claim)
+static inline bool cpu_ownership_is_contested(const struct cpu_ownership *ownership)
 {
-    return claim->contested_count > 0;
+    return ownership->contested_count > 0;
 }
 
 #endif

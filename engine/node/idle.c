@@ -106,7 +106,7 @@ void idle_resume(struct idle *idle, const struct idle *before)
 {
     idle->next_ns = UINT64_MAX;
     if (before != NULL && before != idle) {
-        idle->claim = before->claim;
+        idle->ownership = before->ownership;
         idle->budget = before->budget;
         idle->sharing = before->sharing;
         idle->last_pause_ns = before->last_pause_ns;
@@ -189,7 +189,7 @@ static void idle_account(struct idle *idle, uint64_t now_ns)
     }
     if (idle->exclusive_core) {
         idle_yield(idle); /* Another thread that wants this CPU gets it, and is counted. */
-        cpu_claim_check(&idle->claim, now_ns, preemptions_count());
+        cpu_ownership_check(&idle->ownership, now_ns, preemptions_count());
     }
 }
 
@@ -236,7 +236,7 @@ static void idle_learn(struct idle *idle, uint64_t now_ns, bool worked)
 static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
 {
     bool busy = now_ns - idle->last_client_work_ns < IDLE_BUSY_NS;
-    bool owns_cpu = idle->exclusive_core && cpu_claim_holds(&idle->claim, now_ns);
+    bool owns_cpu = idle->exclusive_core && cpu_ownership_holds(&idle->ownership, now_ns);
     if (!busy && (!owns_cpu || cpu_budget_is_limited(&idle->budget))) {
         idle_block(idle, now_ns, deadline_ns);
         return;
@@ -247,7 +247,7 @@ static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
     if (sleeps && now_ns < deadline_ns) {
         /* A nap that ends without work takes CPU time from a thread that has some. */
         idle_wait(idle, now_ns, deadline_ns, idle->lacks_fd ? IDLE_SHORT_NAP_NS : UINT64_MAX);
-    } else if (!owns_cpu || cpu_claim_is_contested(&idle->claim)) {
+    } else if (!owns_cpu || cpu_ownership_is_contested(&idle->ownership)) {
         idle_yield(idle);
     }
 }

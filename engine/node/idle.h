@@ -67,8 +67,8 @@ struct idle {
     uint64_t last_client_work_ns; /* When the last poll did log or client work. */
 
     /* For `auto`. */
-    uint64_t sleeps_until_ns; /* Until then it does not poll on a shared CPU. */
-    struct cpu_claim claim;   /* Only with `exclusive_core`. */
+    uint64_t sleeps_until_ns;       /* Until then it does not poll on a shared CPU. */
+    struct cpu_ownership ownership; /* Only with `exclusive_core`. */
     struct cpu_budget budget;
     int common_cpu; /* The CPU that the loops can share; -1: none. */
     struct cpu_sharing sharing;

@@ -88,8 +88,8 @@ bool node_has_eal(const struct node *node)
 /* Later threads inherit the policy. A kernel without NUMA refuses it, and needs none. */
 void node_port_prefer_memory(const struct node *node)
 {
-    int numa_node = card_numa_node("", node->config.spec);
-    if (numa_node != CARD_NO_NODE) {
+    int numa_node = pci_nic_numa_node("", node->config.spec);
+    if (numa_node != NO_NUMA_NODE) {
         unsigned long nodes = 1ul << numa_node;
         (void)syscall(SYS_set_mempolicy, MPOL_PREFERRED, &nodes, HOST_NUMA_NODES_MAX + 1ul);
     }
@@ -299,7 +299,7 @@ void node_port_describe(const struct node *node, struct report *report)
 static void print_numa(const struct node *node, int buffers_node, FILE *out)
 {
     char cpus[HOST_LIST_BYTES];
-    int nic_node = card_numa_node("", node->config.spec);
+    int nic_node = pci_nic_numa_node("", node->config.spec);
     host_numa_cpus(nic_node, cpus);
     fprintf(out, "port has its card on NUMA node %d, and its buffers on %d", nic_node,
             buffers_node);
@@ -366,7 +366,7 @@ void node_port_print(const struct node *node, FILE *out)
         fprintf(out, "port shares the kernel's address, and takes only UDP port %u\n",
                 node->nic->self.port);
     }
-    if (facts.numa_node != CARD_NO_NODE) {
+    if (facts.numa_node != NO_NUMA_NODE) {
         print_numa(node, facts.numa_node, out);
     }
     if (node->loop_count > 1 && node->config.spec->kind == NIC_PCI) {

@@ -124,7 +124,7 @@ enum raft_change_outcome raft_change_prepare(const struct raft *r,
         return RAFT_CHANGE_NOT_LEADER;
     }
     if (next->outgoing != 0 || (next->index > r->commit_index && next->index > 1)) {
-        return RAFT_CHANGE_UNDER_WAY;
+        return RAFT_CHANGE_IN_PROGRESS;
     }
     if (!raft_accepts_configurations(r)) {
         return RAFT_CHANGE_TOO_EARLY;

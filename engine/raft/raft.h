@@ -477,8 +477,8 @@ struct raft_change {
 enum raft_change_outcome {
     RAFT_CHANGE_OK,
     RAFT_CHANGE_NOT_LEADER,
-    RAFT_CHANGE_TOO_EARLY, /* No entry of this term is committed, or a transfer is in progress. */
-    RAFT_CHANGE_UNDER_WAY, /* Another change is. */
+    RAFT_CHANGE_TOO_EARLY,   /* No entry of this term is committed, or a transfer is in progress. */
+    RAFT_CHANGE_IN_PROGRESS, /* Another change is. */
     RAFT_CHANGE_IS_MEMBER,
     RAFT_CHANGE_NO_MEMBER,
     RAFT_CHANGE_IS_VOTER,
@@ -505,7 +505,7 @@ enum raft_transfer {
     RAFT_TRANSFER_OK,
     RAFT_TRANSFER_NOT_LEADER,
     RAFT_TRANSFER_TOO_EARLY,      /* Ask again: the leader or the target is not ready yet. */
-    RAFT_TRANSFER_UNDER_WAY,      /* Another transfer is. */
+    RAFT_TRANSFER_IN_PROGRESS,    /* Another transfer is. */
     RAFT_TRANSFER_NOT_A_VOTER,    /* `to` is not another voter. */
     RAFT_TRANSFER_NO_VOTER_HEARD, /* No other voter was heard within election_min_ns. */
 };

@@ -58,7 +58,7 @@ enum raft_transfer raft_transfer_check(const struct raft *r, uint8_t to)
         return RAFT_TRANSFER_NOT_LEADER;
     }
     if (r->transfer_to != RAFT_NO_NODE) {
-        return RAFT_TRANSFER_UNDER_WAY;
+        return RAFT_TRANSFER_IN_PROGRESS;
     }
     if (!leader_is_ready(r)) {
         return RAFT_TRANSFER_TOO_EARLY;

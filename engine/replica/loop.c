@@ -333,7 +333,7 @@ void replica_stop(struct replica *r)
     require_full_iteration(r);
     enum raft_transfer outcome =
         r->opened && r->failed == 0 ? replica_transfer(r, RAFT_NO_NODE) : RAFT_TRANSFER_NOT_LEADER;
-    bool transfers = outcome == RAFT_TRANSFER_OK || outcome == RAFT_TRANSFER_UNDER_WAY;
+    bool transfers = outcome == RAFT_TRANSFER_OK || outcome == RAFT_TRANSFER_IN_PROGRESS;
     r->loop->stop_due_ns = r->context.now_ns + (transfers ? r->config.election_max_ns : 0);
     stop_disk(r);
 }

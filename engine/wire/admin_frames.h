@@ -24,7 +24,7 @@ struct wire_upgrade {
 enum wire_upgrade_outcome {
     WIRE_UPGRADE_DONE,        /* This or a higher level is in force. */
     WIRE_UPGRADE_POSSIBLE,    /* All members know the level. Only in reply to level 0. */
-    WIRE_UPGRADE_UNDER_WAY,   /* The entry that raises the level is not committed yet. */
+    WIRE_UPGRADE_IN_PROGRESS, /* The entry that raises the level is not committed yet. */
     WIRE_UPGRADE_ASKING,      /* `nodes` have not reported their levels yet: try again. */
     WIRE_UPGRADE_OLDER,       /* `nodes` do not know the level. */
     WIRE_UPGRADE_BUSY,        /* The leader cannot append the entry now: try again. */
@@ -51,8 +51,8 @@ struct wire_trim {
 };
 
 enum wire_trim_outcome {
-    WIRE_TRIM_DONE,      /* The leader's log has no such segment. */
-    WIRE_TRIM_UNDER_WAY, /* Repeat the request. */
+    WIRE_TRIM_DONE,        /* The leader's log has no such segment. */
+    WIRE_TRIM_IN_PROGRESS, /* Repeat the request. */
     WIRE_TRIM_NOT_LEADER,
     WIRE_TRIM_BEYOND_END, /* Refused: the log ends below the offset. */
     WIRE_TRIM_OLD_LEVEL,  /* Refused: the feature level has no snapshots. */
@@ -161,8 +161,8 @@ struct wire_position {
 };
 
 enum wire_position_outcome {
-    WIRE_POSITION_DONE,      /* And committed. */
-    WIRE_POSITION_UNDER_WAY, /* Repeat the request. */
+    WIRE_POSITION_DONE,        /* And committed. */
+    WIRE_POSITION_IN_PROGRESS, /* Repeat the request. */
     WIRE_POSITION_NOT_LEADER,
     WIRE_POSITION_BEYOND_END, /* Refused: the committed records end below the offset. */
     WIRE_POSITION_TOO_MANY,   /* Refused: READERS_MAX other readers have positions. */

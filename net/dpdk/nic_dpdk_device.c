@@ -53,7 +53,7 @@ int device_polling_socket(const struct port_plan *plan, uint32_t number)
 /* A NIC must have its memory on its own NUMA node. Other ports only prefer that. */
 static int required_socket(const struct port_plan *plan)
 {
-    bool is_bound = plan->spec->kind == NIC_PCI && plan->numa_node != CARD_NO_NODE;
+    bool is_bound = plan->spec->kind == NIC_PCI && plan->numa_node != NO_NUMA_NODE;
     return is_bound ? plan->numa_node : SOCKET_ID_ANY;
 }
 
@@ -61,7 +61,7 @@ static int required_socket(const struct port_plan *plan)
 static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_t number)
 {
     int near =
-        plan->numa_node == CARD_NO_NODE ? device_polling_socket(plan, number) : SOCKET_ID_ANY;
+        plan->numa_node == NO_NUMA_NODE ? device_polling_socket(plan, number) : SOCKET_ID_ANY;
     uint32_t name = plan->first_number + number;
     struct rte_mempool *pool = near != SOCKET_ID_ANY ? pool_open(&plan->pool, name, near) : NULL;
     return pool != NULL ? pool : pool_open(&plan->pool, name, required_socket(plan));
@@ -159,7 +159,7 @@ static int device_configure(const struct start *start)
                                   .ipv4 = plan->config->self.ipv4,
                                   .queue_count = start->pair_count,
                                   .udp_ports = &start->port->udp_ports[start->first],
-                                  .is_card = plan->spec->kind == NIC_PCI,
+                                  .is_pci = plan->spec->kind == NIC_PCI,
                                   .is_for_clients = plan->config->is_for_clients};
     steering_configure(steering, info, &settings);
     uint16_t count = steering_pair_count(steering, info);

@@ -44,7 +44,7 @@ static int plan_fill(struct port_plan *plan, const struct interface *interface, 
     plan->first_number = queue_number;
     queue_number += plan->queue_count;
     plan->mtu_min = frame_bytes_min + IPV4_UDP_BYTES;
-    plan->numa_node = card_numa_node("", spec);
+    plan->numa_node = pci_nic_numa_node("", spec);
     uint32_t interface_mtu = device_has_interface(spec->kind) ? interface->mtu : PORT_MTU_MAX;
     int result = interface_mtu_check(spec, interface_mtu, frame_bytes_min, &plan->mtu, fault);
     if (result != 0) {
@@ -153,10 +153,10 @@ static struct mac mac_choose(const struct nic_queue *queue)
     return mac_is_unicast(&mac) ? mac : mac_from_ipv4(queue->nic.self.ipv4);
 }
 
-/* Where the kernel has put the first buffer; CARD_NO_NODE: it does not say. */
+/* Where the kernel has put the first buffer; NO_NUMA_NODE: it does not say. */
 static int numa_node_of(const struct rte_mempool *pool)
 {
-    int node = CARD_NO_NODE;
+    int node = NO_NUMA_NODE;
     void *address = STAILQ_FIRST(&pool->mem_list)->addr;
     (void)syscall(SYS_get_mempolicy, &node, NULL, 0ul, address, MPOL_F_NODE | MPOL_F_ADDR);
     return node;
@@ -169,7 +169,7 @@ static void queue_describe(struct nic_queue *queue, const struct port_plan *plan
     memcpy(facts->mac, queue->endpoint.self.mac.bytes, MAC_BYTES);
     facts->mtu = plan->mtu;
     facts->memory_bytes = pool_bytes(&plan->pool) + inbox_bytes(plan);
-    facts->numa_node = plan->numa_node != CARD_NO_NODE ? numa_node_of(queue->pool) : CARD_NO_NODE;
+    facts->numa_node = plan->numa_node != NO_NUMA_NODE ? numa_node_of(queue->pool) : NO_NUMA_NODE;
     facts->queue = plan->spec->queue + queue->number;
     facts->is_zero_copy = is_xdp && driver_socket_is_zero_copy(queue->socket_fd);
     facts->xdp = queue->port->xdp.mode;
@@ -382,7 +382,7 @@ static int requirements_check(const struct nic_port_config *config,
         result = interface_tap_check(spec, fault);
     }
     if (result == 0 && spec->kind == NIC_PCI) {
-        result = card_check("", spec, fault);
+        result = pci_nic_check("", spec, fault);
     }
     return result == 0 ? plan_fill(plan, interface, fault) : result;
 }
@@ -400,7 +400,7 @@ static struct eal_needs eal_needs_of(const struct port_plan *plan)
         .is_guest = config->is_for_clients && config->eal_argc == 0,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
         .pci_arguments = config->spec->arguments,
-        .has_numa_node = plan->numa_node != CARD_NO_NODE,
+        .has_numa_node = plan->numa_node != NO_NUMA_NODE,
         .numa_node = plan->numa_node,
     };
     if (config->capture != NULL) {
@@ -418,7 +418,7 @@ int nic_dpdk_port_huge_pages_check(const struct nic_spec *spec,
         .config = &(struct nic_port_config){.spec = spec},
         .queue_count = queue_count,
         .pool = pool_plan(spec->kind, spec->mtu != 0 ? spec->mtu : PORT_MTU_DEFAULT, 0),
-        .numa_node = card_numa_node("", spec),
+        .numa_node = pci_nic_numa_node("", spec),
     };
     const struct eal_needs needs = eal_needs_of(&plan);
     return eal_huge_pages_check(&needs, fault);

@@ -68,7 +68,7 @@ struct nic_port_facts {
     uint8_t mac[6];
     uint32_t mtu;
     uint64_t memory_bytes; /* For buffers, from EAL. */
-    int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the NIC has none. */
+    int numa_node;         /* On which the buffers lie; NO_NUMA_NODE if the NIC has none. */
     uint32_t queue;        /* Its number in the device or the interface. */
     bool is_zero_copy;     /* AF_XDP: the NIC reads and writes the buffers itself. */
     struct xdp_mode xdp;

@@ -29,7 +29,7 @@ struct port_plan {
     uint32_t mtu;
     uint32_t mtu_min;      /* That the frames need. */
     struct pool_plan pool; /* Of each queue. */
-    int numa_node;         /* Of the NIC, or CARD_NO_NODE. */
+    int numa_node;         /* Of the NIC, or NO_NUMA_NODE. */
     uint32_t first_number; /* Counts the queues of this process, for unique names. */
     struct link_end link;
     bool shares_address; /* With the kernel. */

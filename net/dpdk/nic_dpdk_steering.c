@@ -183,7 +183,7 @@ void steering_configure(struct steering *steering,
                         const struct rte_eth_dev_info *info,
                         struct rte_eth_conf *settings)
 {
-    if (steering->queue_count == 1 || !steering->is_card ||
+    if (steering->queue_count == 1 || !steering->is_pci ||
         (info->flow_type_rss_offloads & RTE_ETH_RSS_NONFRAG_IPV4_UDP) == 0) {
         return;
     }

@@ -18,7 +18,7 @@ struct steering {
     uint32_t ipv4;
     uint32_t queue_count;      /* Those that are polled. */
     const uint16_t *udp_ports; /* By queue; borrowed. */
-    bool is_card;
+    bool is_pci;
     bool is_for_clients; /* Each queue has many UDP ports, which no hash of a few bits separates. */
 
     uint64_t hash_types; /* 0: RSS is off. */

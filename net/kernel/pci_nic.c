@@ -60,7 +60,7 @@ static int shared_check(const char *root, const struct nic_spec *spec, struct fa
     return result;
 }
 
-int card_check(const char *root, const struct nic_spec *spec, struct fault *fault)
+int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *fault)
 {
     static const char *const user_drivers[] = {"vfio-pci", "uio_pci_generic", "igb_uio", NULL};
     static const char *const shared_drivers[] = {"mlx5_core", "mlx4_core", "mana", NULL};
@@ -108,18 +108,18 @@ int card_check(const char *root, const struct nic_spec *spec, struct fault *faul
     return -ENODEV;
 }
 
-int card_numa_node(const char *root, const struct nic_spec *spec)
+int pci_nic_numa_node(const char *root, const struct nic_spec *spec)
 {
     struct interface interface = {0};
     const char *bdf = spec->device;
     if (spec->kind == NIC_AF_XDP || spec->kind == NIC_AF_PACKET) {
         bdf = interface_read(spec->device, &interface) == 0 ? interface.bus : "";
     } else if (spec->kind != NIC_PCI) {
-        return CARD_NO_NODE;
+        return NO_NUMA_NODE;
     }
     char text[16];
     uint64_t node = 0;
     bool is_known = file_read_line(text, sizeof text, PCI_PATH "/numa_node", root, bdf) &&
                     units_parse_number(text, 0, HOST_NUMA_NODES_MAX - 1, &node);
-    return is_known ? (int)node : CARD_NO_NODE;
+    return is_known ? (int)node : NO_NUMA_NODE;
 }

@@ -7,13 +7,13 @@
 #include "engine/base/fault.h"
 #include "net/spec.h"
 
-#define CARD_NO_NODE (-1)
+#define NO_NUMA_NODE (-1)
 
 /* Check that the NIC of a `pci` port exists, has a driver that DPDK can use, and carries no
  * traffic of the machine. Returns 0, or -errno with `fault` set. */
-MUST_USE int card_check(const char *root, const struct nic_spec *spec, struct fault *fault);
+MUST_USE int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *fault);
 
-/* The NUMA node of the NIC behind a `pci`, `af_xdp` or `af_packet` port, or CARD_NO_NODE. */
-int card_numa_node(const char *root, const struct nic_spec *spec);
+/* The NUMA node of the NIC behind a `pci`, `af_xdp` or `af_packet` port, or NO_NUMA_NODE. */
+int pci_nic_numa_node(const char *root, const struct nic_spec *spec);
 
 #endif

@@ -158,7 +158,7 @@ static void plan(struct model model, uint32_t count)
     }
     card = (struct card){.model = model};
     steering = (struct steering){
-        .ipv4 = SELF, .queue_count = count, .udp_ports = udp_ports, .is_card = true};
+        .ipv4 = SELF, .queue_count = count, .udp_ports = udp_ports, .is_pci = true};
 }
 
 static int start(void)

@@ -19,9 +19,9 @@ static enum ask_progress receive_frame(struct ask *ask, const struct wire_frame 
     frame->payload_bytes = 0;
     if (reply->header.kind == WIRE_TRIM_REPLY) {
         const struct wire_trim_reply *trim = &reply->trim_reply;
-        return trim->outcome == WIRE_TRIM_NOT_LEADER  ? redirect(ask, 0)
-               : trim->outcome == WIRE_TRIM_UNDER_WAY ? ASK_IN_PROGRESS
-                                                      : ASK_COMPLETE;
+        return trim->outcome == WIRE_TRIM_NOT_LEADER    ? redirect(ask, 0)
+               : trim->outcome == WIRE_TRIM_IN_PROGRESS ? ASK_IN_PROGRESS
+                                                        : ASK_COMPLETE;
     }
     if (reply->header.kind == WIRE_OPEN_REPLY) {
         const struct wire_open_reply *end = &reply->open_reply;
@@ -96,7 +96,7 @@ static enum ask_progress receive_positions(struct ask *ask, const struct wire_fr
     if (positions->reply.outcome == WIRE_POSITION_NOT_LEADER) {
         return redirect(ask, positions->reply.leader);
     }
-    if (positions->reply.outcome == WIRE_POSITION_UNDER_WAY) {
+    if (positions->reply.outcome == WIRE_POSITION_IN_PROGRESS) {
         return ASK_IN_PROGRESS;
     }
     for (uint32_t i = 0; i < positions->reply.count && positions->count < READERS_MAX; i++) {

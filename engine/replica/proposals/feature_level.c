@@ -98,7 +98,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
     } else if (reply.level >= reply.wanted) {
         reply.outcome = WIRE_UPGRADE_DONE;
     } else if (replicated_last_level(&r->replicated) >= reply.wanted) {
-        reply.outcome = WIRE_UPGRADE_UNDER_WAY;
+        reply.outcome = WIRE_UPGRADE_IN_PROGRESS;
     } else if (unready.older != 0) {
         reply.outcome = WIRE_UPGRADE_OLDER;
         reply.nodes = unready.older;
@@ -114,7 +114,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
     } else if (request.level == 0) {
         reply.outcome = WIRE_UPGRADE_POSSIBLE;
     } else {
-        reply.outcome = WIRE_UPGRADE_UNDER_WAY;
+        reply.outcome = WIRE_UPGRADE_IN_PROGRESS;
         r->proposals->raise = request;
     }
     return reply;

@@ -43,7 +43,7 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
     /* Before an entry of its term is committed, a leader may not know the committed table. */
     bool can_list = has_committed_in_term(r) || lists_uncommitted(r);
     if (request->action == WIRE_POSITION_LIST ? !can_list : !raft_accepts_configurations(r->raft)) {
-        return WIRE_POSITION_UNDER_WAY;
+        return WIRE_POSITION_IN_PROGRESS;
     }
     replica_apply(r, raft_commit_index(r->raft));
     if (is_done(&r->replicated.positions, request)) {
@@ -53,7 +53,7 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
         return WIRE_POSITION_BEYOND_END;
     }
     if (r->replicated.next_positions_index != 0) {
-        return WIRE_POSITION_UNDER_WAY;
+        return WIRE_POSITION_IN_PROGRESS;
     }
     struct positions next = r->replicated.positions;
     if (request->action == WIRE_POSITION_REMOVE) {
@@ -63,10 +63,10 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
     }
     replica_update_limits(r);
     if (!replica_has_room_for_positions(r)) {
-        return r->batcher.limits.trims ? WIRE_POSITION_UNDER_WAY : WIRE_POSITION_FULL;
+        return r->batcher.limits.trims ? WIRE_POSITION_IN_PROGRESS : WIRE_POSITION_FULL;
     }
     (void)replica_propose_positions(r, &next);
-    return WIRE_POSITION_UNDER_WAY;
+    return WIRE_POSITION_IN_PROGRESS;
 }
 
 void replica_answer_position(struct replica *r,

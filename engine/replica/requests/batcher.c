@@ -454,19 +454,19 @@ static void process_session_records(struct batcher *batcher,
                                     const struct replica_context *context,
                                     struct request *request)
 {
-    struct session_claim claim = {
+    struct session_range range = {
         .session = request->session,
         .sequence = request->sequence,
         .epoch = request->epoch,
         .count = request->count,
     };
-    struct session_decision decision = sessions_decide(context->sessions, &claim);
+    struct session_decision decision = sessions_decide(context->sessions, &range);
     uint64_t log_end = context->log->end_position + batcher->body_bytes;
     if (decision.verdict == SESSION_UNKNOWN && request->session >= log_end) {
         /* This log may lack the entry that registers the session. */
         decision.verdict = SESSION_AHEAD;
     }
-    if (UNLIKELY(!sessions_owned(context->sessions, &claim, request->owner))) {
+    if (UNLIKELY(!sessions_owned(context->sessions, &range, request->owner))) {
         decision = (struct session_decision){.verdict = SESSION_UNKNOWN, .count = request->count};
     }
     struct wire_reply reply = {.status = WIRE_OK};

@@ -36,7 +36,7 @@ static enum wire_trim_outcome request_trim(struct replica *r, uint64_t before)
     }
     request->until_ns = r->context.now_ns + TRIM_REQUEST_NS;
     r->working = true;
-    return WIRE_TRIM_UNDER_WAY;
+    return WIRE_TRIM_IN_PROGRESS;
 }
 
 void replica_answer_trim(struct replica *r, const struct wire_frame *frame, struct nic_address from)

@@ -137,7 +137,7 @@ static void handle_reply(struct cluster_view *cluster,
     case RAFT_TRANSFER_NOT_LEADER:
     case RAFT_TRANSFER_TOO_EARLY:
         return;
-    case RAFT_TRANSFER_UNDER_WAY:
+    case RAFT_TRANSFER_IN_PROGRESS:
         if (to == 0 || to == reply->to) {
             transfer->target = reply->to; /* Another request began the same transfer. */
             return;

@@ -203,7 +203,7 @@ void member_fault_refused(struct member_steps *steps,
     case RAFT_CHANGE_LAGS:
         refuse_lagging(steps, change->node);
         return;
-    case RAFT_CHANGE_UNDER_WAY:
+    case RAFT_CHANGE_IN_PROGRESS:
         refuse(
             steps, FAULT_FAILED,
             "another change is under way. Repeat this one when `thole member list` shows that it "

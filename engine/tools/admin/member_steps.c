@@ -143,7 +143,7 @@ static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
     switch (outcome) {
     case RAFT_CHANGE_LAGS:
         return max_u64(steps->wait_ns, moment_ns);
-    case RAFT_CHANGE_UNDER_WAY:
+    case RAFT_CHANGE_IN_PROGRESS:
     case RAFT_CHANGE_NO_QUORUM:
     case WIRE_CHANGE_FULL:
         return moment_ns;

@@ -103,7 +103,7 @@ static void collect_net(struct doctor_facts *facts)
         facts->has_interface = result == -EEXIST;
         break;
     case NIC_PCI:
-        result = card_check("", spec, &facts->device);
+        result = pci_nic_check("", spec, &facts->device);
         break;
     case NIC_MEMIF:
         result = collect_driver(facts, "net_memif");

@@ -335,7 +335,7 @@ void scripted_receive(struct sim *sim, uint32_t number, const struct sim_frame *
         return;
     }
     if (decoded.header.kind == WIRE_TRIM_REPLY) {
-        sim->totals->covers.trims_requested += decoded.trim_reply.outcome == WIRE_TRIM_UNDER_WAY;
+        sim->totals->covers.trims_requested += decoded.trim_reply.outcome == WIRE_TRIM_IN_PROGRESS;
         return;
     }
     if (decoded.header.kind == WIRE_CHANGE_REPLY || decoded.header.kind == WIRE_POSITION_REPLY) {

@@ -178,7 +178,7 @@ static bool are_positions_true(struct sim *sim, const struct sim_request *reques
     const struct position_list *list = &request->answer.positions;
     const struct wire_position *asked = &request->ask.request.position;
     if (list->reply.outcome != WIRE_POSITION_DONE) {
-        return list->reply.outcome != WIRE_POSITION_UNDER_WAY &&
+        return list->reply.outcome != WIRE_POSITION_IN_PROGRESS &&
                list->reply.outcome != WIRE_POSITION_NOT_LEADER;
     }
     for (uint32_t i = 1; i < list->count; i++) {

@@ -115,7 +115,7 @@ void append_records(struct session_log *f, uint64_t session, uint64_t sequence, 
 struct session_decision
 decide(struct session_log *f, uint64_t session, uint64_t sequence, uint32_t count)
 {
-    struct session_claim claim = {
+    struct session_range range = {
         .session = session, .sequence = sequence, .epoch = 1, .count = count};
-    return sessions_decide(&f->sessions, &claim);
+    return sessions_decide(&f->sessions, &range);
 }

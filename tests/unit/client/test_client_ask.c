@@ -165,7 +165,7 @@ static void ask_follows_the_leader_until_it_is_done(void **state)
     pass_time(f, ASK_RESEND_NS);
     reply_trim(f, 2, WIRE_TRIM_NOT_LEADER);
     pass_time(f, ASK_ELECTION_NS);
-    reply_trim(f, 3, WIRE_TRIM_UNDER_WAY);
+    reply_trim(f, 3, WIRE_TRIM_IN_PROGRESS);
     assert_int_equal(ask.state, ASK_PENDING);
     pass_time(f, ASK_COMMIT_NS);
     reply_trim(f, 3, WIRE_TRIM_DONE);

@@ -18,7 +18,7 @@ static struct fault fault;
 static int parse_bytes(const char *text, size_t bytes)
 {
     fault = (struct fault){0};
-    return key_text_parse((struct config_span){text, (uint32_t)bytes}, "k", &keys, &fault);
+    return key_text_parse((struct config_slice){text, (uint32_t)bytes}, "k", &keys, &fault);
 }
 
 static int parse(const char *text)

@@ -101,12 +101,12 @@ static void later_writer_fences_the_earlier_one(void **state)
     put_register(&f->builder, "a", 10, 2, id);
     entry_end(f);
     assert_int_equal(decide(f, id, 4, 1).verdict, SESSION_FENCED);
-    struct session_claim claim = {.session = id, .sequence = 4, .epoch = 2, .count = 1};
-    assert_int_equal(sessions_decide(&f->sessions, &claim).verdict, SESSION_NEW);
-    claim.sequence = 2; /* The numbers continue, and the old records are known. */
-    assert_int_equal(sessions_decide(&f->sessions, &claim).verdict, SESSION_OLD);
-    claim.epoch = 3; /* This log does not have that epoch yet. */
-    assert_int_equal(sessions_decide(&f->sessions, &claim).verdict, SESSION_AHEAD);
+    struct session_range range = {.session = id, .sequence = 4, .epoch = 2, .count = 1};
+    assert_int_equal(sessions_decide(&f->sessions, &range).verdict, SESSION_NEW);
+    range.sequence = 2; /* The numbers continue, and the old records are known. */
+    assert_int_equal(sessions_decide(&f->sessions, &range).verdict, SESSION_OLD);
+    range.epoch = 3; /* This log does not have that epoch yet. */
+    assert_int_equal(sessions_decide(&f->sessions, &range).verdict, SESSION_AHEAD);
     assert_int_equal(f->sessions.invalid_notes, 0);
 }
 

@@ -25,7 +25,7 @@ static struct nic_spec spec_of(const char *text)
 static int check(const char *text)
 {
     const struct nic_spec spec = spec_of(text);
-    return card_check(root_folder, &spec, &fault);
+    return pci_nic_check(root_folder, &spec, &fault);
 }
 
 static void card_needs_a_driver_for_user_space(void **state)
@@ -69,12 +69,12 @@ static void numa_node_is_that_of_the_card(void **state)
     (void)state;
     const struct nic_spec spec = spec_of("pci:" BDF);
     const struct nic_spec socket = spec_of("udp");
-    assert_int_equal(card_numa_node(root_folder, &spec), CARD_NO_NODE);
+    assert_int_equal(pci_nic_numa_node(root_folder, &spec), NO_NUMA_NODE);
     root_folder_put(CARD "/numa_node", "-1\n");
-    assert_int_equal(card_numa_node(root_folder, &spec), CARD_NO_NODE);
+    assert_int_equal(pci_nic_numa_node(root_folder, &spec), NO_NUMA_NODE);
     root_folder_put(CARD "/numa_node", "1\n");
-    assert_int_equal(card_numa_node(root_folder, &spec), 1);
-    assert_int_equal(card_numa_node(root_folder, &socket), CARD_NO_NODE);
+    assert_int_equal(pci_nic_numa_node(root_folder, &spec), 1);
+    assert_int_equal(pci_nic_numa_node(root_folder, &socket), NO_NUMA_NODE);
 }
 
 static void cloud_cards_get_generic_xdp_with_a_remedy(void **state)

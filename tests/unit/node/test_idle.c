@@ -431,7 +431,7 @@ static void begin_pinned(struct idle *idle, uint32_t quota)
     int no_fd = -1;
     has_rival = false;
     idle_init(idle, IDLE_AUTO, &no_fd, 1, true);
-    idle->claim.preemptions = virtual_preemptions();
+    idle->ownership.preemptions = virtual_preemptions();
     cpu_budget_init(&idle->budget, 2, quota);
 }
 
@@ -452,7 +452,7 @@ static void auto_spins_on_a_cpu_of_its_own_except_while_another_thread_runs(void
     struct idle idle;
     uint64_t now_ns = START_NS;
     begin_pinned(&idle, CPU_BUDGET_NONE);
-    for (uint32_t i = 0; i < 4 * CPU_CLAIM_CHECKS; i++) {
+    for (uint32_t i = 0; i < 4 * CPU_OWNERSHIP_CHECKS; i++) {
         has_rival = i % 2 == 1;
         poll_in_vain(&idle, &now_ns, 1);
         assert_int_equal(idle.yield_count, has_rival ? 1 + STEPS_PER_CHECK : 1);
@@ -467,11 +467,11 @@ static void auto_leaves_its_cpu_to_a_thread_that_keeps_running_there(void **stat
     uint64_t now_ns = START_NS;
     begin_pinned(&idle, CPU_BUDGET_NONE);
     has_rival = true;
-    poll_in_vain(&idle, &now_ns, CPU_CLAIM_CHECKS);
+    poll_in_vain(&idle, &now_ns, CPU_OWNERSHIP_CHECKS);
     has_rival = false;
     poll_in_vain(&idle, &now_ns, 1);
     assert_int_equal(idle.wait_count, STEPS_PER_CHECK);
-    now_ns += CPU_CLAIM_LOST_NS;
+    now_ns += CPU_OWNERSHIP_LOST_NS;
     poll_in_vain(&idle, &now_ns, 1);
     assert_int_equal(idle.yield_count, 1);
     assert_int_equal(idle.wait_count, 0);

@@ -99,7 +99,7 @@ static void end_of_a_joint_configuration_is_due_again_with_the_next_heartbeat(vo
     commit();
     core_drain();
     assert_int_equal(core_count(RAFT_EFFECT_CREATE_ENTRY), 1);
-    assert_int_equal(prepare(RAFT_REMOVE, 2, 0), RAFT_CHANGE_UNDER_WAY);
+    assert_int_equal(prepare(RAFT_REMOVE, 2, 0), RAFT_CHANGE_IN_PROGRESS);
     core_elapse(HEARTBEAT_NS);
     core_drain();
     assert_int_equal(core_count(RAFT_EFFECT_CREATE_ENTRY), 1);

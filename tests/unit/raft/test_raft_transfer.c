@@ -203,7 +203,7 @@ static void transfer_is_refused_for_each_reason(void **state)
     assert_int_equal(raft_transfer_check(core.raft, RAFT_NO_NODE), RAFT_TRANSFER_NO_VOTER_HEARD);
     assert_int_equal(raft_transfer_check(core.raft, 2), RAFT_TRANSFER_OK);
     core_transfer(2);
-    assert_int_equal(raft_transfer_check(core.raft, 3), RAFT_TRANSFER_UNDER_WAY);
+    assert_int_equal(raft_transfer_check(core.raft, 3), RAFT_TRANSFER_IN_PROGRESS);
     core_transfer(3);
     assert_int_equal(raft_transfer_target(core.raft), 2);
     assert_int_equal(raft_counters(core.raft)->transfers_started, 1);

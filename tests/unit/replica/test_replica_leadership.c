@@ -273,7 +273,7 @@ static void transfer_requested_by_a_client_makes_the_named_node_leader(void **st
     world_send_record(w, old, 0, 100);
     world_begin_transfer(w, old, to);
     assert_int_equal(w->transfer_reply.leader, old + 1);
-    assert_int_equal(world_ask_transfer(w, old, to), RAFT_TRANSFER_UNDER_WAY);
+    assert_int_equal(world_ask_transfer(w, old, to), RAFT_TRANSFER_IN_PROGRESS);
     assert_int_equal(w->transfer_reply.to, to);
     w->net.lose = NULL;
     world_run(w, 3000);

@@ -41,7 +41,7 @@ static struct wire_upgrade_reply upgrade(struct world *w, uint32_t node, uint32_
     struct wire_upgrade_reply reply = world_ask_upgrade(w, node, level);
     for (uint32_t i = 0;
          i < 1000 && (reply.outcome == WIRE_UPGRADE_ASKING || reply.outcome == WIRE_UPGRADE_BUSY ||
-                      reply.outcome == WIRE_UPGRADE_UNDER_WAY);
+                      reply.outcome == WIRE_UPGRADE_IN_PROGRESS);
          i++) {
         world_run_by(w, 10, STEP_NS);
         reply = world_ask_upgrade(w, node, level);
@@ -190,7 +190,7 @@ static void uncommitted_level_is_truncated_with_its_entry(void **state)
     struct replica_status before;
     struct replica_status after;
     replica_status(w->replica[old], &before);
-    assert_int_equal(world_ask_upgrade(w, old, LEVEL_NEWEST).outcome, WIRE_UPGRADE_UNDER_WAY);
+    assert_int_equal(world_ask_upgrade(w, old, LEVEL_NEWEST).outcome, WIRE_UPGRADE_IN_PROGRESS);
     world_run(w, 10);
     replica_status(w->replica[old], &after);
     assert_int_equal(after.last_index, before.last_index + 1);

@@ -10,8 +10,8 @@ static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_B
 static enum wire_trim_outcome trim(struct world *w, uint64_t before)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {before}};
-    w->trim_reply.outcome = WIRE_TRIM_UNDER_WAY;
-    for (uint32_t i = 0; i < 300 && w->trim_reply.outcome == WIRE_TRIM_UNDER_WAY; i++) {
+    w->trim_reply.outcome = WIRE_TRIM_IN_PROGRESS;
+    for (uint32_t i = 0; i < 300 && w->trim_reply.outcome == WIRE_TRIM_IN_PROGRESS; i++) {
         if (status_of(w, i % WORLD_NODES).role == RAFT_LEADER) {
             world_ask(w, i % WORLD_NODES, &frame);
         }
@@ -24,8 +24,8 @@ static enum wire_trim_outcome trim(struct world *w, uint64_t before)
 static struct wire_position_reply ask_position(struct world *w, struct wire_position request)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_POSITION, .token = 1}, .position = request};
-    w->position_reply.outcome = WIRE_POSITION_UNDER_WAY;
-    for (uint32_t i = 0; i < 150 && w->position_reply.outcome == WIRE_POSITION_UNDER_WAY; i++) {
+    w->position_reply.outcome = WIRE_POSITION_IN_PROGRESS;
+    for (uint32_t i = 0; i < 150 && w->position_reply.outcome == WIRE_POSITION_IN_PROGRESS; i++) {
         if (status_of(w, i % WORLD_NODES).role == RAFT_LEADER) {
             world_ask(w, i % WORLD_NODES, &frame);
         }
@@ -224,7 +224,7 @@ static void trim_below_one_that_has_just_committed_reports_the_new_start(void **
     frame.trim.before = 10;
     world_ask(w, leader, &frame);
     world_run(w, 10);
-    assert_int_equal(w->trim_reply.outcome, WIRE_TRIM_UNDER_WAY);
+    assert_int_equal(w->trim_reply.outcome, WIRE_TRIM_IN_PROGRESS);
     assert_int_equal(trim(w, 10), WIRE_TRIM_DONE);
     assert_in_range(w->trim_reply.start_offset, 11, 20);
     world_close(w);

@@ -177,7 +177,7 @@ static void transfer_and_its_reply_have_the_documented_layout(void **state)
     assert_int_equal(bytes_le(head + 88, 8), 3);
     struct wire_frame reply = {
         .header = {.kind = WIRE_TRANSFER_REPLY, .from = 1},
-        .transfer_reply = {.outcome = RAFT_TRANSFER_UNDER_WAY, .leader = 1, .to = 2},
+        .transfer_reply = {.outcome = RAFT_TRANSFER_IN_PROGRESS, .leader = 1, .to = 2},
     };
     assert_int_equal(wire_encode(&reply, head), 88 + 8);
     assert_int_equal(head[6], 41);
@@ -189,7 +189,7 @@ static void transfer_and_its_reply_have_the_documented_layout(void **state)
     assert_int_equal(RAFT_TRANSFER_OK, 0);
     assert_int_equal(RAFT_TRANSFER_NOT_LEADER, 1);
     assert_int_equal(RAFT_TRANSFER_TOO_EARLY, 2);
-    assert_int_equal(RAFT_TRANSFER_UNDER_WAY, 3);
+    assert_int_equal(RAFT_TRANSFER_IN_PROGRESS, 3);
     assert_int_equal(RAFT_TRANSFER_NOT_A_VOTER, 4);
     assert_int_equal(RAFT_TRANSFER_NO_VOTER_HEARD, 5);
 }
@@ -222,7 +222,7 @@ static void upgrade_and_its_reply_have_the_documented_layout(void **state)
     /* The protocol has these numbers. */
     assert_int_equal(WIRE_UPGRADE_DONE, 0);
     assert_int_equal(WIRE_UPGRADE_POSSIBLE, 1);
-    assert_int_equal(WIRE_UPGRADE_UNDER_WAY, 2);
+    assert_int_equal(WIRE_UPGRADE_IN_PROGRESS, 2);
     assert_int_equal(WIRE_UPGRADE_ASKING, 3);
     assert_int_equal(WIRE_UPGRADE_OLDER, 4);
     assert_int_equal(WIRE_UPGRADE_BUSY, 5);
