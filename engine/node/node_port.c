@@ -301,8 +301,7 @@ static void print_numa(const struct node *node, int buffers_node, FILE *out)
     char cpus[HOST_LIST_BYTES];
     int nic_node = pci_nic_numa_node("", node->config.spec);
     host_numa_cpus(nic_node, cpus);
-    fprintf(out, "port has its card on NUMA node %d, and its buffers on %d", nic_node,
-            buffers_node);
+    fprintf(out, "port has its NIC on NUMA node %d, and its buffers on %d", nic_node, buffers_node);
     if (node->config.cpu >= 0 && cpus[0] != '\0' && !host_list_has(cpus, node->config.cpu)) {
         fprintf(out, "; --cpu %d is on another one, and slower than any of %s", node->config.cpu,
                 cpus);

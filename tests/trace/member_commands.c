@@ -39,7 +39,7 @@ void run_change(void)
     static const char *const refusals[RAFT_CHANGE_OUTCOME_COUNT] = {
         [RAFT_CHANGE_NOT_LEADER] = "not the leader",
         [RAFT_CHANGE_TOO_EARLY] = "too early",
-        [RAFT_CHANGE_IN_PROGRESS] = "a change is under way",
+        [RAFT_CHANGE_IN_PROGRESS] = "a change is in progress",
         [RAFT_CHANGE_IS_MEMBER] = "a member already",
         [RAFT_CHANGE_NO_MEMBER] = "no member",
         [RAFT_CHANGE_IS_VOTER] = "a voter already",

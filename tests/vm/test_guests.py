@@ -101,7 +101,7 @@ class Guests(unittest.TestCase):
     def test_card_with_a_small_mtu_on_another_numa_node(self):
         said = self.run_card("net_virtio", "--numa", "--mtu", "1460")
         self.assertIn(" mtu 1460,", said)
-        self.assertIn("its card on NUMA node 1, and its buffers on 1", said)
+        self.assertIn("its NIC on NUMA node 1, and its buffers on 1", said)
 
     def test_node_ends_when_its_card_stops_sending(self):
         said = self.run_guests("--guests", "1", "--hosts", "2", "--card", "e1000e", "--stop-card",

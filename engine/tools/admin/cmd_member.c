@@ -196,7 +196,7 @@ static void print_table(struct cluster_view *cluster)
     if (!leads) {
         printf("no leader answers: these are the members that node %u knows\n", view->from);
     } else if (!view->reply.committed || view->reply.outgoing != 0) {
-        puts("a change is under way");
+        puts("a change is in progress");
     }
 }
 

@@ -206,7 +206,7 @@ void member_fault_refused(struct member_steps *steps,
     case RAFT_CHANGE_IN_PROGRESS:
         refuse(
             steps, FAULT_FAILED,
-            "another change is under way. Repeat this one when `thole member list` shows that it "
+            "another change is in progress. Repeat this one when `thole member list` shows that it "
             "has ended");
         return;
     case RAFT_CHANGE_NO_QUORUM:

@@ -380,7 +380,7 @@ static void note_no_leader(struct health *health)
         health->implied_count += 2 * health->reachable_count <= health->node_count;
     } else if (2 * health->reachable_count > health->node_count) {
         health_add(health, FINDING_no_leader,
-                   "no leader: an election is under way, or the nodes that answer do not "
+                   "no leader: an election is in progress, or the nodes that answer do not "
                    "reach each other, as behind a firewall that drops UDP");
     } else if (health->reachable_count > 0) {
         health_add(health, FINDING_no_leader,

@@ -224,10 +224,10 @@ class RefusalsLong(Refusals):
         made[2].pause()
         with subprocess.Popen([harness.THOLE, "member", "add", made.create(3).argument, "-c",
                                made.path], stdout=subprocess.DEVNULL) as first:
-            made.wait(lambda: "a change is under way" in made.member("list").stdout, "it begins")
+            made.wait(lambda: "a change is in progress" in made.member("list").stdout, "it begins")
             done = made.member("add", made.create(4).argument)
             first.send_signal(signal.SIGKILL)  # The leader finishes the change without it.
-        self.assert_exit(done, 1, UNCHANGED, "another change is under way", "`thole member list`")
+        self.assert_exit(done, 1, UNCHANGED, "another change is in progress", "`thole member list`")
         made[2].resume()
         self.assertEqual(made.roles(), {1: "voter", 2: "voter", 3: "learner"})
 

@@ -71,10 +71,10 @@ static void cluster_that_cannot_elect_a_leader_names_the_ways_out(void **state)
     judge(&w);
     assert_false(has_note(&w, "no node can lead"));
     assert_true(has_note(&w, "no leader: the logs of 2 of 3 nodes have lost entries"));
-    assert_false(has_note(&w, "an election is under way"));
+    assert_false(has_note(&w, "an election is in progress"));
     w.answers[1].status.has_threshold = false;
     judge(&w);
-    assert_true(has_note(&w, "an election is under way"));
+    assert_true(has_note(&w, "an election is in progress"));
     w.answers[1].status.has_threshold = true;
     w.answers[2].reachable = false; /* It may have the lost entries. */
     judge(&w);
@@ -93,10 +93,10 @@ static void voters_that_cannot_lead_are_no_election(void **state)
     }
     judge(&w);
     assert_true(has_note(&w, "none of the voters that answer can lead"));
-    assert_false(has_note(&w, "an election is under way"));
+    assert_false(has_note(&w, "an election is in progress"));
     set_fact(&w.answers[1], REPORT_unfit, FITNESS_FIT);
     judge(&w);
-    assert_true(has_note(&w, "an election is under way"));
+    assert_true(has_note(&w, "an election is in progress"));
 }
 
 static void node_that_serves_with_damaged_entries_is_named(void **state)
