@@ -176,10 +176,10 @@
     X(frames, wrong_length, DROP, "Frames of another length than their header says.") \
     X(frames, wrong_magic, DROP, "No frames of thole: another program sends to this port.") \
     X(frames, newer_version, DROP, \
-      "Frames of a newer protocol version: an upgrade is under way, or this node was forgotten.") \
+      "Frames of a newer protocol version: an upgrade is in progress, or it missed this node.") \
     X(frames, wrong_version, DROP, "Frames of any other protocol version.") \
     X(frames, unknown_kind, DROP, "Frames of a kind that this version does not know.") \
-    X(frames, wrong_crc, DROP, "Frames damaged on the way, by a cable, a card or memory.") \
+    X(frames, wrong_crc, DROP, "Frames damaged on the way, by a cable, a NIC or memory.") \
     X(frames, wrong_cluster, DROP, \
       "Frames of another cluster: two configurations share an address.") \
     X(frames, wrong_group, DROP, "Frames with another group in their header.") \
