@@ -11,22 +11,36 @@ add_test_setup(
   exclude_suites: ['script', 'ci', 'compilers', 'measure', 'network', 'sim'],
 )
 
-# The Python programs, by name. Each gets the path of `thole`, then its `args`.
-python_tests = {
-  'harness': {'file': files('test_harness.py'), 'suite': ['default']},
-  'runner': {'file': files('test_runner.py'), 'suite': ['default']},
+# Each folder adds one row to `python_tests` for each of its Python programs:
+#
+#     'NAME': ['FILE', [SUITES]],    or    'NAME': ['FILE', [SUITES], {OPTIONS}],
+#
+# FILE is relative to that folder. docs/internals/testing.md explains the options, whose defaults follow.
+python_defaults = {'args': [], 'env': {}, 'depends': [], 'alone': false, 'timeout': 300, 'priority': 0}
+python_folders = {
+  '': {
+    'harness': ['test_harness.py', ['default']],
+    'runner': ['test_runner.py', ['default']],
+  },
 }
-foreach folder : ['support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
-  subdir(folder)
+foreach test_folder : [
+  'support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms',
+]
+  python_tests = {}
+  subdir(test_folder)
+  python_folders += {test_folder: python_tests}
 endforeach
-foreach name, one : python_tests
-  test(
-    name, python,
-    args: [one['file'], thole, one.get('args', [])],
-    depends: [libthole, one.get('depends', [])], env: {'PYTHONPATH': meson.current_source_dir()} + one.get('env', {}),
-    suite: one['suite'] + 'script', is_parallel: not one.get('alone', false), priority: one.get('priority', 0),
-    timeout: one.get('timeout', 300), workdir: meson.project_build_root(),
-  )
+foreach folder, rows : python_folders
+  foreach name, row : rows
+    one = python_defaults + row.get(2, {})
+    assert(one.keys() == python_defaults.keys(), 'the row of ' + name + ' has an unknown option')
+    test(
+      name, python, args: [files(folder / row[0]), thole, one['args']], suite: row[1] + 'script',
+      env: {'PYTHONPATH': meson.current_source_dir()} + one['env'], depends: [libthole, one['depends']],
+      is_parallel: not one['alone'], timeout: one['timeout'], priority: one['priority'],
+      workdir: meson.project_build_root(),
+    )
+  endforeach
 endforeach
 
 # Static checks.

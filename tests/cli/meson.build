@@ -1,35 +1,25 @@
 # The program from outside: flags, exit codes, JSON, bad input, and every command of the README.
-foreach name, suite : {
-  'bad_input': ['default', 'asan'],
-  'config': ['default', 'asan'],
-  'contract': ['default', 'asan', 'tsan'],
-  'doctor': ['default', 'asan'],
-  'examples': ['peers'],
-  'flags': ['commands', 'asan'],
-  'install': ['default', 'shipped'],
-  'key': ['default', 'asan'],
-  'memory': ['commands'],
-  'package': ['packages'],
-  'quickstart': ['commands'],
-  'readme': ['default'],
-  'reference': ['default'],
-  'sessions': ['default', 'asan'],
-  'syscalls': ['default'],
-}
-  python_tests += {
-    'cli_' + name: {
-      'file': files('test_' + name + '.py'), 'suite': suite,
-      'depends': name == 'install' ? installed_targets : [],
-      'timeout': 'default' in suite ? 300 : 1200, 'priority': name == 'package' ? 30 : 0,
-    },
-  }
-endforeach
 
-# The Wireshark dissector against the encoder that ships.
+# For the test of the Wireshark dissector against the encoder that ships.
 wire_frames = executable(
   'wire_frames', 'wire_frames.c', 'wire_client_fields.c', 'wire_fields.c', 'wire_member_fields.c',
   dependencies: [engine, models],
 )
 python_tests += {
-  'cli_dissector': {'file': files('test_dissector.py'), 'args': [wire_frames], 'suite': ['tools']},
+  'cli_bad_input': ['test_bad_input.py', ['default', 'asan']],
+  'cli_config': ['test_config.py', ['default', 'asan']],
+  'cli_contract': ['test_contract.py', ['default', 'asan', 'tsan']],
+  'cli_doctor': ['test_doctor.py', ['default', 'asan']],
+  'cli_examples': ['test_examples.py', ['peers'], {'timeout': 1200}],
+  'cli_flags': ['test_flags.py', ['commands', 'asan'], {'timeout': 1200}],
+  'cli_install': ['test_install.py', ['default', 'shipped'], {'depends': installed_targets}],
+  'cli_key': ['test_key.py', ['default', 'asan']],
+  'cli_memory': ['test_memory.py', ['commands'], {'timeout': 1200}],
+  'cli_package': ['test_package.py', ['packages'], {'timeout': 1200, 'priority': 30}],
+  'cli_quickstart': ['test_quickstart.py', ['commands'], {'timeout': 1200}],
+  'cli_readme': ['test_readme.py', ['default']],
+  'cli_reference': ['test_reference.py', ['default']],
+  'cli_sessions': ['test_sessions.py', ['default', 'asan']],
+  'cli_syscalls': ['test_syscalls.py', ['default']],
+  'cli_dissector': ['test_dissector.py', ['tools'], {'args': [wire_frames]}],
 }

@@ -11,108 +11,104 @@ file_copy = executable(
 forks = executable(
   'forks', 'client/forks.c', include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
-# The file FOLDER/test_NAME.py of each name.
-cluster_files = {}
-foreach folder, names : {
-  'client': [
-    'batches', 'client_ports', 'forks', 'group_count', 'kv', 'library', 'lock', 'manual', 'positions', 'readers',
-    'reads', 'records', 'sessions', 'times', 'causes', 'languages', 'large',
-  ],
-  'health': ['advice', 'alerts', 'facts', 'findings', 'lag', 'metrics'],
-  'keys': ['key_cost', 'key_lag', 'keys', 'protection'],
-  'members': [
-    'addresses', 'change_refusals', 'changes', 'hosts', 'identity', 'joining', 'level', 'machine_died', 'members',
-    'strays',
-  ],
-  'net': [
-    'dead_machines', 'ethernet', 'frame_sizes', 'nat', 'network', 'one_card', 'ports', 'routes', 'storm', 'switch',
-    'tunnels', 'wire', 'cards',
-  ],
-  'node': ['group_disks', 'container', 'messages', 'node_groups', 'processes', 'spread', 'start', 'three_machines'],
-  'python': ['cancel', 'interrupts', 'outcomes', 'pip', 'python', 'python_speed'],
-  'replication': ['behind', 'catch_up', 'faults', 'history', 'leader', 'minority', 'partitions'],
-  'storage': [
-    'checkpoints', 'devices', 'disk', 'diverged', 'full', 'hang', 'log', 'mend', 'resize', 'retention', 'scrub',
-  ],
-  'tools': ['backup', 'backup_checks', 'bench', 'group_commands', 'lab', 'largest', 'recover'],
-}
-  foreach name : names
-    cluster_files += {name: files(folder / 'test_' + name + '.py')}
-  endforeach
-endforeach
-cluster_tests = [
-  'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'checkpoints', 'devices',
-  'disk', 'ethernet', 'facts', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
-  'identity', 'interrupts', 'joining', 'keys', 'kv', 'lab', 'leader', 'level', 'library', 'lock',
-  'log', 'machine_died', 'members', 'mend', 'messages', 'metrics', 'minority', 'nat', 'network',
-  'node_groups', 'partitions', 'ports', 'positions', 'processes', 'python', 'reads', 'records',
-  'recover', 'resize', 'retention', 'routes', 'scrub', 'sessions', 'spread', 'start', 'storm', 'strays', 'times',
-  'tunnels', 'wire',
-]
-# These run loads, wait for faults or change members, so they begin with `ci`. A mark keeps single cases in `default`.
-cluster_in_ci = [
-  'addresses', 'bench', 'change_refusals', 'devices', 'disk', 'ethernet', 'faults', 'full', 'group_commands', 'hang',
-  'hosts', 'identity', 'interrupts', 'joining', 'kv', 'lab', 'machine_died', 'members', 'mend', 'partitions',
-  'recover', 'scrub', 'storm',
-]
-# Between them, these start every thread that a node has.
-cluster_with_threads = [
-  'bench', 'disk', 'hosts', 'keys', 'messages', 'node_groups', 'ports', 'processes', 'start', 'wire',
-]
-# Their subject is Python code or the plain library, which no sanitizer sees.
-cluster_unsanitized = ['history', 'interrupts', 'library', 'python']
-# Their cases take longest, so they start first.
-cluster_slowest = ['changes', 'faults', 'hang', 'partitions']
-foreach name : cluster_tests
-  python_tests += {
-    'cluster_' + name: {
-      'file': cluster_files[name],
-      'depends': {'kv': example_kv, 'library': installed_targets, 'storm': storm}.get(name, []),
-      'suite': [name in cluster_in_ci ? 'ci' : 'default'] + (name in cluster_unsanitized ? [] : ['asan'])
-        + (name in cluster_with_threads ? ['tsan'] : []),
-      'priority': name in cluster_slowest ? 20 : 10,
-    },
-  }
-endforeach
-python_tests += {
-  'cluster_client_ports': {
-    'file': cluster_files['client_ports'], 'depends': [file_copy, libthole_dpdk], 'suite': ['default'],
-  },
-}
-foreach name, part : {
-  'cancel': 'faults', 'manual': 'commands', 'outcomes': 'commands', 'pip': 'tools', 'python_speed': 'measure',
-  'readers': 'commands',
-}
-  python_tests += {'cluster_' + name: {'file': cluster_files[name], 'suite': [part], 'timeout': 900}}
-endforeach
-python_tests += {'cluster_catch_up': {'file': cluster_files['catch_up'], 'suite': ['measure']}}
-python_tests += {
-  'cluster_key_cost': {'file': cluster_files['key_cost'], 'suite': ['key_cost']},
-}
-python_tests += {'cluster_alerts': {'file': cluster_files['alerts'], 'suite': ['tools']}}
-foreach name : ['backup_checks', 'findings', 'group_count', 'key_lag', 'large', 'largest']
-  python_tests += {'cluster_' + name: {'file': cluster_files[name], 'suite': ['commands', 'asan']}}
-endforeach
-python_tests += {'cluster_container': {'file': cluster_files['container'], 'suite': ['commands']}}
-python_tests += {'cluster_protection': {'file': cluster_files['protection'], 'suite': ['default', 'asan']}}
-python_tests += {'cluster_group_disks': {'file': cluster_files['group_disks'], 'suite': ['faults', 'asan', 'tsan']}}
-python_tests += {'cluster_forks': {'file': cluster_files['forks'], 'depends': [forks], 'suite': ['ci']}}
-python_tests += {'cluster_causes': {'file': cluster_files['causes'], 'suite': ['commands']}}
-python_tests += {'cluster_languages': {'file': cluster_files['languages'], 'suite': ['tools']}}
-python_tests += {'cluster_diverged': {'file': cluster_files['diverged'], 'suite': ['faults']}}
-python_tests += {'cluster_lag': {'file': cluster_files['lag'], 'suite': ['faults']}}
 usual_send_buffer = shared_module(
   'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],
 )
+
+# tests/meson.build explains a row. A file that runs loads, waits for faults or changes members is not in `default`,
+# but a mark can keep single cases there. Between them, the files in `tsan` start every thread that a node has.
+# No sanitizer sees Python code or the plain library, so their tests lack `asan`.
 python_tests += {
-  'cluster_dead_machines': {
-    'file': cluster_files['dead_machines'], 'depends': [usual_send_buffer], 'suite': ['network'],
-  },
-  'cluster_advice': {'file': cluster_files['advice'], 'suite': ['network']},
-  'cluster_three_machines': {'file': cluster_files['three_machines'], 'suite': ['network']},
-  'cluster_cards': {'file': cluster_files['cards'], 'suite': ['network']},
-  'cluster_one_card': {'file': cluster_files['one_card'], 'suite': ['network']},
-  'cluster_switch': {'file': cluster_files['switch'], 'depends': [libthole, libthole_dpdk], 'suite': ['network']},
+  'cluster_addresses': ['members/test_addresses.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_backup': ['tools/test_backup.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_batches': ['client/test_batches.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_behind': ['replication/test_behind.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_bench': ['tools/test_bench.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_change_refusals': ['members/test_change_refusals.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_changes': ['members/test_changes.py', ['default', 'asan'], {'priority': 20}],
+  'cluster_checkpoints': ['storage/test_checkpoints.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_devices': ['storage/test_devices.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_disk': ['storage/test_disk.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_ethernet': ['net/test_ethernet.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_facts': ['health/test_facts.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_faults': ['replication/test_faults.py', ['ci', 'asan'], {'priority': 20}],
+  'cluster_frame_sizes': ['net/test_frame_sizes.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_full': ['storage/test_full.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_group_commands': ['tools/test_group_commands.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_hang': ['storage/test_hang.py', ['ci', 'asan'], {'priority': 20}],
+  'cluster_history': ['replication/test_history.py', ['default'], {'priority': 10}],
+  'cluster_hosts': ['members/test_hosts.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_identity': ['members/test_identity.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_interrupts': ['python/test_interrupts.py', ['ci'], {'priority': 10}],
+  'cluster_joining': ['members/test_joining.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_keys': ['keys/test_keys.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_kv': ['client/test_kv.py', ['ci', 'asan'], {'depends': example_kv, 'priority': 10}],
+  'cluster_lab': ['tools/test_lab.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_leader': ['replication/test_leader.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_level': ['members/test_level.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_library': ['client/test_library.py', ['default'], {'depends': installed_targets, 'priority': 10}],
+  'cluster_lock': ['client/test_lock.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_log': ['storage/test_log.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_machine_died': ['members/test_machine_died.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_members': ['members/test_members.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_mend': ['storage/test_mend.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_messages': ['node/test_messages.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_metrics': ['health/test_metrics.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_minority': ['replication/test_minority.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_nat': ['net/test_nat.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_network': ['net/test_network.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_node_groups': ['node/test_node_groups.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_partitions': ['replication/test_partitions.py', ['ci', 'asan'], {'priority': 20}],
+  'cluster_ports': ['net/test_ports.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_positions': ['client/test_positions.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_processes': ['node/test_processes.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_python': ['python/test_python.py', ['default'], {'priority': 10}],
+  'cluster_reads': ['client/test_reads.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_records': ['client/test_records.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_recover': ['tools/test_recover.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_resize': ['storage/test_resize.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_retention': ['storage/test_retention.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_routes': ['net/test_routes.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_scrub': ['storage/test_scrub.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_sessions': ['client/test_sessions.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_spread': ['node/test_spread.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_start': ['node/test_start.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+  'cluster_storm': ['net/test_storm.py', ['ci', 'asan'], {'depends': storm, 'priority': 10}],
+  'cluster_strays': ['members/test_strays.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_times': ['client/test_times.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_tunnels': ['net/test_tunnels.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_wire': ['net/test_wire.py', ['default', 'asan', 'tsan'], {'priority': 10}],
+
+  'cluster_client_ports': ['client/test_client_ports.py', ['default'], {'depends': [file_copy, libthole_dpdk]}],
+  'cluster_cancel': ['python/test_cancel.py', ['faults'], {'timeout': 900}],
+  'cluster_manual': ['client/test_manual.py', ['commands'], {'timeout': 900}],
+  'cluster_outcomes': ['python/test_outcomes.py', ['commands'], {'timeout': 900}],
+  'cluster_pip': ['python/test_pip.py', ['tools'], {'timeout': 900}],
+  'cluster_python_speed': ['python/test_python_speed.py', ['measure'], {'timeout': 900}],
+  'cluster_readers': ['client/test_readers.py', ['commands'], {'timeout': 900}],
+  'cluster_catch_up': ['replication/test_catch_up.py', ['measure']],
+  'cluster_key_cost': ['keys/test_key_cost.py', ['key_cost']],
+  'cluster_alerts': ['health/test_alerts.py', ['tools']],
+  'cluster_backup_checks': ['tools/test_backup_checks.py', ['commands', 'asan']],
+  'cluster_findings': ['health/test_findings.py', ['commands', 'asan']],
+  'cluster_group_count': ['client/test_group_count.py', ['commands', 'asan']],
+  'cluster_key_lag': ['keys/test_key_lag.py', ['commands', 'asan']],
+  'cluster_large': ['client/test_large.py', ['commands', 'asan']],
+  'cluster_largest': ['tools/test_largest.py', ['commands', 'asan']],
+  'cluster_container': ['node/test_container.py', ['commands']],
+  'cluster_protection': ['keys/test_protection.py', ['default', 'asan']],
+  'cluster_group_disks': ['node/test_group_disks.py', ['faults', 'asan', 'tsan']],
+  'cluster_forks': ['client/test_forks.py', ['ci'], {'depends': forks}],
+  'cluster_causes': ['client/test_causes.py', ['commands']],
+  'cluster_languages': ['client/test_languages.py', ['tools']],
+  'cluster_diverged': ['storage/test_diverged.py', ['faults']],
+  'cluster_lag': ['health/test_lag.py', ['faults']],
+  'cluster_dead_machines': ['net/test_dead_machines.py', ['network'], {'depends': usual_send_buffer}],
+  'cluster_advice': ['health/test_advice.py', ['network']],
+  'cluster_three_machines': ['node/test_three_machines.py', ['network']],
+  'cluster_cards': ['net/test_cards.py', ['network']],
+  'cluster_one_card': ['net/test_one_card.py', ['network']],
+  'cluster_switch': ['net/test_switch.py', ['network'], {'depends': [libthole, libthole_dpdk]}],
 }
 
 # Variants repeat the cases that their arguments change. `restarts` and `random_faults` mix most faults of
@@ -123,62 +119,74 @@ restarts = 'Death.test_restarts_in_any_order_under_load_lose_nothing'
 leader_cut_off = 'Cut.test_a_leader_cut_off_with_a_client_takes_nothing_and_serves_nothing_old'
 leader_wakes_up = 'Cut.test_a_leader_that_wakes_up_cut_off_serves_nothing_old'
 random_faults = 'Weather.test_everything_at_random_loses_and_doubles_nothing'
-
-# With more rounds and records.
-foreach name, cases : {
-  'faults': [restarts, 'Absence'],
-  'kv': [
-    'KeyValue.test_each_copy_reads_the_latest_write_of_any_copy_while_leaders_die',
-    'KeyValue.test_increments_count_once_although_applications_and_nodes_are_killed',
-  ],
-  'lock': ['Command.test_contenders_count_without_a_gap_while_the_leader_is_killed', 'Leases'],
-  'partitions': [leader_cut_off, leader_wakes_up, 'Flap', random_faults],
-}
-  python_tests += {
-    'cluster_' + name + '_long': {
-      'file': cluster_files[name], 'args': cases + ['--long'], 'depends': [example_kv],
-      'suite': ['faults', 'variant'], 'timeout': 900, 'priority': 30,
-    },
-  }
-endforeach
-# A hundred thousand appends through the client library while leaders are killed.
+latest_write = 'KeyValue.test_each_copy_reads_the_latest_write_of_any_copy_while_leaders_die'
+increments = 'KeyValue.test_increments_count_once_although_applications_and_nodes_are_killed'
+contenders = 'Command.test_contenders_count_without_a_gap_while_the_leader_is_killed'
 python_tests += {
-  'cluster_library_long': {
-    'file': cluster_files['library'], 'args': ['LeadersKilled'], 'env': {'THOLE_APPENDS': '100000'},
-    'suite': ['faults', 'variant'], 'timeout': 900, 'priority': 30,
-  },
+  # With more rounds and records.
+  'cluster_faults_long': ['replication/test_faults.py', ['faults', 'variant'], {
+    'args': [restarts, 'Absence', '--long'], 'depends': example_kv, 'timeout': 900, 'priority': 30,
+  }],
+  'cluster_kv_long': ['client/test_kv.py', ['faults', 'variant'], {
+    'args': [latest_write, increments, '--long'], 'depends': example_kv, 'timeout': 900, 'priority': 30,
+  }],
+  'cluster_lock_long': ['client/test_lock.py', ['faults', 'variant'], {
+    'args': [contenders, 'Leases', '--long'], 'depends': example_kv, 'timeout': 900, 'priority': 30,
+  }],
+  'cluster_partitions_long': ['replication/test_partitions.py', ['faults', 'variant'], {
+    'args': [leader_cut_off, leader_wakes_up, 'Flap', random_faults, '--long'],
+    'depends': example_kv, 'timeout': 900, 'priority': 30,
+  }],
+  'cluster_library_long': ['client/test_library.py', ['faults', 'variant'], {
+    'args': ['LeadersKilled'], 'env': {'THOLE_APPENDS': '100000'}, 'timeout': 900, 'priority': 30,
+  }],
+
+  # With nodes on ports of their own.
+  'cluster_faults_af_packet': ['replication/test_faults.py', ['network', 'variant'], {
+    'args': [leader_killed, restarts, 'Stillness', 'Absence', '--net', 'af_packet:eth0'], 'priority': 20,
+  }],
+  'cluster_partitions_af_packet': ['replication/test_partitions.py', ['network', 'variant'], {
+    'args': [leader_wakes_up, 'Flap', 'Weather', '--net', 'af_packet:eth0'], 'priority': 20,
+  }],
+  'cluster_faults_af_xdp': ['replication/test_faults.py', ['network', 'variant'], {
+    'args': [leader_killed, restarts, 'Stillness', 'Absence', '--net', 'af_xdp:eth0'], 'priority': 20,
+  }],
+  'cluster_partitions_af_xdp': ['replication/test_partitions.py', ['network', 'variant'], {
+    'args': [leader_wakes_up, 'Flap', 'Weather', '--net', 'af_xdp:eth0'], 'priority': 20,
+  }],
+
+  # With two groups in each node.
+  'cluster_faults_groups': ['replication/test_faults.py', ['faults', 'tsan', 'variant'], {
+    'args': [leader_killed, all_killed, restarts, '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_partitions_groups': ['replication/test_partitions.py', ['faults', 'tsan', 'variant'], {
+    'args': [leader_cut_off, leader_wakes_up, 'Weather', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_changes_groups': ['members/test_changes.py', ['faults', 'tsan', 'variant'], {
+    'args': ['LifeOfACluster', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_hosts_groups': ['members/test_hosts.py', ['faults', 'tsan', 'variant'], {
+    'args': ['-k', 'test_a_node_that_moves', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_lag_groups': ['health/test_lag.py', ['faults', 'variant'], {
+    'args': ['-k', 'until_it_keeps_up', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_faults_groups_af_packet': ['replication/test_faults.py', ['network', 'variant'], {
+    'args': [all_killed, restarts, '--net', 'af_packet:eth0', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_faults_groups_af_xdp': ['replication/test_faults.py', ['network', 'variant'], {
+    'args': [all_killed, restarts, '--net', 'af_xdp:eth0', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_partitions_groups_af_packet': ['replication/test_partitions.py', ['network', 'variant'], {
+    'args': [leader_cut_off, '--net', 'af_packet:eth0', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_partitions_groups_af_xdp': ['replication/test_partitions.py', ['network', 'variant'], {
+    'args': [leader_cut_off, '--net', 'af_xdp:eth0', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_changes_groups_af_packet': ['members/test_changes.py', ['network', 'variant'], {
+    'args': ['LifeOfACluster', '--net', 'af_packet:eth0', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
+  'cluster_changes_groups_af_xdp': ['members/test_changes.py', ['network', 'variant'], {
+    'args': ['LifeOfACluster', '--net', 'af_xdp:eth0', '--groups', '2'], 'timeout': 900, 'priority': 20,
+  }],
 }
-# And with nodes on ports of their own.
-foreach port : ['af_packet', 'af_xdp']
-  foreach name, cases : {
-    'faults': [leader_killed, restarts, 'Stillness', 'Absence'], 'partitions': [leader_wakes_up, 'Flap', 'Weather'],
-  }
-    python_tests += {
-      'cluster_' + name + '_' + port: {
-        'file': cluster_files[name], 'args': cases + ['--net', port + ':eth0'],
-        'suite': ['network', 'variant'], 'priority': 20,
-      },
-    }
-  endforeach
-endforeach
-# And with two groups in each node. A row has the name, the file, further arguments and the suites.
-foreach one : [
-  ['faults_groups', 'faults', [leader_killed, all_killed, restarts], ['faults', 'tsan']],
-  ['partitions_groups', 'partitions', [leader_cut_off, leader_wakes_up, 'Weather'], ['faults', 'tsan']],
-  ['changes_groups', 'changes', ['LifeOfACluster'], ['faults', 'tsan']],
-  ['hosts_groups', 'hosts', ['-k', 'test_a_node_that_moves'], ['faults', 'tsan']],
-  ['lag_groups', 'lag', ['-k', 'until_it_keeps_up'], ['faults']],
-  ['faults_groups_af_packet', 'faults', [all_killed, restarts, '--net', 'af_packet:eth0'], ['network']],
-  ['faults_groups_af_xdp', 'faults', [all_killed, restarts, '--net', 'af_xdp:eth0'], ['network']],
-  ['partitions_groups_af_packet', 'partitions', [leader_cut_off, '--net', 'af_packet:eth0'], ['network']],
-  ['partitions_groups_af_xdp', 'partitions', [leader_cut_off, '--net', 'af_xdp:eth0'], ['network']],
-  ['changes_groups_af_packet', 'changes', ['LifeOfACluster', '--net', 'af_packet:eth0'], ['network']],
-  ['changes_groups_af_xdp', 'changes', ['LifeOfACluster', '--net', 'af_xdp:eth0'], ['network']],
-]
-  python_tests += {
-    'cluster_' + one[0]: {
-      'file': cluster_files[one[1]], 'args': one[2] + ['--groups', '2'],
-      'suite': one[3] + ['variant'], 'timeout': 900, 'priority': 20,
-    },
-  }
-endforeach

@@ -12,21 +12,17 @@ crash_replay = executable(
   'crash_replay', 'recorded_disk.c', 'replay.c', 'verdict.c',
   include_directories: root, dependencies: [storage, models], override_options: gnu11,
 )
-foreach name, parts : {
-  'crash': [['ci'], ['--images', '1000', '--records', '2000'], 600],
-  'crash_long': [['faults', 'variant'], ['--images', '10000', '--records', '12000'], 1800],
-}
-  python_tests += {
-    name: {
-      'file': files('test_crash.py'), 'args': [meson.current_build_dir(), parts[1]],
-      'depends': [crash_recorder, crash_writer, crash_replay], 'suite': parts[0], 'timeout': parts[2],
-      'priority': 20,
-    },
-  }
-endforeach
+crash_rig = [crash_recorder, crash_writer, crash_replay]
 python_tests += {
-  'crash_filesystems': {
-    'file': files('test_filesystems.py'), 'args': [crash_recorder.full_path()], 'depends': [crash_recorder],
-    'suite': ['faults'], 'timeout': 900,
-  },
+  'crash': ['test_crash.py', ['ci'], {
+    'args': [meson.current_build_dir(), '--images', '1000', '--records', '2000'],
+    'depends': crash_rig, 'timeout': 600, 'priority': 20,
+  }],
+  'crash_long': ['test_crash.py', ['faults', 'variant'], {
+    'args': [meson.current_build_dir(), '--images', '10000', '--records', '12000'],
+    'depends': crash_rig, 'timeout': 1800, 'priority': 20,
+  }],
+  'crash_filesystems': ['test_filesystems.py', ['faults'], {
+    'args': [crash_recorder.full_path()], 'depends': crash_recorder, 'timeout': 900,
+  }],
 }

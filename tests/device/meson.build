@@ -85,6 +85,6 @@ test(
 )
 
 python_tests += {
-  'floor_disk': {'file': files('test_floor_disk.py'), 'args': [floor_probe], 'suite': ['measure']},
-  'echo_compare': {'file': files('test_echo_compare.py'), 'suite': ['measure'], 'timeout': 600},
+  'floor_disk': ['test_floor_disk.py', ['measure'], {'args': [floor_probe]}],
+  'echo_compare': ['test_echo_compare.py', ['measure'], {'timeout': 600}],
 }

@@ -260,10 +260,9 @@ test('bench_watcher', bench_watcher, suite: 'measure', timeout: 120)
 if host_machine.cpu_family() == 'x86_64'
   long_iterations = executable('long_iterations', 'replica/long_iterations.c', dependencies: [engine, crowd, unit_test])
   python_tests += {
-    'long_iterations': {
-      'file': files('replica/test_long_iterations.py'), 'depends': [long_iterations],
-      'suite': ['measure', 'optimized'], 'timeout': 900,
-    },
+    'long_iterations': ['replica/test_long_iterations.py', ['measure', 'optimized'], {
+      'depends': long_iterations, 'timeout': 900,
+    }],
   }
 endif
 

@@ -1,4 +1,4 @@
 # Clusters in QEMU guests. They take minutes where the CPU is emulated.
 python_tests += {
-  'vm': {'file': files('test_guests.py'), 'suite': ['vm'], 'alone': true, 'timeout': 900},
+  'vm': ['test_guests.py', ['vm'], {'alone': true, 'timeout': 900}],
 }
