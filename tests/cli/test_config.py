@@ -33,7 +33,7 @@ class Typed(Case):
             out.write(text if isinstance(text, bytes) else text.encode())
         return path
 
-    def read(self, path, **more):
+    def parsed(self, path, **more):
         process = thole("config", "-c", path, "--json", **more)
         self.assert_exit(process, 0)
         found = self.object_of(process)
@@ -41,7 +41,7 @@ class Typed(Case):
         return found
 
     def test_the_same_in_other_words_is_read_the_same(self):
-        clean = self.read(self.write(CLEAN))
+        clean = self.parsed(self.write(CLEAN))
         self.assertEqual(clean["storage"]["size_bytes"], 256 << 20)
         self.assertEqual([node["data"] for node in clean["nodes"]],
                          [self.path("n1"), self.path("n2")])
@@ -58,27 +58,27 @@ class Typed(Case):
         }
         for old, others in changes.items():
             for new in others:
-                self.assertEqual(self.read(self.write(CLEAN.replace(old, new))), clean, new)
+                self.assertEqual(self.parsed(self.write(CLEAN.replace(old, new))), clean, new)
 
     def test_the_same_in_another_file_format_is_read_the_same(self):
-        clean = self.read(self.write(CLEAN))
+        clean = self.parsed(self.write(CLEAN))
         latin = ("; caf\u00e9\n" + CLEAN).encode("latin-1")
         for text in [CLEAN.replace("\n", "\r\n"), CLEAN.replace("\n", "\r"), CLEAN.rstrip("\n"),
                      "\ufeff" + CLEAN, CLEAN.replace("\n", "  \n\n"), latin,
                      "".join(f"\t{line}\n" for line in CLEAN.splitlines())]:
-            self.assertEqual(self.read(self.write(text)), clean)
+            self.assertEqual(self.parsed(self.write(text)), clean)
 
     def test_what_is_printed_is_a_configuration_that_means_the_same(self):
         path = self.write(CLEAN.replace("data = n1", 'data = "a # b"')
                           .replace("data = n2", "data = caf\u00e9; 2"))
-        found = self.read(path)
+        found = self.parsed(path)
         self.assertEqual([node["data"] for node in found["nodes"]],
                          [self.path("a # b"), self.path("caf\u00e9; 2")])
         printed = thole("config", path).stdout
         self.assertIn("size = 256MiB\n", printed)
         self.assertIn("segment = 16MiB ; default\n", printed)
         os.mkdir(self.path("elsewhere"))
-        again = self.read(self.write(printed, os.path.join("elsewhere", "again.ini")))
+        again = self.parsed(self.write(printed, os.path.join("elsewhere", "again.ini")))
         self.assertEqual(again.pop("defaults"), ["storage.write_cache"])  # Its default is none.
         self.assertIn("storage.segment", found.pop("defaults"))
         self.assertEqual(again, found)
@@ -112,7 +112,7 @@ class Typed(Case):
             self.assert_says(process, path, words)
 
     def test_a_configuration_may_come_through_a_pipe(self):
-        clean = self.read(self.write(CLEAN))
+        clean = self.parsed(self.write(CLEAN))
         process = thole("config", "-c", "/dev/stdin", "--json", input=CLEAN)
         self.assert_exit(process, 0)
         self.assertEqual(json.loads(process.stdout)["storage"], clean["storage"])
@@ -120,7 +120,7 @@ class Typed(Case):
         os.mkfifo(fifo)
         writer = threading.Thread(target=self.write, args=[CLEAN, "fifo.ini"])
         writer.start()
-        self.assertEqual(self.read(fifo), clean)
+        self.assertEqual(self.parsed(fifo), clean)
         writer.join()
         process = thole("config", "-c", fifo)
         self.assert_exit(process, 2)

@@ -41,7 +41,7 @@ class Flags(cluster.Light):
     def test_every_backup_is_verified_and_every_session_ends_also_after_a_failure(self):
         made, _ = self.healthy(count=1)
         for name in "abc":
-            self.assert_exit(thole("append", "-c", made.path, "--session", name, input="x\n"), 0)
+            made.append([b"x"], "--session", name)
         self.assert_exit(thole("sessions", "-c", made.path, "--end=c", "--end=no", "--end=a"), 1)
         left = json.loads(thole("sessions", "-c", made.path, "--json").stdout)["sessions"]
         self.assertEqual([session["name"] for session in left], ["b"])

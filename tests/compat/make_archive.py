@@ -35,7 +35,6 @@ from unittest import mock
 import harness
 import released
 from harness import changing, cluster, crc32c, folders, thole
-from released import append
 
 FILL_LINES = 40
 LARGE_FILL_LINES = 70  # For the ring of LARGE_STORAGE.
@@ -64,8 +63,8 @@ def command(made, *arguments):
 
 
 def append_batch(made, lines):
-    append(made, [json.dumps({"data": line, "continues": number < len(lines)})
-                  for number, line in enumerate(lines, 1)], "--from-json")
+    made.append([json.dumps({"data": line, "continues": number < len(lines)})
+                 for number, line in enumerate(lines, 1)], "--from-json")
 
 
 def request_level(made, level):
@@ -117,12 +116,12 @@ def change_members(made):
 def fill(made, level):
     """Write what is trimmed again, so that only snapshots and restated sessions tell of it."""
     with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
-        list(pool.map(lambda number: append(made, ["name"], "--session", f"name{number}"),
+        list(pool.map(lambda number: made.append(["name"], "--session", f"name{number}"),
                       range(NAMES if level >= 2 else 0)))
     if level >= 3:
         command(made, "position", "slow", 1)
     line_count = LARGE_FILL_LINES if level >= 6 else FILL_LINES
-    end = append(made, [text(f"fill {number}", 60000) for number in range(line_count)])[-1]
+    end = made.append([text(f"fill {number}", 60000) for number in range(line_count)])[-1]
     made.wait_status(lambda found: all(node["log_start_offset"] > 2 for node in found["nodes"]),
                      "all logs are trimmed")
     if level >= 3:
@@ -136,7 +135,7 @@ def trim(made, end):
         trimmed = objects(made.folder, "trim", "--before", str(end), "--force")[0]
         if trimmed["log_start_offset"] > start:
             return
-        end = append(made, [text("more", 60000)])[-1]
+        end = made.append([text("more", 60000)])[-1]
     raise AssertionError(f"the command trims nothing: {trimmed}")
 
 
@@ -144,31 +143,31 @@ def write_sessions(made, level):
     """What is in the log at the end, beside what fills it. The lines of each session by its name,
     each session numbered from 1 on."""
     sessions = {"early": ["first", "second"]}
-    append(made, sessions["early"], "--session", "early")
+    made.append(sessions["early"], "--session", "early")
     fill(made, level)
     sessions["orders"] = [text(f"order {size}", size) for size in SIZES]
-    offsets = append(made, sessions["orders"], "--session", "orders", "--first", "1")
-    append(made, ["refused"], "--session", "orders", "--expect", "1", code=1)
-    append(made, ["refused"], "--expect", "1", code=1)
+    offsets = made.append(sessions["orders"], "--session", "orders", "--first", "1")
+    made.append(["refused"], "--session", "orders", "--expect", "1", code=1)
+    made.append(["refused"], "--expect", "1", code=1)
     if level >= 2:
         command(made, "sessions", "--end", "name0")
     if level >= 3:
         command(made, "position", "billing", offsets[-1])
         change_members(made)
     command(made, "leader", "transfer")
-    append(made, ["gr\u00fc\u00dfe", "tab\there"])
+    made.append(["gr\u00fc\u00dfe", "tab\there"])
     if level >= 5:
         append_batch(made, ["batch", "middle", "end"])
     if level >= 6:
         sessions["files"] = [text("file", released.LARGE_RECORD_BYTES)]
-        append(made, sessions["files"], "--session", "files")
+        made.append(sessions["files"], "--session", "files")
         append_batch(made, released.LARGE_BATCH)
     sessions["billing"] = ["paid", "owed"]
-    append(made, sessions["billing"][:1], "--session", "billing")
+    made.append(sessions["billing"][:1], "--session", "billing")
     leader = made.wait_healthy()["leader"]
     made[leader].kill()
     made.wait_other_leader(leader)
-    append(made, sessions["billing"][1:], "--session", "billing")
+    made.append(sessions["billing"][1:], "--session", "billing")
     made[leader].start()
     made.wait_healthy()
     return sessions
@@ -196,7 +195,7 @@ def tell(made, release, level, sessions):
     def ask(*arguments):
         return objects(made.folder, *arguments, "-c", "cluster.ini")
     told = {"sessions": {
-        name: {"lines": lines, "offsets": append(made, lines, "--session", name, "--first", "1")}
+        name: {"lines": lines, "offsets": made.append(lines, "--session", name, "--first", "1")}
         for name, lines in sessions.items()}}
     for words in ("backup --output records.bak", "read", *released.QUERIES):
         told[words.split(" --")[0]] = ask(*words.split())
@@ -218,7 +217,7 @@ def tell_keys(release):
         made.format()
         made.start()
         made.wait_healthy()
-        append(made, ["one"], "--session", "writer")
+        made.append(["one"], "--session", "writer")
         # Pauses of the machine make a run invalid: exit code 1.
         return {words: blank(objects(made.folder, *words.split(),
                                      codes=(0, 1) if words in released.MEASURE else (0,)))
@@ -251,12 +250,12 @@ def write_keys(folder):
 def fill_group(made, number, level):
     """Put a session and a position below a checkpoint. Returns what the programs say then."""
     group = ("--group", str(number))
-    append(made, ["early"], "--session", "early", *group)
+    made.append(["early"], "--session", "early", *group)
     command(made, "position", "audit", 1, *group)
     sizes = [60000] * CHECKPOINT_LINES
     if level >= 6:  # The same bytes in all, so that the checkpoint stays near the end.
         sizes[:released.RECORD_BYTES_MAX // 60000] = [released.RECORD_BYTES_MAX]
-    append(made, [text(f"{number} {line}", size) for line, size in enumerate(sizes)], *group)
+    made.append([text(f"{number} {line}", size) for line, size in enumerate(sizes)], *group)
     return {words: objects(made.folder, words, *group) for words in ("read", "position")}
 
 

@@ -253,15 +253,6 @@ def each_level(template):
         earlier_level = release.level
 
 
-def append(made, lines, *more, code=0, program=None):
-    """Append lines; their offsets."""
-    done = harness.thole("append", "-c", made.path, *more, program=program,
-                         input="".join(line + "\n" for line in lines))
-    if done.returncode != code:
-        raise AssertionError(f"append exits {done.returncode}: {done.stderr}")
-    return [int(offset) for offset in done.stdout.split()]
-
-
 def objects(text):
     """The JSON objects of a command's output, one behind the other, on whatever lines."""
     found = []

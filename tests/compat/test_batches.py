@@ -17,8 +17,7 @@ class Batches(cluster.Light):
         with thole.Client(made.path) as log:
             log.append_batch(BATCH)
             self.assertTrue(next(log.read()).continues)
-        done = harness.thole("read", "-c", made.path, program=old)
-        self.assertEqual(done.stdout.encode().split(), BATCH)
+        self.assertEqual(made.read(program=old), BATCH)
 
     def test_its_node_serves_several_readers_of_one_client(self):
         made = self.cluster(1)

@@ -21,16 +21,14 @@ class Groups(cluster.Light):
         versions = []
         for release in released.RELEASES:
             old = release.build().thole
-            versions.append(release.version)
+            versions.append(release.version.encode())
             if release.level >= 4:
-                whole = thole("read", "-c", made.path, "--group", "1", program=old)
-                self.assertEqual(whole.stdout.split(), versions[:-1])
+                self.assertEqual(made.read("--group", 1, program=old), versions[:-1])
             else:
                 self.assert_exit(thole("append", "-c", made.path, program=old), 2, "groups")
-            self.assert_exit(thole("append", "-c", path, input=release.version, program=old), 0)
-            self.assertEqual(thole("read", "-c", path, program=old).stdout.split(), versions)
-        self.assertEqual([thole("read", "-c", made.path, "--group", group).stdout.split()
-                          for group in "01"], [[], versions])
+            made.append([release.version], path=path, program=old)
+            self.assertEqual(made.read(path=path, program=old), versions)
+        self.assertEqual([made.read("--group", group) for group in "01"], [[], versions])
 
     def test_sets_of_a_cluster_of_0_3_0_give_an_empty_group_its_level(self):
         old = released.V0_3_0.build().thole
@@ -39,7 +37,7 @@ class Groups(cluster.Light):
         made.format()
         made.start()
         made.wait_healthy()
-        self.assert_exit(thole("append", "-c", made.path, "--group", "1", input="kept"), 0)
+        made.append([b"kept"], "--group", "1")
         backup = os.path.join(made.folder, "backup")
         for program in old, harness.THOLE:
             self.assert_exit(thole("backup", "-c", made.path, "-o", backup, program=program), 0)

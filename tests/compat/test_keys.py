@@ -8,16 +8,15 @@ class Plain(keys.Case):
     def test_released_clients_work_while_plain_frames_are_accepted(self):
         programs = [release.build().thole for release in released.RELEASES]
         made = self.keyed(keys.ALL + ["encrypt", "accept plain writer"])
-        records = "a\n" * len(programs)
+        records = [b"a"] * len(programs)
         for program in programs:
-            done = thole("append", "-c", made.plain_path, input="a\n", program=program)
-            self.assert_exit(done, 0)
+            made.append([b"a"], path=made.plain_path, program=program)
         self.reload(made, self.keys, keys.ALL + ["encrypt", "accept plain reader"])
         for release, program in zip(released.RELEASES, programs):
-            self.assertEqual(thole("read", "-c", made.plain_path, program=program).stdout, records)
-            self.assert_exit(thole("append", "-c", made.plain_path, "--timeout", "2s", input="b\n",
-                                   program=program), 6 if release.level >= 4 else 4)
-        self.assertEqual(thole("read", "-c", made.path).stdout, records)
+            self.assertEqual(made.read(path=made.plain_path, program=program), records)
+            made.append([b"b"], "--timeout", "2s", path=made.plain_path, program=program,
+                        code=6 if release.level >= 4 else 4)
+        self.assertEqual(made.read(), records)
 
 
 @released.each_with_keys
@@ -31,8 +30,8 @@ class Protection(keys.Case):
         for count, program in enumerate([old, None, old, None], 1):
             made[1].program = program
             made.start()
-            self.assert_exit(thole("append", "-c", made.path, input="a\n"), 0)
-            self.assertEqual(thole("read", "-c", made.path).stdout, "a\n" * count)
+            made.append([b"a"])
+            self.assertEqual(made.read(), [b"a"] * count)
             made.stop()
             if program is None:
                 self.assert_exit(thole("start", "-c", made.plain_path, "--node", "1"), 2,

@@ -86,13 +86,10 @@ class Together(cluster.Light):
         for leader, writer in ("1", harness.THOLE), ("2", old):
             made.wait(lambda: harness.thole("leader", "transfer", leader, "-c",
                                             made.path).returncode == 0, f"node {leader} leads")
-            released.append(made, lines, "--from-json", program=writer)
+            made.append(lines, "--from-json", program=writer)
         for node, reader in ("1", harness.THOLE), ("2", old):
-            done = harness.thole("read", "-c", made.path, "--node", node, "--linearizable",
-                                 "--json", program=reader)
-            self.assert_exit(done, 0)
-            found = [(one["data"], one.get("continues", False))
-                     for one in map(json.loads, done.stdout.splitlines())]
+            printed = made.read("--node", node, "--linearizable", "--json", program=reader)
+            found = [(one["data"], one.get("continues", False)) for one in map(json.loads, printed)]
             self.assertTrue(found == sent * 2, f"node {node} returns other records")
         self.assertNotIn("reader_outdated", [one["name"] for one in made.status()["findings"]])
 

@@ -8,7 +8,6 @@ import harness
 import released
 from harness import changing, cluster
 from harness.records import Stream
-from released import append
 
 thole = harness.thole
 NEWEST = 6
@@ -141,10 +140,10 @@ class ThirdLevel(changing.Case):
         made = self.made
         self.begin([leader, leader, other])
         made.lead(made[1])
-        append(made, ["early"], "--session", "early", program=other)
-        append(made, ["ended"], "--session", "ended", program=other)
+        made.append(["early"], "--session", "early", program=other)
+        made.append(["ended"], "--session", "ended", program=other)
         self.assert_exit(thole("sessions", "-c", made.path, "--end", "ended", program=other), 0)
-        end = append(made, ["x" * 60000] * 20, program=other)[-1]
+        end = made.append(["x" * 60000] * 20, program=other)[-1]
         self.ask(other, "position", "reader", end)
         self.assertGreater(self.ask(other, "trim", "--before", end)["log_start_offset"], 1)
         successor = made.create(4)
@@ -160,10 +159,11 @@ class ThirdLevel(changing.Case):
                              [("reader", end)])
             self.assertEqual([one["name"] for one in self.ask(program, "sessions")["sessions"]],
                              ["early"])
-            self.assertEqual(append(made, ["early"], "--session", "early", "--first", "1",
-                                    program=program), [0])
+            self.assertEqual(made.append(["early"], "--session", "early", "--first", "1",
+                                         program=program), [0])
         self.assert_voters(made)
-        self.assertEqual(self.read(made, "--node", 4), self.read(made, "--node", 1))
+        self.assertEqual(made.read("--linearizable", "--node", 4),
+                         made.read("--linearizable", "--node", 1))
         made.stop()
         for node in made.nodes:
             for program in (leader, other):
@@ -186,7 +186,7 @@ class ThirdLevel(changing.Case):
         made[3].start()
         self.assertEqual(made.wait_healthy()["level"], 3)
         self.assertEqual(self.ask(self.old, "upgrade", "--yes")["level"], NEWEST)
-        self.assertEqual(append(made, ["line"], program=self.old), [0])
+        self.assertEqual(made.append(["line"], program=self.old), [0])
         self.ask(self.old, "position", "reader", 1)
         self.assertEqual(self.ask(self.old, "sessions")["level"], NEWEST)
         made.wait_healthy()
@@ -214,7 +214,7 @@ class FourthLevel(changing.Light):
         reader = Stream(self, "tail", "-c", made.path, "--follow", "--from", "0",
                         "--node", str(number))
         for _ in range(3):
-            reader.wait_lines(append(made, ["line"])[0] + 1)
+            reader.wait_lines(made.append(["line"])[0] + 1)
         reader.close()
 
     def test_a_cluster_stays_at_level_4_until_no_node_runs_0_3_0_which_then_refuses_it(self):
@@ -239,7 +239,7 @@ class FourthLevel(changing.Light):
         self.assert_exit(made.command("upgrade", "--yes"), 0)
         self.assertEqual(made.wait_healthy()["level"], NEWEST)
         self.follow(made, made.followers()[0].number)
-        self.assertEqual(append(made, ["line"], program=old), [21])
+        self.assertEqual(made.append(["line"], program=old), [21])
         made.stop()
         for node in made.nodes:
             self.assert_exit(thole("log", "ls", node.data, program=old), 3, "format version 7",

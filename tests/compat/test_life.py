@@ -56,9 +56,8 @@ class Life(cluster.Light):
 
     def records(self, group: Group, node: Node) -> list[dict[str, object]]:
         """All records with their offsets and times. A restore does not keep their terms."""
-        done = thole("read", "-c", group.path, "--json", "--linearizable", f"--node={node.number}")
-        self.assert_exit(done, 0)
-        return [{**json.loads(line), "term": None} for line in done.stdout.splitlines()]
+        lines = group.read("--json", "--linearizable", f"--node={node.number}")
+        return [{**json.loads(line), "term": None} for line in lines]
 
     def upgrade(self, made: Cluster, clients: load.Load) -> None:
         for node in made.nodes:
@@ -139,7 +138,7 @@ class Life(cluster.Light):
             self.assertTrue(others == [kept, kept], "the replicas differ")
             start, payloads, _ = load.read_all(group, 1)
             self.assertEqual((start, history.check(clients.history(group), 0, payloads)), (0, []))
-            end = int(thole("append", "-c", copy.path, input="last\n").stdout)
+            end, = copy.append([b"last"])
             self.assertGreaterEqual(end, count)
             for node in new.nodes:
                 self.assertTrue(self.records(copy, node)[:-1] == kept[:end], "the copy differs")

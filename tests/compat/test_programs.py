@@ -329,7 +329,7 @@ class Commands(Programs):
         harness.need_io_uring()
         made, _ = self.healthy(size="8MiB")
         told = json.loads(self.kept("told.json"))
-        released.append(made, ["one"], "--session", "writer")
+        made.append(["one"], "--session", "writer")
         for command in (*released.QUERIES, *self.release.commands):
             more = ["-c", made.path] if command in released.QUERIES else []
             done = thole(*command.split(), *more, "--json", cwd=made.folder)
@@ -340,7 +340,7 @@ class Commands(Programs):
 
 
 class Configuration(cluster.Case):
-    def read(self, text):
+    def parsed(self, text):
         """What `thole config` makes of a file."""
         made = self.cluster(0)
         self.folder = made.folder
@@ -351,7 +351,7 @@ class Configuration(cluster.Case):
         return json.loads(done.stdout)
 
     def test_a_file_with_the_forms_of_0_2_0_is_read_as_it_was(self):
-        found = self.read(FORMS_OF_0_2_0)
+        found = self.parsed(FORMS_OF_0_2_0)
         self.assertEqual([(node["node"], node["address"], node["data"]) for node in found["nodes"]],
                          [(63, "localhost:7001", self.path("n 1"))])
         self.assertEqual([found["storage"][key] for key in ("size_bytes", "write_cache")],
@@ -361,7 +361,7 @@ class Configuration(cluster.Case):
             [150 * 10**6, 300 * 10**6, 64 << 20, 5400 * 10**9])
 
     def test_a_file_with_every_key_is_read_as_it_was(self):
-        found = self.read(EVERY_KEY)
+        found = self.parsed(EVERY_KEY)
         self.assertEqual(found["cluster"]["id"], "9f3c0a4e5b6d7788")
         self.assertEqual(
             [(node["address"], node["data"], node["spec"]) for node in found["nodes"]],

@@ -14,7 +14,6 @@ import harness
 import released
 from harness import cluster, keys
 from harness.records import renamed
-from released import append
 
 thole = harness.thole
 BACKUP_FORMATS = {1: 1, 2: 1, 3: 1, 4: 2, 5: 3, 6: 4}  # By feature level.
@@ -57,10 +56,6 @@ class Stored(cluster.Case):
         done = thole(*command, "--json", cwd=cwd)
         self.assert_exit(done, 0)
         return released.objects(done.stdout)
-
-    def read(self, made, *more):
-        return [(record["offset"], payload(record))
-                for record in self.objects("read", "-c", made.path, *more)]
 
     def assert_holds(self, now, then, place=""):
         """`now` is `then`, but for keys that were added since."""
@@ -132,9 +127,9 @@ class Logs(Stored):
 
     def assert_sessions_go_on(self, made):
         for name, session in self.told["sessions"].items():
-            again = append(made, session["lines"], "--session", name, "--first", "1")
+            again = made.append(session["lines"], "--session", name, "--first", "1")
             self.assertEqual(again, session["offsets"], name)
-        self.assertEqual(self.read(made), self.records, "nothing was appended")
+        self.assertEqual(made.read(offsets=True), self.records, "nothing was appended")
 
     def test_the_tools_say_the_same_of_them(self):
         for command in ("ls", "dump", "verify"):
@@ -152,15 +147,15 @@ class Logs(Stored):
         self.assert_holds(self.objects("read", "-c", made.path), self.told["read"])
         self.assert_state(made)
         for node in made.nodes:
-            self.assertEqual(self.read(made, "--node", str(node.number), "--linearizable"),
+            self.assertEqual(made.read("--node", node.number, "--linearizable", offsets=True),
                              self.records)
         self.assert_sessions_go_on(made)
         end = self.records[-1][0] + 1
-        self.assertEqual(append(made, ["more"], "--session", "orders"), [end])
+        self.assertEqual(made.append(["more"], "--session", "orders"), [end])
         made.stop()
         made.start()
         made.wait_healthy()
-        self.assertEqual(self.read(made, "--linearizable"), self.records + [(end, b"more")])
+        self.assertEqual(made.read("--linearizable", offsets=True), self.records + [(end, b"more")])
         made.stop()
         for node in made.nodes:
             self.assert_exit(thole("log", "verify", node.data), 0)
@@ -172,7 +167,7 @@ class Logs(Stored):
         raised = self.objects("upgrade", "-c", made.path, "--yes")[0]
         self.assertEqual((raised["level"], raised["raised"]),
                          (raised["newest"], self.level < raised["newest"]))
-        self.assertEqual(self.read(made, "--linearizable"), self.records)
+        self.assertEqual(made.read("--linearizable", offsets=True), self.records)
         self.assert_sessions_go_on(made)
 
 
@@ -200,7 +195,7 @@ class Folders(Stored):
         with open(shared, "w", encoding="ascii") as out:  # Of a client, which has no log beside it.
             out.write(text)
         made.wait_healthy()
-        self.assertEqual(self.read(made, "--linearizable"), self.records)
+        self.assertEqual(made.read("--linearizable", offsets=True), self.records)
         for number, words in (("1", "~ is not expanded"), ("2", "$ is not expanded"),
                               ("3", "is a comment")):
             self.assert_exit(thole("format", "-c", shared, "--node", number), 2, words)
@@ -255,7 +250,7 @@ class Keyed(WithKeys):
             self.assertLess(node["counters"]["replica.records_applied"], len(told["read"]) / 2)
             for command, then in told.items():
                 self.assert_holds(self.objects(command, "-c", group.path), then, command)
-            self.assertEqual(append(group, ["early"], "--session", "early", "--first", "1"), [0])
+            self.assertEqual(group.append(["early"], "--session", "early", "--first", "1"), [0])
         self.assert_exit(thole("position", "-c", made.plain_path, "--group", "1",
                                env=keys.environment(self.path("reader.keys"))), 0)
         made.stop()
@@ -281,10 +276,10 @@ class Backups(Stored):
             self.assertEqual(restored[key], then[key], key)
         made.start()
         made.wait_healthy()
-        self.assertEqual(self.read(made, "--linearizable"), self.records)
+        self.assertEqual(made.read("--linearizable", offsets=True), self.records)
         now = self.objects("read", "-c", made.path)
         self.assertEqual(restorable(now), restorable(self.told["read"]))
-        self.assertEqual(append(made, ["more"]), [self.records[-1][0] + 1])
+        self.assertEqual(made.append(["more"]), [self.records[-1][0] + 1])
 
     def test_a_backup_of_the_kept_logs_is_the_kept_backup(self):
         made = self.old_cluster()

@@ -351,7 +351,7 @@ class Together(Versions):
         made.start()
         made.wait_healthy()
         for program in (self.old, self.new):
-            released.append(made, ["refused"], "--expect", "7", code=1, program=program)
+            made.append(["refused"], "--expect", "7", code=1, program=program)
         expect(2, "status -c cluster.ini --no-such-option")
         expect(2, "start -c cluster.ini --node 9")
         expect(3, "log ls n1")  # Its node runs.

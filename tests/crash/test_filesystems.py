@@ -111,7 +111,7 @@ class Filesystems(cluster.Light):
             node.place.run("chown", OWNER, f"{node.data}/log").check_returncode()
             node.start()
             for record_bytes in 100, 50000, 9000:
-                self.assert_exit(thole("append", "-c", made.path, input="x" * record_bytes), 0)
+                made.append([b"x" * record_bytes])
                 records += 1
                 promise(size_mib)
             self.assertEqual(node.stop(), 0)

@@ -4,9 +4,9 @@ This file has the names that most tests use. The other modules are imported by n
 
     commands                 commands that need no running cluster
     help_texts               the commands and flags that `--help` shows
-    cluster, changing        nodes as processes; with members that change
+    cluster, changing        nodes as processes, with append() and read(); members that change
     keys                     key files, and clusters with keys
-    records, library         records through the commands; the Python binding
+    records, library         commands that keep running; the Python binding
     metrics                  the output and the server of `thole metrics`; Prometheus
     faults, load, history    a cluster under load, and the check of what its clients were told
     network, ethernet        hosts in namespaces; nodes on Ethernet ports of their own

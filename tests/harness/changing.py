@@ -7,7 +7,7 @@ import types
 
 import harness
 from harness import cluster, history, load, network, thole
-from harness.records import Stream, run
+from harness.records import Stream
 
 STEADY, HASTY = (dict(line.split(" = ") for line in text.splitlines())
                  for text in (cluster.STEADY, cluster.HASTY))
@@ -185,19 +185,6 @@ class Case(cluster.Case):
         made.wait_healthy()
         return made
 
-    def append(self, made, lines, *more, path=None):
-        """Append lines, and return their offsets."""
-        done = run("append", "-c", path or made.path, *more, stdin=b"\n".join(lines),
-                   place=made.place)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return [int(line) for line in done.stdout.splitlines()]
-
-    def read(self, made, *more, path=None):
-        done = run("read", "-c", path or made.path, "--linearizable", *map(str, more),
-                   place=made.place)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout.splitlines()
-
     def join(self, made, node):
         """Add a running node, and make it a voter."""
         self.assert_exit(made.member("add", node.argument), 0, f"node {node.number} as a learner")
@@ -290,9 +277,9 @@ class Traffic:
         if group is self.made.watched:
             whole.merge(self.sent)
         case.assertEqual({append.fate for append in whole.appends}, {history.OK})
-        records = case.read(group)
+        records = group.read("--linearizable")
         case.assertEqual(history.check(whole, 0, records)[:20], [])
         for node in self.made.nodes:
-            case.assertTrue(case.read(group, "--node", node.number) == records,
+            case.assertTrue(group.read("--linearizable", "--node", node.number) == records,
                             f"node {node.number} has other records")
         return records

@@ -3,6 +3,7 @@ tests/harness/network.py, in a scratch folder beside the build.
 
 Starts, stops, kills and pauses only processes that it started itself; they die with it.
 """
+import base64
 import json
 import os
 import re
@@ -108,7 +109,48 @@ class Node:
         self.cluster.wait(lambda: thread_states(self.process.pid) == {"S"}, "it sleeps")
 
 
-class Group:
+def record_of(line):
+    found = json.loads(line)
+    assert found["term"] >= 1
+    if "data" in found:
+        return found["offset"], found["data"].encode()
+    return found["offset"], base64.b64decode(found["data_base64"], validate=True)
+
+
+class Log:
+    """`thole append` and `thole read` for a cluster or one of its groups, run at its `place`.
+
+    Both methods fail unless the command exits with `code`. `path` names another configuration file,
+    and further keywords, such as `program` and `env`, go to thole().
+    """
+
+    def append(self, lines, *flags, **more):
+        """Append a list of lines, as bytes or text, and return their offsets. Bytes instead of a
+        list are the command's whole input."""
+        assert not isinstance(lines, str), "put the line into a list"
+        if not isinstance(lines, bytes):
+            lines = b"".join((line.encode() if isinstance(line, str) else line) + b"\n"
+                             for line in lines)
+        return [int(line) for line in self._output("append", *flags, input=lines, **more)]
+
+    def read(self, *flags, offsets=False, **more):
+        """The printed lines, as bytes. With `offsets`, the records as (offset, bytes)."""
+        if offsets:
+            return [record_of(line) for line in self._output("read", "--json", *flags, **more)]
+        return self._output("read", *flags, **more)
+
+    def _output(self, command, *flags, path=None, code=0, **more):
+        done = thole(command, "-c", path or self.path, *map(str, flags), place=self.place,
+                     text=False, **more)
+        if done.returncode != code:
+            raise AssertionError(f"{command} ended with {done.returncode} instead of {code}: "
+                                 f"{done.stderr.decode(errors='replace')}")
+        *lines, rest = done.stdout.split(b"\n")
+        assert not rest, f"{command} left a line unfinished: {rest[-200:]}"
+        return lines
+
+
+class Group(Log):
     """One Raft group of a cluster. Commands reach it through `path`, a file without `groups`. The
     harness derives that file itself, so a node that derives other ids, ports or folders fails."""
 
@@ -170,7 +212,7 @@ def prepare_host(net: Network, name: str, groups: int) -> tuple[str, harness.Pla
     return f"{net.address(name)}:{PORT}", net[name]
 
 
-class Cluster:
+class Cluster(Log):
     """Nodes 1 to `count` of one configuration, nothing formatted or started yet.
 
     With a network, node K stands at its host nK, and commands run at `place`, first of all its host

@@ -1,6 +1,6 @@
 """Tests of nodes on Ethernet ports of their own, in namespaces on a bridge."""
 import harness
-from harness import network, thole
+from harness import network
 from harness.cluster import Case
 
 LINES = [f"line {number}" for number in range(200)]
@@ -33,16 +33,12 @@ class EthernetCase(Case):
         """All that there is to say of its interface, counters left out."""
         return self.ip(name, "-details", "link", "show", "dev", "eth0")
 
+    # Only the files of tests/lint_exempt.txt use the next two. Others call the cluster's methods.
     def append(self, made, lines):
-        done = thole("append", "-c", made.path, "--timeout", "30s",
-                     input="".join(line + "\n" for line in lines), place=made.place)
-        self.assert_exit(done, 0)
-        return [int(word) for word in done.stdout.split()]
+        return made.append(lines, "--timeout", "30s")
 
     def read(self, made):
-        done = thole("read", "-c", made.path, "--linearizable", place=made.place)
-        self.assert_exit(done, 0)
-        return done.stdout.splitlines()
+        return [line.decode() for line in made.read("--linearizable")]
 
     def ping(self, made, node):
         for _ in range(2):  # After a first reply, ping would wait only two round trips for another.

@@ -1,5 +1,4 @@
 """Records through the commands: what the tests of running clusters have in common."""
-import base64
 import json
 import os
 import subprocess
@@ -8,7 +7,7 @@ import time
 
 import harness
 from harness import cluster, thole
-from harness.cluster import Light
+from harness.cluster import Light, record_of  # noqa: F401 (tests import record_of from here)
 
 NEW_ID = "00000000000000b7"
 
@@ -95,32 +94,22 @@ class Records(Light):
         for word in words:
             self.assertIn(word, done.stderr.decode())
 
+    # Only the files of tests/lint_exempt.txt use the next two. Others call the cluster's methods.
     def append(self, made, stdin, *more):
         done = run("append", "-c", made.path, *more, stdin=stdin)
         self.assert_ran(done, 0)
         return done.stdout
 
     def read(self, made, *more):
-        """The records as (offset, bytes)."""
-        done = run("read", "-c", made.path, "--json", *more)
-        self.assert_ran(done, 0)
-        return [record_of(line) for line in done.stdout.splitlines()]
+        return made.read(*more, offsets=True)
 
     def read_everywhere(self, made, expected):
         """Every node has these records, from offset 0, as soon as it knows them to be committed."""
         for node in made.nodes:
-            made.wait(lambda n=node: len(self.read(made, "--node", str(n.number)))
+            made.wait(lambda n=node: len(made.read("--node", n.number, offsets=True))
                       == len(expected), f"node {node.number} knows of all records")
-            self.assertEqual(self.read(made, "--node", str(node.number)),
+            self.assertEqual(made.read("--node", node.number, offsets=True),
                              list(enumerate(expected)))
-
-
-def record_of(line):
-    found = json.loads(line)
-    assert found["term"] >= 1
-    if "data" in found:
-        return found["offset"], found["data"].encode()
-    return found["offset"], base64.b64decode(found["data_base64"], validate=True)
 
 
 class Writer:

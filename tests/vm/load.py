@@ -84,7 +84,7 @@ def show_queues(cluster, guest):
               f"{counters['rx_handed_over']} of them from other queues"
 
 
-def append(cluster, interrupt):
+def append_to_all(cluster, interrupt):
     """Append records to all groups at once, and call `interrupt` when two thirds of the first
     group's are acknowledged. Returns for each group the records by their offset."""
     with concurrent.futures.ThreadPoolExecutor() as threads:

@@ -103,7 +103,7 @@ def run(cluster, options):
             kept, lost = guest.cut_power()
             say(f"power of {guest.name} cut: its disk kept {kept} writes and lost {lost}")
 
-    acknowledged = load.append(cluster, cut_power)
+    acknowledged = load.append_to_all(cluster, cut_power)
     count = sum(map(len, acknowledged))
     say(f"{count} records acknowledged")
     cluster.boot(victims)

@@ -34,10 +34,10 @@ class Batches(Records):
                              ([b"short", b"x" * 1572841], ["line 2", "1572840"])]:
             self.assert_ran(self.atomic(made, lines), 1, *words)
         self.assert_ran(self.atomic(made, []), 0)
-        self.assertEqual(self.read(made), [])
+        self.assertEqual(made.read(offsets=True), [])
         self.assertEqual(offsets(self.atomic(made, most).stdout), list(range(LINES_MAX)))
         self.assert_ran(self.atomic(made, widest), 0)
-        self.assertEqual(self.read(made), list(enumerate(most + widest)))
+        self.assertEqual(made.read(offsets=True), list(enumerate(most + widest)))
 
     def test_a_batch_is_appended_once_and_only_at_its_expected_offset(self):
         made, _ = self.healthy(count=1)
@@ -47,15 +47,15 @@ class Batches(Records):
         for _ in range(2):
             self.assertEqual(offsets(self.atomic(made, order, *session).stdout), list(range(40)))
         self.assert_ran(self.atomic(made, order + [b"more"], *session), 1, "--first 41")
-        self.assertEqual(self.read(made), list(enumerate(order)))
+        self.assertEqual(made.read(offsets=True), list(enumerate(order)))
 
     def test_a_command_that_ends_within_its_input_appends_nothing(self):
         made, _ = self.healthy(count=1)
         stream = Stream(self, "append", "-c", made.path, "--atomic")
         stream.feed(lines_of(b"order", 16)).join()
-        self.append(made, b"other")
+        made.append(b"other")
         stream.close()
-        self.assertEqual(self.read(made, "--linearizable"), [(0, b"other")])
+        self.assertEqual(made.read("--linearizable", offsets=True), [(0, b"other")])
 
     def test_python_appends_a_batch_once_and_only_at_its_expected_offset(self):
         made, _ = self.healthy(count=1)
@@ -102,7 +102,7 @@ class Batches(Records):
         found = self.atomic(made, [b"a", b"b"], *first, "1", "--expect", "0")
         self.assertEqual((found.returncode, offsets(found.stdout)), (0, [0, 1]))
         self.assert_ran(self.atomic(made, [b"c", b"d"], *first, "3", "--expect", "99"), 1)
-        self.assertEqual(len(self.read(made)), 9)
+        self.assertEqual(len(made.read(offsets=True)), 9)
 
     def test_python_refuses_wrong_arguments_before_it_sends_anything(self):
         with thole.Client(self.cluster(count=1).path) as log:
@@ -136,7 +136,7 @@ class Batches(Records):
             thread.start()
         for thread in threads:
             thread.join()
-        log = [data for _, data in self.read(made, "--linearizable")]
+        log = [data for _, data in made.read("--linearizable", offsets=True)]
         self.assertEqual(len(log), 4 * 30 * 40)
         for name, result in done.items():
             self.assert_ran(result, 0)

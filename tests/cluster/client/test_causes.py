@@ -41,7 +41,7 @@ class Causes(Records):
         return self.enterContext(thole.Client(self.made.path, **options))
 
     def fill(self):
-        self.append(self.made, (b"x" * 60000 + b"\n") * COUNT)
+        self.made.append((b"x" * 60000 + b"\n") * COUNT)
 
     def first_warning(self, tail):
         self.assertTrue(select.select([tail.process.stderr], [], [], harness.PATIENCE_S)[0])
@@ -116,8 +116,8 @@ class Causes(Records):
         self.assertEqual((append.result(), log.session.epoch), (0, epoch))
 
     def test_a_tail_names_a_damaged_record(self):
-        self.append(self.made, b"before\n")
-        self.append(self.made, b"to be damaged\n")
+        self.made.append(b"before\n")
+        self.made.append(b"to be damaged\n")
         self.fill()
         with open(os.path.join(self.node.data, "log"), "r+b") as file:
             os.pwrite(file.fileno(), b"?", file.read().index(b"to be damaged"))
@@ -126,7 +126,7 @@ class Causes(Records):
         self.assertRegex(self.first_warning(tail), "offset 1 .*damaged")
 
     def test_a_tail_names_the_address_after_a_clean_stop(self):
-        self.append(self.made, b"before\n")
+        self.made.append(b"before\n")
         tails = [Stream(self, "tail", "-c", self.made.path, "-f", *more)
                  for more in ([], ["--node", "1"])]
         for tail in tails:
@@ -137,8 +137,8 @@ class Causes(Records):
 
     def test_blank_lines_of_json_are_skipped_but_count_in_messages(self):
         text = b'\xef\xbb\xbf\r\n{"data":"a","continues":true}\n \t\r\n{"data":""}\n\n'
-        self.assertEqual(self.append(self.made, text, "--from-json"), b"0\n1\n")
-        self.assertEqual(self.append(self.made, b"\n\n", "--from-json", "--atomic"), b"")
+        self.assertEqual(self.made.append(text, "--from-json"), [0, 1])
+        self.assertEqual(self.made.append(b"\n\n", "--from-json", "--atomic"), [])
         done = run("append", "-c", self.made.path, "--from-json", stdin=text + b"wrong\n")
         self.assert_ran(done, 1, "line 6 is not", "lines 1 to 4 are", "line 6 and those after")
 

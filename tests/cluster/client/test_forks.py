@@ -15,7 +15,7 @@ class Forks(keys.Case):
         self.assert_exit(done, 0)
         lines = [line.split() for line in done.stdout.splitlines()]
         self.assertEqual(lines[-1][0], "last", done.stderr)
-        self.stored = thole("read", "-c", made.path, "--linearizable").stdout.split()
+        self.stored = [line.decode() for line in made.read("--linearizable")]
         self.assertCountEqual(
             [(int(offset), text) for text, outcome, offset in lines if outcome == "committed"],
             enumerate(self.stored))

@@ -53,9 +53,8 @@ class GroupCount(cluster.Light):
         self.assert_refused(1, 2)
         self.assert_refused(4, 2)
         for count in 1, 4:
-            done = thole("append", "-c", self.files[count], "--group", "0", input="by number\n")
-            self.assert_exit(done, 0)
-        self.assertEqual(thole("read", "-c", self.files[1]).stdout, "by number\n" * 2)
+            self.made.append([b"by number"], "--group", 0, path=self.files[count])
+        self.assertEqual(self.made.read(path=self.files[1]), [b"by number"] * 2)
 
     def test_the_file_of_one_group_never_passes_for_that_of_all(self):
         self.start(2)
@@ -127,8 +126,7 @@ class GroupCount(cluster.Light):
             node.start()
             for group in "01":
                 self.assert_exit(thole("check", "--wait", "30s", "-c", old, "--group", group), 0)
-        self.assert_exit(thole("append", "-c", made.path, "--timeout", "30s", "--group-by",
-                               self.moving, input="x\n"), 0)
+        made.append([b"x"], "--timeout", "30s", "--group-by", self.moving)
 
         self.assertTrue(all(map(self.append_to, others)))
         self.assertFalse(self.append_to(moving))
@@ -139,9 +137,8 @@ class GroupCount(cluster.Light):
         made[3].start()
         self.assert_exit(thole("check", "--wait", "30s", "-c", made.path), 0)
         self.assert_refused(2, 4)
-        stored = [thole("read", "-c", made.path, "--group", group, "--linearizable").stdout
-                  for group in "0123"]
-        self.assertEqual("".join(stored), "x\n" * (2 * 4 + 3))
+        stored = [made.read("--group", group, "--linearizable") for group in range(4)]
+        self.assertEqual(sum(stored, []), [b"x"] * (2 * 4 + 3))
         made.wait(lambda: metrics.Samples(metrics.get(url)[2]).by("group", "cluster_healthy") ==
                   dict.fromkeys("0123", 1), "the exporter has all groups")
 

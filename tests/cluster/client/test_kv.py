@@ -25,7 +25,7 @@ class KeyValue(Light):
         self.made.start()
         self.log = self.enterContext(thole.Client(self.made.path))
 
-    def append(self, records: list[bytes]) -> None:
+    def submit_all(self, records: list[bytes]) -> None:
         for append in [self.log.submit(record) for record in records]:
             append.result()
 
@@ -70,7 +70,7 @@ class KeyValue(Light):
         self.serve(3)
         rng = harness.rng(self)
         for round_number in range(1, ROUNDS + 1):
-            self.append([b"incr n"] * 1000)  # So that each run saves a state.
+            self.submit_all([b"incr n"] * 1000)  # So that each run saves a state.
             commands = "incr n\nget n\n" * 40 * round_number
             leader = self.made[self.made.wait_healthy()["leader"]]
             for language in rng.sample(list(PROGRAMS), 2):
@@ -95,7 +95,7 @@ class KeyValue(Light):
     def test_a_restart_continues_from_the_saved_offset_of_a_trimmed_log(self) -> None:
         self.serve(1, "retention = 2MiB\n")
         for count, language in enumerate(list(PROGRAMS) * 3, 1):
-            self.append([b"x" * 60000] * 12)
+            self.submit_all([b"x" * 60000] * 12)
             self.assertEqual(self.finish(self.start(language, "state"), "incr n\nget n\n"),
                              f"ok\n{count}\n")
         for language in PROGRAMS:
@@ -104,9 +104,10 @@ class KeyValue(Light):
 
     def test_both_programs_treat_odd_records_and_bad_input_alike(self) -> None:
         self.serve(1)
-        self.append([b"set a 1", b"", b"set a", b"set a 2 3", b"set  a 4", b"set a 5\n", b"get a",
-                     b"set a 6\0", b"set a \xff", b"incr a 7", b"del a ", b"set a " + b"8" * 64,
-                     b"set " + b"k" * 64, b"set b -5", b"incr b", b"set c " + b"9" * 19, b"incr c"])
+        self.submit_all([b"set a 1", b"", b"set a", b"set a 2 3", b"set  a 4", b"set a 5\n",
+                         b"get a", b"set a 6\0", b"set a \xff", b"incr a 7", b"del a ",
+                         b"set a " + b"8" * 64, b"set " + b"k" * 64, b"set b -5", b"incr b",
+                         b"set c " + b"9" * 19, b"incr c"])
         for language in PROGRAMS:
             state = Path(self.made.folder, language)
             self.finish(self.start(language, language), "")

@@ -56,7 +56,7 @@ class Large(Records, Level):
 
     def test_json_lines_copy_them_to_another_cluster(self):
         copy, _ = self.healthy(count=1)
-        self.append(copy, run("read", "-c", self.filled().path, "--json").stdout, "--from-json")
+        copy.append(self.filled().read("--json"), "--from-json")
         self.assertTrue(batches_of(copy) == BATCHES)
 
     def test_a_command_under_a_lock_appends_a_large_line(self):
@@ -64,7 +64,7 @@ class Large(Records, Level):
         lines = [text(MIB), b"after"]
         pathlib.Path(self.path("lines")).write_bytes(b"\n".join(lines))
         self.command("lock", "-c", made.path, "--append", "job", "--", "cat", self.path("lines"))
-        self.assertTrue(self.read(made) == list(enumerate(lines)))
+        self.assertTrue(made.read(offsets=True) == list(enumerate(lines)))
 
     @harness.part("ci")
     def test_backups_and_a_recovery_keep_them(self):
@@ -110,13 +110,13 @@ class Large(Records, Level):
                 log.append(text(size))
             self.assert_ran(run("lock", "-c", made.path, "--append", str(size), "--", "printf",
                                 f"%{size}s"), 1, remedy)
-            self.assertEqual(self.read(made, "--linearizable"), [])
+            self.assertEqual(made.read("--linearizable", offsets=True), [])
         with thole.Client(small.path, memory_bytes=3 * MIB) as log:
             with self.assertRaisesRegex(thole.Error, "memory_bytes") as caught:
                 log.append(text(RECORD_BYTES_MAX))
             self.assertEqual((caught.exception.errno, log.append(b"small")), (errno.EMSGSIZE, 0))
         self.assert_exit(self.upgrade(old, "--yes"), 0)
-        self.assertEqual(self.append(old, text(MIB)), b"0\n")
+        self.assertEqual(old.append(text(MIB)), [0])
 
     def assert_small_limits(self, log, remedy):
         for fitting, large in [([bytes(60000)], [bytes(60001)]), ([b""] * 1024, [b""] * 1025),

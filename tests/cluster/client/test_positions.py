@@ -44,7 +44,7 @@ class Positions(Case):
 class Storing(Positions):
     def test_the_command_stores_raises_lists_and_forgets_a_position(self):
         made = self.serving(1)
-        self.append(made, [b"record"] * 10)
+        made.append([b"record"] * 10)
         self.assertEqual(self.positions(made), {})
         self.assertEqual(self.store(made, "billing", 0), 0)
         self.assertEqual(self.store(made, "billing", 4), 4)
@@ -65,12 +65,12 @@ class Storing(Positions):
             self.assertEqual(f"`{name}` had no position" not in done.stderr, was_stored)
         self.assertEqual(self.positions(made), {"n" * 40: 10})
         self.assertEqual(self.store(made, "billing", 2), 2)
-        self.assertEqual(self.read(made), [b"record"] * 10)  # Positions are no records.
+        self.assertEqual(made.read("--linearizable"), [b"record"] * 10)  # Positions are no records.
 
     @harness.part("ci")
     def test_64_positions_survive_a_change_of_leader_a_trim_and_a_restart(self):
         made = self.serving(storage={"size": "16MiB"})
-        self.append(made, [LINE] * 100)
+        made.append([LINE] * 100)
         wanted = {f"reader {i:02}".ljust(40, "r"): 36 + i for i in range(READERS_MAX)}
         first = min(wanted)
         with binding.Client(made.write("one.ini", made.followers()[:1])) as client:
@@ -91,7 +91,7 @@ class Storing(Positions):
             self.assertEqual({name: client.position(name) for name in wanted}, wanted)
             leader.start()
 
-        self.append(made, [LINE] * 10)
+        made.append([LINE] * 10)
         self.assert_exit(made.command("trim", "--before", 110), 1, "64 readers", "at offset 37")
         self.assert_exit(made.command("trim", "--before", 110, "--force"), 0)
         self.assertGreater(self.start_offset(made), 100)  # Only the snapshot has the positions.
@@ -110,7 +110,7 @@ class Storing(Positions):
 class Warnings(Positions):
     def test_a_trim_passes_a_position_only_by_force(self):
         made = self.serving(1)
-        self.append(made, [LINE] * 60)
+        made.append([LINE] * 60)
         self.store(made, "billing", 30)
         self.assert_exit(made.command("trim", "--before", 31), 1, "nothing was trimmed",
                          "reader `billing` at offset 30", "--force")
@@ -133,12 +133,12 @@ class Warnings(Positions):
 
     def test_status_warns_before_the_retention_passes_a_position(self):
         made = self.serving(1, storage={"retention": "2MiB"})
-        self.append(made, [LINE] * 10)
+        made.append([LINE] * 10)
         self.store(made, "billing", 8)
         self.assertNotIn("billing", self.warnings(made))
         seen = []
         while "passed" not in seen:
-            self.assertLess(self.append(made, [LINE] * 2)[0], 200, seen)
+            self.assertLess(made.append([LINE] * 2)[0], 200, seen)
             said = self.warnings(made)
             seen += [name for name, words in (("soon", "will soon pass reader `billing`"),
                                               ("passed", "has passed reader `billing`"))

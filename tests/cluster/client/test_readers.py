@@ -69,7 +69,7 @@ class Readers(Records, Level):
     def test_json_copies_bytes_and_batches(self):
         made, _, batches = self.filled()
         copy, _ = self.healthy(count=1)
-        self.append(copy, run("read", "-c", made.path, "--json").stdout, "--from-json")
+        copy.append(made.read("--json"), "--from-json")
         self.assertTrue(batches_of(self.client(copy).read()) == batches)
 
     def test_wrong_json_appends_no_part_of_its_batch(self):
@@ -81,7 +81,7 @@ class Readers(Records, Level):
         for rest in wrong:
             self.assert_ran(run("append", "-c", made.path, "--from-json", stdin=good + rest), 1,
                             "line")
-        self.append(made, b'{"data":"c"}\n{"data":"d"}\n', "--from-json", "--atomic")
+        made.append(b'{"data":"c"}\n{"data":"d"}\n', "--from-json", "--atomic")
         self.assertEqual(batches_of(self.client(made).read()),
                          [[b"a"]] * len(wrong) + [[b"c", b"d"]])
 

@@ -185,18 +185,18 @@ class Backups(Timed):
         version, level, made = self.copy(empty, "b1")
         self.assertEqual((version, level), (1, 1))
         self.assertTrue(self.warns(made, b"retention_age"))
-        self.append(made, b"old\nold\n")
-        self.assertEqual(self.read(made, "--since", "@0"), [])
+        made.append(b"old\nold\n")
+        self.assertEqual(made.read("--since", "@0", offsets=True), [])
         self.assert_ran(run("read", "-c", made.path, "--since", "1h"), 0, "offset 2 have no time")
         self.assert_ran(run("upgrade", "--yes", "-c", made.path), 0)
         for _ in range(2):
-            self.append(made, b"new\n")
+            made.append(b"new\n")
         times = self.times(made)
         self.assertEqual([one is None for one in times], [True, True, False, False])
         version, level, made = self.copy(made, "b2")
         self.assertEqual((version, level, self.times(made)), (4, 6, times))
-        self.assertEqual(self.read(made, "--since", "1h"), [(2, b"new"), (3, b"new")])
-        self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
+        self.assertEqual(made.read("--since", "1h", offsets=True), [(2, b"new"), (3, b"new")])
+        self.assertEqual(made.read("--until", "1h", offsets=True), [(0, b"old"), (1, b"old")])
         self.assert_ran(run("read", "-c", made.path, "--until", "1h"), 0, "offset 2 have no time")
         self.assertNotIn(b"no time", run("read", "-c", made.path, "--since", "2100-01-01").stderr)
         with thole.Client(made.path) as log, self.assertWarns(thole.Unnoticed):
@@ -209,14 +209,14 @@ class Backups(Timed):
         made.format()
         made[1].start()
         made[2].start()
-        self.append(made, b"early\n")
+        made.append(b"early\n")
         made[3].start()
         made.wait_healthy()
-        self.assertEqual(self.read(made, "--since", "1h", "--node", "3"), [(0, b"early")])
+        self.assertEqual(made.read("--since", "1h", "--node", "3", offsets=True), [(0, b"early")])
 
     def test_a_restore_warns_about_records_that_are_older_than_the_age(self):
         made, _ = self.healthy(count=1, raft=HASTY)
-        self.append(made, b"record\n")
+        made.append(b"record\n")
         backup = os.path.join(made.folder, "backup")
         self.assert_ran(run("backup", "-c", made.path, "--output", backup), 0)
         time.sleep(1)
@@ -229,7 +229,7 @@ class Backups(Timed):
 class Clocks(Timed):
     def test_an_age_trims_an_idle_log(self):
         made, _ = self.healthy(count=1, raft=HASTY, storage="retention_age = 1 second\n")
-        self.append(made, (b"x" * 50000 + b"\n") * 30)
+        made.append((b"x" * 50000 + b"\n") * 30)
         with thole.Client(made.path) as log:
             made.wait(lambda: log.offset_at(0) > 0, "the first segment expires")
 
@@ -253,7 +253,7 @@ class Clocks(Timed):
             for node in made.nodes:
                 node.start(env=ahead if node.number in wrong else None)
             made.wait(lambda words=warning: self.warns(made, words), f"check says {warning}")
-            self.append(made, b"record\n")
+            made.append(b"record\n")
             is_ahead = self.times(made)[-1] > time.time_ns() + HOUR_NS // 2
             self.assertEqual(is_ahead, wrong != [1])
             for node in made.nodes:

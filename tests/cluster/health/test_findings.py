@@ -59,8 +59,7 @@ class Findings(keys.Case):
             net.do(net[host], ["nft", "-f", "-"],
                    "table ip narrow { chain in { type filter hook input priority 0; "
                    f"ip saddr {{ {peers} }} meta length > 600 drop; }}; }}\n")
-        self.assert_exit(thole("append", "-c", made.watched.path, "--timeout", "1s",
-                               input="x" * 5000 + "\n", place=made.place), 4)
+        made.watched.append([b"x" * 5000], "--timeout", "1s", code=4)
         self.assertFalse(self.wait_findings(made, "commits_stall", "peer_path_lossy")["available"])
 
     def test_a_refused_key_file_is_a_warning(self):
@@ -72,8 +71,8 @@ class Findings(keys.Case):
 
     def test_damage_is_a_warning_after_its_repair(self):
         made, _ = self.healthy(extra="scrub_every = 1s\n")
-        for line in "will rot\n", "stays\n":
-            self.assert_exit(thole("append", "-c", made.watched.path, input=line), 0)
+        for line in b"will rot", b"stays":
+            made.watched.append([line])
         (log,) = [path for path in pathlib.Path(made.watched.data(made[3].data)).iterdir()
                   if path.is_file() and path.stat().st_size > 2**20]
         made.wait(lambda: b"stays" in log.read_bytes(), "node 3 has the records")

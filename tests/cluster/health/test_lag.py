@@ -94,7 +94,7 @@ class Lag(changing.Case):
     def test_a_follower_that_gains_only_in_bytes_is_no_warning(self) -> None:
         self.begin(catchup="6MiB")
         self.made[3].stop()
-        self.append(self.made, [b"x" * 60000] * 2000, path=self.made.watched.path)
+        self.made.watched.append([b"x" * 60000] * 2000)
         self.load(pause_s=0.002)
         self.made[3].start()
         self.made.wait(lambda: self.made.status()["nodes"][2]["commit_index"] > 20, "it fetches")

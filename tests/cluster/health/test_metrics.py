@@ -15,7 +15,7 @@ ALERTS = os.path.join(MONITORING, "alerts.yml")
 LONG_LINES = ("x" * 59990 + "\n") * 200  # More than a log of 8 MiB holds.
 
 
-def read(*path):
+def text_of(*path):
     with open(os.path.join(*path), encoding="utf-8") as file:
         return file.read()
 
@@ -25,9 +25,6 @@ class Metrics(cluster.Light):
         done = thole("metrics", "-c", made.path, *more)
         self.assert_exit(done, code)
         return Samples(done.stdout)
-
-    def append(self, group, count):
-        self.assert_exit(thole("append", "-c", group.path, input="x\n" * count), 0)
 
     def set_position(self, group, name, offset):
         self.assert_exit(thole("position", "-c", group.path, name, str(offset), text=False), 0)
@@ -44,7 +41,7 @@ class Figures(Metrics):
     def test_each_group_has_its_figures_and_they_follow_a_dead_node(self):
         made, _ = self.healthy(groups=2)
         for group in made.groups:
-            self.append(group, 10 + group.number)
+            group.append([b"x"] * (10 + group.number))
         self.set_position(made.group(1), "billing", 4)
         made.wait_healthy()
         found = self.samples(made)
@@ -69,7 +66,7 @@ class Figures(Metrics):
         made, _ = self.healthy(count=1, groups=1, storage="small_entries = 1k\n")
         totals = [self.samples(made).one("log_padding_bytes_total")]
         for record_bytes in 104, 5000:
-            self.assert_exit(harness.thole("append", "-c", made.path, input="x" * record_bytes), 0)
+            made.append([b"x" * record_bytes])
             after = self.samples(made)
             totals.append(after.one("log_padding_bytes_total"))
         # The second record takes one more page, which has a mark of 16 bytes.
@@ -105,12 +102,12 @@ class Figures(Metrics):
 
     def check_manual(self, found):
         """The manual's tables have every metric but the plain counters, and no other."""
-        rows = re.findall(r"^\| (`.*?) \|", read(REPOSITORY, "docs", "reference", "metrics.md"),
+        rows = re.findall(r"^\| (`.*?) \|", text_of(REPOSITORY, "docs", "reference", "metrics.md"),
                           re.M)
         listed = {"thole_" + name for name in re.findall(r"`(\w+)`", " ".join(rows))}
         self.assertEqual(listed, {name for name, kind in found.types.items()
                                   if kind != "counter" or name in listed})
-        health = read(REPOSITORY, "docs", "reference", "findings.md")
+        health = text_of(REPOSITORY, "docs", "reference", "findings.md")
         for kind in "failure", "warning":
             table = health.split(f"| {kind} | meaning |")[1].split("\n\n")[0]
             self.assertEqual(set(re.findall(r"^\| `(\w+)`", table, re.M)),
@@ -118,7 +115,7 @@ class Figures(Metrics):
 
     def test_a_drop_counts_once_under_its_reason(self):
         made = self.alone()
-        self.assert_exit(thole("append", "-c", made.path, "--expect", "9", input="x\n"), 1)
+        made.append([b"x"], "--expect", "9", code=1)
         found = self.samples(made)
         self.assertGreater(found.one("drops_total", layer="replica", reason="conditions_failed"), 0)
         self.assertEqual(found.one("drops_total", layer="frames", reason="wrong_crc"), 0)
@@ -126,7 +123,7 @@ class Figures(Metrics):
 
     def test_any_name_of_a_reader_is_a_valid_label(self):
         made = self.alone()
-        self.append(made.watched, 1)
+        made.watched.append([b"x"])
         for name in ['a"b\\c\nd', "café", b"caf\xe9", b"\xff" * 40]:
             self.set_position(made.watched, name, 1)
         self.assertEqual(set(self.samples(made).by("reader", "reader_offset")),
@@ -149,7 +146,7 @@ class Figures(Metrics):
         slow.start("--slow-disk", "4s")
 
         def lags():
-            self.append(made.watched, 5)
+            made.watched.append([b"x"] * 5)
             found = self.samples(made)
             return all(found.by("node", name).get(str(slow.number), 0) > 0
                        for name in ["node_up", "node_lag_entries"])
@@ -166,7 +163,7 @@ class Server(Metrics):
         for _ in range(2):  # Each start begins another log, because it is in memory.
             made.start()
             made.wait(lambda: Samples(metrics.get(url)[2]).one("cluster_healthy"), "it is healthy")
-            self.assertNotIn("microhttpd", read(f"/proc/{made[1].process.pid}/maps"))
+            self.assertNotIn("microhttpd", text_of(f"/proc/{made[1].process.pid}/maps"))
             made[1].kill()
             made.wait(lambda: Samples(metrics.get(url)[2]).one("node_up") == 0, "it is down")
 
@@ -193,7 +190,7 @@ class Server(Metrics):
         server, url = metrics.serve(self, made.path)
         metrics.get(url)
         self.assertEqual(os.listdir(f"/proc/{server.pid}/task"), [str(server.pid)])
-        self.assertEqual(read(f"/proc/{server.pid}/task/{server.pid}/children"), "")
+        self.assertEqual(text_of(f"/proc/{server.pid}/task/{server.pid}/children"), "")
 
 
 @harness.part("tools")
@@ -205,7 +202,7 @@ class WithPrometheus(Metrics):
 
     def test_promtool_accepts_the_metrics_and_the_rules(self):
         made, _ = self.healthy(groups=2)
-        self.append(made.watched, 1)
+        made.watched.append([b"x"])
         for name in ['a"b\\c\nd', b"caf\xe9"]:
             self.set_position(made.watched, name, 1)
         self.promtool("check", "metrics", input=thole("metrics", "-c", made.path).stdout)
@@ -214,7 +211,7 @@ class WithPrometheus(Metrics):
     def test_every_query_has_data_and_alerts_fire_for_a_dead_node_and_a_full_log(self):
         made, _ = self.healthy(groups=2)
         with open(self.path("alerts.yml"), "w", encoding="utf-8") as out:
-            out.write(re.sub(r"for: \w+", "for: 1s", read(ALERTS)))
+            out.write(re.sub(r"for: \w+", "for: 1s", text_of(ALERTS)))
         servers = [metrics.serve(self, made.path) for _ in range(2)]
         prometheus = metrics.Prometheus(self, [url for _, url in servers], out.name)
         self.set_position(made.group(0), "billing", 0)
@@ -254,17 +251,17 @@ class WithPrometheus(Metrics):
 
     def check_queries(self, made, prometheus):
         """The dashboard's queries have data, and so has each metric that a rule selects."""
-        dashboard = json.loads(read(MONITORING, "dashboard.json"))
+        dashboard = json.loads(text_of(MONITORING, "dashboard.json"))
         queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
         queries += [re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"])
                     .expand(r'count by (\2) (\1) unless on (\2) vector(0)')
                     for variable in dashboard["templating"]["list"] if variable["type"] == "query"]
-        queries += re.findall(r"(?<=\()thole_\w+(?:\{.*?\})?", read(ALERTS))
+        queries += re.findall(r"(?<=\()thole_\w+(?:\{.*?\})?", text_of(ALERTS))
         variables = {"cluster_id": cluster.CLUSTER_ID, "group": "(0|1)", "__rate_interval": "1m"}
         missing = [re.sub(r"\$(\w+)", lambda name: variables[name[1]], query) for query in queries]
 
         def all_have_data():
-            self.append(made.group(0), 1)
+            made.group(0).append([b"x"])
             thole("append", "-c", made.group(0).path, "--expect", "0", input="refused\n")
             missing[:] = [query for query in missing if not prometheus.query(query)]
             return not missing

@@ -41,7 +41,7 @@ class Roles(keys.Case):
     @harness.part("commands")
     def test_every_command_exits_with_6(self):
         made = self.keyed()
-        self.assert_exit(thole("append", "-c", made.path, "--session", "s", input="a\n"), 0)
+        made.append([b"a"], "--session", "s")
         other = made.status()["leader"] % 3 + 1
         reads = ["status", "status --watch", "check", "check --wait 1h", "read", "tail -f",
                  "net stat", "metrics", "leader show", "member list", "sessions",
@@ -151,7 +151,7 @@ class Changes(keys.Case):
         self.assertEqual(stream.end(), (0, ""))
         watch.wait_lines(len(watch.lines) + 3)
         self.assertEqual(term_of(made.status()), term)
-        self.assertEqual(thole("read", "-c", made.path).stdout.encode().splitlines(), sent)
+        self.assertEqual(made.read(), sent)
         self.assert_exit(self.client(made, [LINES["node"]], "status"), 6, "unknown key")
 
     def test_a_bad_file_changes_nothing_and_check_shows_files_that_differ(self):
@@ -238,8 +238,8 @@ class Ports(EthernetCase):
             node.start("--net", "af_packet:eth0")
         made.wait_healthy()
         self.assertNotIn("NO KEYS", made[1].said())
-        self.append(made, RECORDS)
-        self.assertEqual(self.read(made), RECORDS)
+        made.append(RECORDS, "--timeout", "30s")
+        self.assertEqual(made.read("--linearizable"), list(map(str.encode, RECORDS)))
         self.assert_exit(thole("read", "-c", made.plain_path, place=made.place), 6, "missing key")
         done = thole("net", "stat", "-c", made.path, "--json", place=made.place)
         for node in json.loads(done.stdout)["nodes"]:

@@ -65,7 +65,7 @@ class Changes(Case):
 
     def test_a_running_node_keeps_encrypting_and_takes_a_new_file_for_a_lost_one(self) -> None:
         made = self.keyed(ENCRYPTED, count=1)
-        self.assert_exit(thole("append", "-c", made.path, input="a\n"), 0)
+        made.append([b"a"])
         self.reload(made, self.keys, ALL, said="keeps its keys")
         made.wait(lambda: "refused by node 1" in thole("check", "-c", made.path).stdout,
                   "check warns")
@@ -77,7 +77,7 @@ class Changes(Case):
         keys.write(self.keys, [keys.line("new", "node"), "encrypt"])
         made.start()
         made.wait_healthy()
-        self.assertEqual(thole("read", "-c", made.path).stdout, "a\n")
+        self.assertEqual(made.read(), [b"a"])
 
     def test_encryption_and_then_keys_are_turned_off_one_node_at_a_time(self) -> None:
         made = self.keyed(ENCRYPTED)
@@ -89,7 +89,7 @@ class Changes(Case):
                     thole("key", "forget", "-c", made.path, "--node", str(node.number)), 0)
                 node.start()
                 made.wait_healthy()
-                self.assert_exit(thole("append", "-c", made.path, input="a\n"), 0)
+                made.append([b"a"])
         keys.write(self.keys, ALL)
         restart_all()
         self.assertEqual(self.requirement(made), ["keys"])
@@ -97,11 +97,11 @@ class Changes(Case):
         self.reload(made, self.keys, ALL + PLAIN)
         made.path = made.plain_path
         restart_all()
-        self.assertEqual(thole("read", "-c", made.path).stdout, "a\n" * 6)
+        self.assertEqual(made.read(), [b"a"] * 6)
 
     def test_formatted_restored_and_recovered_logs_need_keys_at_their_first_start(self) -> None:
         made = self.keyed(ENCRYPTED, count=1)
-        self.assert_exit(thole("append", "-c", made.path, input="a\n"), 0)
+        made.append([b"a"])
         self.assert_exit(thole("backup", "-c", made.path, "--output", self.path("live.bak")), 0)
         made.stop()
         text = pathlib.Path(made.plain_path).read_text(encoding="ascii")

@@ -25,8 +25,9 @@ class Addresses(Light):
         """The cluster commits when its quorum needs this node."""
         other = next(one for one in made.nodes if one is not node)
         other.kill()
-        offset, = self.append(made, [b"needed"])
-        self.assertEqual(self.read(made, "--node", node.number, "--from", offset), [b"needed"])
+        offset, = made.append([b"needed"])
+        self.assertEqual(made.read("--linearizable", "--node", node.number, "--from", offset),
+                         [b"needed"])
         other.start()
         made.wait_healthy()
 
@@ -46,7 +47,7 @@ class Move(Addresses):
         leader.kill()  # Its file has the old address, where the node still answers.
         leader.start()
         made.lead(leader)
-        self.append(made, [b"first"])
+        made.append([b"first"])
         time.sleep(2)  # A leader compares the addresses once per election timeout.
         self.assertEqual(made.member_addresses(), wanted)
         self.restart_at(made, first, address)
@@ -67,12 +68,12 @@ class Move(Addresses):
         made.wait_healthy()
         for node in made.nodes:
             made.lead(node)
-            self.append(made, [b"led by %d" % node.number])
+            made.append([b"led by %d" % node.number])
             self.assertEqual(made.member_addresses(), wanted)
 
     def test_all_addresses_change_with_a_new_file(self):
         made = self.serving()
-        self.append(made, [b"first"])
+        made.append([b"first"])
         made.stop()
         # Node 2 takes the address that node 1 had.
         made[2].address = made[1].address
@@ -86,8 +87,8 @@ class Move(Addresses):
 
         follower = made.followers()[0]
         path = made.write("one.ini", [follower])
-        self.assertEqual(self.append(made, [b"second"], path=path), [1])
-        self.assertEqual(self.read(made, path=path), [b"first", b"second"])
+        self.assertEqual(made.append([b"second"], path=path), [1])
+        self.assertEqual(made.read("--linearizable", path=path), [b"first", b"second"])
 
 
 class IncompleteFiles(Addresses):
@@ -102,10 +103,12 @@ class IncompleteFiles(Addresses):
         for words, path in (("no address for node", one), ("an outdated address for node", old)):
             with self.subTest(words):
                 self.assert_note(made, path, words)
-                offset, = self.append(made, [b"record"], path=path)
-                self.assertEqual(self.read(made, "--from", offset, path=path), [b"record"])
+                offset, = made.append([b"record"], path=path)
+                self.assertEqual(made.read("--linearizable", "--from", offset, path=path),
+                                 [b"record"])
                 self.assertEqual(
-                    self.read(made, "--from", offset, "--node", leader.number, path=path),
+                    made.read("--linearizable", "--from", offset, "--node", leader.number,
+                              path=path),
                     [b"record"])
                 self.assertEqual(made.member_addresses(path), made.member_addresses())
         for arguments in (["position", "billing", 0], ["trim", "--before", 0], ["sessions"],
@@ -121,17 +124,17 @@ class IncompleteFiles(Addresses):
 
     def test_nodes_restart_with_files_that_list_only_themselves(self):
         made = self.serving()
-        self.append(made, [b"first"])
+        made.append([b"first"])
         made.stop()
         for node in made.nodes:
             made.write(node.path, [node])
         made[1].start()
         made[2].start()
-        self.assertEqual(self.append(made, [b"second"], path=made[1].path), [1])
+        self.assertEqual(made.append([b"second"], path=made[1].path), [1])
         made[3].start()
         made.wait_healthy()
         self.assert_voters(made)
-        self.assertEqual(self.read(made, "--node", 3), [b"first", b"second"])
+        self.assertEqual(made.read("--linearizable", "--node", 3), [b"first", b"second"])
 
 
 if __name__ == "__main__":

@@ -76,7 +76,7 @@ class WrongChanges(Refusals):
 
     def test_the_last_voter_stays_also_beside_a_learner(self):
         made = self.serving(1)
-        self.append(made, [b"first"])
+        made.append([b"first"])
         self.assert_refused(made, ["remove", 1], "last voter", "`thole member add`")
         self.assert_exit(made.member("add", made.launch(2).argument), 0)
         self.assert_refused(made, ["remove", 1], "last voter", "`thole member promote`")
@@ -88,10 +88,10 @@ class WrongChanges(Refusals):
         made = self.serving(1)
         other = made.create(2)
         made.prepare(other, [other]).start()
-        self.append(made, [b"other"], path=other.path)
+        made.append([b"other"], path=other.path)
         for arguments in (["add", other.argument], ["replace", 1, other.argument]):
             self.assert_refused(made, arguments, "another log", "`thole format --node 2 --force`")
-        self.assertEqual(self.read(made, path=other.path), [b"other"])
+        self.assertEqual(made.read("--linearizable", path=other.path), [b"other"])
 
     def test_an_eighth_voter_is_refused_but_can_replace_one(self):
         made = self.serving(7, storage={"size": "6MiB"})
@@ -112,7 +112,7 @@ class WrongChanges(Refusals):
         self.assertRegex(made[1].said(), "at most 7.*`thole member add`")
         made.write(made[1].path, [made[1]])  # The log is still empty.
         made[1].start()
-        self.assertEqual(self.append(made, [b"first"], path=made[1].path), [0])
+        self.assertEqual(made.append([b"first"], path=made[1].path), [0])
 
 
 class WrongMoments(Refusals):
@@ -127,7 +127,7 @@ class WrongMoments(Refusals):
 
     def test_a_learner_that_has_not_caught_up_is_not_promoted(self):
         made = self.serving(1, storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
-        self.append(made, [b"x" * 50000] * 350)
+        made.append([b"x" * 50000] * 350)
         self.assert_exit(made.member("add", made.create(3).argument), 0)
         missing = r"\d+ committed entries are missing, "
         done = self.assert_refused(made, ["promote", 3, "--wait", "100ms"], "has not caught up",
@@ -190,7 +190,7 @@ class RefusalsLong(Refusals):
         made = self.serving(storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
         late, other = made.followers()
         late.kill()
-        self.append(made, [b"x" * 50000] * 450)
+        made.append([b"x" * 50000] * 450)
         time.sleep(1)  # A lag counts once it is older than the election timeout (rule I6).
         late.start()
         made.wait(lambda: all(member["working"] for member in made.members()["members"]),
@@ -201,8 +201,8 @@ class RefusalsLong(Refusals):
     def test_a_leader_without_a_successor_stays(self):
         made = self.serving(1, storage={"size": "24MiB", "retention": "16MiB"},
                             raft=changing.HASTY)
-        self.append(made, [b"first"], "--session", "early")
-        self.append(made, [b"x" * 50000] * 200)
+        made.append([b"first"], "--session", "early")
+        made.append([b"x" * 50000] * 200)
         small = made.launch(2, storage={"size": "8MiB", "retention": "2MiB"})
         self.assert_exit(made.member("add", small.argument), 0)
         made.wait(lambda: made.members()["members"][1]["missing_entries"] == 0, "it catches up")
@@ -212,13 +212,13 @@ class RefusalsLong(Refusals):
         self.assert_exit(made.member("replace", 1, small.argument, "--accept-trim"), 1,
                          "could lead", "Node 2")
         self.assertEqual(made.roles(), {1: "voter"})
-        self.assertEqual(self.append(made, [b"last"]), [201])
+        self.assertEqual(made.append([b"last"]), [201])
 
     def test_a_second_change_during_the_first_is_refused(self):
         # The leader stays in office without a quorum for an election timeout. The commands have
         # the usual timeouts.
         made = self.serving(1, raft={"election": "4s-5s"})
-        self.append(made, [b"first"])
+        made.append([b"first"])
         self.join(made, made.launch(2))
         made.write(made.path, [made[1]], raft=changing.HASTY)
         made[2].pause()
@@ -244,7 +244,7 @@ class RefusalsLong(Refusals):
 
     def test_a_replacement_whose_new_node_stops_is_undone(self):
         made = self.serving(storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
-        self.append(made, [b"x" * 50000] * 350)
+        made.append([b"x" * 50000] * 350)
         node = made.launch(4)
         with subprocess.Popen([harness.THOLE, "member", "replace", "3", node.argument, "--wait",
                                "2s", "-c", made.path], text=True, stderr=subprocess.PIPE) as one:

@@ -222,11 +222,10 @@ class Hosts(cluster.Light):
         self.addCleanup(reader.stdout.close)
         self.addCleanup(reader.wait)
         self.addCleanup(reader.kill)
-        append = [harness.THOLE, "append", "-c", made.path]
-        made.place.run(*append, input=b"before\n", stdout=subprocess.DEVNULL)
+        made.append([b"before"])
         self.assertEqual(reader.stdout.readline(), b"before\n")
         self.move_all()
-        made.place.run(*append, input=b"after\n", stdout=subprocess.DEVNULL)
+        made.append([b"after"])
         self.assertEqual(reader.stdout.readline(), b"after\n")
 
     @harness.part("faults")
@@ -293,9 +292,7 @@ class Hosts(cluster.Light):
         made.start()
         leader = made.wait_healthy()["leader"]
         self.tell({leader: f"127.0.0.{leader}"})
-        done = made.place.run(harness.THOLE, "append", "-c", made.path, input=b"one\n",
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.assertEqual((done.returncode, done.stdout), (0, b"0\n"), done.stderr)
+        self.assertEqual(made.append([b"one"]), [0])
 
 
 if __name__ == "__main__":

@@ -41,10 +41,10 @@ class LostMajority(Logs):
 
     def setUp(self):
         self.made, _ = self.healthy()
-        self.append(self.made, lines(0, 100))
+        self.made.append(lines(0, 100))
         self.path = os.path.join(self.made.folder, "log.bak")
         self.backup("--output", self.path)
-        self.append(self.made, lines(100, 200))
+        self.made.append(lines(100, 200))
         for node in self.made.nodes:  # At once: what was committed last is known to nobody.
             node.kill()
         for node in self.made.nodes[1:]:
@@ -108,7 +108,7 @@ class LostMajority(Logs):
         self.assert_exit(thole("restore", "-c", new.path, self.path), 0)
         new.start()
         new.wait_healthy()
-        self.assertEqual(self.read(new), list(enumerate(lines(0, 200).split())))
+        self.assertEqual(new.read(offsets=True), list(enumerate(lines(0, 200).split())))
 
 
 class Replaced(Logs):
@@ -116,7 +116,7 @@ class Replaced(Logs):
 
     def test_a_backup_that_reaches_further_stays_unless_told_otherwise(self):
         made, _ = self.healthy(count=1)
-        self.append(made, lines(0, 20))
+        made.append(lines(0, 20))
         path = os.path.join(made.folder, "log.bak")
         command = ["backup", "-c", made.path, "--output", path]
         self.assert_exit(thole(*command), 0)
@@ -125,12 +125,12 @@ class Replaced(Logs):
             before = file.read()
         self.format_anew(made)
         made.wait_healthy()
-        self.append(made, lines(0, 19))
+        made.append(lines(0, 19))
         self.assert_exit(thole(*command), 3, "before offset 20", "ends at 19", "--replace")
         with open(path, "rb") as file:
             self.assertEqual(file.read(), before)
         self.assert_exit(thole(*command, "--replace"), 0)
-        self.append(made, lines(19, 25))
+        made.append(lines(19, 25))
         self.assert_exit(thole(*command), 0)
 
     def test_a_backup_of_another_cluster_stays_unless_told_otherwise(self):
@@ -141,7 +141,7 @@ class Replaced(Logs):
         other.format()
         other.start()
         other.wait_healthy()
-        self.append(other, lines(0, 5))
+        other.append(lines(0, 5))
         command = ["backup", "-c", other.path, "--output", path]
         self.assert_exit(thole(*command), 3, cluster.CLUSTER_ID, "--replace")
         self.assert_exit(thole(*command, "--replace"), 0)
@@ -154,7 +154,7 @@ class Replaced(Logs):
         self.assert_exit(thole(*command, path), 0)
         empty_bytes = os.path.getsize(path)
         os.symlink(path, link)
-        self.append(made, lines(0, 5))
+        made.append(lines(0, 5))
         self.assert_exit(thole(*command, link), 0)
         self.assertTrue(os.path.islink(link))
         self.assertGreater(os.path.getsize(path), empty_bytes)
@@ -168,11 +168,11 @@ class Replaced(Logs):
 class Commands(Logs):
     def test_tail_ends_when_the_cluster_was_formatted_anew(self):
         made, _ = self.healthy()
-        self.append(made, lines(0, 10))
+        made.append(lines(0, 10))
         streams = [self.follow(made), self.follow(made, "--node", "2")]
         self.format_anew(made)
         made.wait_healthy()
-        self.append(made, lines(0, 20))
+        made.append(lines(0, 20))
         for stream in streams:
             code, said = stream.end()
             self.assertEqual(code, 1, said)
@@ -181,12 +181,12 @@ class Commands(Logs):
 
     def test_tail_ends_when_its_file_names_another_cluster(self):
         made, _ = self.healthy()
-        self.append(made, lines(0, 10))
+        made.append(lines(0, 10))
         stream = self.follow(made)
         renamed(made)
         self.format_anew(made)
         made.wait_healthy()
-        self.append(made, lines(0, 20))
+        made.append(lines(0, 20))
         code, said = stream.end()
         self.assertEqual(code, 1, said)
         self.assertIn("this is another log", said)
@@ -200,12 +200,12 @@ class Commands(Logs):
         made.wait(lambda: stream.lines, "the line is acknowledged")
         self.format_anew(made)
         made.wait_healthy()
-        self.append(made, b"new\n", "--session", "orders")
+        made.append(b"new\n", "--session", "orders")
         stream.put(b"late")
         code, said = stream.end()
         self.assertEqual(code, 1, said)
         self.assertIn("this is another log", said)
-        self.assertEqual(self.read(made), [(0, b"new")])
+        self.assertEqual(made.read(offsets=True), [(0, b"new")])
 
     def test_append_that_notices_the_other_log_without_a_line_refuses_the_next_one(self):
         made, _ = self.healthy()
@@ -226,7 +226,7 @@ class Commands(Logs):
         self.assertIn("line 2 was refused: this is another log", said)
         self.assertIn("line 1 is in the old log, line 2 and those after it are not", said)
         self.assertEqual(streams[1].end(), (0, ""))
-        self.assertEqual(self.read(made), [])
+        self.assertEqual(made.read(offsets=True), [])
 
     def test_lock_fails_when_its_release_finds_another_log(self):
         made, _ = self.healthy()
@@ -241,15 +241,15 @@ class Commands(Logs):
 
     def test_an_offset_beyond_the_end_names_the_end(self):
         made, _ = self.healthy(count=1)
-        self.append(made, lines(0, 10))
-        self.assert_ran(run("read", "-c", made.path, "--from", "10"), 0)
+        made.append(lines(0, 10))
+        made.read("--from", 10)
         for command in ["read"], ["read", "--node", "1"], ["tail"], ["read", "--linearizable"]:
             done = run(*command, "-c", made.path, "--from", "11")
             self.assert_ran(done, 1, "the log ends at offset 10")
             self.assertEqual(done.stdout, b"")
         stream = Stream(self, "tail", "-c", made.path, "-f", "--from", "12")
         self.assertIn(b"the log ends at offset 10", stream.process.stderr.readline())
-        self.append(made, lines(10, 14))
+        made.append(lines(10, 14))
         made.wait(lambda: len(stream.lines) == 2, "tail waits for its record")
         self.assertEqual(stream.lines, [b"12", b"13"])
 
@@ -261,7 +261,7 @@ class SameLog(Logs):
         made.format()
         made.start()
         made.wait_healthy()
-        self.append(made, lines(0, 10))
+        made.append(lines(0, 10))
         stream = self.follow(made, "--from", "0")
         client = library.Client(made.path, session="orders")
         self.addCleanup(client.close)
@@ -278,12 +278,12 @@ class SameLog(Logs):
                 node.format()
             node.start()
             made.wait_status(lambda found: found["available"], "a leader takes appends")
-            self.append(made, b"x" * 50000)
+            made.append(b"x" * 50000)
             self.assertEqual(client.append(b"%d" % end), end + 1)
             end += 2
         trimmed = False
         while not trimmed and end < 500:
-            self.append(made, b"\n".join([b"x" * 50000] * 10))
+            made.append(b"\n".join([b"x" * 50000] * 10))
             end += 10
             made.wait(lambda: len(stream.lines) == end, "tail has it all, before it is trimmed")
             trimmed = any(node["log_start_offset"] > 20 for node in made.status()["nodes"])
@@ -308,14 +308,14 @@ class Library(Logs):
 
     def test_an_offset_of_the_log_before_is_refused_and_the_start_is_read(self):
         made, _ = self.healthy()
-        self.append(made, lines(0, 10))
+        made.append(lines(0, 10))
         log = self.client(made)
         follower = self.client(made).read(0, follow=True)
         self.assertEqual([next(follower).offset for _ in range(10)], list(range(10)))
         self.assertEqual(len(list(log.read())), 10)
         self.format_anew(made)
         made.wait_healthy()
-        self.append(made, lines(0, 20))
+        made.append(lines(0, 20))
         for _ in range(2):
             self.assert_error(errno.ESTALE, "this is another log", lambda: list(log.read(10)))
         self.assert_error(errno.ESTALE, "this is another log", lambda: next(follower))
@@ -324,7 +324,7 @@ class Library(Logs):
 
     def test_an_offset_beyond_the_end_names_the_end(self):
         made, _ = self.healthy()
-        self.append(made, lines(0, 10))
+        made.append(lines(0, 10))
         log = self.client(made)
         self.assertEqual(list(log.read(10)), [])
         self.assert_error(errno.ERANGE, "the log ends at offset 10", lambda: list(log.read(11)))

@@ -16,15 +16,15 @@ class Joining(Light):
     def test_a_learner_that_is_added_before_it_runs_gets_the_snapshot_and_can_lead(self):
         made = self.serving()
         once = ["--session", "once", "--first", "1"]
-        self.assertEqual(self.append(made, [b"first"], *once), [0])
+        self.assertEqual(made.append([b"first"], *once), [0])
         self.assert_exit(made.command("position", "billing", 1), 0)
         lines = [b"%d" % i + LINE for i in range(60)]
-        self.append(made, lines)
+        made.append(lines)
         self.assert_exit(made.command("trim", "--before", 50, "--force"), 0)
 
         node = made.create(4)
         self.assert_exit(made.member("add", node.argument), 0, "Format and start it")
-        self.assertEqual(self.append(made, [b"last"]), [61])
+        self.assertEqual(made.append([b"last"]), [61])
         done = made.command("check")
         self.assert_exit(done, 1)
         self.assertIn("node 4, a learner, does not answer", done.stdout)
@@ -38,19 +38,20 @@ class Joining(Light):
         made.lead(node)
         self.assert_voters(made)
         self.assertEqual(made.member_addresses(), {one.number: one.address for one in made.nodes})
-        self.assertEqual(self.append(made, [b"first"], *once), [0])
+        self.assertEqual(made.append([b"first"], *once), [0])
         self.assertEqual(made.command("position", "billing").stdout, "1\n")
-        self.assertEqual(self.read(made, "--node", 4, "--from", 50), lines[49:] + [b"last"])
+        self.assertEqual(made.read("--linearizable", "--node", 4, "--from", 50),
+                         lines[49:] + [b"last"])
 
     def test_a_node_with_a_file_of_16_nodes_waits_until_it_is_added(self):
         made = self.serving(1)
-        self.append(made, [b"first"])
+        made.append([b"first"])
         node = made.launch(2, [made[1], *(made.create(number) for number in range(3, 17))])
         made.wait_said(node, f"it waits for `thole member add {node.argument}`")
         self.assertEqual(made.roles(), {1: "voter"})
-        self.assertEqual(self.append(made, [b"second"], path=node.path), [1])
+        self.assertEqual(made.append([b"second"], path=node.path), [1])
         self.join(made, node)
-        self.assertEqual(self.read(made, "--node", 2), [b"first", b"second"])
+        self.assertEqual(made.read("--linearizable", "--node", 2), [b"first", b"second"])
         done = made.command("check", "--wait", WAIT, path=node.path)
         self.assert_exit(done, 0)
         self.assertIn("in this file, but not a member", done.stdout + done.stderr)
@@ -60,7 +61,7 @@ class Joining(Light):
 
     def test_a_learner_that_is_killed_before_its_first_entry_is_durable_catches_up(self):
         made = self.serving(1)
-        self.append(made, [b"first"])
+        made.append([b"first"])
         node = made.prepare(made.create(2))
         node.start("--slow-disk", "500ms")
         self.assert_exit(made.member("add", node.argument), 0)
@@ -73,19 +74,19 @@ class Joining(Light):
         node.kill()
         node.start()
         self.assert_exit(made.member("promote", 2, "--wait", WAIT), 0)
-        self.assertEqual(self.read(made, "--node", 2), [b"first"])
+        self.assertEqual(made.read("--linearizable", "--node", 2), [b"first"])
 
     def test_a_removed_node_is_added_again_with_its_log(self):
         made = self.serving()
-        self.append(made, [b"first"])
+        made.append([b"first"])
         node = made.leader()
         self.assert_exit(made.member("remove", node.number), 0)
         made.wait_said(node, "was removed from the cluster")
-        self.append(made, [b"second"])
-        self.assertEqual(self.read(made), [b"first", b"second"])
+        made.append([b"second"])
+        self.assertEqual(made.read("--linearizable"), [b"first", b"second"])
         self.join(made, node)
         made.lead(node)
-        self.assertEqual(self.read(made, "--node", node.number), [b"first", b"second"])
+        self.assertEqual(made.read("--linearizable", "--node", node.number), [b"first", b"second"])
 
 
 class LargerLog(Light):
@@ -114,7 +115,8 @@ class LargerLog(Light):
         more = self.fill(made)
         self.assertGreater(more, count * 0.9)
         for node in made.nodes:
-            self.assertTrue(self.read(made, "--node", node.number) == [LINE] * (count + more))
+            self.assertTrue(made.read("--linearizable", "--node", node.number)
+                            == [LINE] * (count + more))
 
 
 @harness.part("faults")
@@ -128,16 +130,16 @@ class JoiningLong(Light):
             self.assert_exit(made.member("replace", old.number, new.argument, "--wait", WAIT), 0)
             made.enlist(new)
             made.forget(old)
-        self.append(made, [b"first"])
+        made.append([b"first"])
         away.start()
         made.wait_healthy()
         made.leader().kill()  # The quorum needs that node.
-        self.assertEqual(self.append(made, [b"second"], path=made.path), [1])
-        self.assertEqual(self.read(made), [b"first", b"second"])
+        self.assertEqual(made.append([b"second"]), [1])
+        self.assertEqual(made.read("--linearizable"), [b"first", b"second"])
 
     def test_the_replacement_of_a_learner_stays_a_learner(self):
         made = self.serving(1)
-        self.append(made, [b"first"])
+        made.append([b"first"])
         old = made.create(2)
         self.assert_exit(made.member("add", old.argument), 0)  # Without a store id.
         for number, address in (2, old.address), (2, old.address), (3, old.address), (4, None):
@@ -146,7 +148,7 @@ class JoiningLong(Light):
             for _ in range(2):  # A repetition changes nothing.
                 self.assert_exit(made.member("replace", old.number, new.argument), 0)
                 self.assertEqual(made.roles(), {1: "voter", number: "learner"})
-            self.assertEqual(self.read(made, "--node", number), [b"first"])
+            self.assertEqual(made.read("--linearizable", "--node", number), [b"first"])
             old = new
 
     def test_an_interrupted_replacement_in_place_restores_the_role(self):
@@ -164,13 +166,13 @@ class JoiningLong(Light):
 
     def test_a_node_whose_log_is_too_small_is_not_promoted(self):
         made = self.serving(storage={"size": "16MiB"})
-        self.append(made, [LINE] * 150)
+        made.append([LINE] * 150)
         before = made.roles()
         small = made.launch(4, storage={"size": "4MiB"})
         done = made.member("replace", 3, small.argument, "--wait", "1s")
         self.assert_exit(done, 1, "node 4 has not caught up", "The learner was removed again")
         self.assertEqual(made.roles(), before)
-        self.assertEqual(self.append(made, [b"last"]), [150])
+        self.assertEqual(made.append([b"last"]), [150])
         found = json.loads(made.command("position", "--json").stdout)
         self.assertEqual(found["log_start_offset"], 0)
 

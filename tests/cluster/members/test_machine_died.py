@@ -36,7 +36,7 @@ class Page(changing.Light):
         else:
             made.format()
         made.start()
-        self.append(made, RECORDS)
+        made.append(RECORDS)
         made.wait_healthy()
         made[3].kill()
         shutil.rmtree(made[3].data)
@@ -98,8 +98,8 @@ class Page(changing.Light):
         made.path = os.path.join(made.folder, name)
         self.assertEqual(made.roles(), dict.fromkeys(voters, "voter"))
         made[voters[0]].kill()  # The quorum needs the new node.
-        self.assertEqual(self.append(made, [b"last"]), [len(RECORDS)])
-        self.assertEqual(self.read(made, "--node", voters[-1]), [*RECORDS, b"last"])
+        self.assertEqual(made.append([b"last"]), [len(RECORDS)])
+        self.assertEqual(made.read("--linearizable", "--node", voters[-1]), [*RECORDS, b"last"])
 
 
 class MachineDied(Page):
@@ -154,14 +154,14 @@ class LargerLog(changing.Light):
     def test_no_log_is_deleted_after_a_replacement_has_failed(self):
         made = self.serving()
         lines = [b"x" * 50000] * 80
-        self.append(made, lines)
+        made.append(lines)
         made.write(made.path, made.nodes, storage={"size": "12MiB"})
         self.assertEqual(self.enlarge(made, made[1]), 0)
         made.write(made.path, made.nodes, storage={"size": "4MiB"})  # Too small for the records.
         self.assertNotEqual(self.enlarge(made, made[2]), 0)
         self.assertNotEqual(self.enlarge(made, made[3], tries=3), 0)
-        self.assertEqual(self.append(made, [b"last"]), [len(lines)])
-        self.assertTrue(self.read(made, "--node", 3) == [*lines, b"last"])
+        self.assertEqual(made.append([b"last"]), [len(lines)])
+        self.assertTrue(made.read("--linearizable", "--node", 3) == [*lines, b"last"])
 
 
 if __name__ == "__main__":

@@ -45,10 +45,6 @@ class Files(Light):
         for number in paths:
             made[number].wait_serving()
 
-    def append(self, made, path, *more):
-        done = thole("append", "-c", path, *more, input="line\n", cwd=made.folder)
-        return done.stdout.split()
-
     def assert_mismatch(self, path, *words):
         """It gives up, however long it may wait."""
         done = thole("check", "-c", path, "--wait", "1h")
@@ -85,14 +81,14 @@ class FirstStart(Files):
         for path in [own, made.path]:
             self.assert_mismatch(path, "node 1 has other members (nodes 1, 2) than the other "
                                        "nodes (nodes 1, 2, 3): correct its configuration file")
-            self.assertEqual(self.append(made, path, "--timeout", "1s"), [])
+            self.assertEqual(made.append([b"line"], "--timeout", "1s", path=path, code=4), [])
         self.assertEqual([node["commit_index"] for node in made.status()["nodes"]], [0, 0, 0])
         made.wait(lambda: "node 1 takes no appends: its members are nodes 1, 2, those of node 2 "
                           "are nodes 1, 2, 3." in made[1].said(), "it says why")
         made[1].stop()
         made[1].start()
         self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
-        self.assertEqual(self.append(made, made.path), ["0"])
+        self.assertEqual(made.append([b"line"]), [0])
 
     def test_a_node_alone_in_its_file_takes_no_first_record_while_others_count_it_in(self):
         made = self.cluster()
@@ -106,11 +102,11 @@ class FirstStart(Files):
         self.assert_mismatch(made.path, "node 1 has other members (node 1) than the other nodes")
         self.assert_mismatch(own, "the members differ: node 1 is a member for node")
         for path in [own, made.path]:
-            self.assertEqual(self.append(made, path, "--timeout", "1s"), [])
+            self.assertEqual(made.append([b"line"], "--timeout", "1s", path=path, code=4), [])
         made[2].stop()
         made[3].stop()
         self.assert_exit(thole("check", "-c", own, "--wait", WAIT), 0)
-        self.assertEqual(self.append(made, own), ["0"])
+        self.assertEqual(made.append([b"line"], path=own), [0])
 
     def test_a_node_alone_in_its_file_goes_on_if_it_has_records_and_the_others_wait(self):
         made = self.cluster()
@@ -118,7 +114,7 @@ class FirstStart(Files):
         own = self.write(made, "own.ini", [1])
         self.start(made, {1: own})
         self.assert_exit(thole("check", "-c", own, "--wait", WAIT), 0)
-        self.assertEqual(self.append(made, own), ["0"])
+        self.assertEqual(made.append([b"line"], path=own), [0])
         self.start(made, {2: made.path, 3: made.path})
         for node in made[2], made[3]:
             waits = f"it waits for `thole member add {node.number}={node.address}`"
@@ -126,7 +122,7 @@ class FirstStart(Files):
         self.assert_mismatch(made.path, "node 1 has other members (node 1) than the other nodes",
                              "`thole member add`")
         self.assert_exit(thole("check", "-c", own), 0)
-        self.assertEqual(self.append(made, own), ["1"])
+        self.assertEqual(made.append([b"line"], path=own), [1])
         self.assertEqual([node["commit_index"] for node in made.status()["nodes"][1:]], [0, 0])
 
     def test_a_file_with_a_node_too_many_is_reported_and_the_cluster_goes_on(self):
@@ -158,7 +154,7 @@ class FirstStart(Files):
         made[3].address = shared
         for path in [made.path, own]:
             self.assert_mismatch(path, f"the addresses differ: node 3 sends from {address}")
-        self.assertEqual(self.append(made, made.path), ["0"])
+        self.assertEqual(made.append([b"line"]), [0])
 
     def test_two_followers_with_a_wrong_address_for_each_other_use_the_replicated_ones(self):
         made, _ = self.healthy()
@@ -167,14 +163,14 @@ class FirstStart(Files):
         self.assert_warning(paths[2], "this file has an outdated address for node 3")
         made[1].kill()
         made.wait_other_leader(1)
-        self.assertEqual(self.append(made, made.path), ["0"])
+        self.assertEqual(made.append([b"line"]), [0])
 
     def test_a_wrong_address_of_the_leader_in_the_file_of_a_command_is_a_warning(self):
         made, found = self.healthy()
         wrong = f"127.0.0.1:{harness.free_ports(1)[0]}"
         own = self.write(made, "own.ini", [1, 2, 3], **{f"n{found['leader']}": wrong})
         self.assert_warning(own, f"this file has an outdated address for node {found['leader']}")
-        self.assertEqual(self.append(made, own), ["0"])
+        self.assertEqual(made.append([b"line"], path=own), [0])
 
     def test_a_file_that_lacks_the_leader_is_a_warning(self):
         made, found = self.healthy()
@@ -183,7 +179,7 @@ class FirstStart(Files):
         done = thole("net", "stat", "-c", own, "--node", str(found["leader"]))
         self.assert_exit(done, 0)
         self.assertIn(f"node {found['leader']}", done.stdout)
-        self.assertEqual(self.append(made, own), ["0"])
+        self.assertEqual(made.append([b"line"], path=own), [0])
 
     def test_a_node_of_another_cluster_at_an_address_is_suspected(self):
         made = self.cluster()
@@ -201,7 +197,7 @@ class FirstStart(Files):
         done = thole("check", "-c", made.path)
         self.assert_exit(done, 1)
         self.assertRegex(done.stdout, "node 3 does not answer: .*another cluster")
-        self.assertEqual(self.append(made, made.path), ["0"])
+        self.assertEqual(made.append([b"line"]), [0])
 
 
 @harness.part("commands")
@@ -211,7 +207,7 @@ class FirstLevel(Files, Level):
     def test_a_wrong_address_that_two_followers_have_for_each_other_is_named(self):
         made = self.first_level()
         paths, wrong = self.start_followers_with_wrong_addresses(made)
-        self.assertEqual(self.append(made, made.path), ["0"])  # Node 1 leads, and all is well.
+        self.assertEqual(made.append([b"line"]), [0])  # Node 1 leads, and all is well.
         made.wait_status(lambda found: found["notes"].count(" sends from ") >= 2,
                          "the followers have heard each other")
         right = [made[2].address, made[3].address]
@@ -287,7 +283,7 @@ class Missing(Files):
         made[1].start()
         made[2].start()
         made.wait_status(lambda found: found["available"], "two of three have begun")
-        self.assertEqual(self.append(made, made.path), ["0"])
+        self.assertEqual(made.append([b"line"]), [0])
         made[3].start()
         self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
 
@@ -363,7 +359,7 @@ class Behind(Records):
     def test_check_waits_for_a_node_that_fetches_what_it_missed(self):
         made, _ = self.healthy(size="24MiB", extra="catchup = 4MiB\n")
         made[3].stop()
-        self.append(made, b"".join(b"%09999d\n" % i for i in range(1200)))
+        made.append(b"".join(b"%09999d\n" % i for i in range(1200)))
         slow = SlowDisk(made[3])
         made[3].start(*slow.flag)
         slow.set(4)  # It takes only so much before a write has ended, and that is no stall yet.

@@ -23,17 +23,17 @@ class Strays(Light):
         made.write(node.path, [node])
         node.format("--force")
         node.start()
-        self.assertEqual(self.append(made, [b"stray"], path=node.path), [0])
+        self.assertEqual(made.append([b"stray"], path=node.path), [0])
 
     def removed_stray(self):
         """Three voters with one record, and node 4 of the file with a log of its own."""
         made = self.serving()
-        self.append(made, [b"first"])
+        made.append([b"first"])
         stray = made.create(4)
         made.write(stray.path, [stray])
         stray.format()
         stray.start()
-        self.append(made, [b"stray"], path=stray.path)
+        made.append([b"stray"], path=stray.path)
         made.enlist(stray)
         return made, stray
 
@@ -48,9 +48,9 @@ class Clients(Strays):
         self.assert_exit(made.member("remove", stray.number), 0)
         self.begin_anew(made, stray)
         for offset in range(1, 13, 2):
-            self.assertEqual(self.append(made, [b"new"]), [offset])
+            self.assertEqual(made.append([b"new"]), [offset])
             self.assertEqual(running.append(b"running"), offset + 1)
-        self.assertEqual(self.read(made, path=stray.path), [b"stray"])
+        self.assertEqual(made.read("--linearizable", path=stray.path), [b"stray"])
 
     @harness.part("faults")
     def test_a_client_refuses_two_logs_without_a_majority_and_names_their_nodes(self):
@@ -62,8 +62,8 @@ class Clients(Strays):
             self.assertRegex(done.stderr.decode(), "node 1 .* node 4 ")
         with library.Client(path) as client:
             made.wait(lambda: not client.status().leader, "the status names no leader")
-        self.assertEqual(self.read(made), [b"first"])
-        self.assertEqual(self.read(made, path=stray.path), [b"stray"])
+        self.assertEqual(made.read("--linearizable"), [b"first"])
+        self.assertEqual(made.read("--linearizable", path=stray.path), [b"stray"])
 
     @harness.part("faults")
     def test_a_client_passes_an_earlier_node_with_the_id_of_the_leader(self):
@@ -79,14 +79,14 @@ class Clients(Strays):
         made.lead(new)
         made.write(old.path, [old, made[1], made[2]])
         old.start()
-        self.assertEqual(self.append(made, [b"record"], path=path), [0])
+        self.assertEqual(made.append([b"record"], path=path), [0])
         made.lead(made[1])
-        self.assertEqual(self.read(made, "--node", 3, path=path), [b"record"])
+        self.assertEqual(made.read("--linearizable", "--node", 3, path=path), [b"record"])
 
     @harness.part("faults")
     def test_a_copied_disk_at_another_address_does_not_lead_to_the_original(self):
         made = self.serving()
-        self.append(made, [b"first"])
+        made.append([b"first"])
         bed = self.cluster()
         made[1].stop()
         shutil.copytree(made[1].data, bed[1].data, dirs_exist_ok=True)
@@ -94,7 +94,7 @@ class Clients(Strays):
         done = run("append", "-c", bed.path, "--timeout", "2s", stdin=b"test\n")
         self.assertEqual(done.returncode, 4, done.stderr)
         self.assert_exit(bed.command("leader", "show"), 4)
-        self.assertEqual(self.read(made), [b"first"])
+        self.assertEqual(made.read("--linearizable"), [b"first"])
 
     @harness.part("faults")
     def test_a_lock_whose_command_runs_outlives_all_nodes_of_its_file(self):
@@ -132,8 +132,8 @@ class Commands(Strays):
         made = self.serving()
         learner = made.launch(4)
         self.assert_exit(made.member("add", learner.argument), 0)
-        self.append(made, [b"first"])
-        self.assertEqual(self.read(made, "--node", 4), [b"first"])
+        made.append([b"first"])
+        self.assertEqual(made.read("--linearizable", "--node", 4), [b"first"])
         self.assert_exit(made.command("check", "--wait", WAIT), 0)
         learner.kill()
         made.prepare(learner).start()
@@ -149,12 +149,12 @@ class Founder(Strays):
         super().setUp()
         self.made = self.serving(1)
         self.founder = self.made[1]
-        self.append(self.made, [b"early"])
+        self.made.append([b"early"])
 
     def grow(self):
         for number in 2, 3:
             self.join(self.made, self.made.launch(number))
-        self.append(self.made, [b"later"])
+        self.made.append([b"later"])
         self.made.wait_healthy()
 
     def damage(self, kind):
@@ -172,7 +172,7 @@ class Founder(Strays):
                                    "--discard-damaged"), 2)
             self.founder.start()
             self.made.wait_healthy()
-            self.assertEqual(self.read(self.made, "--node", 1), [b"early", b"later"])
+            self.assertEqual(self.made.read("--linearizable", "--node", 1), [b"early", b"later"])
 
     @harness.part("faults")
     def test_it_accepts_no_entry_of_another_log_at_the_address_of_a_member(self):
@@ -185,7 +185,7 @@ class Founder(Strays):
         self.made.write(other.path, [other])
         other.format()
         other.start()
-        self.append(self.made, [b"other"], path=other.path)
+        self.made.append([b"other"], path=other.path)
         other.stop()
         self.made.write(other.path, [self.founder, other])  # So that it answers node 1.
         other.start()
@@ -205,14 +205,14 @@ class Founder(Strays):
         made.stop()
         shutil.copytree(founder.data + "-old", founder.data, dirs_exist_ok=True)
         founder.start()
-        self.assertEqual(self.append(made, [b"forked"], path=founder.path), [1])
+        self.assertEqual(made.append([b"forked"], path=founder.path), [1])
         for _ in range(20):  # Its next configuration gets a higher index than the cluster's last.
-            self.append(made, [b"forked"], path=founder.path)
+            made.append([b"forked"], path=founder.path)
         self.assert_exit(made.member("add", made.create(4).argument, path=founder.path), 0)
         made[2].start()
         made[3].start()
         made.wait_said(founder, "old copy")
-        self.assertEqual(self.append(made, [b"last"]), [2])
+        self.assertEqual(made.append([b"last"]), [2])
         self.assertEqual(made.command("check").returncode, 1)
         with library.Client(made.path, timeout=1) as client, self.assertRaises(library.Error):
             list(client.read(node=1))
@@ -230,8 +230,8 @@ class Founder(Strays):
         founder.start()
         learner = made.launch(2)
         self.assert_exit(made.member("add", learner.argument), 0)
-        self.append(made, [b"later"])
-        self.assertEqual(self.read(made, "--node", 2), [b"early", b"later"])
+        made.append([b"later"])
+        self.assertEqual(made.read("--linearizable", "--node", 2), [b"early", b"later"])
         founder.stop()
         shutil.copytree(founder.data + "-old", founder.data, dirs_exist_ok=True)
         made.write(founder.path, [founder, learner])

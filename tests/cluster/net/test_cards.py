@@ -56,7 +56,7 @@ class Queues(EthernetCase):
         made.wait(lambda: "ethtool -L" in made[1].said(), "it reports the queue")
         os.close(added)
         made.wait(lambda: "all queues" in made[1].said(), "it reports the removal")
-        self.append(made, ["x"])
+        made.append(["x"], "--timeout", "30s")
 
 
 class Modes(EthernetCase):
@@ -65,7 +65,7 @@ class Modes(EthernetCase):
         done = thole("doctor", "-c", made.path, "--net", spec, "--json", place=made[1].place)
         rows = {row["condition"]: row["current"] for row in self.object_of(done)["rows"]}
         made[1].start("--net", spec)
-        self.append(made, ["x" * 100_000])
+        made.append(["x" * 100_000], "--timeout", "30s")
         done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "100",
                      "--warmup", "0s", "--duration", "100ms", place=made.place, cwd=self.folder)
         return rows["XDP of the driver"], self.object_of(done)["nodes"][0]["xdp"]

@@ -33,10 +33,11 @@ class Case(changing.Light):
     def assert_carries_records(self, made, path=None):
         for group in made.groups:
             own = group.path_for(path or made.path)
-            first = self.append(made, LARGE, path=own)[0]
+            first = made.append(LARGE, path=own)[0]
             for node in made.nodes:
-                self.assertEqual(self.read(made, "--from", first, "--node", node.number, path=own),
-                                 LARGE)
+                found = made.read("--linearizable", "--from", first, "--node", node.number,
+                                  path=own)
+                self.assertEqual(found, LARGE)
 
     def file_with(self, made, address_of):
         """A client's file with other addresses for the nodes."""
@@ -194,7 +195,7 @@ class BehindNats(Case):
     def test_a_copied_disk_with_the_same_address_keys_and_nat_is_no_member(self):
         made = self.serving()
         made.lead(made[1])
-        self.append(made, [b"first"])
+        made.append([b"first"])
         other, original = made[2], made[3]
         original.stop()
         stray = made.create(3, original.address)
@@ -206,13 +207,14 @@ class BehindNats(Case):
         made.wait(lambda: "node 3 sends from" in made.status()["notes"], "the copy is reported")
         path = made.write("bed.ini", [made.create(3, f"{nat.PRIVATE}:9002")])
         done = run("append", "-c", path, "--timeout", "3s", stdin=b"x\n", place=stray.place)
-        self.assertEqual((done.returncode, self.read(made)), (4, [b"first"]), done.stderr)
+        self.assertEqual((done.returncode, made.read("--linearizable")), (4, [b"first"]),
+                         done.stderr)
         other.kill()
         done = run("append", "-c", made.path, "--timeout", "6s", stdin=b"x\n", place=made.place)
         self.assertEqual((done.returncode, done.stdout), (4, b""), done.stderr)
 
         original.start()  # The copy does not divert the frames for it.
-        self.append(made, [b"second"])
+        made.append([b"second"])
         stray.stop()
         log = pathlib.Path(stray.data, "log").read_bytes()
         self.assertEqual((b"first" in log, b"second" in log), (True, False))

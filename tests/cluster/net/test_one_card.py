@@ -63,7 +63,7 @@ class OneCard(EthernetCase):
         Path(made[1].data, "log").unlink()
         self.connect(KERNEL)
         self.follow_recipe(made, 0)
-        self.append(made, LINES)
+        made.append(LINES, "--timeout", "30s")
         self.assert_connected()
         for words in ["check"], ["append", "--timeout", "1s"]:
             done = thole(*words, "-c", made.path, place=self.net["n1"], input="x\n")
@@ -75,10 +75,10 @@ class OneCard(EthernetCase):
         made = self.machine()
         self.connect(KERNEL)
         self.follow_recipe(made, 1)
-        self.append(made, LINES)
+        made.append(LINES, "--timeout", "30s")
         made.place = self.net["n1"]
         made.wait_healthy()
-        self.assertEqual(self.read(made), LINES)
+        self.assertEqual(made.read("--linearizable"), list(map(str.encode, LINES)))
         self.assert_connected()
 
     def test_nodes_with_keys_and_groups_share_their_kernels_addresses_in_both_modes(self):
@@ -95,8 +95,7 @@ class OneCard(EthernetCase):
         made[1].kill()
         self.assert_connected()
         for group in "0", "1":
-            self.assert_exit(thole("append", "-c", made.path, "--group", group, "--timeout", "60s",
-                                   input="x\n", place=made.place), 0)
+            made.append([b"x"], "--group", group, "--timeout", "60s")
         made[1].start()
         made.wait_healthy()
 
@@ -108,7 +107,7 @@ class OneCard(EthernetCase):
         self.connect(KERNEL)
         for spec in "af_xdp:br0", "af_xdp:eth0", "af_packet:br0":
             made[1].start("--net", spec)
-            self.append(made, [spec])
+            made.append([spec], "--timeout", "30s")
             self.assert_connected()
             self.assertEqual(made[1].stop(), 0)
 
@@ -116,7 +115,7 @@ class OneCard(EthernetCase):
         made = self.machine()
         for change in "add", "del":
             made[1].start("--net", "af_xdp:eth0")
-            self.append(made, [change])
+            made.append([change], "--timeout", "30s")
             self.ip("n1", "address", change, self.net.address("n1") + "/24", "dev", "eth0")
             self.assertEqual(made[1].wait_end(), 5)
 

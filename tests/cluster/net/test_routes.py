@@ -16,8 +16,8 @@ class Routes(EthernetCase):
     def check(self, made):
         """The cluster works, and its nodes answer pings."""
         made.wait_healthy()
-        self.assertEqual(self.append(made, LINES), list(range(len(LINES))))
-        self.assertEqual(self.read(made), LINES)
+        self.assertEqual(made.append(LINES, "--timeout", "30s"), list(range(len(LINES))))
+        self.assertEqual(made.read("--linearizable"), list(map(str.encode, LINES)))
         for node in made.nodes:
             self.ping(made, node)
             self.assertEqual(node.stop(), 0)

@@ -56,8 +56,8 @@ class Tunnels(EthernetCase):
             self.ip("router", "route", "replace", self.net.address(host), "dev", "eth0",
                     "mtu", "lock", str(mtu))
 
-    def command(self, made, *words, **more):
-        done = thole(*words, "-c", made.path, place=made.place, **more)
+    def command(self, made, *words):
+        done = thole(*words, "-c", made.path, place=made.place)
         self.assert_exit(done, 0)
         return done.stdout
 
@@ -84,7 +84,8 @@ class Tunnels(EthernetCase):
 
     def follow_changes(self, made):
         """One writer and one reader see the path grow and shrink."""
-        self.append(made, LINES)  # With ICMP, the next clients start while the kernel knows it.
+        # With ICMP, the next clients start while the kernel knows it.
+        made.append(LINES, "--timeout", "30s")
         writer = self.background(made, "append")
         reader = self.background(made, "tail", "--follow", "--from", str(len(LINES)))
 
@@ -110,22 +111,22 @@ class Tunnels(EthernetCase):
         self.follow_changes(made)
         port = f"{self.port('home', 'af_packet')},address={self.net.address('home')}"
         env = {**os.environ, "THOLE_NET": port}
-        first = self.command(made, "append", input="\n".join(LINES), env=env).split()[0]
-        self.assertEqual(self.command(made, "read", "--from", first, env=env).split(), LINES)
+        first = made.append(LINES, env=env)[0]
+        self.assertEqual(made.read("--from", first, env=env), list(map(str.encode, LINES)))
 
     def test_commands_and_a_snapshot_pass_the_smallest_tunnel(self):
         made = self.routed(1280, has_icmp=False, size="8MiB")
         behind = made[made.wait_healthy()["leader"] % 3 + 1]
         self.assertEqual(behind.stop(), 0)
-        self.command(made, "append", "--expect", "0", input="short\n" * 100)
+        made.append([b"short"] * 100, "--expect", 0)
         for number in range(20):
-            self.command(made, "append", "--session", f"writer{number}", input="line\n")
+            made.append([b"line"], "--session", f"writer{number}")
         self.assertEqual(self.command(made, "sessions").count("writer"), 20)
-        last = self.append(made, LINES * 8)[-len(LINES)]
+        last = made.append(LINES * 8, "--timeout", "30s")[-len(LINES)]
         self.command(made, "trim", "--before", str(last))
         behind.start("--idle", "block")
         self.command(made, "check", "--wait", "30s")
-        lines = self.command(made, "read", "--linearizable", "--node", str(behind.number)).split()
+        lines = [line.decode() for line in made.read("--linearizable", "--node", behind.number)]
         self.assertEqual(lines[-len(LINES):], LINES)
         self.assertNotIn("short", lines)
         self.command(made, "backup", "--output", self.path("backup"))

@@ -37,10 +37,6 @@ class Disks(cluster.Light):
         made.format()
         return made
 
-    def append(self, made: Cluster, group: int, code: int = 0) -> None:
-        self.assert_exit(thole("append", "-c", made.path, "--group", str(group), "--timeout",
-                               "1s" if code else "30s", input="a\n"), code)
-
     def assert_stopped(self, node: Node, group: int) -> None:
         """The node, the commands and the metrics name this group, and no other."""
         path = node.cluster.path
@@ -65,7 +61,7 @@ class Serving(Disks):
         made.wait_healthy()
         self.fail_a_write(made, 0)
         self.assert_stopped(made[1], 0)
-        self.append(made, 1)
+        made.append([b"a"], "--group", 1, "--timeout", "30s")
         self.background("start", "-c", made.path, "--node", "1", "--group", "0", "--idle", "block")
         self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
         self.fail_a_write(made, 1)
@@ -76,8 +72,7 @@ class Serving(Disks):
         """Writes far into a file fail, and only this group gets so far."""
         limit = os.path.getsize(log_of(made[1], group)) // 2
         resource.prlimit(made[1].process.pid, resource.RLIMIT_FSIZE, (limit, limit))
-        self.assert_exit(thole("append", "-c", made.group(group).path, "--timeout", "5s",
-                               input=("x" * 50_000 + "\n") * 90), 4)
+        made.group(group).append([b"x" * 50_000] * 90, "--timeout", "5s", code=4)
 
     def test_disks_that_hang_on_two_nodes_leave_every_group_its_quorum(self) -> None:
         made = self.formatted(3, groups=3)
@@ -86,19 +81,18 @@ class Serving(Disks):
         term = made.wait_healthy()["nodes"][0]["term"]
         for group, disk in enumerate(disks):
             disk.set(FOREVER_S)
-            self.append(made, group)
+            made.append([b"a"], "--group", group, "--timeout", "30s")
         for group in (0, 1):
             self.assert_stopped(made[group + 1], group)
         for group in (0, 1, 2):
-            self.append(made, group)
+            made.append([b"a"], "--group", group, "--timeout", "30s")
         self.assertEqual(made.status()["nodes"][0]["term"], term)
         for node, disk in zip(made.nodes, disks):
             self.assertEqual(node.stop(), 0, node.said())
             disk.set(0)
             node.start()
         made.wait_healthy()
-        self.assertEqual(thole("read", "-c", made.group(0).path, "--node", "1",
-                               "--linearizable").stdout, "a\na\n")
+        self.assertEqual(made.group(0).read("--node", 1, "--linearizable"), [b"a", b"a"])
 
     def test_a_group_goes_on_when_late_writes_succeed_on_all_nodes(self) -> None:
         made = self.formatted(3)
@@ -107,12 +101,12 @@ class Serving(Disks):
         made.wait_healthy()
         for disk in disks:
             disk.set(FOREVER_S)
-        self.append(made, 0, code=4)
+        made.append([b"a"], "--group", 0, "--timeout", "1s", code=4)
         for node in made.nodes:
             wait_said(node, "group 0: STOPPED")
         for disk in disks:
             disk.set(0)
-        self.append(made, 0)
+        made.append([b"a"], "--group", 0, "--timeout", "30s")
         self.assert_exit(thole("check", "-c", made.path, "--wait", "60s"), 0)
 
     def test_a_group_goes_on_when_a_blocked_submit_returns(self) -> None:
@@ -122,13 +116,13 @@ class Serving(Disks):
             os.remove(self.path(name))
         made[1].pause()  # That interrupts the held call, and the kernel repeats it.
         made[1].resume()
-        self.append(made, 0)
+        made.append([b"a"], "--group", 0, "--timeout", "30s")
         self.assert_exit(thole("check", "-c", made.path, "--wait", "60s"), 0)
 
     def test_a_signal_ends_a_node_whose_loop_never_returns_from_a_submit(self) -> None:
         made = self.formatted()
         self.block_a_submit(made)
-        self.append(made, 1)
+        made.append([b"a"], "--group", 1, "--timeout", "30s")
         self.assertEqual(made[1].stop(), 0, made[1].said())
         self.assertIn("group 1: port counted", made[1].said())
 
@@ -139,7 +133,7 @@ class Serving(Disks):
         names = pathlib.Path(f"/proc/{made[1].process.pid}/task").glob("*/comm")
         loops = [name.parent.name for name in names if name.read_text() == "thole-core\n"]
         os.mknod(self.path(loops[0]))
-        self.append(made, 0, code=4)
+        made.append([b"a"], "--group", 0, "--timeout", "1s", code=4)
         self.assert_stopped(made[1], 0)
 
 
@@ -155,10 +149,10 @@ class Starting(Disks):
         for report in (b"READY=1", b"STATUS=serves; stopped: group 0", b"WATCHDOG=1"):
             made.wait(lambda: manager.recv(400) == report, report.decode())
         self.assert_stopped(made[1], 0)
-        self.append(made, 1)
+        made.append([b"a"], "--group", 1, "--timeout", "30s")
         os.rename(self.path("log"), log_of(made[1], 0))
         made.wait(lambda: manager.recv(400) == b"STATUS=serves", "all groups serve")
-        self.append(made, 0)
+        made.append([b"a"], "--group", 0, "--timeout", "30s")
 
     def test_a_log_that_is_damaged_stops_only_its_group(self) -> None:
         made = self.formatted()
@@ -166,7 +160,7 @@ class Starting(Disks):
         made.start()
         self.assert_stopped(made[1], 1)
         self.assertRegex(made[1].said(), "thole: group 1: .*superblock")
-        self.append(made, 0)
+        made.append([b"a"], "--group", 0, "--timeout", "30s")
 
     def test_the_highest_group_is_reported_as_stopped(self) -> None:
         made = self.cluster(1, groups=64)
@@ -186,7 +180,7 @@ class Starting(Disks):
         said = made[1].said()
         for group in (0, 1):
             self.assertLess(said.index("group 2: serves"), said.index(f"group {group}: STOPPED"))
-        self.append(made, 2)
+        made.append([b"a"], "--group", 2, "--timeout", "30s")
         self.assertEqual(made[1].stop(), 0, made[1].said())
 
     def test_a_recovery_goes_on_when_its_late_write_succeeds(self) -> None:
@@ -195,7 +189,7 @@ class Starting(Disks):
         made[1].start("--io", "posix", "--slow-disk", f"{FOREVER_S}s,file={disk.path},group=1")
         self.assert_stopped(made[1], 1)
         disk.set(0)
-        self.append(made, 1)
+        made.append([b"a"], "--group", 1, "--timeout", "30s")
 
     def test_a_node_without_a_working_group_ends(self) -> None:
         made = self.formatted()
@@ -233,15 +227,15 @@ class SharedPort(EthernetCase):
             self.ip("n1", "link", "set", "thole0", "up")
             self.ip("n1", "address", "add", "10.77.0.100/24", "dev", "thole0")
             made.place = made[1].place
-        self.append(made.group(0), ["a"])
+        made.group(0).append(["a"], "--timeout", "30s")
         disk.set(FOREVER_S)
         thole("append", "-c", made.group(0).path, "--timeout", "1s", input="b\n", place=made.place)
         wait_said(made[1], "group 0: STOPPED")
         for offset in range(8):  # Each client has another source port, and needs ARP.
             made.place.run("ip", "neighbour", "flush", "all")
-            self.assertEqual(self.append(made.group(2), ["a"]), [offset])
+            self.assertEqual(made.group(2).append(["a"], "--timeout", "30s"), [offset])
         os.rename(self.path("log"), log_of(made[1], 1))
-        self.assertEqual(self.append(made.group(1), ["a"]), [0])
+        self.assertEqual(made.group(1).append(["a"], "--timeout", "30s"), [0])
         self.assertEqual(made[1].stop(), 0, made[1].said())
 
 

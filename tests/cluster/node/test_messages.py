@@ -41,10 +41,6 @@ class Outage(cluster.Light):
 
 
 class Unread(cluster.Light):
-    def append(self, made, stdin):
-        done = thole("append", "-c", made.path, input=stdin, text=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
-
     def start_unread(self, node):
         """Start it with a stderr that is a full pipe from the beginning."""
         pipe = os.path.join(node.cluster.folder, "unread")
@@ -66,14 +62,14 @@ class Unread(cluster.Light):
         made.format()
         self.start_unread(made[1])
         made.wait_healthy()
-        self.append(made, b"one\n")
+        made.append(b"one\n")
         self.assertEqual(made[1].stop(), 0)
         self.assert_exit(thole("log", "verify", made[1].data), 0)
 
     def test_a_node_whose_messages_nothing_reads_repairs_its_log(self):
         made, _ = self.healthy()
-        self.append(made, b"one\n")
-        self.append(made, b"two\n")
+        made.append(b"one\n")
+        made.append(b"two\n")
         made.stop()
         entries, _ = dump(made[1].data, "--headers")
         entry = next(entry for entry in entries if entry["kind"] == "client")

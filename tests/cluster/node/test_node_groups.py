@@ -71,13 +71,13 @@ class Running(GroupsCase):
         made.start()
         self.assertEqual(loop_cpus(made[1]), [[cpus[0]], [cpus[-1]]])
         made.wait_healthy()
-        self.assertEqual(self.append(made.group(0), b"a\nb\n"), b"0\n1\n")
-        self.assertEqual(self.append(made.group(1), b"c\n"), b"0\n")
+        self.assertEqual(made.group(0).append(b"a\nb\n"), [0, 1])
+        self.assertEqual(made.group(1).append(b"c\n"), [0])
         for node in made.nodes:
             node.kill()
         made.start()
         made.wait_healthy()
-        self.assertEqual([self.read(group, "--linearizable") for group in made.groups],
+        self.assertEqual([group.read("--linearizable", offsets=True) for group in made.groups],
                          [[(0, b"a"), (1, b"b")], [(0, b"c")]])
         made.stop()
         lines = made[1].said().splitlines()
@@ -91,7 +91,7 @@ class Running(GroupsCase):
         made[1].start("--group", "0,2-3")
         self.assertEqual(len(loop_cpus(made[1])), 3)
         for number in (0, 2, 3):
-            self.assertEqual(self.append(made.group(number), b"a\n", "--timeout", "30s"), b"0\n")
+            self.assertEqual(made.group(number).append(b"a\n", "--timeout", "30s"), [0])
         self.assertFalse(made.group(1).status()["nodes"][0]["reachable"])
         self.background("start", "-c", made.path, "--node", "1", "--group", "1", "--idle", "block")
         made.wait_healthy()
@@ -101,7 +101,7 @@ class Running(GroupsCase):
         made = self.cluster(1, groups=64, durability="memory", size="4MiB", segment="512KiB")
         made.start()
         self.assertEqual(len(loop_cpus(made[1])), 64)
-        self.assertEqual(self.append(made.group(63), b"a\n", "--timeout", "30s"), b"0\n")
+        self.assertEqual(made.group(63).append(b"a\n", "--timeout", "30s"), [0])
         self.assertEqual(made[1].stop(), 0, made[1].said())
 
     @harness.part("commands")
@@ -118,7 +118,7 @@ class Running(GroupsCase):
         self.assertEqual(self.items(made.group(0))["groups.begun"], 0)
         made[2].start("--group", "0-1")
         harness.wait_for(lambda: self.items(made.group(0))["groups.begun"] == 2, "a first commit")
-        self.append(made.group(1), b"a\n")
+        made.group(1).append(b"a\n")
         self.assertEqual([node.stop() for node in made.nodes], [0, 0])
         made[1].start()
         self.assertEqual([(items["group"], items["groups.begun"])
@@ -142,7 +142,7 @@ class Running(GroupsCase):
         made[1].start("--pcap", self.path("capture"))
         made.wait_healthy()
         for group in made.groups:
-            self.append(group, b"record of group %d\n" % group.number)
+            group.append(b"record of group %d\n" % group.number)
         made.stop()
         for number in (0, 1):
             with open(self.path(f"capture.{number}"), "rb") as file:
@@ -222,8 +222,8 @@ class Isolation(GroupsCase):
         disks[leader].set(HELD_S)
 
         def has_moved():
-            self.append(made.group(0), b"a\n")
-            self.append(made.group(1), b"b\n", "--timeout", "30s")
+            made.group(0).append(b"a\n")
+            made.group(1).append(b"b\n", "--timeout", "30s")
             return made.group(1).status()["leader"] not in (None, leader)
         made.wait(has_moved, "another node leads group 1")
         disks[leader].set(0)
@@ -247,7 +247,7 @@ class Isolation(GroupsCase):
         restarted.start(env={**os.environ, "NOTIFY_SOCKET": name}, waits=False)
         made.wait(lambda: made.group(1).status()["healthy"], "group 1 has all its nodes again")
         killed.kill()  # Now every commit of group 1 needs the node that recovers.
-        self.append(made.group(1), b"a\n")
+        made.group(1).append(b"a\n")
         self.assertIn(b"reads its log", manager.recv(200))
         self.assertEqual(self.leadership(made.group(1)), before)
         self.assertNotIn("group 0: serves", restarted.said())
@@ -287,7 +287,8 @@ class Ethernet(EthernetCase):
         for node in made.nodes:
             node.start("--net", harness.NET or "af_packet:eth0")
         made.wait_healthy()
-        self.assertEqual([self.append(group, ["a"]) for group in made.groups], [[0], [0]])
+        self.assertEqual([group.append(["a"], "--timeout", "30s") for group in made.groups],
+                         [[0], [0]])
         made.stop()
 
 

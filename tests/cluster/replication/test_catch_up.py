@@ -17,12 +17,12 @@ class CatchUp(Case):
     def test_an_empty_learner_gets_all_records_and_no_faster_than_at_its_rate(self):
         """A slow host only makes it take longer."""
         made = self.serving(1, storage={"size": "32MiB"}, raft={"catchup": f"{RATE_MIB}MiB"})
-        offsets = self.append(made, [RECORD] * RECORD_COUNT)
+        offsets = made.append([RECORD] * RECORD_COUNT)
         node = made.launch(2)
         with binding.Client(node.path) as client:
             begin = time.monotonic()
             self.assert_exit(made.member("add", node.argument), 0)
-            self.assertEqual(self.append(made, [b"meanwhile"]), [offsets[-1] + 1])
+            self.assertEqual(made.append([b"meanwhile"]), [offsets[-1] + 1])
             made.wait(lambda: any(one.id == 2 and one.end_offset == offsets[-1] + 2
                                   for one in client.status().nodes), "the learner has all records")
         self.assertGreater(time.monotonic() - begin,

@@ -21,7 +21,7 @@ def lines(first, count):
 class Checkpoints(changing.Light):
     def filled(self, node_count, raft, line_count=ENOUGH, size="16MiB"):
         made = self.serving(node_count, storage={"size": size, "segment": "1MiB"}, raft=raft)
-        self.append(made, lines(0, line_count))
+        made.append(lines(0, line_count))
         return made
 
     def counted(self, made, node, name):
@@ -51,11 +51,11 @@ class Checkpoints(changing.Light):
         few_bytes = self.restart(made)
         if few_bytes == 0:
             self.skipTest("the kernel counts no reads of this filesystem")
-        self.append(made, lines(200, 1800))
+        made.append(lines(200, 1800))
         many_bytes = self.restart(made)
         print(f"    a start reads {few_bytes / 1e6:.1f} MB, and then {many_bytes / 1e6:.1f} MB")
         self.assertLessEqual(many_bytes, 2 * few_bytes)
-        self.assertTrue(self.read(made) == lines(0, 2000))
+        self.assertTrue(made.read("--linearizable") == lines(0, 2000))
 
     def restart_torn(self, made, is_named: bool) -> int:
         """Tear the last page of a follower, or the one behind. Returns what its start reads."""
@@ -67,7 +67,7 @@ class Checkpoints(changing.Light):
         log.flip_at(*WATERMARKS)
         self.assertEqual(run_json("verify", node.data, code=1)["state"], "suspect")
         node.start()
-        self.append(made, [b"later"])
+        made.append([b"later"])
         made.wait_healthy()
         return self.read_bytes(node)
 
@@ -84,10 +84,10 @@ class Checkpoints(changing.Light):
 
     def test_a_start_restores_the_state_from_the_checkpoint_or_without_it(self):
         made = self.serving(1, storage={"size": "16MiB", "segment": "1MiB"})
-        named = (made, lines(0, 2), "--session", "orders", "--first", "1")
-        self.append(*named)
+        named = (lines(0, 2), "--session", "orders", "--first", "1")
+        made.append(*named)
         self.assert_exit(made.command("position", "audit", 1), 0)
-        self.append(made, lines(2, ENOUGH))
+        made.append(lines(2, ENOUGH))
         for is_damaged in (False, True):
             self.assertEqual(made[1].stop(), 0)
             if is_damaged:
@@ -95,32 +95,32 @@ class Checkpoints(changing.Light):
             made[1].start()
             made.wait_healthy()
             self.assertEqual(self.counted(made, made[1], "records_applied") > ENOUGH, is_damaged)
-            self.assertEqual(self.append(*named), [0, 1])
+            self.assertEqual(made.append(*named), [0, 1])
             self.assertEqual(made.command("position", "audit").stdout, "1\n")
-            self.assertTrue(self.read(made, "--from", 30, "--count", 1) == lines(30, 1))
+            self.assertTrue(made.read("--linearizable", "--from", 30, "--count", 1) == lines(30, 1))
 
     @harness.part("faults")
     def test_segments_that_a_start_has_not_read_can_be_trimmed_and_sent(self):
         made = self.serving(1, storage={"size": "16MiB", "segment": "1MiB"})
-        named = (made, lines(0, 2), "--session", "orders", "--first", "1")
-        self.append(*named)
-        self.append(made, lines(2, ENOUGH))
+        named = (lines(0, 2), "--session", "orders", "--first", "1")
+        made.append(*named)
+        made.append(lines(2, ENOUGH))
         self.restart(made)
         self.assert_exit(made.command("trim", "--before", 40), 0)
         self.restart(made)
         self.join(made, made.launch(2))
         made.lead(made[2])
-        self.assertEqual(self.append(*named), [0, 1])
-        kept = self.read(made)
+        self.assertEqual(made.append(*named), [0, 1])
+        kept = made.read("--linearizable")
         self.assertLess(len(kept), ENOUGH - 20)
         self.assertTrue(kept == lines(0, ENOUGH + 2)[-len(kept):])
 
     @harness.part("faults")
     def test_a_small_log_keeps_the_sessions_of_entries_that_it_has_discarded(self):
         made = self.serving(1, storage={"size": "24MiB", "retention": "16MiB"})
-        named = (made, [b"first"], "--session", "early", "--first", "1")
-        self.append(*named)
-        self.append(made, lines(1, 170))
+        named = ([b"first"], "--session", "early", "--first", "1")
+        made.append(*named)
+        made.append(lines(1, 170))
         small = made.launch(2, storage={"size": "8MiB", "retention": "2MiB"})
         self.assert_exit(made.member("add", small.argument), 0)
         made.enlist(small)
@@ -129,7 +129,7 @@ class Checkpoints(changing.Light):
         small.start()
         self.assert_exit(made.member("replace", 1, small.argument, "--accept-trim"), 0)
         made.forget(made[1])
-        self.assertEqual(self.append(*named), [0])
+        self.assertEqual(made.append(*named), [0])
 
     @harness.part("faults")
     def test_a_cluster_of_one_fails_the_reads_of_damaged_records_and_its_check(self):
@@ -146,7 +146,7 @@ class Checkpoints(changing.Light):
         self.assertTrue(done.stdout.encode().splitlines() == lines(0, 5))
         self.assertTrue(made.status()["nodes"][0]["unrepaired"])
         self.assertNotEqual(made.command("check").returncode, 0)
-        self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 6))
+        self.assertTrue(made.read("--linearizable", "--from", 6) == lines(6, ENOUGH - 6))
 
     @harness.part("faults")
     def test_old_damage_and_a_torn_end_cost_a_cluster_of_one_no_intact_record(self):
@@ -161,24 +161,24 @@ class Checkpoints(changing.Light):
         self.assert_exit(made.command("start", "--node", 1), 1, "--discard-suspect")
         for flag in ("--discard-suspect", "--discard-damaged"):
             made[1].start(flag)
-            self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 6))
+            self.assertTrue(made.read("--linearizable", "--from", 6) == lines(6, ENOUGH - 6))
             self.assertEqual(made[1].stop(), 0)
 
     @harness.part("faults")
     def test_old_damage_does_not_hide_that_the_other_voter_has_left(self):
         made = self.filled(1, NO_SCRUB, 2)
         self.join(made, made.launch(2))
-        self.append(made, lines(2, 8))
+        made.append(lines(2, 8))
         made.lead(made[1])
         self.assert_exit(made.member("remove", 2), 0)
         made.forget(made[2])
-        self.append(made, lines(10, ENOUGH - 10))
+        made.append(lines(10, ENOUGH - 10))
         made.stop()
         self.damage(made[1], ENOUGH - 2)
         self.damage(made[1], 5)
         self.assert_exit(made.command("start", "--node", 1), 1, "--discard-damaged")
         made[1].start("--discard-damaged")
-        self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 8))
+        self.assertTrue(made.read("--linearizable", "--from", 6) == lines(6, ENOUGH - 8))
 
     @harness.part("faults")
     def test_a_voter_that_stops_right_after_a_removal_knows_that_it_is_alone(self):
@@ -186,14 +186,14 @@ class Checkpoints(changing.Light):
         made = self.filled(1, {**NO_SCRUB, "election": "4s-5s", "disk_stall": "5s"}, 2)
         self.join(made, made.launch(2))
         self.assert_exit(made.member("remove", 2), 0)
-        self.append(made, lines(2, 2))
+        made.append(lines(2, 2))
         self.assertEqual(made[1].stop(), 0)
         made.forget(made[2])
         self.damage(made[1], 3)
         self.assert_exit(made.command("start", "--node", 1), 1, "--discard-damaged")
         made[1].start("--discard-damaged")
         made.wait_status(lambda found: found["available"], "the node has elected itself")
-        self.assertTrue(self.read(made) == lines(0, 3))
+        self.assertTrue(made.read("--linearizable") == lines(0, 3))
 
     @harness.part("faults")
     def test_the_scrubber_or_a_read_has_unread_damage_repaired(self):
@@ -206,7 +206,7 @@ class Checkpoints(changing.Light):
                 made.wait_healthy()
                 if raft:
                     self.assertEqual(self.counted(made, made[2], "scrub_bytes"), 0)
-                    self.assertTrue(self.read(made, "--node", 2) == lines(0, ENOUGH))
+                    self.assertTrue(made.read("--linearizable", "--node", 2) == lines(0, ENOUGH))
                 made.wait(lambda made=made: self.counted(made, made[2], "scrub_pages") == 1,
                           "the scrubber has written the page")
                 made.stop()
@@ -218,7 +218,7 @@ class Checkpoints(changing.Light):
         for number in range(2500):
             with binding.Client(made.path, session=f"writer-{number}") as client:
                 client.append(b"first")
-        self.append(made, lines(0, 600))
+        made.append(lines(0, 600))
         before = made.command("sessions").stdout
         self.assertEqual(self.counted(made, made[1], "checkpoints_too_large"), 0)
         self.restart(made)

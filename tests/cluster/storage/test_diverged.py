@@ -12,10 +12,9 @@ WORDS = "the leader lacks entries that"
 
 
 class Diverged(cluster.Light):
-    def append(self, made, line):
+    def append_to_each_group(self, made, line):
         for group in made.groups:
-            self.assert_exit(thole("append", "-c", made.path, "--group", str(group.number),
-                                   "--timeout", "60s", input=line), 0)
+            made.append([line], "--group", group.number, "--timeout", "60s")
 
     def forked(self, count, groups):
         """The middle node commits with the later ones, forgets that, and commits with the earlier
@@ -25,21 +24,21 @@ class Diverged(cluster.Light):
         made = self.cluster(count, groups=groups, storage="retention_age = 7d\n")
         made.format()
         made.start()
-        self.append(made, "first\n")
+        self.append_to_each_group(made, "first")
         made.stop()
         earlier, (middle, *later) = made.nodes[:count // 2], made.nodes[count // 2:]
         shutil.copytree(middle.data, middle.data + ".old")
         for node in [middle, *later]:
             node.start()
-        self.append(made, "pay Alice\n")
-        self.append(made, "last\n")
+        self.append_to_each_group(made, "pay Alice")
+        self.append_to_each_group(made, "last")
         for node in [middle, *later]:
             node.kill()
         shutil.rmtree(middle.data)
         shutil.move(middle.data + ".old", middle.data)
         for node in [*earlier, middle]:
             node.start()
-        self.append(made, "pay Bob\n")
+        self.append_to_each_group(made, "pay Bob")
         for node in later:
             node.start()
         made.wait_status(lambda found: found["available"] and WORDS in found["notes"] and
@@ -96,7 +95,7 @@ class Diverged(cluster.Light):
         self.assert_exit(thole(*recover, made[3].data), 0)
         new.start()
         new.wait_healthy()
-        self.assertEqual(thole("read", "-c", new.path).stdout, "first\npay Alice\nlast\n")
+        self.assertEqual(new.read(), [b"first", b"pay Alice", b"last"])
 
     def test_three_nodes_of_seven_with_groups_are_replaced(self):
         self.save_and_replace(*self.forked(7, groups=2))

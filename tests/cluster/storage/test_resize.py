@@ -43,7 +43,7 @@ def has_unwritten_blocks(log: Path) -> bool:
 class Resize(records.Records):
     def test_a_wrapped_log_keeps_its_records_its_superblock_and_its_place(self) -> None:
         made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
-        self.append(made, lines(0, 130), "--session", "orders")
+        made.append(lines(0, 130), "--session", "orders")
         made.stop()
         link, log = Path(made[1].data, "log"), Path(made.folder, "elsewhere")
         link.symlink_to(link.rename(log))
@@ -64,13 +64,14 @@ class Resize(records.Records):
         self.assertEqual((log.stat().st_size, link.readlink()), (10 * MIB, log))
         self.assertEqual(facts(), before)
         made.start()
-        self.append(made, lines(130, 20))  # The log then begins at a snapshot that was copied.
+        made.append(lines(130, 20))  # The log then begins at a snapshot that was copied.
         made.stop()
         logfile.run_json("verify", made[1].data)
         made.start()
         made.wait_healthy()
         self.assertIn("orders", thole("sessions", "-c", made.path).stdout)
-        self.assertEqual([(offset, int(data[-9:])) for offset, data in self.read(made)][-35:],
+        self.assertEqual([(offset, int(data[-9:]))
+                          for offset, data in made.read(offsets=True)][-35:],
                          [(number, number) for number in range(115, 150)])
 
     def test_all_groups_grow_and_a_repetition_removes_what_was_left(self) -> None:
@@ -91,7 +92,7 @@ class Resize(records.Records):
 
     def test_a_refusal_leaves_the_log_as_it_is(self) -> None:
         made, _ = self.healthy(count=1)
-        self.append(made, b"one\n")
+        made.append(b"one\n")
         log = Path(made[1].data, "log")
         inode = log.stat().st_ino
 
@@ -133,7 +134,7 @@ class ResizeLong(records.Records):
     def test_a_full_cluster_grows_node_by_node(self) -> None:
         made, _ = self.healthy()
         self.assert_ran(records.run("append", "-c", made.path, stdin=lines(0, 130)), 1, "full")
-        count = len(self.read(made))
+        count = len(made.read(offsets=True))
         set_size(made, "24MiB")
         for node in made.nodes:
             made.wait_full()
@@ -141,7 +142,7 @@ class ResizeLong(records.Records):
             self.assert_exit(resize(node), 0)
             node.start()
         made.wait_healthy()
-        self.append(made, lines(count, 2 * count))
+        made.append(lines(count, 2 * count))
         self.read_everywhere(made, lines(0, 3 * count).split())
 
     def test_logs_of_mixed_sizes_wrap_under_every_leader(self) -> None:
@@ -153,7 +154,7 @@ class ResizeLong(records.Records):
             node.start()
             made.wait_healthy()
             self.assert_exit(thole("leader", "transfer", "-c", made.path, str(node.number)), 0)
-            self.append(made, lines(250 * turn, 250))
+            made.append(lines(250 * turn, 250))
         made.stop()
         for node in made.nodes:
             logfile.run_json("verify", node.data)

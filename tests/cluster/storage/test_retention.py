@@ -19,7 +19,7 @@ class Members(Light):
 
     def test_a_voter_whose_log_is_too_small_needs_the_flag(self):
         made = self.serving(storage={"size": "16MiB", "retention": "9MiB"})
-        self.append(made, [LINE] * 150)
+        made.append([LINE] * 150)
         old = made.followers()[0]
         made.forget(old)
         before = made.members()["index"]
@@ -38,7 +38,7 @@ class Members(Light):
 
     def test_no_voter_leaves_for_a_log_that_cannot_hold_the_records(self):
         made = self.serving(storage={"size": "16MiB"})
-        self.append(made, [LINE] * 150)
+        made.append([LINE] * 150)
         old = made.followers()[0]
         made.forget(old)
         before = made.members()["index"]
@@ -49,7 +49,7 @@ class Members(Light):
 
     def test_a_short_retention_counts_only_when_the_last_other_voter_leaves_with_the_flag(self):
         made = self.serving(1)
-        self.append(made, [LINE] * 60)
+        made.append([LINE] * 60)
         new = made.launch(2, storage=SHORT)
         self.join(made, new)
         made.lead(new)

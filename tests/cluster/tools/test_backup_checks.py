@@ -15,7 +15,7 @@ class Checks(cluster.Light):
 
     def with_records(self, groups=1):
         made, _ = self.healthy(count=1, groups=groups)
-        self.assert_exit(thole("append", "-c", made.watched.path, input="one\ntwo\n"), 0)
+        made.watched.append([b"one", b"two"])
         return made
 
     def test_a_whole_backup_passes_and_a_changed_or_short_one_fails(self):

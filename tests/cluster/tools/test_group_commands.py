@@ -59,9 +59,8 @@ class GroupCase(cluster.Light):
         self.wait_check(made)
         return made
 
-    def records(self, made, group, path=None):
-        return self.on(made, "read", "--linearizable", "--group", str(group),
-                       path=path).stdout.split()
+    def texts(self, made, group, path=None):
+        return [line.decode() for line in made.read("--linearizable", "--group", group, path=path)]
 
 
 class BadInput(GroupCase):
@@ -169,9 +168,9 @@ class Running(GroupCase):
                          [0, 1, 2, 0])
         keys = [f"key{number}" for number in range(9)]
         for key in keys:
-            self.on(made, "append", "--group-by", key, input=key)
-            self.assertIn(key, self.on(made, "read", "--group-by", key).stdout.split())
-        found = [self.records(made, group) for group in range(3)]
+            made.append([key], "--group-by", key)
+            self.assertIn(key.encode(), made.read("--group-by", key))
+        found = [self.texts(made, group) for group in range(3)]
         self.assertCountEqual(sum(found, []), keys)
         self.assertNotIn(keys, found)
         self.assert_exit(thole("lock", "-c", made.path, "--group", "2", "name", "--", "true"), 0)
@@ -186,7 +185,7 @@ class Running(GroupCase):
         for key in keys:
             with library.thole.Client(made.path, group=library.thole.group_of_key(key, 3)) as log:
                 log.append(key.encode())
-            self.assertIn(key, self.on(made, "read", "--group-by", key).stdout.splitlines())
+            self.assertIn(key.encode(), made.read("--group-by", key))
         by_address = library.thole.Client(addresses=made[1].address, group=2,
                                           cluster=int(cluster.CLUSTER_ID, 16))
         with by_address as log:
@@ -254,7 +253,7 @@ class Running(GroupCase):
     def test_a_killed_replacement_completes_when_repeated(self):
         made = self.running(groups=4)
         for group in range(4):
-            self.on(made, "append", "--group", str(group), input=f"r{group}")
+            made.append([f"r{group}"], "--group", group)
         command = ["member", "replace", "3", self.spare_node(made)]
         process = self.background(*command, "-c", made.path)
         next(line for line in process.stderr if line.startswith("group 1: added"))
@@ -267,7 +266,7 @@ class Running(GroupCase):
         self.assertEqual([row[0] for row in rows], list("124") * 4)
         self.assertLessEqual({row[1].split(",")[0] for row in rows}, {"leads", "follows"})
         self.wait_check(made)
-        self.assertEqual([self.records(made, group) for group in range(4)],
+        self.assertEqual([self.texts(made, group) for group in range(4)],
                          [[f"r{group}"] for group in range(4)])
 
     def test_a_change_skips_the_groups_that_have_it(self):
@@ -292,7 +291,7 @@ class Running(GroupCase):
     def test_all_groups_are_backed_up_restored_and_recovered(self):
         made = self.running(groups=3, count=2)
         for group in range(3):
-            self.on(made, "append", "--group", str(group), input=f"r{group}")
+            made.append([f"r{group}"], "--group", group)
         self.on(made, "backup", "--output", "b")
         made.stop()
         new = self.variant(made, "new.ini", id="1234", data=r"new-\1")
@@ -320,7 +319,7 @@ class Running(GroupCase):
             for number in (1, 2):
                 self.start(made, path, number)
             self.wait_check(made, path=path)
-            self.assertEqual([self.records(made, group, path) for group in range(3)],
+            self.assertEqual([self.texts(made, group, path) for group in range(3)],
                              [["r0"], ["r1"], ["r2"]])
             for node in made.nodes:
                 node.stop()
@@ -370,16 +369,13 @@ class Running(GroupCase):
         thread.join()
         self.assert_exit(self.finished(writer), 0)
         self.assertEqual(list(map(int, offsets)), list(range(len(lines))))
-        self.assertEqual(self.records(made, 0), lines)
-        self.on(made, "append", "--group", "2", input="new")
-        self.assertEqual([self.records(made, group) for group in (1, 2)], [[], ["new"]])
+        self.assertEqual(self.texts(made, 0), lines)
+        made.append(["new"], "--group", "2")
+        self.assertEqual([self.texts(made, group) for group in (1, 2)], [[], ["new"]])
         self.assertIn("3 groups", self.on(made, "check", "--wait", "30s", path=old).stdout)
 
 
 class BackupSets(GroupCase):
-    def append(self, made: cluster.Cluster, group: int, line: str) -> None:
-        self.on(made, "append", "--group", str(group), input=line)
-
     def summaries(self, made: cluster.Cluster, data: str) -> list[tuple[int, int]]:
         """The records and the feature level of each group's log."""
         first = json.loads(thole("log", "ls", data, "--json", cwd=made.folder).stdout)
@@ -391,8 +387,8 @@ class BackupSets(GroupCase):
         made = self.running(groups=3, count=1)
         folder = Path(made.folder)
         for name in ("old", "b"):
-            self.append(made, 0, name)
-            self.append(made, 1, name)
+            made.append([name], "--group", 0)
+            made.append([name], "--group", 1)
             self.on(made, "backup", "-o", name)
         made.stop()
         level = self.summaries(made, "n1")[0][1]
@@ -421,7 +417,7 @@ class BackupSets(GroupCase):
         folder = Path(made.folder)
         self.on(made, "backup", "-o", "b")
         before = (folder / "b.0").read_bytes()
-        self.append(made, 0, "later")
+        made.append(["later"], "--group", 0)
         for name in ("b", "c"):
             (folder / f"{name}.1.part").mkdir()
             self.on(made, "backup", "-o", name, code=3)
@@ -432,7 +428,7 @@ class BackupSets(GroupCase):
     def test_a_folder_that_has_lost_its_last_group_does_not_pass_for_whole(self) -> None:
         made = self.running(groups=3, count=1)
         folder = Path(made.folder)
-        self.append(made, 1, "kept")
+        made.append(["kept"], "--group", 1)
         self.on(made, "backup", "-o", "b")
         made.stop()
         before = (folder / "b.0").read_bytes()
@@ -465,7 +461,7 @@ class BackupSets(GroupCase):
         made = self.running()
         for group, away in enumerate((2, 1)):
             made[away].stop()
-            self.append(made, group, "record")
+            made.append(["record"], "--group", group)
             made[3 - away].stop()
             shutil.copytree(made[3 - away].data, Path(made.folder, f"left{group}"))
             made[1].start()

@@ -12,10 +12,6 @@ from harness.disks.logfile import PAYLOAD, LogFile, dump
 from harness.records import NEW_ID, renamed
 
 
-def append(made: Cluster, text: str, *more: str) -> "subprocess.CompletedProcess[str]":
-    return thole("append", "-c", made.path, *more, input=text)
-
-
 def log_bytes(node: Node) -> bytes:
     return Path(node.data, "log").read_bytes()
 
@@ -27,7 +23,7 @@ class Recover(Light):
         made.format()
         made.start()
         for line in "abc":
-            self.assert_exit(append(made, line), 0)
+            made.append([line])
         index = max(node["commit_index"] for node in made.wait_healthy()["nodes"])
         made.wait_status(lambda found: all((node.get("durable_index") or 0) >= index
                                            for node in found["nodes"]), "all disks have them")
@@ -36,22 +32,17 @@ class Recover(Light):
     def recover(self, new: Cluster, data: str, *more: str) -> "subprocess.CompletedProcess[str]":
         return thole("recover", "-c", new.path, data, *more, cwd=new.folder)
 
-    def records(self, made: Cluster, node: int = 1) -> list[str]:
-        done = thole("read", "-c", made.path, "--linearizable", "--node", str(node))
-        self.assert_exit(done, 0)
-        return [line.split()[-1] for line in done.stdout.splitlines()]
-
     def test_recovery_from_a_lost_quorum_is_explicit_and_creates_another_cluster(self) -> None:
         old = self.served(3)
         old[1].kill()
-        self.assertEqual(append(old, "lost").stdout, "3\n")
+        self.assertEqual(old.append([b"lost"]), [3])
         old[2].kill()
         old[3].kill()
         shutil.rmtree(old[2].data)
         old[2].format()
         old[1].start()
         old[2].start()
-        self.assert_exit(append(old, "never", "--timeout", "1s"), 4)  # An empty disk is no voter.
+        old.append([b"never"], "--timeout", "1s", code=4)  # An empty disk is no voter.
         old[1].kill()
         old[2].kill()
 
@@ -73,12 +64,13 @@ class Recover(Light):
         old[3].start()  # It returns at its address, with the lost record.
         new[1].start()
         new[2].start()
-        self.assertEqual(append(new, "d").stdout, "3\n")
-        self.assert_exit(append(old, "never", "--timeout", "300ms"), 4)
+        self.assertEqual(new.append([b"d"]), [3])
+        old.append([b"never"], "--timeout", "300ms", code=4)
         old[3].kill()
         new[3].start()
         for node in new.nodes:
-            self.assertEqual(self.records(new, node.number), list("abcd"))
+            self.assertEqual(new.read("--linearizable", "--node", node.number),
+                             [b"a", b"b", b"c", b"d"])
 
     def test_last_records_are_kept_and_reported_as_uncertain(self) -> None:
         old = self.served(1)
@@ -94,7 +86,7 @@ class Recover(Light):
         self.assert_exit(self.recover(new, old[1].data, "--restore-id", summary["restore_id"]), 0,
                          "already restored")
         new.start()
-        self.assertEqual(self.records(new), list("abc"))
+        self.assertEqual(new.read("--linearizable", "--node", 1), [b"a", b"b", b"c"])
 
     def test_a_damaged_log_is_recovered_only_on_request(self) -> None:
         old = self.served(1)
@@ -108,7 +100,7 @@ class Recover(Light):
         self.assert_exit(done, 0, "from offset 1 on may be lost", "is damaged")
         self.assertFalse(json.loads(done.stdout)["whole"])
         new.start()
-        self.assertEqual(self.records(new), ["a"])
+        self.assertEqual(new.read("--linearizable", "--node", 1), [b"a"])
 
     def test_mistakes_are_refused_and_change_nothing(self) -> None:
         old = self.served(1)
