@@ -43,7 +43,7 @@ class Cluster:
         self.sessions = list(sessions)
         self.level, self.names_max = level, names_max
         self.leader = 1
-        self.changes_after = None  # So many pages; then the next node leads.
+        self.changes_after = None  # After this many pages, the next node leads.
         self.ends = []  # For each END how it is answered: a status, or None. Then OK.
         self.asked = []  # What each END named.
         self.old = False  # Version 0.1.0.

@@ -115,7 +115,7 @@ class Versions(faults.FaultCase):
                                      program=program).returncode == 0, f"node {number} leads")
 
     def write(self, name, count, size=LINE_BYTES):
-        """So many records through one client of either version."""
+        """This many records through one client of either version."""
         appends = [history.Append(name, number, f"{name} {number} ".encode().ljust(size, b"x"),
                                   load.now()) for number in range(count)]
         self.besides.appends += appends

@@ -10,7 +10,7 @@ This file has the names that most tests use. The other modules are imported by n
     metrics                  the output and the server of `thole metrics`; Prometheus
     faults, load, history    a cluster under load, and the check of what its clients were told
     network, ethernet        hosts in namespaces; nodes on Ethernet ports of their own
-    card                     a network card with several queues
+    card                     a NIC with several queues
     nat                      nodes that are each behind a NAT
     disks/                   damaged logs; slow and failing disks; loop devices
     platforms/               files and systems of other Debian releases

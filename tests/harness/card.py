@@ -1,4 +1,4 @@
-"""A network card with several queues, made of a tap. Unlike a veth, it takes the code of real
+"""A NIC with several queues, made of a tap. Unlike a veth, it takes the code of real
 drivers. It steers UDP by its port, and gives all other packets, also ARP, to queue 0."""
 import concurrent.futures
 import ctypes

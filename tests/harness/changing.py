@@ -130,7 +130,7 @@ class Cluster(cluster.Cluster):
         return self.command("member", *arguments, path=path)
 
     def members(self, path=None, group=None):
-        """The object of `thole member list --json`, from a leader and with no change under way."""
+        """The object of `thole member list --json`, from a leader with no change in progress."""
         path = (group or self.watched).path_for(path or self.path)
 
         def look():

@@ -87,7 +87,7 @@ class CommandCase(Case):
                 shutil.rmtree(keeps)
 
     def demo_logs(self, entries, **more):
-        """The folder of three logs with at least so many entries, of one record each."""
+        """The folder of three logs with at least this many entries, of one record each."""
         kept = self.path("kept")
         self.run_until(lambda result: result["counts"]["acked"] >= entries, "demo", *QUICK,
                        "--rate", "max", "--outstanding", "1", keeps=kept, **more)

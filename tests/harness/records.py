@@ -45,7 +45,7 @@ class Stream:
                 self.changed.notify_all()
 
     def wait_lines(self, count):
-        """Until it has printed so many lines, and no longer, so that a fault can hit its load."""
+        """Until it has printed this many lines, and no longer, so that a fault can hit its load."""
         with self.changed:
             if not self.changed.wait_for(lambda: len(self.lines) >= count, harness.PATIENCE_S):
                 raise AssertionError(f"{self.process.args} has printed {len(self.lines)} of "

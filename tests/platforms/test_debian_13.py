@@ -1,5 +1,5 @@
 """Debian 13, with DPDK 24.11, in a folder beside the build: the quick start, the packages, and a
-guest whose node drives a card. It tests the commit that is checked out.
+guest whose node drives a NIC. It tests the commit that is checked out.
 
 `test_debian_13.py THOLE [CASE]`"""
 import os

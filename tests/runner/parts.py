@@ -88,7 +88,7 @@ PARTS = {
     "shallow_analyzer": Part(
         "clang's static analyzer in its shallow mode", {CLANG: ["shallow_analyzer"]}),
     "packages": Part("the Debian packages in a clean Debian; needs root"),
-    "vm": Part("clusters in QEMU guests with emulated cards and disks, which lose power"),
+    "vm": Part("clusters in QEMU guests with emulated NICs and disks, which lose power"),
     "compilers": Part(
         "unit tests with gcc and with plain clang, and the targets of libFuzzer",
         {SHIPPED: ["unit", "heavy_unit"], CLANG: ["unit", "heavy_unit", "compilers"]}),

@@ -56,7 +56,7 @@ class GuestCluster:
             self.check([self.thole, "format", "-c", self.config, "--node", str(number)])
 
     def boot(self, guests):
-        """Start guests and prepare their cards."""
+        """Start guests and prepare their NICs."""
         for guest in guests:
             guest.start()
         for guest in guests:

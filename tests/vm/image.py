@@ -22,7 +22,7 @@ DRIVERS = pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk")
 DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "mempool_stack", "net_virtio", "net_e1000",
                 "net_vmxnet3", "net_af_xdp", "net_af_packet"]
 LIBSODIUM = "/usr/lib/x86_64-linux-gnu/libsodium.so.23"  # A node with keys loads it.
-# A kernel may have some of them built in, or lack those of cards.
+# A kernel may have some of them built in, or lack those of NICs.
 MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic", "vfio_pci",
            "vfio_iommu_type1", "nvme", "ext4", "e1000e", "igb", "vmxnet3", "bonding", "macvlan",
            "8021q", "veth"]

@@ -13,7 +13,7 @@ RING_PACKETS = 2048  # PORT_DESCRIPTORS
 RING_PASSES = 3
 RECORD_BYTES_MAX = 60000
 AHEAD = 100  # Of the acknowledged records, so that none times out in a slow guest.
-BATCH = 20  # Records between two pauses, so that the power is cut while records are under way.
+BATCH = 20  # Records between two pauses, so that the power is cut while records are in flight.
 
 
 def percentiles(latency_ns):

@@ -1,4 +1,4 @@
-"""What a guest consists of: its emulator, its kernel, the card and the disk of its node."""
+"""What a guest consists of: its emulator, its kernel, the NIC and the disk of its node."""
 import dataclasses
 
 from harness.platforms import debian_packages
@@ -9,10 +9,10 @@ PCI_DRIVERS = {"uio": "uio_pci_generic", "virtio": "uio_pci_generic", "vfio": "v
 NETS = [*PCI_DRIVERS, "af_xdp", "af_packet"]
 DISKS = ["virtio", "nvme", "nvme-cached"]
 USUAL_MTU = 1500
-GROUPS_MAX = 3  # The bus has slots for so many disks.
+GROUPS_MAX = 3  # The bus has slots for this many disks.
 
 # QEMU emulates igb since version 8. Its kernel driver has zero-copy AF_XDP since Linux 6.14, and
-# the small kernel for clouds has no drivers of such cards.
+# the small kernel for clouds has no drivers of such NICs.
 NEWER_QEMU = Selection(("trixie",), ("qemu-system-x86",))
 NEWER_KERNEL = Selection(("trixie-backports", "trixie"), ("linux-image-amd64",), whole=False)
 
@@ -32,7 +32,7 @@ class Machine:
     disk: str
     mtu: int
     has_numa: bool
-    groups: int  # Each has a queue pair of the card, and a disk.
+    groups: int  # Each has a queue pair of the NIC, and a disk.
     has_rss: bool
     has_one_card: bool  # Node and kernel share it.
 
@@ -42,12 +42,12 @@ class Machine:
 
     @property
     def tap_queues(self) -> int:
-        """QEMU's other cards serve all their queues from one queue of the host's tap."""
+        """QEMU's other NICs serve all their queues from one queue of the host's tap."""
         return self.groups if self.card == "virtio" else 1
 
     @property
     def spec(self):
-        """The node's port. A card with a smaller MTU than the usual one must make that known."""
+        """The node's port. A NIC with a smaller MTU than the usual one must make that known."""
         port = f"pci:{self.card_address}" if self.net in PCI_DRIVERS else f"{self.net}:node"
         return port + (f",mtu={self.mtu}" if self.mtu > USUAL_MTU else "")
 
@@ -106,7 +106,7 @@ class Machine:
                 for group in range(1, self.groups)]
 
     def card_commands(self):
-        """How the guest gives the card to the port, as in docs/operating/virtual-machines.md."""
+        """How the guest gives the NIC to the port, as in docs/operating/virtual-machines.md."""
         if self.net not in PCI_DRIVERS:
             return [f"ip link set node mtu {self.mtu} up"]
         driver = PCI_DRIVERS[self.net]

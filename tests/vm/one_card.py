@@ -1,6 +1,6 @@
-"""Guests with one card, which a node with keys shares with a TCP connection of the kernel.
+"""Guests with one NIC, which a node with keys shares with a TCP connection of the kernel.
 
-The node of the second guest has a macvlan above a bond of that card, and that of the third guest
+The node of the second guest has a macvlan above a bond of that NIC, and that of the third guest
 has its kernel's address."""
 import select
 import subprocess

@@ -1,6 +1,6 @@
 """The private Ethernet segment of the guests: `thole lab` without nodes.
 
-Each guest has a host of the lab, whose port is a bridge of two taps: one card for the node, and one
+Each guest has a host of the lab, whose port is a bridge of two taps: one NIC for the node, and one
 for the guest's kernel. So `thole lab cut vm1` and the other faults apply to guests, too."""
 import json
 import subprocess

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster of three nodes in QEMU guests, on emulated cards and disks.
+"""A cluster of three nodes in QEMU guests, on emulated NICs and disks.
 
 It measures the cluster and its floor, appends small and large records, cuts the power of the
 leader's guest, starts it again and reads every acknowledged record back. Exit codes: 0 all were
@@ -71,7 +71,7 @@ def show_nodes(cluster):
 
 
 def stop_card(cluster):
-    """Forbid the first guest's card to access memory, and show how its node ends."""
+    """Forbid the first guest's NIC to access memory, and show how its node ends."""
     start(cluster)
     cluster.start_nodes(cluster.guests)
     command_register = f"/sys/bus/pci/devices/{cluster.machine.card_address}/config bs=1 seek=4"
@@ -166,7 +166,7 @@ def parse():
     parser.add_argument("--hosts", type=int, default=0, metavar="N",
                         help="more nodes, as processes of this machine (0)")
     parser.add_argument("--card", choices=list(machine.CARDS), default="virtio",
-                        help="the card of the guests' nodes (virtio)")
+                        help="the NIC of the guests' nodes (virtio)")
     parser.add_argument("--net", choices=machine.NETS, default="uio",
                         help="their port: DPDK's driver with uio_pci_generic (uio, the default, or "
                              "virtio) or behind an IOMMU (vfio), or a socket")
@@ -177,14 +177,14 @@ def parse():
     parser.add_argument("--groups", type=int, default=1, metavar="N",
                         choices=range(1, machine.GROUPS_MAX + 1),
                         help="Raft groups, each with a queue pair and a disk of its own (1)")
-    parser.add_argument("--rss", action="store_true", help="a virtio card that offers RSS")
+    parser.add_argument("--rss", action="store_true", help="a virtio NIC that offers RSS")
     parser.add_argument("--one-card", action="store_true",
-                        help="nodes with keys on af_xdp share the only card with their kernels")
+                        help="nodes with keys on af_xdp share the only NIC with their kernels")
     parser.add_argument("--numa", action="store_true",
-                        help="guests with two NUMA nodes, and the card on the second")
+                        help="guests with two NUMA nodes, and the NIC on the second")
     parser.add_argument("--no-measure", action="store_true", help="leave the measurements out")
     parser.add_argument("--stop-card", action="store_true",
-                        help="only make a card stop sending, and show how its node ends")
+                        help="only make a NIC stop sending, and show how its node ends")
     parser.add_argument("--accel", choices=["tcg", "kvm"],
                         help="emulate the CPU, or use KVM (KVM if a guest boots with it)")
     parser.add_argument("--cut", choices=["one", "all"], default="one",
@@ -204,10 +204,10 @@ def parse():
         parser.error("--mtu: 1280 to 9000")
     if options.groups > 1 and (options.card not in ("virtio", "vmxnet3") or
                                options.disk != "virtio" or options.net == "af_xdp"):
-        parser.error("--groups needs the card virtio or vmxnet3, the disk virtio, and another port "
+        parser.error("--groups needs the NIC virtio or vmxnet3, the disk virtio, and another port "
                      "than af_xdp")
     if options.rss and options.card != "virtio":
-        parser.error("--rss needs the card virtio")
+        parser.error("--rss needs the NIC virtio")
     options.machine = machine.Machine(options.card, options.net, options.disk, options.mtu,
                                       options.numa, options.groups, options.rss, options.one_card)
     return options

@@ -12,7 +12,7 @@ from harness.library import thole
 from harness.one_node import on_a_loop
 from harness.records import Records, Stream, run
 
-COUNT = 120  # So many large records fit neither a reader's buffers nor a node's memory.
+COUNT = 120  # This many large records fit neither a reader's buffers nor a node's memory.
 
 
 class LongPath(asyncio.DatagramProtocol):

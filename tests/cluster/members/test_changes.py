@@ -10,7 +10,7 @@ import harness
 from harness import changing
 from harness.changing import WAIT, Case
 
-KILL_WITHIN_S = 0.03  # A change takes about so long, once the command has found the leader.
+KILL_WITHIN_S = 0.03  # A change takes about this long, once the command has found the leader.
 DOWN_MAX_S = 0.4  # Beyond the election timeout, so that another node may have to finish.
 REMOVED = "was removed from the cluster"
 

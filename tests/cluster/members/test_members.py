@@ -362,7 +362,7 @@ class Behind(Records):
         made.append(b"".join(b"%09999d\n" % i for i in range(1200)))
         slow = SlowDisk(made[3])
         made[3].start(*slow.flag)
-        slow.set(4)  # It takes only so much before a write has ended, and that is no stall yet.
+        slow.set(4)  # It accepts only a part until a write ends, and that is no stall yet.
 
         def lags():
             done = thole("check", "-c", made.path)

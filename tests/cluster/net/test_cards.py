@@ -1,4 +1,4 @@
-"""Nodes on cards as servers and clouds have them."""
+"""Nodes on NICs as servers and clouds have them."""
 import json
 import os
 from pathlib import Path
@@ -96,7 +96,7 @@ class Modes(EthernetCase):
 
 class Pci(EthernetCase):
     def test_a_refusal_quotes_the_first_error_of_the_driver(self):
-        """A virtio card exists only as files, so its driver cannot take it."""
+        """A virtio NIC exists only as files, so its driver cannot take it."""
         made = self.rigged(["n1", "home"])
         card = Path(self.path("pci/devices/0000:7f:00.0"))
         card.mkdir(parents=True)

@@ -1,4 +1,4 @@
-"""A node on af_xdp shares the only card of its machine with the kernel."""
+"""A node on af_xdp shares the only NIC of its machine with the kernel."""
 import os
 import subprocess
 import sys
@@ -22,7 +22,7 @@ CLIENT = 'exec 3<>/dev/tcp/$0/22; while read -r line; do echo "$line" >&3; head 
 
 class OneCard(EthernetCase):
     def machine(self, **more):
-        """One node, whose kernel has another address and its default route on the same card."""
+        """One node, whose kernel has another address and its default route on the same NIC."""
         made = self.rigged(["n1", "home"], **more)
         self.ip("n1", "address", "add", f"{KERNEL}/24", "dev", "eth0")
         self.ip("n1", "route", "add", "default", "via", self.net.address("home"))
