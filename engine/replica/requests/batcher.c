@@ -126,7 +126,7 @@ bool batcher_may_seal(const struct batcher *batcher, const struct replica_contex
         return false;
     }
     return is_over_half_full(batcher)
-               ? gate_allows_large(&batcher->gate, pipeline_of(batcher, context))
+               ? gate_allows_bulk(&batcher->gate, pipeline_of(batcher, context))
                : uncommitted_count(context) < UNCOMMITTED_MIN;
 }
 
@@ -515,7 +515,7 @@ bool batcher_must_seal_first(const struct batcher *batcher,
     /* A node that lost leadership in this burst refuses the request anyway. */
     return !batcher_has_room(batcher, need) && !batcher_is_cutting(batcher) &&
            raft_accepts_proposals(context->raft) &&
-           gate_allows_large(&batcher->gate, pipeline_of(batcher, context));
+           gate_allows_bulk(&batcher->gate, pipeline_of(batcher, context));
 }
 
 struct batcher_need batcher_request_need(const struct wire_request *request)
@@ -633,8 +633,8 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     entry_seal(batcher->slot, &header);
     gate_note_sealed(&batcher->gate, header.index, context->now_ns);
     if (is_over_half_full(batcher)) {
-        gate_note_large(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,
-                        pipeline_of(batcher, context));
+        gate_note_bulk(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,
+                       pipeline_of(batcher, context));
     }
     if (UNLIKELY(batcher->small_gap_ns != 0) && is_small(batcher)) {
         batcher->small_due_ns = context->now_ns + batcher->small_gap_ns;

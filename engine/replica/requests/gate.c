@@ -42,7 +42,7 @@ static bool has_room(const struct gate *gate, struct pipeline pipeline)
            2 * (pipeline.bytes + ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= pipeline.memory_bytes;
 }
 
-bool gate_allows_large(const struct gate *gate, struct pipeline pipeline)
+bool gate_allows_bulk(const struct gate *gate, struct pipeline pipeline)
 {
     return pipeline.count == 0 || (!gate->drains && !gate->yields && has_room(gate, pipeline));
 }
@@ -65,7 +65,7 @@ void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns)
     gate->sealed_ns = now_ns;
 }
 
-void gate_note_large(struct gate *gate, uint32_t bytes, struct pipeline ahead)
+void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead)
 {
     struct gate_entry *entry = &gate->entries[(gate->tail - 1) % GATE_TIMED_MAX];
     entry->is_alone = ahead.count == 0;

@@ -1,8 +1,8 @@
 /* gate.h: the commit gate, which decides when the leader may seal its open entry (design D2).
  *
- * A *large* entry is more than half full, or lacks room for the next request. It is sealed while
+ * A *bulk* entry is more than half full, or lacks room for the next request. It is sealed while
  * the uncommitted entries have fewer bytes than the *depth*. The gate measures the commit time of a
- * large entry that meets no queue, and the rate of commits. As in BBR (Cardwell and others, 2016)
+ * bulk entry that meets no queue, and the rate of commits. As in BBR (Cardwell and others, 2016)
  * the depth is a small multiple of their product. So a long path gets many entries, and a small
  * request finds only a short queue before a busy link or disk.
  *
@@ -36,7 +36,8 @@ struct pipeline {
 struct gate_entry {
     uint64_t index;
     uint64_t sealed_ns;
-    /* The bytes of this entry and of the uncommitted ones before it; 0: the entry is not large. */
+    /* The bytes of this entry and of the uncommitted ones before it; 0: the entry is no bulk entry.
+     */
     uint32_t flight_bytes;
     bool is_alone; /* No earlier entry was uncommitted when this one was sealed. */
 };
@@ -44,14 +45,14 @@ struct gate_entry {
 struct gate {
     uint64_t depth_bytes;
     uint64_t needed_bytes; /* The highest depth that the commits of this period have called for. */
-    uint64_t base_ns;      /* The commit time of a large entry without a queue; 0: not known. */
+    uint64_t base_ns;      /* The commit time of a bulk entry without a queue; 0: not known. */
     uint64_t period_ns;    /* When this period began. */
-    bool was_full;         /* A large entry has closed the gate in this period. */
-    bool drains;           /* The next large entry travels alone, to measure base_ns anew. */
+    bool was_full;         /* A bulk entry has closed the gate in this period. */
+    bool drains;           /* The next bulk entry travels alone, to measure base_ns anew. */
     /* A period has set the depth. Before that, the depth does not fall much below its initial
      * value. */
     bool is_measured;
-    /* Large entries travel alone, so that a voter can catch up. The replica sets this. */
+    /* Bulk entries travel alone, so that a voter can catch up. The replica sets this. */
     bool yields;
     uint64_t commit_ns; /* The time that the latest commit took; 0: not known. */
     uint64_t sealed_ns; /* When the latest entry was sealed. */
@@ -69,14 +70,14 @@ static inline uint32_t uncommitted_client_max(uint32_t level)
 /* Forget all entries and measurements. */
 void gate_reset(struct gate *gate);
 
-bool gate_allows_large(const struct gate *gate, struct pipeline pipeline);
+bool gate_allows_bulk(const struct gate *gate, struct pipeline pipeline);
 
-/* When the pace allows a further entry that is not large; UINT64_MAX: only a commit can. */
+/* When the pace allows a further entry that is no bulk entry; UINT64_MAX: only a commit can. */
 uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline);
 
-/* A client entry was sealed. For a large one, also call gate_note_large(). */
+/* A client entry was sealed. For a bulk entry, also call gate_note_bulk(). */
 void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns);
-void gate_note_large(struct gate *gate, uint32_t bytes, struct pipeline ahead);
+void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead);
 
 /* The entries up to `index` have committed. */
 void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns);

@@ -35,9 +35,9 @@ static uint64_t run(struct model model)
         const struct pipeline pipeline = {count, count * ENTRY_BYTES_MAX, model.level,
                                           model.memory_bytes};
         most = sealed > ENTRIES / 2 && count > most ? count : most;
-        if (gate_allows_large(&gate, pipeline)) {
+        if (gate_allows_bulk(&gate, pipeline)) {
             gate_note_sealed(&gate, sealed, now_ns);
-            gate_note_large(&gate, ENTRY_BYTES_MAX, pipeline);
+            gate_note_bulk(&gate, ENTRY_BYTES_MAX, pipeline);
             free_ns = (free_ns > now_ns ? free_ns : now_ns) + model.entry_ns;
             due_ns[sealed++] = commit_time_ns(&model, free_ns);
         } else {
