@@ -164,7 +164,7 @@ int failover_repeat(struct failover *run, struct failover_repetition *result, st
         await_node(run, result->old_leader, fault) != 0 ||
         appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
         appender_settle(appender, fault) != 0 || wait_healthy(run, result, fault) != 0) {
-        const struct load_span *oldest = load_oldest(&appender->load);
+        const struct load_range *oldest = load_oldest(&appender->load);
         uint64_t now_ns = clock_now_ns();
         result->outage.length_ns =
             outage_so_far_ns(&appender->ledger, oldest != NULL ? oldest->sent_ns : now_ns, now_ns);

@@ -14,10 +14,11 @@
 /* A rise of RISE_MIN_NS is enough if it lasted this many parts in a row, up to the last. */
 #define STEADY_PARTS 10u
 
-/* The waiting records must grow in each of the last spans, by this share of those that were due. */
-#define QUEUE_SPANS      3u
-#define QUEUE_SPAN_PARTS 3u
-#define QUEUE_SHARE_MIN  0.05
+/* The waiting records must grow in each of the last periods, by this share of those that were due.
+ */
+#define QUEUE_PERIODS      3u
+#define QUEUE_PERIOD_PARTS 3u
+#define QUEUE_SHARE_MIN    0.05
 
 void backlog_begin(struct backlog *backlog, uint64_t now_ns, uint64_t length_ns)
 {
@@ -79,11 +80,11 @@ static bool queue_rises(const struct backlog *backlog, double rate_per_s)
         waiting += backlog->changes[i];
         *part = i % BACKLOG_PART_SAMPLES == 0 || waiting < *part ? waiting : *part;
     }
-    double span_s = QUEUE_SPAN_PARTS * BACKLOG_PART_SAMPLES * (double)backlog->sample_ns / 1e9;
-    double noise = fmax(QUEUE_SHARE_MIN * rate_per_s * span_s, RISE_RECORDS_MIN);
-    for (uint32_t span = 0; span < QUEUE_SPANS; span++) {
-        uint32_t last = BACKLOG_PARTS - 1 - span * QUEUE_SPAN_PARTS;
-        if ((double)(fewest[last] - fewest[last - QUEUE_SPAN_PARTS]) <= noise) {
+    double period_s = QUEUE_PERIOD_PARTS * BACKLOG_PART_SAMPLES * (double)backlog->sample_ns / 1e9;
+    double noise = fmax(QUEUE_SHARE_MIN * rate_per_s * period_s, RISE_RECORDS_MIN);
+    for (uint32_t period = 0; period < QUEUE_PERIODS; period++) {
+        uint32_t last = BACKLOG_PARTS - 1 - period * QUEUE_PERIOD_PARTS;
+        if ((double)(fewest[last] - fewest[last - QUEUE_PERIOD_PARTS]) <= noise) {
             return false;
         }
     }

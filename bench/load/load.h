@@ -43,7 +43,7 @@ struct load_config {
 typedef void (*load_send)(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns);
 
 /* Up to 64 consecutive records that were due and sent together, as in a closed loop. */
-struct load_span {
+struct load_range {
     uint64_t sequence; /* Of its oldest record in flight. */
     uint64_t due_ns;
     uint64_t sent_ns;
@@ -53,9 +53,9 @@ struct load_span {
 struct load {
     struct load_config config;
     struct prng prng;
-    struct load_span *spans; /* Those of [first, end) are in the order of their sequences. */
+    struct load_range *ranges; /* Those of [first, end) are in the order of their sequences. */
     uint32_t capacity;
-    uint32_t first; /* Place of the oldest open span; `end` if there is none. */
+    uint32_t first; /* Place of the oldest open range; `end` if there is none. */
     uint32_t end;
     uint32_t outstanding;
     uint64_t next_sequence; /* Sequences begin at 0, and none is used twice. */
@@ -108,15 +108,15 @@ uint64_t load_deadline_ns(const struct load *load);
 /* Whether a record is due and not sent. */
 bool load_is_due(const struct load *load, uint64_t now_ns);
 
-/* Return the span of a record that is in flight, or NULL. Valid until the load changes. */
-const struct load_span *load_find(const struct load *load, uint64_t sequence);
+/* Return the range of a record that is in flight, or NULL. Valid until the load changes. */
+const struct load_range *load_find(const struct load *load, uint64_t sequence);
 
 /* How many consecutive records from this one on are in flight, up to `count_max`. */
 uint32_t load_count_open(const struct load *load, uint64_t first_sequence, uint32_t count_max);
 
-static inline const struct load_span *load_oldest(const struct load *load)
+static inline const struct load_range *load_oldest(const struct load *load)
 {
-    return load->first < load->end ? &load->spans[load->first] : NULL;
+    return load->first < load->end ? &load->ranges[load->first] : NULL;
 }
 
 /* End the schedule before its planned end. Answers may still arrive. */

@@ -242,7 +242,7 @@ void verifier_follow(struct verifier *verifier, const struct load *load)
         verifier->ticket = ticket;
         verifier->ticket_sequence = load->next_sequence;
     }
-    const struct load_span *oldest = load_oldest(load);
+    const struct load_range *oldest = load_oldest(load);
     if (oldest == NULL || oldest->sequence >= verifier->ticket_sequence) {
         flush_acks(verifier);
         atomic_store_explicit(&verifier->granted_ticket, ticket, memory_order_release);
