@@ -8,8 +8,6 @@ import argparse
 import json
 import statistics
 
-from measurements.python_loads import run_loads
-
 
 def spread(values: list[float], digits: int) -> str:
     return (f"{statistics.median(values):,.{digits}f} "
@@ -23,6 +21,10 @@ def main() -> None:
     parser.add_argument("--no-gc", action="store_true", help="without Python's cycle collector")
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
+    try:
+        from measurements.python_loads import run_loads
+    except ImportError as error:
+        parser.exit(1, f"{parser.prog}: {error}. Install the package: see docs/coding/python.md\n")
     found = run_loads(options.config, options.rounds, collects=not options.no_gc)
     rates, cpu_us = found["records_per_s"], found["cpu_us"]
     if options.json:
