@@ -89,7 +89,7 @@
 #define SEAL_SWEEP_NS         100000000u /* Between two searches for expired channels, to wipe. */
 #define SEAL_SWEEP_STEPS      64u
 #define SEAL_RENEW_FRAMES     (1u << 25)
-#define SEAL_END_FACTOR       4u /* Unless renewed, a channel ends after this many times that. */
+#define SEAL_END_FACTOR       4u /* A channel ends at this multiple of the SEAL_RENEW limits. */
 #define SEAL_RENEW_NS         600000000000ull
 #define SEAL_WINDOW_FRAMES    1024u /* A frame that this many others have overtaken is dropped. */
 #define SEAL_CIPHERS          64u   /* Channels whose expanded keys are cached. */
@@ -385,7 +385,7 @@
 #define PENDING_READS_MAX 64u   /* READs that wait for a proof of leadership. */
 
 #define READ_HOLD_NS           100000000u  /* Longest wait of a READ for a commit or a block. */
-#define READ_STREAM_SILENCE_NS 1000000000u /* A stream outlives its last READ_RANGE by this. */
+#define READ_STREAM_SILENCE_NS 1000000000u /* From a stream's last READ_RANGE to its end. */
 /* For this long a node reports that it has refused a large batch to an older version's reader. */
 #define READ_REFUSAL_REPORT_NS 60000000000ull
 

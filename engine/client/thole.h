@@ -239,7 +239,7 @@ struct thole_error {
 /* Open a client. The client sends no request yet; the first thole_poll() looks for the leader. The
  * caller may free `settings` and what it points to afterwards.
  *
- * Returns NULL if the settings are wrong, the machine has not enough memory, or the port cannot be
+ * Returns NULL if the settings are wrong, the machine has too little memory, or the port cannot be
  * opened. `error` then has the cause, unless it is NULL. E2BIG: a member is set that only a later
  * library knows. ENOTSUP: libsodium or libthole-dpdk is missing. */
 struct thole *thole_client_open(const struct thole_settings *settings, struct thole_error *error);
@@ -264,9 +264,9 @@ void thole_close(struct thole *client);
  * same `tag`.
  *
  * Returns 0; -EAGAIN if records_max is reached or the memory is full: call thole_poll() and try
- * again; -EMSGSIZE if the record is too long for that limit, settings.memory_bytes, the feature
- * level or THOLE_LARGE; -ESHUTDOWN if the session has stopped: see thole_reopen(); -ENOLCK: see
- * thole_lock().
+ * again; -EMSGSIZE if the record is too long for THOLE_LARGE_RECORD_BYTES_MAX,
+ * settings.memory_bytes, the feature level or THOLE_LARGE; -ESHUTDOWN if the session has stopped:
+ * see thole_reopen(); -ENOLCK: see thole_lock().
  */
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag);
 
@@ -516,7 +516,7 @@ struct thole_bounds {
     size_t size;    /* The caller sets it to sizeof(struct thole_bounds). */
     uint64_t start; /* The first offset of the log. */
     uint64_t end;
-    uint64_t period_start; /* The period is the node's records from since_ns to until_ns. */
+    uint64_t period_start; /* The first offset of the records from since_ns to until_ns. */
     uint64_t period_end;
     bool may_lack_records; /* Trimmed records may have been in the range of since_ns. */
     uint8_t reserved[7];

@@ -115,7 +115,8 @@ struct replica_host node_stats_init(struct node_stats *stats,
     /* number_of() supplies these. */
     report_set(report, REPORT_groups_begun, 0);
     report_set(report, REPORT_host_clock_ns, 0);
-    for (uint32_t item = REPORT_program_cpu_ns; item <= REPORT_disk_flushes; item++) {
+    const uint32_t machine_end = REPORT_program_version + REPORT_ROWS(MACHINE_ITEMS);
+    for (uint32_t item = REPORT_program_cpu_ns; item < machine_end; item++) {
         report_set(report, item, 0);
     }
     (void)snprintf(stats->device_path, sizeof stats->device_path, "/sys/block/%s/stat",

@@ -29,7 +29,7 @@ write_begin(struct recorded_disk *disk, const struct journal_event *event, const
         const struct recorded_write *other = &disk->pending[i];
         if (other->written_at == 0 && event->offset < other->offset + other->bytes &&
             other->offset < event->offset + event->bytes) {
-            return "two writes of one page are under way";
+            return "two writes of one page are in flight";
         }
     }
     if (disk->pending_count == PENDING_WRITES_MAX) {
@@ -75,7 +75,7 @@ static const char *write_end(struct recorded_disk *disk, uint64_t operation, uin
 static const char *flush_begin(struct recorded_disk *disk, uint64_t operation, uint64_t number)
 {
     if (disk->flush_count == PENDING_FLUSHES_MAX) {
-        return "more flushes under way than there is room for";
+        return "more flushes in flight than there is room for";
     }
     disk->flushes[disk->flush_count].operation = operation;
     disk->flushes[disk->flush_count++].requested_at = number;

@@ -176,7 +176,7 @@
     X(frames, wrong_length, DROP, "Frames of another length than their header says.") \
     X(frames, wrong_magic, DROP, "No frames of thole: another program sends to this port.") \
     X(frames, newer_version, DROP, \
-      "Frames of a newer protocol version: an upgrade is in progress, or it missed this node.") \
+      "Frames of a newer protocol version: an upgrade is in progress, or has skipped this node.") \
     X(frames, wrong_version, DROP, "Frames of any other protocol version.") \
     X(frames, unknown_kind, DROP, "Frames of a kind that this version does not know.") \
     X(frames, wrong_crc, DROP, "Frames damaged on the way, by a cable, a NIC or memory.") \

@@ -20,8 +20,9 @@
 
 struct ask_target {
     struct client *client;
-    /* The node to ask; id 0 means the leader of the log in use. A node given by id may answer
-     * whatever log it serves, and its replies do not change the client's view of the cluster. */
+    /* The node to ask; id 0 means the leader of the log in use. The answer of a node given by id
+     * counts even if the node serves another log. Its replies do not change the client's view of
+     * the cluster. */
     struct client_node node;
     uint64_t timeout_ns; /* For each page of the answer; UINT64_MAX: none. */
     uint64_t from_ns;    /* Optional: nothing is sent before this time. */

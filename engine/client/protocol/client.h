@@ -158,8 +158,9 @@ bool client_is_member(const struct client *client, uint8_t node);
 uint32_t client_members(const struct client *client, struct client_node members[NODES_MAX]);
 
 /* The member that commits need least: a learner if possible, and the highest id among equals. The
- * member must have a current claim, must have answered its last request for one, and is neither the
- * presumed leader nor in `avoided`. Returns 0 if there is none. */
+ * member must have a current claim from the listed store, have answered the last request for one,
+ * and accept the frames of LEVEL_CLIENTS. It is neither the presumed leader nor in `avoided`.
+ * Returns 0 if there is none. */
 uint8_t client_spare_node(const struct client *client, raft_set avoided);
 
 /* Ask a node for its claim. client_spare_node() skips the node until it answers. */

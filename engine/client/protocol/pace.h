@@ -1,4 +1,5 @@
-/* pace.h: how fast a writer or a reader sends. The pace depends only on how long answers take.
+/* pace.h: how fast a writer or a reader sends. The pace follows from round trips, losses and
+ * refusals.
  *
  * While answers come, window.h limits the bytes in flight. Without them the sender repeats one
  * frame at the times of backoff.h. An answer that needed repeats leaves a *delay*, which is twice
@@ -25,7 +26,7 @@ struct pace {
     uint64_t outlier_ns;    /* When a very long round trip last ended. */
     struct backoff backoff; /* backoff.min_ns is the delay. */
     uint64_t faded_ns;      /* When the delay last changed. */
-    bool was_refused; /* The delay comes from a busy node's refusal, and not only from silence. */
+    bool was_refused;       /* The delay comes from a refusal, and not only from silence. */
     bool has_restarted;
     struct window window;
 };
@@ -53,9 +54,8 @@ uint64_t pace_gap_ns(const struct pace *pace, uint64_t in_flight, bool is_full);
 static inline uint64_t pace_overdue_ns(const struct pace *pace, uint64_t sent_ns, uint64_t min_ns)
 {
     uint64_t usual_ns = round_trip_timeout_ns(&pace->trip, min_ns);
-    if (UNLIKELY(pace->trip.smoothed_ns >
-                 /* The backoff does not double a timeout of this length, so lengthen it here. */
-                 BACKOFF_DOUBLING_NS)) {
+    /* The backoff does not double a timeout of this length, so lengthen it here. */
+    if (UNLIKELY(pace->trip.smoothed_ns > BACKOFF_DOUBLING_NS)) {
         usual_ns += min_u64(backoff_waited_ns(&pace->backoff, sent_ns) / 2, BACKOFF_MAX_NS);
     }
     return backoff_due_ns(&pace->backoff, sent_ns, usual_ns);

@@ -1,10 +1,10 @@
 /* gate.h: the commit gate, which decides when the leader may seal its open entry (design D2).
  *
- * A *bulk* entry is more than half full, or lacks room for the next request. It is sealed while
- * the uncommitted entries have fewer bytes than the *depth*. The gate measures the commit time of a
- * bulk entry that meets no queue, and the rate of commits. As in BBR (Cardwell and others, 2016)
- * the depth is a small multiple of their product. So a long path gets many entries, and a small
- * request finds only a short queue before a busy link or disk.
+ * A *bulk* entry is more than half full. Such an entry, or one that lacks room for the next
+ * request, is sealed while the uncommitted entries have fewer bytes than the *depth*. The gate
+ * measures the commit time of a bulk entry that meets no queue, and the rate of commits. As in BBR
+ * (Cardwell and others, 2016) the depth is a small multiple of their product. So a long path gets
+ * many entries, and a small request finds only a short queue before a busy link or disk.
  *
  * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN are uncommitted. Beyond that,
  * the entry gathers records while the disks work. If the disks are idle, the earlier entries only
@@ -36,8 +36,7 @@ struct pipeline {
 struct gate_entry {
     uint64_t index;
     uint64_t sealed_ns;
-    /* The bytes of this entry and of the uncommitted ones before it; 0: the entry is no bulk entry.
-     */
+    /* The bytes of this entry and of the uncommitted ones before it; 0: not a bulk entry. */
     uint32_t flight_bytes;
     bool is_alone; /* No earlier entry was uncommitted when this one was sealed. */
 };
@@ -72,7 +71,8 @@ void gate_reset(struct gate *gate);
 
 bool gate_allows_bulk(const struct gate *gate, struct pipeline pipeline);
 
-/* When the pace allows a further entry that is no bulk entry; UINT64_MAX: only a commit can. */
+/* When the pace allows a further entry that is not a bulk entry. UINT64_MAX: only a commit allows
+ * one. */
 uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline);
 
 /* A client entry was sealed. For a bulk entry, also call gate_note_bulk(). */
