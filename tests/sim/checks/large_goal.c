@@ -9,6 +9,18 @@
 
 #include "engine/base/min_max.h"
 
+/* Any member may lead, and the one with the smallest segments finds the least room. */
+static uint64_t smallest_segment_bytes(const struct sim *sim)
+{
+    uint64_t bytes = UINT64_MAX;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if (members_include(sim, i)) {
+            bytes = min_u64(bytes, sim->nodes[i].disk.geometry.segment_bytes);
+        }
+    }
+    return bytes;
+}
+
 /* The log space that a batch may take, by rule 8 of docs/internals/large-batches.md. */
 static uint64_t room_bytes(const struct sim *sim)
 {
@@ -22,7 +34,8 @@ static uint64_t room_bytes(const struct sim *sim)
             continue;
         }
         uint64_t ring_bytes = node->disk.geometry.ring_bytes;
-        bytes = min_u64(bytes, ring_bytes / 2);
+        uint64_t lost_bytes = node->disk.geometry.segment_bytes - smallest_segment_bytes(sim);
+        bytes = min_u64(bytes, (ring_bytes - lost_bytes) / 2);
         space = min_u64(space, node->disk.superblock.start_position + ring_bytes);
         if (node->state == SIM_UP) {
             struct replica_status status;
