@@ -151,7 +151,7 @@ void idle_take_turns(struct idle *idle, uint64_t now_ns)
 static void idle_block(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
 {
     if (now_ns - idle->last_work_ns < IDLE_SPIN_NS) {
-        if (!idle->exclusive_core && now_ns >= idle->crowded_until_ns) {
+        if (idle->mode == IDLE_BLOCK && !idle->exclusive_core) {
             idle_yield(idle); /* The receiver of the last frame may wait for this CPU. */
         }
         return;

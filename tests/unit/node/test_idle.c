@@ -517,6 +517,16 @@ static void auto_sleeps_through_long_writes_only_on_a_shared_cpu(void **state)
     assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
 }
 
+static void auto_does_not_yield_after_a_heartbeat(void **state)
+{
+    (void)state;
+    struct idle idle;
+    idle_init(&idle, IDLE_AUTO, NULL, 0, false);
+    idle_step(&idle, START_NS, 1, false, UINT64_MAX);
+    idle_step(&idle, START_NS + IDLE_SPIN_NS - 1, 0, false, UINT64_MAX);
+    assert_int_equal(idle.yield_count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -546,6 +556,7 @@ int main(void)
         cmocka_unit_test(auto_leaves_its_cpu_to_a_thread_that_keeps_running_there),
         cmocka_unit_test(auto_spends_no_quota_on_spinning_without_clients),
         cmocka_unit_test(auto_sleeps_through_long_writes_only_on_a_shared_cpu),
+        cmocka_unit_test(auto_does_not_yield_after_a_heartbeat),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
