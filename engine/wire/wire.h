@@ -348,7 +348,7 @@ struct wire_transfer {
 struct wire_transfer_reply {
     uint8_t outcome; /* An enum raft_transfer. OK: the transfer has begun. */
     uint8_t leader;
-    uint8_t to; /* OK and UNDER_WAY: the new leader. */
+    uint8_t to; /* OK and IN_PROGRESS: the new leader. */
 };
 
 /* STATUS_REPLY: the state of a node. STATUS itself has no fields. */

@@ -35,8 +35,9 @@ WORDS_OF = {  # An enum's members, whose names are words of the dissector.
     "thole.position_reply.outcome": (ADMIN_FRAMES, "wire_position_outcome", "WIRE_POSITION_"),
     "thole.entry_header.kind": ("engine/base/entry.h", "entry_kind", "ENTRY_"),
 }
+# Display filters can name these words, so a released word stays when the engine's name changes.
 OTHER_WORDS = {"ok": "OK", "condition failed": "CONDITION", "no-op": "NOOP",
-               "client records": "CLIENT"}
+               "client records": "CLIENT", "under way": "IN_PROGRESS"}
 NESTED = {"page_mark": "engine/base/entry.h", "reader_position": "engine/base/reader_position.h"}
 
 
@@ -212,18 +213,16 @@ class Dissector(Case):
         for line in self.tshark("-G", "values").splitlines():
             parts = line.split("\t")
             if parts[0] == "V" and parts[1].startswith("thole."):
-                values.setdefault(parts[1], {})[int(parts[2], 0)] = parts[3]
+                member = OTHER_WORDS.get(parts[3], parts[3].upper().replace(" ", "_"))
+                values.setdefault(parts[1], {})[int(parts[2], 0)] = member
         for field, (path, name, prefix) in WORDS_OF.items():
-            words = {number: OTHER_WORDS.get(word, word.upper().replace(" ", "_"))
-                     for number, word in values[field].items()}
             members = {number: member[len(prefix):]
                        for member, number in enum_members(path, name).items()}
-            self.assertEqual(words, members, field)
+            self.assertEqual(values[field], members, field)
         # The outcomes of the wire continue those of the core.
         outcomes = re.findall(r"\b(?:RAFT|WIRE)_CHANGE_(?!\w*COUNT)(\w+)",
                               read("engine/raft/raft.h") + read(ADMIN_FRAMES))
-        self.assertEqual(values["thole.change_reply.outcome"],
-                         dict(enumerate(name.lower().replace("_", " ") for name in outcomes)))
+        self.assertEqual(values["thole.change_reply.outcome"], dict(enumerate(outcomes)))
 
     def test_damaged_frames_are_called_so_and_break_nothing(self):
         pcap, frames = self.generate("--broken")
