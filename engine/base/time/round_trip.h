@@ -28,6 +28,10 @@ void round_trip_add(struct round_trip *trip, uint64_t took_ns);
  * next ones longer still. An exact time that is far shorter replaces it. */
 void round_trip_correct(struct round_trip *trip, uint64_t exact_ns);
 
+/* Replace the estimate with the time of a request that has timed out. The peer may only have
+ * paused, so a path of several seconds needs two such times. */
+void round_trip_restart(struct round_trip *trip, uint64_t took_ns);
+
 /* A wait that is `usual_ns` on a short path, and three round trips on a long one. */
 static inline uint64_t round_trip_patience_ns(const struct round_trip *trip, uint64_t usual_ns)
 {
@@ -57,7 +61,7 @@ static inline void
 expired_answer(struct expired *expired, struct round_trip *trip, uint64_t token, uint64_t now_ns)
 {
     if (expired->sent_ns != 0 && token == expired->token) {
-        *trip = (struct round_trip){min_u64(now_ns - expired->sent_ns, ROUND_TRIP_MAX_NS)};
+        round_trip_restart(trip, now_ns - expired->sent_ns);
         expired->sent_ns = 0;
     }
 }

@@ -428,6 +428,23 @@ static void paced_sender_makes_up_for_late_polls_but_not_for_one_pause(void **st
     assert_int_equal(burst_after(&window, 0), 1);
 }
 
+/* The wait for the next READ, after the reply to an expired one has taken `took_ns`. */
+static uint64_t patience_after_late_reply_ns(struct round_trip *trip, uint64_t took_ns)
+{
+    struct expired expired = {.token = 7, .sent_ns = 1};
+    expired_answer(&expired, trip, 7, 1 + took_ns);
+    return round_trip_patience_ns(trip, CLIENT_READ_TIMEOUT_NS);
+}
+
+static void one_late_reply_may_be_a_pause_but_two_show_a_long_path(void **state)
+{
+    (void)state;
+    struct round_trip trip = {0};
+    round_trip_add(&trip, 100000);
+    assert_int_equal(patience_after_late_reply_ns(&trip, ROUND_TRIP_MAX_NS), 1200000000);
+    assert_true(patience_after_late_reply_ns(&trip, ROUND_TRIP_MAX_NS) > ROUND_TRIP_MAX_NS);
+}
+
 int main(void)
 {
     printf("seed %u\n", SEED);
@@ -454,6 +471,7 @@ int main(void)
         cmocka_unit_test(timeout_exceeds_a_long_round_trip),
         cmocka_unit_test(paced_window_grows_for_each_window_of_a_long_request),
         cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
+        cmocka_unit_test(one_late_reply_may_be_a_pause_but_two_show_a_long_path),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
