@@ -239,6 +239,20 @@ static void many_tails_get_a_record_in_a_slow_loop(void **state)
     assert_idle_tails_get_a_record(50, POLLS);
 }
 
+static void slow_loop_receives_all_replies_in_one_poll(void **state)
+{
+    (void)state;
+    open_client(0, 50);
+    poll_times(POLLS);
+    for (uint32_t i = 0; i < TAILS; i++) {
+        (void)open_tail();
+    }
+    poll_times(1);
+    assert_true(f.port->head - f.port->tail > RX_BURST_MAX);
+    assert_true(thole_poll(f.client, 0) >= 0);
+    assert_int_equal(f.port->head - f.port->tail, 0);
+}
+
 static void more_tails_than_the_port_has_frames_get_a_record(void **state)
 {
     (void)state;
@@ -483,6 +497,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_confirmation_covers_no_newer_reader_or_request,
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(many_tails_get_a_record_in_a_slow_loop, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(slow_loop_receives_all_replies_in_one_poll, open_world,
                                         close_world),
         cmocka_unit_test_setup_teardown(more_tails_than_the_port_has_frames_get_a_record,
                                         open_world, close_world),
