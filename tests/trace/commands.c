@@ -479,7 +479,7 @@ static void run_unhealthy(void)
 static void run_transfer(void)
 {
     static const char *const answers[] = {"ok",          "not leader",  "too early",
-                                          "in progress", "not a voter", "nobody heard"};
+                                          "in progress", "not a voter", "no voter heard"};
     uint8_t id = word_node(1);
     struct raft_event event = {.kind = RAFT_EVENT_TRANSFER, .now_ns = cluster.now_ns};
 
