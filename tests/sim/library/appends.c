@@ -42,10 +42,11 @@ static void append(struct library *library, struct sim_call call)
         (library->program->next_payload & SIM_PAYLOAD_LARGE) == 0) {
         return; /* The checks know a large batch by its payloads. */
     }
+    /* A large append may receive replies, so the writer can stop during the call. */
+    int result = call_library(library, &call);
     int expected = call.count > writing->records_max    ? -EMSGSIZE
                    : writer_is_stopped(writing->writer) ? -ESHUTDOWN
                                                         : 0;
-    int result = call_library(library, &call);
     if ((library->program->next_payload & SIM_PAYLOAD_LARGE) != 0 &&
         client_lacks_large(thole_core(library->client))) {
         expected = -EMSGSIZE;
