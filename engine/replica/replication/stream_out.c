@@ -71,19 +71,20 @@ static uint64_t late_after_ns(const struct round_trip *trip)
 }
 
 /* The follower's disk may delay an ACK much longer than the network does. Cap the wait, so that a
- * slow disk does not delay the detection of a loss. */
-static void restart_poll_timer(struct stream_out *out, uint64_t now_ns)
+ * slow disk does not delay the detection of a loss. Nor may the leader's own port delay it: if
+ * clients fill that, the round trip grows while the port drops most ACKs. */
+static void restart_poll_timer(struct stream_out *out, const struct replica_context *context)
 {
     uint64_t wait_ns = late_after_ns(&out->trip);
     if (UNLIKELY(wait_ns > STREAM_POLL_LOST_NS)) {
-        const struct round_trip *network = &out->flight.trip;
+        bool is_crowded = context->now_ns < context->crowded_until_ns;
+        uint64_t path_ns = is_crowded ? 0 : out->flight.trip.smoothed_ns;
         bool may_be_lost = out->received_index < out->latest.id.index;
         uint64_t most_ns = may_be_lost ? STREAM_POLL_LOST_NS : STREAM_POLL_MAX_NS;
-        wait_ns =
-            min_u64(wait_ns, max_u64(most_ns, network->smoothed_ns + network->smoothed_ns / 4));
+        wait_ns = min_u64(wait_ns, max_u64(most_ns, path_ns + path_ns / 4));
     }
     out->poll_interval_ns = wait_ns;
-    out->poll_ns = now_ns + wait_ns;
+    out->poll_ns = context->now_ns + wait_ns;
 }
 
 __attribute__((cold, noinline)) static void begin_stream(struct stream_out *out,
@@ -113,7 +114,7 @@ __attribute__((cold, noinline)) static void begin_stream(struct stream_out *out,
     if (out->fetch.state != FETCH_READING) {
         out->fetch.state = FETCH_NONE; /* The log may have been truncated since the read. */
     }
-    restart_poll_timer(out, context->now_ns);
+    restart_poll_timer(out, context);
 }
 
 /* Follow the core's replication stream with the peer. A new stream begins with nothing in
@@ -378,7 +379,7 @@ __attribute__((noinline)) static uint32_t send_due(struct stream_out *out,
         out->poll_ns = UINT64_MAX;
     } else if (was_idle || out->poll_ns == UINT64_MAX ||
                (had_none_in_flight && out->flight.data_number != data_number)) {
-        restart_poll_timer(out, context->now_ns);
+        restart_poll_timer(out, context);
     } else if (had_none_in_flight && out->resume_ns != UINT64_MAX) {
         out->poll_ns = max_u64(out->poll_ns, out->resume_ns + out->poll_interval_ns);
     }
@@ -443,6 +444,6 @@ void stream_out_ack(struct stream_out *out,
     if (!has_unacknowledged(out)) {
         out->poll_ns = UINT64_MAX;
     } else if (has_progress || out->poll_ns == UINT64_MAX) {
-        restart_poll_timer(out, context->now_ns);
+        restart_poll_timer(out, context);
     }
 }

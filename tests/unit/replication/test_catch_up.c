@@ -189,6 +189,15 @@ static void polls_follow_the_round_trip(void **state)
     assert_in_range(first_poll_ns(10 * NS_PER_MS, true), 19 * NS_PER_MS, 20 * NS_PER_MS);
 }
 
+static void polls_wait_for_a_long_path_but_not_for_a_crowded_port(void **state)
+{
+    (void)state;
+    pair.out.flight.trip = (struct round_trip){.smoothed_ns = 8 * NS_PER_MS};
+    assert_int_equal(first_poll_ns(8 * NS_PER_MS, false), 10 * NS_PER_MS);
+    pair.leader.context.crowded_until_ns = UINT64_MAX;
+    assert_int_equal(first_poll_ns(8 * NS_PER_MS, false), STREAM_POLL_LOST_NS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +216,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(rate_does_not_hold_back_a_follower_that_keeps_up, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(polls_follow_the_round_trip, setup, teardown),
+        cmocka_unit_test_setup_teardown(polls_wait_for_a_long_path_but_not_for_a_crowded_port,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
