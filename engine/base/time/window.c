@@ -132,8 +132,10 @@ bool window_lost(struct window *window, uint32_t frames, uint64_t sent_ns, uint6
         100 * window->lost_frames > OVERRUN_PERCENT * window->sent_frames) {
         match_rate(window, now_ns);
     } else {
-        /* A window that has grown slowly is only a little too large. */
-        bool is_close = window->growths > 0 && window->doubling_bytes < window->bytes;
+        /* A window that has grown slowly is only a little too large. But a quarter of a small one
+         * is less than it has lost, and the rest would still overflow the queue. */
+        bool is_close = window->growths > 0 && window->doubling_bytes < window->bytes &&
+                        window->bytes / 4 >= HEAVY_LOSSES * FRAME_BYTES_USUAL;
         shrink(window, window->bytes - window->bytes / (is_close ? 4 : 2), now_ns);
     }
     window->paced_rounds = PACED_ROUNDS;
@@ -221,6 +223,15 @@ static void drain_queue(struct window *window, uint64_t now_ns)
     shrink(window, window->bytes - window->bytes / 4, now_ns);
 }
 
+/* One pause must not slow the pace much, even if the pace only begins after it. */
+static uint64_t next_trip_ns(const struct window *window)
+{
+    if (LIKELY(window->shortest_ns <= 2 * window->trip_ns) || window->trip_ns == 0) {
+        return window->shortest_ns;
+    }
+    return 2 * window->trip_ns;
+}
+
 static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
 {
     /* With a small window the delay is not this sender's: the disk or the path is slower. */
@@ -228,11 +239,10 @@ static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
     if (window->shortest_ns < window->base_ns || is_small) {
         window->base_ns = window->shortest_ns;
     }
-    /* One pause must not slow the pace much. */
-    window->trip_ns = window_is_paced(window) && window->trip_ns != 0
-                          ? min_u64(window->shortest_ns, 2 * window->trip_ns)
-                          : window->shortest_ns;
-    window->paced_rounds -= window->paced_rounds > 0;
+    window->trip_ns = next_trip_ns(window);
+    if (window_is_paced(window)) {
+        window->paced_rounds--;
+    }
     bool shows_queue =
         window->shortest_ns > min_u64(BASE_FACTOR * window->base_ns + WINDOW_QUEUE_NS,
                                       2 * window->base_ns + LONG_QUEUE_NS);

@@ -63,6 +63,12 @@ void window_restart(struct window *window, uint64_t now_ns);
 /* What was sent at `sent_ns` has been answered. */
 void window_answered(struct window *window, uint64_t sent_ns, uint64_t now_ns);
 
+/* Give a new window an estimate of the round trip, before an answer that may include an outage. */
+static inline void window_assume_trip(struct window *window, uint64_t trip_ns)
+{
+    window->trip_ns = window->trip_ns != 0 ? window->trip_ns : trip_ns;
+}
+
 /* This many frames of `sent_ns` are lost. Returns whether the window has shrunk. */
 bool window_lost(struct window *window, uint32_t frames, uint64_t sent_ns, uint64_t now_ns);
 

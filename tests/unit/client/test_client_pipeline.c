@@ -357,6 +357,30 @@ static void losses_of_one_burst_slow_the_writer_once(void **state)
     client_world_close(c);
 }
 
+/* A request waits through an outage. Heavy loss follows before another round trip is measured. */
+static void outage_does_not_set_the_pace_of_a_new_window(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    struct writer *writer = c->clients[0].writer;
+    client_world_append(c, 1, 100);
+    client_world_offer(c, 2, 100);
+    c->loss_ppm = 1000000;
+    for (uint64_t end_ns = c->w->now_ns + 600 * NS_PER_MS; c->w->now_ns < end_ns;) {
+        run(c, 1);
+    }
+    c->loss_ppm = 0;
+    while (c->clients[0].committed < 2) {
+        pace_restart(&writer->pace); /* As if the losses had made the path seem narrower. */
+        run(c, 1);
+    }
+    const uint64_t lost_ns = writer->now_ns;
+    assert_true(window_lost(&writer->pace.window, 8, lost_ns, lost_ns));
+    client_world_append(c, 3, 50000);
+    assert_in_range(c->w->now_ns - lost_ns, 0, 100 * NS_PER_MS);
+    client_world_close(c);
+}
+
 /* The writer gets the replies of all these steps together, like a program that polls seldom. */
 static void run_between_polls(struct client_world *c, uint32_t steps)
 {
@@ -435,6 +459,7 @@ int main(void)
         cmocka_unit_test(batch_beyond_the_window_is_one_request_and_small_ones_share_requests),
         cmocka_unit_test(older_leader_gets_the_records_before_a_batch_and_no_part_of_it),
         cmocka_unit_test(losses_of_one_burst_slow_the_writer_once),
+        cmocka_unit_test(outage_does_not_set_the_pace_of_a_new_window),
         cmocka_unit_test(late_fragments_of_an_upload_are_not_repeated),
         cmocka_unit_test(repair_corrects_a_round_trip_that_losses_have_raised),
     };

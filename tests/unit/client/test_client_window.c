@@ -406,6 +406,40 @@ static void paced_window_grows_for_each_window_of_a_long_request(void **state)
     assert_in_range(window_after_request(60), 10 * KIB, 14 * KIB);
 }
 
+/* The percentage that heavy loss leaves of a window that has halved from `bytes` and then grown. */
+static uint32_t percent_after_second_loss(uint32_t bytes)
+{
+    struct window window;
+    window_init(&window, (struct window_limits){BYTES_MIN, bytes, BYTES_MAX});
+    assert_true(window_lost(&window, 8, 1, NS_PER_MS));
+    window.was_full = true;
+    window_answered(&window, NS_PER_MS, 2 * NS_PER_MS);
+    const uint32_t grown = window.bytes;
+    window_sent(&window, 50, FRAME_BYTES);
+    assert_true(window_lost(&window, 8, 2 * NS_PER_MS, 3 * NS_PER_MS));
+    return 100 * window.bytes / grown;
+}
+
+static void window_halves_if_a_quarter_is_less_than_its_loss(void **state)
+{
+    (void)state;
+    assert_int_equal(percent_after_second_loss(128 * KIB), 75);
+    assert_int_equal(percent_after_second_loss(64 * KIB), 50);
+}
+
+static void pause_before_heavy_loss_does_not_set_the_pace(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
+    window_answered(&window, 0, NS_PER_MS);
+    window_answered(&window, NS_PER_MS, NS_PER_SEC);
+    assert_true(window_lost(&window, 8, NS_PER_SEC, NS_PER_SEC));
+    assert_true(window_burst(&window, FRAME_BYTES, NS_PER_SEC) > 0);
+    window_sent(&window, 1, FRAME_BYTES);
+    assert_in_range(window_due_ns(&window) - NS_PER_SEC, 1, NS_PER_MS);
+}
+
 /* The frames that a paced sender may send if it comes so late. */
 static uint32_t burst_after(struct window *window, uint64_t late_ns)
 {
@@ -470,6 +504,8 @@ int main(void)
         cmocka_unit_test(timeouts_of_one_request_halve_the_window_once_and_for_one_round),
         cmocka_unit_test(timeout_exceeds_a_long_round_trip),
         cmocka_unit_test(paced_window_grows_for_each_window_of_a_long_request),
+        cmocka_unit_test(window_halves_if_a_quarter_is_less_than_its_loss),
+        cmocka_unit_test(pause_before_heavy_loss_does_not_set_the_pace),
         cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
         cmocka_unit_test(one_late_reply_may_be_a_pause_but_two_show_a_long_path),
     };
