@@ -20,8 +20,8 @@ struct round_trip {
 
 /* Add the time of a request that has not timed out.
  *
- * A request that was only probed counts, from its first copy on. So needless probes delay the later
- * ones, and a sender cannot probe every request of a path that has become slow. */
+ * A request that was only probed usually counts, from its first copy on. So needless probes delay
+ * the later ones, and a sender cannot probe every request of a path that has become slow. */
 void round_trip_add(struct round_trip *trip, uint64_t took_ns);
 
 /* On a lossy path the times of probed and repeated requests raise the estimate, which makes the

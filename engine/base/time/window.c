@@ -223,13 +223,17 @@ static void drain_queue(struct window *window, uint64_t now_ns)
     shrink(window, window->bytes - window->bytes / 4, now_ns);
 }
 
-/* One pause must not slow the pace much, even if the pace only begins after it. */
-static uint64_t next_trip_ns(const struct window *window)
+/* One pause must not slow the pace much, even if the pace only begins after it. Two long rounds in
+ * a row show that the path has become longer. */
+static void update_trip(struct window *window)
 {
     if (LIKELY(window->shortest_ns <= 2 * window->trip_ns) || window->trip_ns == 0) {
-        return window->shortest_ns;
+        window->trip_ns = window->shortest_ns;
+        window->long_ns = 0;
+        return;
     }
-    return 2 * window->trip_ns;
+    window->trip_ns = max_u64(2 * window->trip_ns, min_u64(window->shortest_ns, window->long_ns));
+    window->long_ns = (uint32_t)min_u64(window->shortest_ns, UINT32_MAX);
 }
 
 static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
@@ -239,7 +243,7 @@ static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
     if (window->shortest_ns < window->base_ns || is_small) {
         window->base_ns = window->shortest_ns;
     }
-    window->trip_ns = next_trip_ns(window);
+    update_trip(window);
     if (window_is_paced(window)) {
         window->paced_rounds--;
     }

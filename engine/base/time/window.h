@@ -37,6 +37,7 @@ struct window {
     uint64_t shrunk_ns;
     uint64_t queued_ns;    /* The round trip when a queue began to shrink the full window, ... */
     uint32_t queued_bytes; /* ... and its size then; 0: there is no queue. */
+    uint32_t long_ns;      /* The round trip of the last round, if it was unusually long; else 0. */
 
     /* The recent frames. */
     uint64_t sent_frames;
@@ -67,6 +68,18 @@ void window_answered(struct window *window, uint64_t sent_ns, uint64_t now_ns);
 static inline void window_assume_trip(struct window *window, uint64_t trip_ns)
 {
     window->trip_ns = window->trip_ns != 0 ? window->trip_ns : trip_ns;
+}
+
+/* The time of the next answer includes a timeout, so it does not show a longer path. */
+static inline void window_doubt_trip(struct window *window)
+{
+    window->long_ns = 0;
+}
+
+/* The answers of this round have waited in a queue that a smaller window would not shorten. */
+static inline void window_excuse_delay(struct window *window)
+{
+    window->base_ns = UINT64_MAX;
 }
 
 /* This many frames of `sent_ns` are lost. Returns whether the window has shrunk. */

@@ -36,6 +36,7 @@ struct replica_context {
     uint32_t peer_count;
     uint64_t catchup_bytes_per_s; /* The limit for reading entries that other nodes need. */
     uint64_t now_ns;
+    uint64_t crowded_since_ns; /* Since then each iteration has read a full burst; else 0. */
     uint64_t crowded_until_ns; /* Until then frames probably wait in this node's port. */
     struct log_time time;
     uint8_t leader;         /* RAFT_NO_NODE: unknown. */

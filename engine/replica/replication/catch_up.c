@@ -34,17 +34,40 @@ static bool is_hungry(const struct stream_out *out, const struct replica_context
            out->latest.position + context->log->ring_bytes / 2 < out->credit_position;
 }
 
-bool catch_up_allows(struct stream_out *out, const struct replica_context *context)
+/* Returns what the log has grown by since the last call. */
+static uint64_t count_growth(struct catch_up_pace *pace, const struct replica_context *context)
 {
-    struct catch_up_pace *pace = &out->pace;
     ASSERT(pace->log_position <= context->log->end_position);
     uint64_t grown_bytes = context->log->end_position - pace->log_position;
     pace->growth_bytes = min_u64(pace->growth_bytes + grown_bytes, GROWTH_BYTES_MAX);
     pace->log_position = context->log->end_position;
+    return grown_bytes;
+}
+
+/* While the path is the limit, the deficit falls as fast as it otherwise rises. It must not vanish
+ * at once: a stream that reaches the entries in memory fills its window for a moment. If that
+ * cleared the deficit, writers would speed up and push those entries out of memory again. */
+static void reduce_deficit(struct catch_up_pace *pace, uint64_t grown_bytes)
+{
+    pace->deficit_bytes -= min_u64(2 * grown_bytes, pace->deficit_bytes);
+}
+
+void catch_up_wait_for_path(struct stream_out *out, const struct replica_context *context)
+{
+    reduce_deficit(&out->pace, count_growth(&out->pace, context));
+    stream_hold(out, STREAM_LIMIT_PATH, context->now_ns);
+}
+
+bool catch_up_allows(struct stream_out *out, const struct replica_context *context)
+{
+    struct catch_up_pace *pace = &out->pace;
+    uint64_t grown_bytes = count_growth(pace, context);
     bool waits = pace->growth_bytes < pace->entry_bytes && context->now_ns < pace->due_ns &&
                  !is_unlimited(out, context);
-    if (waits || out->holds.limit != STREAM_LIMIT_LEADER || !is_hungry(out, context)) {
+    if (waits || !is_hungry(out, context)) {
         pace->deficit_bytes = 0;
+    } else if (out->holds.limit != STREAM_LIMIT_LEADER) {
+        reduce_deficit(pace, grown_bytes);
     } else {
         pace->deficit_bytes = min_u64(pace->deficit_bytes + 2 * grown_bytes,
                                       CATCHUP_DEFICIT_BYTES + GROWTH_BYTES_MAX);

@@ -33,6 +33,13 @@ static uint32_t window_frames(const struct stream_out *out)
     return out->flight.window.bytes / out->frame_size.path.current_bytes + 1;
 }
 
+bool flight_must_wait(const struct stream_out *out, uint64_t now_ns)
+{
+    const struct stream_flight *flight = &out->flight;
+    return flight->sent_number - flight->arrived_number >= window_frames(out) ||
+           now_ns < window_due_ns(&flight->window);
+}
+
 uint32_t flight_room(struct stream_out *out, uint64_t now_ns)
 {
     struct stream_flight *flight = &out->flight;
@@ -83,13 +90,18 @@ uint64_t flight_number(struct stream_out *out, uint32_t count, bool asks, uint64
 
 /* ---- ACKs. ---- */
 
-static void measure(struct stream_flight *flight, uint64_t now_ns)
+__attribute__((noinline)) static void measure(struct stream_flight *flight,
+                                              const struct replica_context *context)
 {
     /* The timed frame may be lost, and then the echo of the latest request is the better sample. */
     uint64_t sent_ns =
         flight->arrived_number >= flight->asked_number ? flight->asked_ns : flight->timed_ns;
-    round_trip_add(&flight->trip, now_ns - sent_ns);
-    window_answered(&flight->window, sent_ns, now_ns);
+    /* If clients have filled the leader's port all this time, the ACK has waited behind them. */
+    if (context->crowded_since_ns != 0 && context->crowded_since_ns <= sent_ns) {
+        window_excuse_delay(&flight->window);
+    }
+    round_trip_add(&flight->trip, context->now_ns - sent_ns);
+    window_answered(&flight->window, sent_ns, context->now_ns);
     flight->timed_number = 0;
 }
 
@@ -178,7 +190,7 @@ bool flight_ack(struct stream_out *out,
     flight->arrived_number = echo;
     flight->timed_number = flight->has_echo ? flight->timed_number : 0;
     if (UNLIKELY(flight->timed_number != 0) && echo >= flight->timed_number) {
-        measure(flight, context->now_ns);
+        measure(flight, context);
     }
     if (UNLIKELY(ack->has_missing || ack->gap_count > 0)) {
         note_gaps(out, context, ack);

@@ -48,7 +48,7 @@ struct catch_up_pace {
     uint64_t due_ns;       /* When the rate allows more than that. */
     uint32_t entry_bytes;  /* The size of the last entry, and the estimate for the next one. */
     /* Twice the growth of the log, minus the bytes sent. It accumulates only while the leader
-     * itself limits the stream. */
+     * itself limits the stream, and falls while the path does. */
     uint64_t deficit_bytes;
 };
 

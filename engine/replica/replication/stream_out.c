@@ -164,22 +164,35 @@ static void send_fragments(struct stream_out *out,
     context->counters->fragments_sent += count;
 }
 
+/* The leader's port or loop is the limit only if the path would take more. */
+__attribute__((noinline)) static void wait_for_leader(struct stream_out *out,
+                                                      const struct replica_context *context)
+{
+    bool waits_anyway = flight_must_wait(out, context->now_ns);
+    stream_hold(out, waits_anyway ? STREAM_LIMIT_PATH : STREAM_LIMIT_LEADER, context->now_ns);
+}
+
+__attribute__((noinline)) static void wait_for_path(struct stream_out *out,
+                                                    const struct replica_context *context)
+{
+    catch_up_wait_for_path(out, context);
+    /* The follower is not answering the polls. */
+    if (out->flight.sent_number > out->flight.data_number + 1) {
+        catch_up_rest(out, context);
+    }
+}
+
 /* How many frames may follow the `sent` ones of this drain. */
 static uint32_t
 room_for(struct stream_out *out, const struct replica_context *context, uint32_t sent)
 {
     if (sent >= STREAM_FRAGMENTS_PER_DRAIN || !outbox_has_room(context->outbox, sent > 0)) {
-        stream_hold(out, STREAM_LIMIT_LEADER, context->now_ns);
+        wait_for_leader(out, context);
         return 0;
     }
     uint32_t frames = flight_room(out, context->now_ns);
     if (UNLIKELY(frames == 0)) {
-        out->pace.deficit_bytes = 0;
-        stream_hold(out, STREAM_LIMIT_PATH, context->now_ns);
-        /* The follower is not answering the polls. */
-        if (out->flight.sent_number > out->flight.data_number + 1) {
-            catch_up_rest(out, context);
-        }
+        wait_for_path(out, context);
     }
     return min_u32(frames, STREAM_FRAGMENTS_PER_DRAIN - sent);
 }

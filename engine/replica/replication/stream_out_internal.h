@@ -12,6 +12,9 @@ static inline struct stream_sent *stream_sent_at(const struct stream_out *out, u
 /* flight.c: begin a new stream, with nothing in flight. */
 void flight_begin(struct stream_out *out);
 
+/* Whether the window is full, or the pace allows no frame yet. */
+bool flight_must_wait(const struct stream_out *out, uint64_t now_ns);
+
 /* How many frames the window and the pace allow now. Call it only with something to send. */
 uint32_t flight_room(struct stream_out *out, uint64_t now_ns);
 
@@ -40,6 +43,9 @@ bool catch_up_has_next(const struct stream_out *out);
  * must call catch_up_charge() with the entry's bytes in the log. */
 bool catch_up_allows(struct stream_out *out, const struct replica_context *context);
 void catch_up_charge(struct stream_out *out, const struct replica_context *context, uint32_t bytes);
+
+/* Note that the window or the pace holds the stream back. */
+void catch_up_wait_for_path(struct stream_out *out, const struct replica_context *context);
 
 /* Note that the stream has more to send, and that `limit` holds it back. */
 void stream_hold(struct stream_out *out, enum stream_limit limit, uint64_t now_ns);

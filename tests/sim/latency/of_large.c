@@ -80,8 +80,7 @@ static void large_records_beside_small_ones(struct sim *sim)
     crowd_stop(bulk);
     (void)start(sim, 4, APPLICATION_BULK, LARGE_BYTES);
     measure(sim, 210 * NS_PER_MS);
-    latency_expect_ns(sim, "p99.9 of the small writer", latency_tail_ns(small),
-                      usual_ns * 121 / 100);
+    latency_expect_ns(sim, "p99.9 of the small writer", latency_tail_ns(small), usual_ns * 11 / 10);
     latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * NS_PER_US);
 }
 

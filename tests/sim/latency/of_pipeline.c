@@ -98,7 +98,7 @@ static void bulk_writers_stream(struct sim *sim)
     latency_expect_ns(sim, "p99.9 of the small writers", latency_tail_ns(small.writers),
                       450 * NS_PER_US);
     latency_expect_ns(sim, "the longest commit of two frames", two_frames->latency->max,
-                      475 * NS_PER_US);
+                      450 * NS_PER_US);
     for (uint32_t i = 0; i < WRITERS; i++) {
         application_stop(&small.writers[i]);
     }

@@ -234,6 +234,17 @@ uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t *payload)
     return bytes;
 }
 
+uint64_t client_world_lose_next(struct client_world *c, uint8_t kind)
+{
+    const uint64_t begin_ns = c->w->now_ns;
+    c->lost_kind = kind;
+    for (uint32_t steps = 0; c->lost_kind != 0; steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+    }
+    return c->w->now_ns - begin_ns;
+}
+
 void client_world_offer(struct client_world *c, uint64_t count, uint32_t bytes)
 {
     static uint8_t payload[LARGE_RECORD_BYTES_MAX];

@@ -56,6 +56,9 @@ void client_world_close(struct client_world *c);
  * committed in order, or if a node gets a frame that its version does not know. */
 void client_world_step(struct client_world *c);
 
+/* Run until the link has lost the next frame of this kind. Returns how long that took. */
+uint64_t client_world_lose_next(struct client_world *c, uint8_t kind);
+
 /* Each client appends up to `count` records in all, as far as its writer accepts them. A record has
  * `bytes`, or for 0 a length that follows from its number. */
 void client_world_offer(struct client_world *c, uint64_t count, uint32_t bytes);

@@ -1,6 +1,7 @@
 /* test_client_large.c: the shipped writer and fetch with large records, and real replicas. */
 #include "engine/base/level.h"
 #include "engine/client/reader/fetch.h"
+#include "engine/client/writer/writer_internal.h"
 #include "engine/replica/shared/shared.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/log_space.h"
@@ -236,6 +237,58 @@ static void upgrade_reveals_a_new_version_under_the_same_incarnation(void **stat
     client_world_close(c);
 }
 
+/* The writer knows its path, and expects a commit to take this long. */
+static struct client_world *open_expecting(uint64_t commit_ns)
+{
+    struct client_world *c = open_world(0);
+    client_world_append(c, 1, BYTES);
+    struct writer *writer = c->clients[0].writer;
+    writer->pace.trip = (struct round_trip){.smoothed_ns = commit_ns};
+    writer->uploads.needed_probe = false;
+    return c;
+}
+
+/* Lose the reply to the next record, and the first probe. Returns the time between the two. */
+static uint64_t lose_reply_and_probe(struct client_world *c)
+{
+    client_world_offer(c, c->clients[0].committed + 1, BYTES);
+    (void)client_world_lose_next(c, WIRE_REPLY);
+    return client_world_lose_next(c, WIRE_REQUEST);
+}
+
+static void second_probe_does_not_wait_for_another_commit(void **state)
+{
+    (void)state;
+    struct client_world *c = open_expecting(WORLD_MS);
+    const uint64_t first_ns = lose_reply_and_probe(c);
+    assert_in_range(client_world_lose_next(c, WIRE_REQUEST), 2 * PROBE_MIN_NS, first_ns);
+    client_world_close(c);
+}
+
+static void lost_reply_does_not_delay_the_probe_for_the_next(void **state)
+{
+    (void)state;
+    struct client_world *c = open_expecting(WORLD_MS);
+    const uint64_t first_ns = lose_reply_and_probe(c);
+    client_world_append(c, c->clients[0].committed + 1, BYTES);
+    assert_in_range(lose_reply_and_probe(c), 1, first_ns * 11 / 10);
+    client_world_close(c);
+}
+
+/* The writer takes the first late reply for a lost one, and learns from the second. */
+static void needless_probes_end(void **state)
+{
+    (void)state;
+    struct client_world *c = open_expecting(WORLD_STEP_NS);
+    const struct writer_counters *counters = writer_counters(c->clients[0].writer);
+    for (uint64_t count = 2; count <= 5; count++) {
+        const uint64_t before = counters->probes;
+        client_world_append(c, count, BYTES);
+        assert_int_equal(counters->probes - before, count <= 3);
+    }
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +299,9 @@ int main(void)
         cmocka_unit_test(older_reader_is_refused_and_reported_for_a_while),
         cmocka_unit_test(lower_level_refuses_at_once_and_an_upgrade_counts_at_once),
         cmocka_unit_test(upgrade_reveals_a_new_version_under_the_same_incarnation),
+        cmocka_unit_test(second_probe_does_not_wait_for_another_commit),
+        cmocka_unit_test(lost_reply_does_not_delay_the_probe_for_the_next),
+        cmocka_unit_test(needless_probes_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

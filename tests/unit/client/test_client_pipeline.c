@@ -440,6 +440,28 @@ static void repair_corrects_a_round_trip_that_losses_have_raised(void **state)
     client_world_close(c);
 }
 
+static void probes_continue_after_a_lost_repair(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 20, 4096);
+    const uint64_t begin_ns = c->w->now_ns;
+    client_world_offer(c, 21, 4096);
+    (void)client_world_lose_next(c, WIRE_REQUEST);
+    const struct writer_counters *counters = writer_counters(c->clients[0].writer);
+    const struct link_queue *out = &c->clients[0].out;
+    run(c, (uint32_t)(out->tail - out->head)); /* The other fragments arrive. */
+    c->to_nodes_bytes = 0; /* The link loses the repair, and its first repeat. */
+    while (counters->requests_repeated < 2 || out->head != out->tail) {
+        assert_true(c->w->now_ns - begin_ns < NS_PER_SEC);
+        run(c, 1);
+    }
+    c->to_nodes_bytes = FRAME_BYTES_USUAL;
+    client_world_append(c, 21, 4096);
+    assert_in_range(c->w->now_ns - begin_ns, 1, WRITER_RETRY_MIN_NS / 4);
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -462,6 +484,7 @@ int main(void)
         cmocka_unit_test(outage_does_not_set_the_pace_of_a_new_window),
         cmocka_unit_test(late_fragments_of_an_upload_are_not_repeated),
         cmocka_unit_test(repair_corrects_a_round_trip_that_losses_have_raised),
+        cmocka_unit_test(probes_continue_after_a_lost_repair),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -440,6 +440,31 @@ static void pause_before_heavy_loss_does_not_set_the_pace(void **state)
     assert_in_range(window_due_ns(&window) - NS_PER_SEC, 1, NS_PER_MS);
 }
 
+/* How long a paced window takes after one round of 1 ms and two of 100 ms. */
+static uint64_t pace_after_long_rounds_ns(bool have_timed_out)
+{
+    struct window window;
+    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
+    window_answered(&window, 0, NS_PER_MS);
+    for (uint64_t sent_ms = 1; sent_ms < 200; sent_ms += 100) {
+        if (have_timed_out) {
+            window_doubt_trip(&window);
+        }
+        window_answered(&window, sent_ms * NS_PER_MS, (sent_ms + 100) * NS_PER_MS);
+    }
+    assert_true(window_lost(&window, 8, NS_PER_SEC, NS_PER_SEC));
+    assert_true(window_burst(&window, FRAME_BYTES, NS_PER_SEC) > 0);
+    window_sent(&window, 1, BYTES_MIN);
+    return window_due_ns(&window) - NS_PER_SEC;
+}
+
+static void pace_follows_a_longer_path_after_two_rounds(void **state)
+{
+    (void)state;
+    assert_in_range(pace_after_long_rounds_ns(false), 75 * NS_PER_MS, 100 * NS_PER_MS);
+    assert_in_range(pace_after_long_rounds_ns(true), 1, 4 * NS_PER_MS);
+}
+
 /* The frames that a paced sender may send if it comes so late. */
 static uint32_t burst_after(struct window *window, uint64_t late_ns)
 {
@@ -508,6 +533,7 @@ int main(void)
         cmocka_unit_test(pause_before_heavy_loss_does_not_set_the_pace),
         cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
         cmocka_unit_test(one_late_reply_may_be_a_pause_but_two_show_a_long_path),
+        cmocka_unit_test(pace_follows_a_longer_path_after_two_rounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* test_replica_flood.c: clients that never slow down keep the leader's only queue full. */
+#include "engine/replica/shared/shared.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -56,10 +57,28 @@ static void leader_keeps_its_quorum_and_serves_most_of_the_time(void **state)
     world_close(w);
 }
 
+static void port_counts_as_crowded_only_during_a_flood(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    flooded = world_wait_leader(w);
+    const struct replica_context *context = &w->replica[flooded]->context;
+    flood(w, STEP_NS);
+    const uint64_t since_ns = w->now_ns;
+    flood(w, STEP_NS);
+    assert_int_equal(context->crowded_since_ns, since_ns);
+    assert_true(context->crowded_until_ns > w->now_ns);
+    world_run_by(w, 20, WORLD_MS);
+    assert_true(context->crowded_until_ns < w->now_ns);
+    assert_int_equal(context->crowded_since_ns, 0);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leader_keeps_its_quorum_and_serves_most_of_the_time),
+        cmocka_unit_test(port_counts_as_crowded_only_during_a_flood),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -158,6 +158,44 @@ static void rate_does_not_hold_back_a_follower_that_keeps_up(void **state)
     assert_int_equal(pair.fetched_bytes, 0);
 }
 
+/* Commit entries while the leader's disk reads nothing, and the follower receives nothing. */
+static void grow_log(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        propose(1, LARGE_BYTES);
+        (void)pair_send(&pair);
+    }
+}
+
+static void deficit_outlasts_a_short_wait_for_the_path_but_not_a_long_one(void **state)
+{
+    (void)state;
+    fall_behind();
+    grow_log(50);
+    assert_true(pair.out.pace.deficit_bytes > CATCHUP_DEFICIT_BYTES);
+    pair.out.flight.window.bytes = WINDOW_BYTES_MIN;
+    assert_int_equal(pair_fetch(&pair), 1);
+    grow_log(2);
+    assert_int_equal(pair.out.holds.limit, STREAM_LIMIT_PATH);
+    assert_true(pair.out.pace.deficit_bytes > CATCHUP_DEFICIT_BYTES);
+    grow_log(50);
+    assert_int_equal(pair.out.pace.deficit_bytes, 0);
+}
+
+static void full_port_causes_no_deficit_while_the_window_is_full_too(void **state)
+{
+    (void)state;
+    fall_behind();
+    pair.leader.outbox.backlog.tail = BACKLOG_BYTES;
+    pair.out.flight.sent_number += STREAM_WINDOW_BYTES_MAX;
+    for (uint32_t i = 0; i < 10; i++) {
+        propose(1, LARGE_BYTES);
+        assert_int_equal(stream_out_send(&pair.out, &pair.leader.context), 0);
+    }
+    assert_int_equal(pair.out.pace.deficit_bytes, 0);
+    assert_int_equal(pair.out.holds.limit, STREAM_LIMIT_PATH);
+}
+
 /* How long after an entry the leader polls, if ACKs have taken `trip_ns`. */
 static uint64_t first_poll_ns(uint64_t trip_ns, bool is_received)
 {
@@ -198,6 +236,30 @@ static void polls_wait_for_a_long_path_but_not_for_a_crowded_port(void **state)
     assert_int_equal(first_poll_ns(8 * NS_PER_MS, false), STREAM_POLL_LOST_NS);
 }
 
+/* The window after a poll whose ACK has taken this long. */
+static uint32_t window_after_poll(uint64_t trip_ns)
+{
+    propose(1, 100);
+    (void)pair_send(&pair);
+    pair.now_ns = pair.out.poll_ns;
+    assert_int_equal(pair_send(&pair), 1);
+    pair.now_ns += trip_ns;
+    pair_receive(&pair);
+    pair_ack(&pair);
+    return pair.out.flight.window.bytes;
+}
+
+static void queue_in_the_leaders_own_port_does_not_shrink_the_window(void **state)
+{
+    (void)state;
+    const uint32_t bytes = window_after_poll(100 * NS_PER_US);
+    pair.leader.context.crowded_since_ns = pair.now_ns;
+    assert_int_equal(window_after_poll(30 * NS_PER_MS), bytes);
+    pair.leader.context.crowded_since_ns = 0;
+    assert_int_equal(window_after_poll(100 * NS_PER_US), bytes);
+    assert_true(window_after_poll(30 * NS_PER_MS) < bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,6 +279,12 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(polls_follow_the_round_trip, setup, teardown),
         cmocka_unit_test_setup_teardown(polls_wait_for_a_long_path_but_not_for_a_crowded_port,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            deficit_outlasts_a_short_wait_for_the_path_but_not_a_long_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_port_causes_no_deficit_while_the_window_is_full_too,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(queue_in_the_leaders_own_port_does_not_shrink_the_window,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
