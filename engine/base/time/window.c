@@ -28,9 +28,13 @@
 #define GROWTHS_TO_DOUBLE 12u
 #define ROUND_GROWTHS_MAX 8u
 
+/* A stretch fades by a few RELAX_PARTS of the time that passes. During a request of many windows no
+ * answer can shorten it, so a long stretch then decays with the time constant RELAX_NS. */
+#define RELAX_PARTS 256u
+#define RELAX_NS    2000000000u
+
 /* The pace lasts for this many rounds after heavy loss. Frames then leave in bursts of at most this
  * size, or of a quarter of the window. */
-#define RELAX_PARTS     256u
 #define PACED_ROUNDS    128u
 #define BURST_BYTES_MAX (16u * 1024u)
 
@@ -114,7 +118,11 @@ static void relax(struct window *window, uint64_t now_ns)
 {
     uint64_t doublings =
         64u - (uint32_t)__builtin_clzll(window->stretch_ns / (window->trip_ns + 1) + 1);
-    uint64_t faded_ns = (now_ns - window->relaxed_ns) * (doublings + 1) / RELAX_PARTS;
+    uint64_t parts = doublings + 1;
+    if (window->round_bytes > 2ull * window->bytes && window->lost_frames == 0) {
+        parts = max_u64(window->stretch_ns * RELAX_PARTS / RELAX_NS, parts);
+    }
+    uint64_t faded_ns = (now_ns - window->relaxed_ns) * parts / RELAX_PARTS;
     window->stretch_ns -= min_u64(faded_ns, window->stretch_ns);
     window->relaxed_ns = now_ns;
 }

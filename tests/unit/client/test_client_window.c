@@ -465,6 +465,25 @@ static void pace_follows_a_longer_path_after_two_rounds(void **state)
     assert_in_range(pace_after_long_rounds_ns(true), 1, 4 * NS_PER_MS);
 }
 
+/* Only the end of a request is answered, so time alone must end the slowest pace. */
+static void slowest_pace_ends_within_seconds(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
+    window_answered(&window, 0, NS_PER_MS);
+    uint64_t now_ns = 0;
+    for (uint32_t i = 0; i < 6; i++) {
+        now_ns += NS_PER_SEC;
+        assert_true(window_lost(&window, 8, now_ns, now_ns));
+    }
+    assert_int_equal(window.stretch_ns, BACKOFF_MAX_NS);
+    for (uint64_t end_ns = now_ns + 11 * NS_PER_SEC; now_ns < end_ns; now_ns += NS_PER_MS) {
+        window_sent(&window, window_burst(&window, FRAME_BYTES, now_ns), FRAME_BYTES);
+    }
+    assert_int_equal(window.stretch_ns, 0);
+}
+
 /* The frames that a paced sender may send if it comes so late. */
 static uint32_t burst_after(struct window *window, uint64_t late_ns)
 {
@@ -534,6 +553,7 @@ int main(void)
         cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
         cmocka_unit_test(one_late_reply_may_be_a_pause_but_two_show_a_long_path),
         cmocka_unit_test(pace_follows_a_longer_path_after_two_rounds),
+        cmocka_unit_test(slowest_pace_ends_within_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
