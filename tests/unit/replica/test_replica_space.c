@@ -59,6 +59,26 @@ static void full_logs_count_before_a_new_leader_knows_their_sizes(void **state)
     world_close(w);
 }
 
+static void new_leader_accepts_no_record_before_a_quorum_reports_its_space(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, two_are_small);
+    if (world_wait_leader(w) == 0) {
+        transfer_away(w);
+    }
+    (void)fill(w, 1000);
+    check_in_step(w);
+    const uint64_t end_offset = status_of(w, 0).log_end_offset;
+    world_begin_transfer(w, world_wait_leader(w), 1);
+    for (uint32_t i = 0; i < 100; i++) {
+        world_send_record(w, 0, 2000 + i, 100);
+        world_run(w, 1);
+    }
+    assert_int_equal(world_leader(w), 0);
+    assert_int_equal(status_of(w, 0).log_end_offset, end_offset);
+    world_close(w);
+}
+
 static void retention_larger_than_the_smallest_log_is_shortened(void **state)
 {
     (void)state;
@@ -277,6 +297,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(smallest_log_among_the_voters_decides_when_clients_get_full),
         cmocka_unit_test(full_logs_count_before_a_new_leader_knows_their_sizes),
+        cmocka_unit_test(new_leader_accepts_no_record_before_a_quorum_reports_its_space),
         cmocka_unit_test(retention_larger_than_the_smallest_log_is_shortened),
         cmocka_unit_test(hanging_disk_blocks_appends_no_longer_than_an_election),
         cmocka_unit_test(entries_that_a_member_lacks_are_kept_while_there_is_room),
