@@ -59,6 +59,17 @@ static void full_logs_count_before_a_new_leader_knows_their_sizes(void **state)
     world_close(w);
 }
 
+static bool lose_acks_to_first(void *context,
+                               struct nic_address from,
+                               struct nic_address to,
+                               const uint8_t *data)
+{
+    const struct world *w = context;
+    (void)from;
+    return data[offsetof(struct header_layout, kind)] == WIRE_ACK &&
+           nic_address_equal(to, w->net.ports[0].nic.self);
+}
+
 static void new_leader_accepts_no_record_before_a_quorum_reports_its_space(void **state)
 {
     (void)state;
@@ -69,11 +80,14 @@ static void new_leader_accepts_no_record_before_a_quorum_reports_its_space(void 
     (void)fill(w, 1000);
     check_in_step(w);
     const uint64_t end_offset = status_of(w, 0).log_end_offset;
+    w->net.lose = lose_acks_to_first;
+    w->net.context = w;
     world_begin_transfer(w, world_wait_leader(w), 1);
-    for (uint32_t i = 0; i < 100; i++) {
-        world_send_record(w, 0, 2000 + i, 100);
-        world_run(w, 1);
-    }
+    world_run(w, 100);
+    world_send_record(w, 0, 2000, 100);
+    world_run(w, 10);
+    w->net.lose = NULL;
+    check_in_step(w);
     assert_int_equal(world_leader(w), 0);
     assert_int_equal(status_of(w, 0).log_end_offset, end_offset);
     world_close(w);
