@@ -52,13 +52,6 @@ static bool reaches_leader(const struct sim *sim, uint32_t number)
     return sim->cut_off == 0 || are_linked(sim, number, sim_newest_leader(sim, number));
 }
 
-bool sim_node_keeps_up(const struct sim *sim, uint32_t number)
-{
-    const struct sim_node *node = &sim->nodes[number];
-    return node->state == SIM_UP && members_include(sim, number) && !stays_behind(sim, node) &&
-           reaches_leader(sim, number);
-}
-
 /* Whether a running, undamaged member holds the entry that this damaged node requests next. The
  * pages of truncated entries stay on a disk, but no node serves them. */
 static bool can_repair(const struct sim *sim, uint32_t number)
@@ -112,6 +105,21 @@ static bool has_used_reserve(const struct sim *sim, const struct sim_node *node)
     struct replica_sessions sessions;
     replica_sessions(node->replica, &sessions);
     return end + LOG_TRIM_RESERVE_BYTES + sessions.reserve_bytes >= node->disk.geometry.ring_bytes;
+}
+
+/* The others have committed more than this node's smaller log holds, for example while it was down
+ * (docs/internals/protocol.md, "Full"). */
+static bool is_outgrown(const struct sim *sim, const struct sim_node *node)
+{
+    return has_used_reserve(sim, node) &&
+           raft_last(replica_raft(node->replica)).index < sim->commit_index;
+}
+
+bool sim_node_keeps_up(const struct sim *sim, uint32_t number)
+{
+    const struct sim_node *node = &sim->nodes[number];
+    return node->state == SIM_UP && members_include(sim, number) && !stays_behind(sim, node) &&
+           reaches_leader(sim, number) && !is_outgrown(sim, node);
 }
 
 static bool log_is_full(const struct sim *sim)
