@@ -181,6 +181,9 @@ void client_members_receive(struct client *client,
 
 /* ---- client_versions.c ---- */
 
+/* A member has a new process, which may run more groups (group_check.h). */
+void client_meet_process(struct client *client);
+
 void client_request_version(struct client *client, uint32_t slot, uint64_t now_ns);
 void client_versions_receive(struct client *client,
                              const struct wire_frame *frame,

@@ -139,8 +139,12 @@ static void accept_list(struct client *client, const struct log_report *report)
     if (!client->config.follows_members) {
         return;
     }
+    const raft_set retired_before = client->members.retired;
     client->members.retired =
         list->level >= LEVEL_MEMBERS ? ~(list->voters | list->outgoing | list->learners) : 0;
+    if ((retired_before & ~client->members.retired) != 0) {
+        client_meet_process(client); /* A node has joined, or returned. */
+    }
     for (uint32_t i = 0; i < list->count && log_report_has_addresses(report); i++) {
         accept_member(client, &report->members[i]);
     }

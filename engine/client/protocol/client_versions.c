@@ -118,6 +118,12 @@ __attribute__((cold, noinline)) static uint64_t read_level_known(const struct wi
     return report_number_or(&report, REPORT_level_known, LEVEL_FIRST);
 }
 
+void client_meet_process(struct client *client)
+{
+    client->counters.processes_met++;
+    client->is_held |= client->checks_groups;
+}
+
 void client_versions_receive(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
 {
     const struct wire_header *header = &frame->header;
@@ -145,8 +151,10 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
                                   .request_ns = version->store != 0 ? 0 : version->request_ns};
         /* The new process has a new port, which may accept larger frames. */
         client->paths[slot].size.target_bytes = client->nic->frame_bytes_max;
-        client->counters.processes_met++;
-        client->is_held |= client->checks_groups;
+        /* Two processes may answer in turn under the id of a removed node, for ever. */
+        if (client_is_member(client, header->from)) {
+            client_meet_process(client);
+        }
     }
     note_admission(version, frame);
     if (header->kind == WIRE_STATS_REPLY) {

@@ -1,4 +1,5 @@
 /* test_client_ask.c: asks, and the survey and the check of groups that are made of them. */
+#include "engine/client/protocol/client_internal.h"
 #include "engine/client/protocol/group_check.h"
 #include "engine/client/protocol/survey.h"
 
@@ -325,6 +326,19 @@ static void running_client_goes_on_if_its_key_keeps_its_group(void **state)
     assert_false(f->check.is_refused || client_is_held(f->client));
 }
 
+static void new_process_of_a_removed_node_does_not_hold_the_client(void **state)
+{
+    struct fixture *f = *state;
+    f->client->members.retired = set_of(3);
+    begin_check(f, 2);
+    reply_groups(f, 1, 2, 2);
+    reply_groups(f, 2, 2, 2);
+    assert_false(client_is_held(f->client));
+    f->restarts++;
+    reply_status(f, 3);
+    assert_false(client_is_held(f->client));
+}
+
 static void old_number_holds_until_a_new_group_has_begun(void **state)
 {
     struct fixture *f = *state;
@@ -395,6 +409,8 @@ int main(void)
                                         close_fixture),
         cmocka_unit_test_setup_teardown(pages_come_from_one_node_until_it_is_silent, open_fixture,
                                         close_fixture),
+        cmocka_unit_test_setup_teardown(new_process_of_a_removed_node_does_not_hold_the_client,
+                                        open_fixture, close_fixture),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
