@@ -21,8 +21,9 @@ static uint64_t smallest_segment_bytes(const struct sim *sim)
     return bytes;
 }
 
-/* The log space that a batch may take, by rule 8 of docs/internals/large-batches.md. */
-static uint64_t room_bytes(const struct sim *sim)
+/* The log space that a batch may take, by rule 8 of docs/internals/large-batches.md. An earlier
+ * append of `unknown_bytes` has an unknown outcome, so the leader may still be writing it. */
+static uint64_t room_bytes(const struct sim *sim, uint32_t unknown_bytes)
 {
     uint64_t end = 0;
     uint64_t sessions_bytes = 0;
@@ -47,6 +48,7 @@ static uint64_t room_bytes(const struct sim *sim)
         }
     }
     if (sim->swarm.retention_bytes == 0) {
+        end += (uint64_t)unknown_bytes * ENTRY_BYTES_MAX / RECORD_BYTES_MAX;
         bytes = min_u64(bytes, space - min_u64(space, end));
     }
     return bytes - min_u64(bytes, LOG_RESERVE_BYTES + sessions_bytes);
@@ -54,9 +56,9 @@ static uint64_t room_bytes(const struct sim *sim)
 
 /* 0: no large record is sure to fit. One entry is left for the heads of the pieces, and one for
  * what others append meanwhile. */
-static uint32_t draw_bytes(struct sim *sim)
+static uint32_t draw_bytes(struct sim *sim, uint32_t unknown_bytes)
 {
-    uint64_t entries = room_bytes(sim) / ENTRY_BYTES_MAX;
+    uint64_t entries = room_bytes(sim, unknown_bytes) / ENTRY_BYTES_MAX;
     if (entries < 4) {
         return 0;
     }
@@ -118,9 +120,8 @@ static void await_members(struct sim *sim, uint32_t bytes)
 }
 
 /* Returns whether a new writer must try. */
-static bool attempt(struct sim *sim, struct sim_program *program)
+static bool attempt(struct sim *sim, struct sim_program *program, uint32_t bytes)
 {
-    uint32_t bytes = draw_bytes(sim);
     if (bytes == 0) {
         sim->totals->covers.large_goals_without_room++;
         return false;
@@ -150,9 +151,10 @@ void large_goal_prove(struct sim *sim)
     }
     uint64_t number = prng_below(&sim->random_mode, sim->swarm.client_count);
     struct sim_program *program = &sim->programs[number];
-    if (!can_try(program) || attempt(sim, program)) {
+    uint32_t first_bytes = can_try(program) ? draw_bytes(sim, 0) : 0;
+    if (!can_try(program) || attempt(sim, program, first_bytes)) {
         program->is_patient = true;
         program_restart(sim, program);
-        (void)attempt(sim, program);
+        (void)attempt(sim, program, draw_bytes(sim, first_bytes));
     }
 }
