@@ -55,16 +55,15 @@ static void drop_open(struct replica *r)
 }
 
 /* The no-op of a term. Without a retention only an operator makes room, and any number of
- * elections must leave some in the logs of a quorum for a leader that trims. So the no-op, and with
- * it all records, wait until a quorum has reported its free space. A no-op that follows another one
- * also leaves room for a trim there. */
+ * elections must leave some in the logs of a quorum for a leader that trims. So a no-op that
+ * follows another one waits until a quorum has reported its free space. */
 static bool propose_noop(struct replica *r)
 {
     replica_update_limits(r);
     struct batcher_limits *limits = &r->batcher.limits;
     const struct log_entry *last = log_entry(&r->log, r->log.last.index);
     bool is_repeated = last == NULL || last->kind == ENTRY_NOOP;
-    if (!limits->trims && (is_repeated || replica_quorum_space(r) == 0)) {
+    if (!limits->trims && is_repeated) {
         uint64_t reserve_bytes = replica_own_space(r) - limits->create_position;
         uint64_t space = replica_quorum_space(r);
         space = space > reserve_bytes ? space - reserve_bytes : 0;

@@ -175,6 +175,9 @@ enum wire_status batcher_check_entry(const struct batcher *batcher,
     if (room != WIRE_OK) {
         return room;
     }
+    if (UNLIKELY(end + batcher->limits.reserve_bytes > batcher->limits.quorum_position)) {
+        return WIRE_BUSY;
+    }
     if (UNLIKELY(batcher->limits.last_level >= LEVEL_TIME && !replica_context_has_time(context))) {
         return WIRE_BUSY;
     }

@@ -52,6 +52,9 @@ struct batcher_limits {
     /* The size of the smallest log that a member has reported, including members that do not count
      * for space_position. */
     uint64_t member_ring_bytes;
+    /* Where the logs of a quorum are full, if too few voters count for space_position; otherwise
+     * UINT64_MAX. Client entries wait instead of using the reserve before it. */
+    uint64_t quorum_position;
     /* The position in this node's log that entries of batcher_create() must not pass. */
     uint64_t create_position;
     uint32_t level;  /* The feature level in force. */

@@ -102,6 +102,14 @@ static uint64_t estimated_ring(const struct replica *r, uint64_t space)
                             : space - wal_start_durable(r->wal).position;
 }
 
+/* If the voters that count are no quorum, a commit needs the logs of `ignored` peers. These may be
+ * smaller, and without a retention nothing would give them their reserve back. */
+__attribute__((noinline)) static uint64_t quorum_position(const struct replica *r, raft_set ignored)
+{
+    bool needs_ignored = !replica_trims(r) && !quorum_agrees(raft_configuration(r->raft), ~ignored);
+    return needs_ignored ? replica_quorum_space(r) : UINT64_MAX;
+}
+
 void replica_update_limits(struct replica *r)
 {
     uint64_t own_space = replica_own_space(r);
@@ -109,6 +117,7 @@ void replica_update_limits(struct replica *r)
     uint64_t ring_bytes = wal_ring_bytes(r->wal);
     uint64_t member_ring_bytes = ring_bytes;
     bool is_known = true;
+    raft_set ignored = 0;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint64_t peer_space = replica_peer_space(r, i);
         uint64_t peer_bytes = replica_peer_ring_bytes(r, i);
@@ -116,7 +125,9 @@ void replica_update_limits(struct replica *r)
             space = peer_space;
             is_known = peer_bytes != 0;
         }
-        if (peer_space != UINT64_MAX && peer_bytes != 0 && peer_bytes < ring_bytes) {
+        if (UNLIKELY(peer_space == UINT64_MAX)) {
+            ignored |= set_of(r->outs[i].peer);
+        } else if (peer_bytes != 0 && peer_bytes < ring_bytes) {
             ring_bytes = peer_bytes;
         }
         if (peer_bytes != 0 && peer_bytes < member_ring_bytes) {
@@ -135,6 +146,7 @@ void replica_update_limits(struct replica *r)
         .ring_bytes = ring_bytes != 0 ? ring_bytes : estimated_ring(r, space),
         .reserve_bytes = LOG_RESERVE_BYTES + sessions_bytes,
         .member_ring_bytes = member_ring_bytes,
+        .quorum_position = LIKELY(ignored == 0) ? UINT64_MAX : quorum_position(r, ignored),
         .create_position = own_space - (trims ? 0 : LOG_TRIM_RESERVE_BYTES + sessions_bytes),
         .level = replicated_level(&r->replicated),
         .trims = trims || awaits_size,

@@ -114,6 +114,7 @@ int batcher_setup(void **state)
         .ring_bytes = 64u << 20,
         .member_ring_bytes = 64u << 20,
         .level = LEVEL_FIRST,
+        .quorum_position = UINT64_MAX,
         .create_position = 64u << 20,
     };
     for (uint32_t i = 0; i < 100 && !raft_accepts_proposals(f->raft); i++) {

@@ -93,6 +93,65 @@ static void new_leader_accepts_no_record_before_a_quorum_reports_its_space(void 
     world_close(w);
 }
 
+static void leader_that_stops_before_any_report_of_space_hands_over(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    if (world_wait_leader(w) == 0) {
+        transfer_away(w);
+    }
+    (void)fill(w, 1);
+    check_in_step(w);
+    w->net.lose = lose_acks_to_first;
+    w->net.context = w;
+    world_begin_transfer(w, world_wait_leader(w), 1);
+    world_run(w, 100);
+    assert_true(raft_is_leader(replica_raft(w->replica[0])));
+    replica_stop(w->replica[0]);
+    w->net.lose = NULL;
+    world_run(w, 1000);
+    assert_in_range(world_leader(w), 1, WORLD_NODES - 1);
+    world_close(w);
+}
+
+/* Node 2 gets no entries, and the node `apart` gets nothing. */
+static bool keep_second_behind(void *context,
+                               struct nic_address from,
+                               struct nic_address to,
+                               const uint8_t *data)
+{
+    const struct world *w = context;
+    (void)from;
+    bool is_entry = data[offsetof(struct header_layout, kind)] == WIRE_ENTRY;
+    return (is_entry && nic_address_equal(to, w->net.ports[1].nic.self)) ||
+           (w->apart < WORLD_NODES && nic_address_equal(to, w->net.ports[w->apart].nic.self));
+}
+
+static void records_wait_if_they_would_use_the_reserve_of_a_lagging_quorum(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, two_are_small);
+    while (world_wait_leader(w) != 0) {
+        transfer_away(w);
+    }
+    check_in_step(w);
+    w->apart = WORLD_NODES;
+    w->net.lose = keep_second_behind;
+    w->net.context = w;
+    for (uint32_t i = 0; i < STREAM_ENTRIES_MAX; i++) {
+        world_send_record(w, 0, i, 100);
+        world_run(w, 20);
+    }
+    (void)fill(w, 1000);
+    w->apart = 2;
+    world_run_by(w, (uint32_t)(w->config[0].election_max_ns / WORLD_MS) + 2, WORLD_MS);
+    assert_int_equal(fill_until(w, 1, WIRE_BUSY), 0);
+    isolate(w, 2);
+    world_run_by(w, 2000, WORLD_MS);
+    assert_int_equal(fill(w, 1), 0);
+    world_close(w);
+}
+
 static void retention_larger_than_the_smallest_log_is_shortened(void **state)
 {
     (void)state;
@@ -312,6 +371,8 @@ int main(void)
         cmocka_unit_test(smallest_log_among_the_voters_decides_when_clients_get_full),
         cmocka_unit_test(full_logs_count_before_a_new_leader_knows_their_sizes),
         cmocka_unit_test(new_leader_accepts_no_record_before_a_quorum_reports_its_space),
+        cmocka_unit_test(leader_that_stops_before_any_report_of_space_hands_over),
+        cmocka_unit_test(records_wait_if_they_would_use_the_reserve_of_a_lagging_quorum),
         cmocka_unit_test(retention_larger_than_the_smallest_log_is_shortened),
         cmocka_unit_test(hanging_disk_blocks_appends_no_longer_than_an_election),
         cmocka_unit_test(entries_that_a_member_lacks_are_kept_while_there_is_room),
