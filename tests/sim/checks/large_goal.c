@@ -21,9 +21,8 @@ static uint64_t smallest_segment_bytes(const struct sim *sim)
     return bytes;
 }
 
-/* The log space that a batch may take, by rule 8 of docs/internals/large-batches.md. An earlier
- * append of `unknown_bytes` has an unknown outcome, so the leader may still be writing it. */
-static uint64_t room_bytes(const struct sim *sim, uint32_t unknown_bytes)
+/* The log space that a batch may take, by rule 8 of docs/internals/large-batches.md. */
+static uint64_t room_bytes(const struct sim *sim)
 {
     uint64_t end = 0;
     uint64_t sessions_bytes = 0;
@@ -39,16 +38,15 @@ static uint64_t room_bytes(const struct sim *sim, uint32_t unknown_bytes)
         bytes = min_u64(bytes, (ring_bytes - lost_bytes) / 2);
         space = min_u64(space, node->disk.superblock.start_position + ring_bytes);
         if (node->state == SIM_UP) {
-            struct replica_status status;
+            const struct sim_entry *last =
+                &node->disk.entries[raft_last(replica_raft(node->replica)).index];
             struct replica_sessions sessions;
-            replica_status(node->replica, &status);
             replica_sessions(node->replica, &sessions);
-            end = max_u64(end, status.log_durable_position);
+            end = max_u64(end, last->position + (uint64_t)last->pages * PAGE_BYTES);
             sessions_bytes = max_u64(sessions_bytes, sessions.reserve_bytes);
         }
     }
     if (sim->swarm.retention_bytes == 0) {
-        end += (uint64_t)unknown_bytes * ENTRY_BYTES_MAX / RECORD_BYTES_MAX;
         bytes = min_u64(bytes, space - min_u64(space, end));
     }
     return bytes - min_u64(bytes, LOG_RESERVE_BYTES + sessions_bytes);
@@ -56,15 +54,24 @@ static uint64_t room_bytes(const struct sim *sim, uint32_t unknown_bytes)
 
 /* 0: no large record is sure to fit. One entry is left for the heads of the pieces, and one for
  * what others append meanwhile. */
-static uint32_t draw_bytes(struct sim *sim, uint32_t unknown_bytes)
+static uint32_t draw_bytes(struct sim *sim)
 {
-    uint64_t entries = room_bytes(sim, unknown_bytes) / ENTRY_BYTES_MAX;
+    uint64_t entries = room_bytes(sim) / ENTRY_BYTES_MAX;
     if (entries < 4) {
         return 0;
     }
     uint64_t most = min_u64((entries - 2) * RECORD_BYTES_MAX, LARGE_RECORD_BYTES_MAX);
     struct prng *prng = &sim->random_mode;
     return (uint32_t)(prng_below(prng, 2) == 0 ? most : prng_between(prng, most / 3 * 2, most));
+}
+
+/* Without a retention, other appends may take the room while the writer sends its record. */
+static bool
+is_rightly_full(const struct sim *sim, const struct sim_program *program, uint32_t bytes)
+{
+    return sim->swarm.retention_bytes == 0 &&
+           writer_state(program->writing.writer) == WRITER_FULL &&
+           room_bytes(sim) / ENTRY_BYTES_MAX * RECORD_BYTES_MAX < bytes + RECORD_BYTES_MAX;
 }
 
 static bool members_have(const struct sim *sim, uint64_t index)
@@ -120,8 +127,9 @@ static void await_members(struct sim *sim, uint32_t bytes)
 }
 
 /* Returns whether a new writer must try. */
-static bool attempt(struct sim *sim, struct sim_program *program, uint32_t bytes)
+static bool attempt(struct sim *sim, struct sim_program *program)
 {
+    uint32_t bytes = draw_bytes(sim);
     if (bytes == 0) {
         sim->totals->covers.large_goals_without_room++;
         return false;
@@ -131,7 +139,9 @@ static bool attempt(struct sim *sim, struct sim_program *program, uint32_t bytes
         await_members(sim, bytes);
         return false;
     }
-    if (program->is_patient && sim->is_live) {
+    if (program->is_patient && is_rightly_full(sim, program, bytes)) {
+        sim->totals->covers.large_goals_without_room++;
+    } else if (program->is_patient && sim->is_live) {
         fail(sim, bytes, "does not commit");
     }
     return sim->is_live;
@@ -151,10 +161,9 @@ void large_goal_prove(struct sim *sim)
     }
     uint64_t number = prng_below(&sim->random_mode, sim->swarm.client_count);
     struct sim_program *program = &sim->programs[number];
-    uint32_t first_bytes = can_try(program) ? draw_bytes(sim, 0) : 0;
-    if (!can_try(program) || attempt(sim, program, first_bytes)) {
+    if (!can_try(program) || attempt(sim, program)) {
         program->is_patient = true;
         program_restart(sim, program);
-        (void)attempt(sim, program, draw_bytes(sim, first_bytes));
+        (void)attempt(sim, program);
     }
 }
