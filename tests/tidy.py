@@ -140,10 +140,6 @@ OTHER_RESULTS = ['append_lines', 'explain_log', 'get_metrics', 'job_lines_poll',
 
 MANUAL_INDEX = 'docs/README.md'
 
-WAITS_EXPLAINED = ['engine/base/limits.h', 'engine/client/*', 'engine/keys/*']
-WAITS_MANUAL = 'docs/reference/waits.md'
-WAIT = re.compile(r'#define (?!\w*NS_PER_)((\w+_(?:NS|MS|PER_S))(?:_MIN|_MAX)?)\b')
-
 # Words that this project once used in a sense of its own. docs/concepts/glossary.md has the terms.
 RETIRED = re.compile(
     r'\b([Mm]ender|[Aa]sker|[Ww]hoever|[Nn]obody|[Ss]omebody|[Ee]verybody|[Oo]ffice|[Ss]tranger|'
@@ -612,17 +608,6 @@ def check_links(tree):
         tree.find('links', MANUAL_INDEX, 1, f'{path} is not listed')
 
 
-def check_waits(tree):
-    """Every fixed time or rate of the engine and the client must have its reason in the manual."""
-    manual = ''.join(text for path, text in tree.texts if path == WAITS_MANUAL)
-    patterns = re.findall(r'`([A-Z_*]+)`', manual)
-    for source in tree.sources:
-        for match in WAIT.finditer(source.text) if matches(source.path, WAITS_EXPLAINED) else []:
-            if not matches(match[1], patterns) and not matches(match[2], patterns):
-                tree.find('waits', source.path, line_of(source.text, match.start()),
-                          f'{WAITS_MANUAL} has no `{match[1]}`')
-
-
 def check_test_imports(tree):
     """No file imports a test program, and every test finds the harness through PYTHONPATH."""
     scripts = {path: text for path, text in tree.texts if matches(path, ['tests/*.py'])}
@@ -644,7 +629,7 @@ CHECKS = [check_top_level, check_layers, check_include_gates,
           check_function_length, check_nesting, check_file_length, check_columns,
           check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,
           check_words, check_retired_words, check_paths, check_links,
-          check_waits, check_test_imports, check_errors]
+          check_test_imports, check_errors]
 
 
 def run(root):

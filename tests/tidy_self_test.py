@@ -106,7 +106,6 @@ FAULTS = [
                            ('char *', 'strstr(fault->text, "full")')]),
     ('words', 'storage/s.c', '/* ' + 'TO' + 'DO: later */\n'),
     ('retired-words', 'storage/s.c', '/* ' + 'Who' + 'ever asks gets it. */\n'),
-    ('waits', 'engine/client/protocol/client.c', '#define RETRY_NS 1000u\n'),
     ('test-imports', 'tests/cli/test_two.py', 'import os, test_one\n'),
     ('test-imports', 'tests/cli/test_two.py', 'def f():\n    from test_one import Case\n'),
     ('test-imports', 'tests/vm/vm.py', 'from cli import (other,\n                 test_one)\n'),

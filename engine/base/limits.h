@@ -96,7 +96,8 @@
 #define SEAL_HELD_FRAMES      4u    /* That wait for the channel with one address. */
 #define SEAL_HELD_BYTES       512u  /* Of each. */
 #define SEAL_HELD_NS          200000000u
-#define SEAL_HELLO_REPEAT_NS  10000000u      /* The first wait for a WELCOME. */
+/* The first wait for a WELCOME. An earlier repeat would add to a node's queue of handshakes. */
+#define SEAL_HELLO_REPEAT_NS  10000000u
 #define SEAL_HANDSHAKE_NS     3000000000u    /* A handshake without an answer is given up. */
 #define SEAL_PATIENCE_NS      30000000000ull /* The same for a client that keeps sending. */
 #define SEAL_HELLOS_WAITING   64u            /* Of clients, and as many of peers. */
@@ -121,13 +122,16 @@
 
 #define WINDOW_BYTES_MIN   4096u
 #define WINDOW_FIRST_BYTES (16u * 1024u) /* Of a client. As in TCP: many may begin at once. */
-#define WINDOW_QUEUE_NS    8000000u      /* A longer wait in queues shrinks the window. */
+/* A longer wait in queues shrinks the window. A shorter one may come from the scheduler. Small
+ * requests do not rely on this time: they pass large ones, and old records come from a follower. */
+#define WINDOW_QUEUE_NS 8000000u
 
 /* Between two tries of a full port. A ring of 256 frames lasts 30 us at 100 Gbit/s. */
 #define FULL_PORT_MIN_NS 10000u
 #define FULL_PORT_MAX_NS 1000000u
 #define BACKLOG_BYTES    (512u * 1024u)
-#define BACKLOG_STUCK_NS 1000000000u /* Frames that a port refuses for this long are dropped. */
+/* A port that refuses all frames for this long is broken. The frames are stale, and dropped. */
+#define BACKLOG_STUCK_NS 1000000000u
 
 /* ---- Streams: entries from the leader to one follower ---- */
 
@@ -152,8 +156,10 @@
 #define CLOCKS_WAIT_HEARTBEATS 2u
 #define CLOCK_WRONG_NS         1000000000u /* `thole check` warns about larger differences. */
 
-/* A follower reports a gap after STREAM_GAP_NS, because a burst may arrive reordered. It repeats
- * the report after STREAM_GAP_REPEAT_NS, unless the leader's poll has asked for that earlier. */
+/* A follower reports a gap after STREAM_GAP_NS, because a burst may arrive reordered. A needless
+ * report costs one fragment. Under a leader before 0.6.0 it repeats the report after
+ * STREAM_GAP_REPEAT_NS. On a fast path that leader's poll asks earlier, and on a slow one it
+ * ignores the repeats. */
 #define STREAM_GAP_NS        20000u
 #define STREAM_GAP_REPEAT_NS 1000000u
 
@@ -164,10 +170,12 @@
 #define STREAM_POLL_MAX_NS  50000000u
 
 /* A leader or a client probes whether larger frames arrive (engine/wire/path_size.h). The interval
- * doubles from the lower to the upper limit while none does. */
-#define PATH_PROBE_MIN_NS      10000000u
-#define PATH_PROBE_MAX_NS      1000000000u
-#define PATH_DOUBT_MAX_NS      2000000000u /* Between tests of a path that keeps losing frames. */
+ * doubles from the lower to the upper limit while none does. Records travel in smaller frames
+ * meanwhile. */
+#define PATH_PROBE_MIN_NS 10000000u
+#define PATH_PROBE_MAX_NS 1000000000u
+/* Between tests of a path that has lost frames for seconds. The first test comes at once. */
+#define PATH_DOUBT_MAX_NS      2000000000u
 #define STREAM_PROBES_REPORTED 5u /* Failed probes after which the node reports small frames. */
 
 /* A test of a path sends pairs of a small and a full frame. It fails when only the small frames of
@@ -177,7 +185,8 @@
 #define PATH_LOSSES_MAX  4u  /* Failed retransmissions or pairs after which frames shrink. */
 
 /* A peer is unreached after PATH_TRIES_MAX tries without an answer. A client that joins a test
- * waits for at least PATH_TRIES_OWN further ones, which outlast the repeat of a handshake. */
+ * waits for at least PATH_TRIES_OWN further ones, which outlast the repeat of a handshake. A reply
+ * begins the next step at once, and a late reply still counts. */
 #define PATH_TRY_NS      20000000u
 #define PATH_TRIES_MAX   50u
 #define PATH_TRIES_OWN   25u
@@ -189,16 +198,18 @@
 #define CATCHUP_BURST_NS    1000000u
 /* Writers give way to a catch-up with a larger deficit. */
 #define CATCHUP_DEFICIT_BYTES (4u * 1024u * 1024u)
-/* A stream remembers for about this long what has held it back. */
+/* A stream remembers for about this long what has held it back, only for `thole check`. */
 #define STREAM_LIMIT_MEMORY_NS 500000000u
 /* After this long with nothing to commit, only a rate below the default applies. */
 #define CATCHUP_IDLE_NS 2000000u
-/* After this long without a commit, the quorum may need the follower, and no rate applies. */
+/* After this long without a commit, the quorum may need the follower, and no rate applies. That
+ * follower's catch-up delays the commit for longer anyway. */
 #define CATCHUP_COMMIT_WAIT_NS 10000000u
 
 /* ---- Repair and scrubbing ---- */
 
-/* A node with a damaged log requests one entry of one peer at a time. */
+/* A node with a damaged log requests one entry of one peer at a time. A late answer still counts,
+ * and no commit waits for that node. */
 #define REPAIR_TIMEOUT_NS  20000000u   /* Without a fragment; then it requests the next peer. */
 #define REPAIR_PAUSE_NS    200000000u  /* After it has requested all peers in vain. */
 #define REPAIR_REPORT_NS   1000000000u /* Between two messages about the progress of a repair. */
@@ -264,7 +275,7 @@
 #define DISK_REPEATS_MAX       8u  /* Resubmissions of what the kernel did not carry out. */
 #define DISK_POSIX_STACK_BYTES (256u * 1024u) /* Of the thread of a disk without io_uring. */
 #define DISK_SLOW_NS_MAX       60000000000ull /* Longest delay that a test can inject. */
-#define DISK_DEAD_NS           10000000000ull /* A node stops when a request takes longer. */
+#define DISK_DEAD_NS           10000000000ull /* No working disk takes this long; the node stops. */
 
 /* Attempts to lock a log that another process holds. The writes of a process that has exited may
  * still be in flight, so its lock is worth more attempts. */
@@ -331,9 +342,10 @@
 #define POLL_LOOP_SETS_MAX  2u  /* The replicas, and the floor of a benchmark. */
 #define POLL_LOOP_TASKS_MAX 16u /* Of one set. */
 #define IDLE_FDS_MAX        32u
-#define IDLE_SPIN_NS        50000u    /* Time without work before a loop waits. */
-#define IDLE_NAP_NS         100000u   /* Longest wait if a port has no descriptor to wait for. */
-#define IDLE_BUSY_NS        10000000u /* `auto` yields for this long after client or log work. */
+/* These weigh CPU time against the cost of a wake-up. With a slow disk they simply expire. */
+#define IDLE_SPIN_NS 50000u    /* Time without work before a loop waits. */
+#define IDLE_NAP_NS  100000u   /* Longest wait if a port has no descriptor to wait for. */
+#define IDLE_BUSY_NS 10000000u /* `auto` yields for this long after client or log work. */
 
 /* ---- Packet capture ---- */
 
@@ -369,7 +381,8 @@
 #define CLIENT_RUNS_MAX   16384u /* Replies that wait for a commit. */
 
 /* A staged request that waits for an earlier one is dropped after STAGING_HOLD_NS of silence. If it
- * or an incomplete one is silent for STAGING_IDLE_NS, another request may take its slot. */
+ * or an incomplete one is silent for STAGING_IDLE_NS, another request may take its slot. A client
+ * that is served reaches neither time. */
 #define STAGING_HOLD_NS 1000000000u
 #define STAGING_IDLE_NS 100000000u
 
@@ -421,7 +434,8 @@
 #define SESSIONS_UNNAMED_MIN  256u   /* From level 2 on: unnamed ones, in every log. */
 #define SESSIONS_UNNAMED_MAX  8192u  /* From level 4 on: unnamed ones; fewer in a small log. */
 #define SESSIONS_REPLACED_MAX 32u    /* Idle sessions that one entry usually ends. */
-/* A leader may replace an unnamed session that was unused for this long. */
+/* A leader may replace an unnamed session that was unused for this long. Clients rely on this
+ * time. */
 #define SESSION_IDLE_NS 10000000000ull
 
 /* Session records of one entry, and the distance of such an entry from the commit index. Together
@@ -440,11 +454,13 @@
 
 /* ---- The client (engine/client/) ---- */
 
+/* The first wait of the backoff, which applies only after both probes have failed. */
 #define CLIENT_READ_TIMEOUT_NS 200000000u            /* Then the client repeats the READ. */
 #define CLIENT_OFFSET_MAX      0x7fffffffffffffffull /* A READ from here finds no record. */
 
 /* A client whose port has not been empty for this time empties it in one poll. That is sooner than
- * any timeout. The number of frames only keeps a flood from blocking the poll. */
+ * any timeout, so a reply in the port never counts as lost. The number of frames only keeps a flood
+ * from blocking the poll. */
 #define CLIENT_BACKLOG_NS     1000000u
 #define CLIENT_BACKLOG_FRAMES 16384u
 #define CLIENT_EMPTY_BURSTS   16u /* Of such a poll, in which the port has refused all frames. */
@@ -467,7 +483,8 @@
 /* A reader of old records (engine/client/reader/read_source.h) moves to a follower if it lacks
  * SOURCE_OLD_RECORDS, or has read SOURCE_TRIAL_BYTES and lacks SOURCE_OLD_BYTES. It leaves one that
  * does not answer for SOURCE_SILENCE_NS or sends no records for SOURCE_STALL_NS, and avoids it for
- * SOURCE_AVOID_NS. */
+ * SOURCE_AVOID_NS. These times bound what a failed or slow follower costs. A wrong guess only moves
+ * the reader to another node. */
 #define SOURCE_OLD_RECORDS 16384u
 #define SOURCE_TRIAL_BYTES (32u * 1024u)
 #define SOURCE_OLD_BYTES   (1024u * 1024u)
@@ -492,7 +509,8 @@
 
 /* How often a client requests the members (engine/client/protocol/client_discovery.c): from all
  * nodes while it looks for the leader, and else from the leader. After some rounds without a reply
- * the library looks up its host names again, with a pause between two lookups. */
+ * the library looks up its host names again, with a pause between two lookups. An election takes
+ * longer than MEMBERS_SEARCH_NS, and no request waits for the other times. */
 #define MEMBERS_SEARCH_NS     50000000u
 #define MEMBERS_REFRESH_NS    250000000u
 #define MEMBERS_SILENT_ROUNDS 1u

@@ -16,7 +16,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Without an eventfd the owner sleeps at most this long before it looks for a wake. */
+/* Without an eventfd the owner sleeps at most this long before it looks for a wake. That delays
+ * only a client's first wake, or those in a process without a free descriptor. */
 #define WAKEUP_LATE_NS 2000000u
 
 enum wakeup_bit { WAKEUP_PENDING = 1, WAKEUP_SLEEPING = 2 };

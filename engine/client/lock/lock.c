@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+/* Limits the load of contenders that poll for a release. It delays no append. */
 #define LOCK_READ_EVERY_NS 50000000u
 #define LOCK_RENEWALS      4u /* In the time of one lease. */
 #define LOCK_MARGIN_PARTS  8u /* A contender waits 1/8 of a lease longer: clock rates differ. */

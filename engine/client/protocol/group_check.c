@@ -5,6 +5,7 @@
 #include "engine/client/protocol/client_internal.h"
 #include "engine/config/config.h"
 
+/* Early enough that no request waits for the answer. */
 #define GROUPS_RENEWAL_NS (GROUPS_VALID_NS / 2)
 
 _Static_assert(GROUPS_MAX <= 64, "each number has a bit");

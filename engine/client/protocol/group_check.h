@@ -21,6 +21,7 @@
 #include "engine/base/fault.h"
 #include "engine/client/protocol/answers.h"
 
+/* Less than the 3 s after which a majority may begin a new group. */
 #define GROUPS_VALID_NS 2000000000u
 
 /* What some nodes have reported about their groups. */

@@ -1,7 +1,8 @@
 /* successors.c: see successors.h. */
 #include "engine/node/leaders/successors.h"
 
-/* For the report of a group whose disk blocks its thread, and again for a voter that lags. */
+/* For the report of a group whose disk blocks its thread, and again for a voter that lags. The
+ * leader still serves meanwhile. */
 #define SUCCESSOR_WAIT_NS 500000000u
 
 _Static_assert(GROUPS_MAX <= 64, "a set of groups fits into 64 bits");
