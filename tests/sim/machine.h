@@ -35,6 +35,8 @@ struct sim_nic {
     uint64_t link_free_ns;    /* When its link has sent all frames, if that has a rate. */
     uint64_t outward_free_ns; /* The same for the two directions of its bottleneck. */
     uint64_t inward_free_ns;
+    uint64_t to_node_free_ns[SIM_NODES_MAX]; /* And for its flows, if they have a cap. */
+    uint64_t from_node_free_ns[SIM_NODES_MAX];
     uint64_t sent_bytes; /* In a timed run, with the headers of the packets. */
     struct nic *top;     /* What its owner uses: this port, or the layer of latency/layers.c. */
     uint32_t rx_head;

@@ -41,7 +41,11 @@ struct sim_hardware {
     uint64_t client_ns;             /* The same between a client and a node. */
     uint64_t far_ns[SIM_NODES_MAX]; /* And between this node and the others, beyond zone_ns. */
     uint32_t ring_frames;           /* Of each transmit ring; 0: it has no end. */
-    bool cuts_nodes;                /* All frames between nodes are lost. */
+    bool cuts_nodes;                /* All frames between nodes are lost, ... */
+    uint32_t spared_bytes;          /* ... except those of up to this size. */
+    uint64_t flow_bits_per_s;       /* From one host to one other; 0: no cap. */
+    uint64_t node_jitter_ns;        /* Each frame between nodes is late by up to this time. */
+    uint64_t client_jitter_ns;      /* The same between a client and a node. */
     struct sim_bottleneck bottleneck;
     struct sim_quota disk_quota;  /* All disks pause at the same times. */
     uint64_t disk_requests_per_s; /* 0: no cap. */
@@ -144,8 +148,14 @@ struct sim_swarm {
     /* The run measures latency. Its logs exceed the tables of check.c and ledger.c, so only the
      * replicas' own invariants and the applications of latency/ check it. */
     bool is_timed;
+    bool skips_invariants; /* To save CPU time. Assertions still apply. */
     struct sim_hardware hardware;
 };
+
+static inline uint32_t swarm_founder_count(const struct sim_swarm *swarm)
+{
+    return swarm->founder_count != 0 ? swarm->founder_count : swarm->node_count;
+}
 
 void swarm_draw(struct sim_swarm *swarm, struct prng *prng);
 /* Each log gets its own number of segments. */

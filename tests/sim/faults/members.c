@@ -87,7 +87,7 @@ static void start(struct sim *sim, uint32_t number)
 static bool has_begun(const struct sim *sim)
 {
     const struct sim_swarm *swarm = &sim->swarm;
-    uint32_t founders = swarm->founder_count != 0 ? swarm->founder_count : swarm->node_count;
+    uint32_t founders = swarm_founder_count(swarm);
     for (uint32_t i = 0; i < founders; i++) {
         if (sim->nodes[i].configuration.index == 1 && !sim->nodes[i].disk.superblock.bootstrapped) {
             return false;

@@ -296,8 +296,9 @@ static void open_client(struct application *application)
 {
     struct sim *sim = application->sim;
     enum application_kind kind = application->config.kind;
-    struct thole_port port = {
-        .nic = application->nic.top, .cluster = SIM_CLUSTER, .node_count = sim->swarm.node_count};
+    struct thole_port port = {.nic = application->nic.top,
+                              .cluster = SIM_CLUSTER,
+                              .node_count = swarm_founder_count(&sim->swarm)};
     for (uint32_t i = 0; i < port.node_count; i++) {
         port.nodes[i] = (struct client_node){(uint8_t)(i + 1), node_address(sim, i)};
     }

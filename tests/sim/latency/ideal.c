@@ -50,7 +50,7 @@ static double entry_records(const struct world *world)
     return is_large(world) ? 1 / ceil(1 / fitting) : fmin(floor(fitting), REQUEST_RECORDS_MAX);
 }
 
-static double disk_rate(const struct world *world)
+double ideal_disk_records_per_s(const struct world *world)
 {
     double bytes = entry_pages((uint32_t)(entry_records(world) * body_bytes(world))) * PAGE_BYTES;
     double entries = (double)world->disk_bytes_per_s / bytes;
@@ -135,13 +135,13 @@ struct ideal ideal_of_writers(const struct world *world)
     const double hop = entry / link_rate(world);
     const double commit =
         seconds(world->node_trip_ns) * attempts(world, fmin(pipeline, writers * window)) + hop +
-        entry / disk_rate(world) + seconds(world->write_ns);
+        entry / ideal_disk_records_per_s(world) + seconds(world->write_ns);
     const double way = seconds(world->client_trip_ns);
     const double repairs = (attempts(world, window) - 1) * polled(world, way);
     const double trip = polled(world, way + hop + commit) + repairs;
 
     struct ideal ideal = {0};
-    limit(&ideal, "the disks", disk_rate(world));
+    limit(&ideal, "the disks", ideal_disk_records_per_s(world));
     limit(&ideal, "the pipeline", pipeline / commit);
     if (is_large(world)) { /* A record waits for its buffer, is uploaded, and then commits. */
         double upload = ceil(1 / window) * (polled(world, way) + repairs);
@@ -170,8 +170,7 @@ struct ideal ideal_of_readers(const struct world *world)
 
     struct ideal ideal = {0};
     limit(&ideal, "the disk", disk);
-    limit(&ideal, "the reads in flight",
-          blocks * block / (seconds(world->write_ns / 2) + block / disk));
+    limit(&ideal, "the reads in flight", blocks * block / (seconds(world->read_ns) + block / disk));
     limit(&ideal, "their windows", world->reader_count * window / trip);
     limit_bursts(&ideal, world, world->reader_count * bottleneck_frames(world));
     ideal.records_per_s *= running_share(world);

@@ -10,6 +10,7 @@
  *     application.c  writers, readers and locks        measure.c      what the events share
  *     of_large.c     records and batches of 1 MiB      of_paths.c     loss, distance and pauses
  *     of_worlds.c    paths that a seed draws           network.c      rings, queues and policers
+ *     of_sites.c     a rack, a lab and cloud zones     of_clouds.c    fixed points of the zones
  */
 #ifndef TESTS_SIM_LATENCY_LATENCY_H
 #define TESTS_SIM_LATENCY_LATENCY_H
@@ -35,6 +36,8 @@ extern const struct latency_event latency_events_of_pipeline[];
 extern const struct latency_event latency_events_of_large[];
 extern const struct latency_event latency_events_of_paths[];
 extern const struct latency_event latency_events_of_worlds[];
+extern const struct latency_event latency_events_of_sites[];
+extern const struct latency_event latency_events_of_clouds[];
 
 /* ---- application.c ---- */
 
@@ -116,6 +119,12 @@ void latency_pause(struct sim *sim, uint32_t number, uint64_t duration_ns);
 /* The node loses power, and stays down until latency_restart(). */
 void latency_kill(struct sim *sim, uint32_t number);
 void latency_restart(struct sim *sim, uint32_t number);
+
+/* The node stops cleanly, and stays down. It is a violation if that takes longer. */
+void latency_stop(struct sim *sim, uint32_t number, uint64_t duration_ns);
+
+/* The committed bytes that the node's disk lacks. */
+uint64_t latency_lag_bytes(const struct sim *sim, uint32_t number);
 
 /* Run until the node lacks no more than the entries in flight, at most for `duration_ns`. Returns
  * the time that this took. */

@@ -51,7 +51,7 @@ uint32_t latency_leader(const struct sim *sim)
 
 uint32_t latency_follower(const struct sim *sim, uint32_t distance)
 {
-    return (latency_leader(sim) + distance) % sim->swarm.node_count;
+    return (latency_leader(sim) + distance) % swarm_founder_count(&sim->swarm);
 }
 
 void latency_pause(struct sim *sim, uint32_t number, uint64_t duration_ns)
@@ -69,6 +69,26 @@ void latency_restart(struct sim *sim, uint32_t number)
 {
     sim->kept_down &= ~(1ull << number);
     node_restart(sim, number);
+}
+
+void latency_stop(struct sim *sim, uint32_t number, uint64_t duration_ns)
+{
+    const uint64_t until_ns = sim->now_ns + duration_ns;
+    sim->kept_down |= 1ull << number;
+    operator_stop_node(sim, number);
+    while (sim->nodes[number].state != SIM_DOWN) {
+        if (sim->now_ns >= until_ns) {
+            sim_violation(sim, "node %u has not stopped", number + 1);
+        }
+        latency_run(sim, LOOK_EVERY_NS);
+    }
+}
+
+uint64_t latency_lag_bytes(const struct sim *sim, uint32_t number)
+{
+    uint64_t committed = latency_status(sim, latency_leader(sim)).commit_position;
+    uint64_t durable = latency_status(sim, number).log_durable_position;
+    return committed > durable ? committed - durable : 0;
 }
 
 uint64_t latency_await_catch_up(struct sim *sim, uint32_t number, uint64_t duration_ns)

@@ -2,12 +2,15 @@
  *
  * A frame waits in the transmit ring of its sender, passes the bottleneck of that host, travels,
  * and passes the bottleneck of its receiver. So the flows of one host share its bottleneck in each
- * direction.
+ * direction. Each flow may also have a cap of its own, and jitter lets its frames overtake each
+ * other.
  */
 #include "tests/sim/sim.h"
 
 #include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
+
+#define FLOW_QUEUE_FRAMES 512u
 
 static uint64_t sending_ns(uint64_t frame_bytes, uint64_t bits_per_s)
 {
@@ -61,6 +64,20 @@ static uint64_t travel_ns(const struct sim_swarm *swarm, uint32_t from, uint32_t
     return swarm->delay_min_ns + hardware->zone_ns + hardware->far_ns[from] + hardware->far_ns[to];
 }
 
+/* As pass(), for the cap of one flow. */
+static uint64_t pass_flow(struct sim_nic *port, uint32_t to, uint32_t frame_bytes, uint64_t at_ns)
+{
+    const struct sim_bottleneck cap = {.bits_per_s = port->sim->swarm.hardware.flow_bits_per_s,
+                                       .frames = FLOW_QUEUE_FRAMES};
+    if (cap.bits_per_s == 0 || at_ns == SIM_NEVER) {
+        return at_ns;
+    }
+    uint64_t *free_ns = to < SIM_NODES_MAX
+                            ? &port->to_node_free_ns[to]
+                            : &application_nic(to)->from_node_free_ns[port->endpoint];
+    return pass(&cap, free_ns, frame_bytes, at_ns);
+}
+
 uint64_t network_send(struct sim_nic *port, uint32_t to, uint32_t frame_bytes)
 {
     struct sim *sim = port->sim;
@@ -70,10 +87,14 @@ uint64_t network_send(struct sim_nic *port, uint32_t to, uint32_t frame_bytes)
                          sending_ns(frame_bytes, link_bits_per_s(port));
     uint64_t at_ns =
         pass(&hardware->bottleneck, &port->outward_free_ns, frame_bytes, port->link_free_ns);
-    bool is_cut = hardware->cuts_nodes && port->endpoint < SIM_NODES_MAX && to < SIM_NODES_MAX;
+    at_ns = pass_flow(port, to, frame_bytes, at_ns);
+    bool joins_nodes = port->endpoint < SIM_NODES_MAX && to < SIM_NODES_MAX;
+    bool is_cut = hardware->cuts_nodes && joins_nodes && frame_bytes > hardware->spared_bytes;
     if (at_ns == SIM_NEVER || is_cut || sim_happens(&sim->random_net, sim->swarm.loss_ppm)) {
         return SIM_NEVER;
     }
+    uint64_t jitter_ns = joins_nodes ? hardware->node_jitter_ns : hardware->client_jitter_ns;
+    at_ns += jitter_ns == 0 ? 0 : prng_below(&sim->random_net, jitter_ns);
     return at_ns + travel_ns(&sim->swarm, port->endpoint, to);
 }
 

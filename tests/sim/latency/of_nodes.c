@@ -240,17 +240,6 @@ static void transfer_to_a_slow_node(struct sim *sim)
     latency_expect_ns(sim, "the longest commit", writer->latency->max, TAIL_NS);
 }
 
-static void stop_leader(struct sim *sim)
-{
-    uint32_t leader = latency_leader(sim);
-    sim->kept_down |= 1ull << leader;
-    operator_stop_node(sim, leader);
-    latency_run(sim, STOP_MAX_NS);
-    if (sim->nodes[leader].state != SIM_DOWN) {
-        sim_violation(sim, "node %u has not stopped", leader + 1);
-    }
-}
-
 /* Each node leads and stops once, as in an upgrade, so later leaders have restarted. */
 static void leader_stops(struct sim *sim)
 {
@@ -260,8 +249,8 @@ static void leader_stops(struct sim *sim)
     latency_begin(sim);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         uint32_t leader = latency_leader(sim);
-        stop_leader(sim);
-        latency_run(sim, 100 * NS_PER_MS);
+        latency_stop(sim, leader, STOP_MAX_NS);
+        latency_run(sim, 110 * NS_PER_MS);
         latency_restart(sim, leader);
         latency_run(sim, 50 * NS_PER_MS);
     }
@@ -274,7 +263,7 @@ static void leader_stops_beside_a_dead_node(struct sim *sim)
     struct application *writer = latency_writer(sim);
     latency_begin(sim);
     latency_kill(sim, latency_leader(sim) == 0 ? 1 : 0); /* It is the first among equals. */
-    stop_leader(sim);
+    latency_stop(sim, latency_leader(sim), STOP_MAX_NS);
     latency_run(sim, 50 * NS_PER_MS);
     latency_expect_ns(sim, "the longest commit", writer->latency->max, 2 * NS_PER_MS);
 }

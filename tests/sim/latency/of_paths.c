@@ -43,13 +43,6 @@ static uint64_t measure_megabytes_per_s(struct sim *sim, struct crowd bulk, uint
     return bulk.latency->count * BULK_RECORD_BYTES * NS_PER_US / duration_ns;
 }
 
-static uint64_t lag_bytes(const struct sim *sim, uint32_t number)
-{
-    uint64_t committed = latency_status(sim, latency_leader(sim)).commit_position;
-    uint64_t durable = latency_status(sim, number).log_durable_position;
-    return committed > durable ? committed - durable : 0;
-}
-
 /* ---- From the leader to its followers. ---- */
 
 static void bulk_meets_loss(struct sim *sim)
@@ -107,7 +100,7 @@ static void light_load_meets_trouble(struct sim *sim)
     hardware->far_ns[latency_follower(sim, 1)] = 15 * NS_PER_MS;
     latency_run(sim, 2 * NS_PER_SEC);
     latency_expect_max(sim, "KB that a follower lacks at a round trip of 31 ms",
-                       lag_bytes(sim, latency_follower(sim, 1)) / 1000, 400);
+                       latency_lag_bytes(sim, latency_follower(sim, 1)) / 1000, 400);
 }
 
 static void follower_returns_to_a_busy_disk(struct sim *sim)
@@ -117,8 +110,8 @@ static void follower_returns_to_a_busy_disk(struct sim *sim)
     latency_begin(sim);
     latency_pause(sim, follower, 140 * NS_PER_MS);
     latency_run(sim, 1000 * NS_PER_MS);
-    latency_expect_max(sim, "KB that the follower lacks after 1 s", lag_bytes(sim, follower) / 1000,
-                       4000);
+    latency_expect_max(sim, "KB that the follower lacks after 1 s",
+                       latency_lag_bytes(sim, follower) / 1000, 4000);
     latency_expect_min(sim, "MB/s afterwards", measure_megabytes_per_s(sim, bulk, 200 * NS_PER_MS),
                        110);
 

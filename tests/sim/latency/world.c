@@ -62,6 +62,7 @@ static void draw_machines(struct world *world, struct prng *prng)
         world->write_ns = draw_scale(prng, 10 * NS_PER_US, 300 * NS_PER_US);
         world->disk_bytes_per_s = draw_scale(prng, 500000000, 2000000000);
     }
+    world->read_ns = world->write_ns / 2;
     if (one_of(prng, 3)) {
         world->pauses.period_ns = draw_scale(prng, 10 * NS_PER_MS, NS_PER_SEC);
         world->pauses.run_ns = world->pauses.period_ns / 100 * prng_between(prng, 50, 95);
@@ -131,7 +132,8 @@ void world_apply(const struct world *world, struct sim *sim)
     }
     hardware->disk_bytes_per_s = world->disk_bytes_per_s;
     hardware->disk_requests_per_s = world->disk_requests_per_s;
-    hardware->read_ns = max_u64(hardware->read_ns, world->write_ns / 2);
+    hardware->read_ns = max_u64(hardware->read_ns, world->read_ns);
+    hardware->flow_bits_per_s = world->flow_bits_per_s;
     latency_set_disks(swarm, world->write_ns);
     for (uint32_t i = 0; i < world->node_count; i++) {
         *(world->pauses_disks ? &hardware->disk_quota : &swarm->quotas[i]) = world->pauses;

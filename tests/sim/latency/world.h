@@ -19,6 +19,7 @@ struct world {
 
     struct sim_bottleneck bottleneck;
     uint64_t link_bits_per_s; /* At least the rate of the bottleneck. */
+    uint64_t flow_bits_per_s; /* The cap of each flow, which only sites have. */
     uint32_t ring_frames;
     uint32_t loss_ppm;
     uint64_t client_trip_ns;
@@ -26,6 +27,7 @@ struct world {
     uint64_t far_trip_ns; /* To one follower; 0: it is as near as the others. */
 
     uint64_t write_ns;
+    uint64_t read_ns;
     uint64_t disk_bytes_per_s;
     uint64_t disk_requests_per_s; /* 0: no cap. */
     struct sim_quota pauses;      /* Of all nodes at once, ... */
@@ -52,6 +54,9 @@ void world_apply(const struct world *world, struct sim *sim);
 /* ideal.c */
 struct ideal ideal_of_writers(const struct world *world);
 struct ideal ideal_of_readers(const struct world *world);
+
+/* What one disk writes in full entries. */
+double ideal_disk_records_per_s(const struct world *world);
 
 /* How many windows a stream delivers in a second to the farthest follower. */
 double ideal_stream_windows_per_s(const struct world *world);

@@ -1,0 +1,225 @@
+/* of_sites.c: what happens at each site, at a light load and at a third of the site's limit.
+ *
+ * The seed varies the figures of the site, except seed 0. A recovery may take twice as long as
+ * those figures require.
+ */
+#include "tests/sim/latency/site.h"
+
+#include "engine/base/min_max.h"
+#include "engine/base/time/units.h"
+#include "engine/wire/outbox.h"
+
+#include <string.h>
+
+#define SLACK          2
+#define LAG_BYTES      (8 * MIB) /* Twice what a node keeps in memory. */
+#define SAMPLE_RECORDS 2000u     /* Enough for a p99, and for a rate within a tenth. */
+#define SAMPLE_COMMITS 40u
+#define SPELL_COMMITS  200u
+#define HEAVY_LOSS_PPM 300000u
+#define OPERATOR_ID    1000u
+
+static enum site_kind kind;
+static double load_share;
+static struct site site;
+static double load; /* In bytes a second. */
+static struct crowd writers;
+static uint64_t sample_begin_ns;
+
+static uint64_t duration_ns(double bytes, double bytes_per_s)
+{
+    return (uint64_t)(bytes / bytes_per_s * NS_PER_SEC);
+}
+
+static void begin_sample(const struct sim *sim)
+{
+    applications_begin();
+    sample_begin_ns = sim->now_ns;
+}
+
+static void enter_site(struct sim *sim)
+{
+    site = site_make(kind, sim->seed == 0 ? NULL : &sim->random_mode);
+    load = load_share * site_limit_bytes_per_s(&site);
+    site_print(&site);
+    world_apply(&site.world, sim);
+    writers = site_start_writers(sim, &site, load);
+    begin_sample(sim);
+}
+
+/* A sample that is too short goes on first. */
+static void judge_writers(struct sim *sim)
+{
+    const uint64_t end_ns =
+        sample_begin_ns + max_u64(SAMPLE_COMMITS * site_commit_ns(&site),
+                                  duration_ns(SAMPLE_RECORDS * SITE_RECORD_BYTES, load));
+    latency_run(sim, end_ns - min_u64(end_ns, sim->now_ns));
+    uint64_t served_ns = duration_ns((double)writers.latency->count * SITE_RECORD_BYTES, load);
+    latency_expect_min(sim, "the writers' % of their load",
+                       100 * served_ns / (sim->now_ns - sample_begin_ns), 90);
+    latency_expect_ns(sim, "the writers' p99", histogram_percentile(writers.latency, 99),
+                      site_tail_ns(&site));
+}
+
+/* The writers may first wait for `wait_ns`, and then work off what they have kept. */
+static void judge_recovery(struct sim *sim, uint64_t wait_ns)
+{
+    uint64_t max_ns =
+        wait_ns + SLACK * duration_ns(SITE_PENDING_BYTES, site_limit_bytes_per_s(&site) - load);
+    latency_expect_ns(sim, "the writers are on time after",
+                      site_await_writers(sim, &site, writers, max_ns), max_ns);
+}
+
+/* The leader finds the node with a heartbeat, and then probes its log. The lag grows meanwhile. */
+static void judge_catch_up(struct sim *sim, uint32_t number, uint32_t follower_count)
+{
+    const uint64_t contact_ns = sim->swarm.heartbeat_ns + 4 * site_commit_ns(&site);
+    double lag = (double)latency_lag_bytes(sim, number) + load * (double)contact_ns / NS_PER_SEC;
+    uint64_t max_ns =
+        SLACK * (contact_ns + duration_ns(lag, site_gain_bytes_per_s(&site, load, follower_count)));
+    begin_sample(sim);
+    latency_expect_ns(sim, "the node has caught up after",
+                      latency_await_catch_up(sim, number, max_ns), max_ns);
+    judge_writers(sim);
+}
+
+/* ---- Happenings. ---- */
+
+/* The leader is last. At a third of the limit each node misses a backlog. */
+static void restart(struct sim *sim)
+{
+    enter_site(sim);
+    const uint32_t leader = latency_leader(sim);
+    for (uint32_t distance = 1; distance <= SITE_NODES; distance++) {
+        const uint32_t number = (leader + distance) % SITE_NODES;
+        latency_stop(sim, number, sim->swarm.election_min_ns);
+        latency_run(sim, duration_ns(LAG_BYTES, site_limit_bytes_per_s(&site) / 3));
+        judge_recovery(sim, 0);
+        latency_restart(sim, number);
+        judge_catch_up(sim, number, SITE_NODES - 1);
+    }
+}
+
+/* Request a change for the spare machine from a writer's host, until the leader has begun it. */
+static void change_members(struct sim *sim, enum raft_change_kind change)
+{
+    const uint32_t leader = latency_leader(sim);
+    const struct raft *raft = replica_raft(sim->nodes[leader].replica);
+    char text[NIC_ADDRESS_BYTES];
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_CHANGE,
+                   .cluster = SIM_CLUSTER,
+                   .from_store = OPERATOR_ID,
+                   .token = 1},
+        .change = {.what = {change, SITE_NODES + 1}, .base_index = raft_configuration(raft)->index},
+    };
+    if (change == RAFT_ADD) {
+        frame.change.what.store = sim->nodes[SITE_NODES].store;
+        frame.change.address = node_address(sim, SITE_NODES);
+        frame.payload = (const uint8_t *)nic_address_text(frame.change.address, text);
+        frame.payload_bytes = (uint32_t)strlen(text);
+    }
+    const uint64_t until_ns = sim->now_ns + sim->swarm.election_max_ns;
+    while (raft_configuration(raft)->index == frame.change.base_index) {
+        if (sim->now_ns > until_ns) {
+            sim_violation(sim, "the leader refuses change %d of the members", (int)change);
+        }
+        struct outbox outbox = {.nic = &writers.writers->nic.nic};
+        outbox_put(&outbox, node_address(sim, leader), &frame);
+        (void)outbox_flush(&outbox);
+        latency_run(sim, site_commit_ns(&site));
+    }
+}
+
+static void new_member(struct sim *sim)
+{
+    latency_fill(sim, LAG_BYTES);
+    enter_site(sim);
+    sim->nodes[SITE_NODES].listed_ports[SITE_NODES] = SIM_PORT;
+    node_format(sim, SITE_NODES);
+    latency_restart(sim, SITE_NODES);
+    change_members(sim, RAFT_ADD);
+    judge_catch_up(sim, SITE_NODES, SITE_NODES);
+    change_members(sim, RAFT_PROMOTE);
+}
+
+/* The reader's window needs some round trips to open. */
+static void late_reader(struct sim *sim)
+{
+    const uint64_t bytes = 2 * LAG_BYTES;
+    latency_fill(sim, bytes);
+    enter_site(sim);
+    const struct application *reader =
+        application_start(sim, &(struct application_config){.kind = APPLICATION_REPLAYER});
+    const uint64_t max_ns =
+        10 * site.world.client_trip_ns +
+        SLACK * duration_ns((double)bytes, site_reader_bytes_per_s(&site, load));
+    while (reader->count * SITE_RECORD_BYTES < bytes && sim->now_ns - sample_begin_ns <= max_ns) {
+        latency_run(sim, site.world.client_trip_ns);
+    }
+    latency_expect_ns(sim, "the reader has 16 MiB after", sim->now_ns - sample_begin_ns, max_ns);
+    judge_writers(sim);
+}
+
+/* The flows have one sample's time to learn how late a frame can be. */
+static void reordering(struct sim *sim)
+{
+    enter_site(sim);
+    const struct application *reader =
+        application_start(sim, &(struct application_config){.kind = APPLICATION_TAIL});
+    sim->swarm.hardware.node_jitter_ns = site.jitter_ns;
+    sim->swarm.hardware.client_jitter_ns = site.jitter_ns;
+    latency_run(sim, SAMPLE_COMMITS * site_commit_ns(&site));
+    judge_recovery(sim, 0);
+    begin_sample(sim);
+    judge_writers(sim);
+    latency_expect_min(sim, "a following reader's % of the records",
+                       100 * reader->count / max_u64(writers.latency->count, 1), 90);
+}
+
+/* Timeouts that double may outlast the spell by its own length. The writers drop what they could
+ * not keep. */
+static void heavy_loss(struct sim *sim)
+{
+    enter_site(sim);
+    const uint64_t spell_ns = SPELL_COMMITS * site_commit_ns(&site);
+    sim->swarm.loss_ppm = HEAVY_LOSS_PPM;
+    latency_run(sim, spell_ns);
+    sim->swarm.loss_ppm = 0;
+    for (uint32_t i = 0; i < writers.count; i++) {
+        application_set_rate(&writers.writers[i], writers.writers[i].config.records_per_s);
+    }
+    judge_recovery(sim, SLACK * spell_ns);
+    begin_sample(sim);
+    judge_writers(sim);
+}
+
+/* ---- The list. ---- */
+
+#define PREPARE(name, site_kind, share)                                                            \
+    static void name(struct sim_swarm *swarm)                                                      \
+    {                                                                                              \
+        kind = (site_kind);                                                                        \
+        load_share = (share);                                                                      \
+        site_prepare(swarm, 48 * MIB);                                                             \
+    }
+#define SITE(name, site_kind)                                                                      \
+    PREPARE(name##_light, site_kind, 0.02) PREPARE(name##_busy, site_kind, 1.0 / 3)
+
+SITE(rack, SITE_RACK)
+SITE(lab, SITE_LAB)
+SITE(small_volume, SITE_SMALL_VOLUME)
+SITE(large_volume, SITE_LARGE_VOLUME)
+
+#define EVENT(name, play, load)                                                                    \
+    {                                                                                              \
+        "site_" #name "_" #play "_" #load, play, name##_##load                                     \
+    }
+#define LOADS(name, play) EVENT(name, play, light), EVENT(name, play, busy)
+#define EVENTS(name)                                                                               \
+    LOADS(name, restart), LOADS(name, new_member), LOADS(name, late_reader),                       \
+        LOADS(name, reordering), LOADS(name, heavy_loss)
+
+const struct latency_event latency_events_of_sites[] = {
+    EVENTS(rack), EVENTS(lab), EVENTS(small_volume), EVENTS(large_volume), {0},
+};
