@@ -19,7 +19,7 @@ static const struct latency_event *event_at(uint32_t number)
     const struct latency_event *const lists[] = {
         latency_events_of_nodes,  latency_events_of_clients, latency_events_of_pipeline,
         latency_events_of_large,  latency_events_of_crowds,  latency_events_of_paths,
-        latency_events_of_worlds, latency_events_of_sites,   latency_events_of_clouds};
+        latency_events_of_worlds, latency_events_of_sites(), latency_events_of_clouds};
     for (uint32_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         for (const struct latency_event *event = lists[i]; event->name != NULL; event++) {
             if (number-- == 0) {
@@ -42,6 +42,11 @@ uint32_t latency_event_count(void)
 const char *latency_event_name(uint32_t number)
 {
     return event_at(number)->name;
+}
+
+const struct latency_event *latency_chosen_event(void)
+{
+    return chosen;
 }
 
 /* Apart from the size of the log, the nodes have the defaults of `thole start`. */

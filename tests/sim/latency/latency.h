@@ -36,8 +36,11 @@ extern const struct latency_event latency_events_of_pipeline[];
 extern const struct latency_event latency_events_of_large[];
 extern const struct latency_event latency_events_of_paths[];
 extern const struct latency_event latency_events_of_worlds[];
-extern const struct latency_event latency_events_of_sites[];
 extern const struct latency_event latency_events_of_clouds[];
+const struct latency_event *latency_events_of_sites(void);
+
+/* The event of this run. */
+const struct latency_event *latency_chosen_event(void);
 
 /* ---- application.c ---- */
 

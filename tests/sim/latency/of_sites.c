@@ -9,6 +9,7 @@
 #include "engine/base/time/units.h"
 #include "engine/wire/outbox.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define SLACK          2
@@ -19,8 +20,16 @@
 #define HEAVY_LOSS_PPM 300000u
 #define OPERATOR_ID    1000u
 
-static enum site_kind kind;
-static double load_share;
+#define LOADS      2u
+#define HAPPENINGS 5u
+#define EVENTS     (SITE_KINDS * HAPPENINGS * LOADS)
+
+static const struct {
+    const char *name;
+    double share; /* Of the site's limit. */
+} loads[LOADS] = {{"light", 0.02}, {"busy", 1.0 / 3}};
+
+static struct latency_event events[EVENTS + 1]; /* By site, then happening, then load. */
 static struct site site;
 static double load; /* In bytes a second. */
 static struct crowd writers;
@@ -39,8 +48,9 @@ static void begin_sample(const struct sim *sim)
 
 static void enter_site(struct sim *sim)
 {
-    site = site_make(kind, sim->seed == 0 ? NULL : &sim->random_mode);
-    load = load_share * site_limit_bytes_per_s(&site);
+    const uint32_t number = (uint32_t)(latency_chosen_event() - events);
+    site = site_make(number / LOADS / HAPPENINGS, sim->seed == 0 ? NULL : &sim->random_mode);
+    load = loads[number % LOADS].share * site_limit_bytes_per_s(&site);
     site_print(&site);
     world_apply(&site.world, sim);
     writers = site_start_writers(sim, &site, load);
@@ -196,30 +206,24 @@ static void heavy_loss(struct sim *sim)
 
 /* ---- The list. ---- */
 
-#define PREPARE(name, site_kind, share)                                                            \
-    static void name(struct sim_swarm *swarm)                                                      \
-    {                                                                                              \
-        kind = (site_kind);                                                                        \
-        load_share = (share);                                                                      \
-        site_prepare(swarm, 48 * MIB);                                                             \
+static void prepare(struct sim_swarm *swarm)
+{
+    site_prepare(swarm, 48 * MIB);
+}
+
+const struct latency_event *latency_events_of_sites(void)
+{
+    static const char *const sites[SITE_KINDS] = {"rack", "lab", "small_volume", "large_volume"};
+    static const struct latency_event happenings[HAPPENINGS] = {
+        {"restart", restart},       {"new_member", new_member}, {"late_reader", late_reader},
+        {"reordering", reordering}, {"heavy_loss", heavy_loss},
+    };
+    static char names[EVENTS][64];
+    for (uint32_t i = 0; i < EVENTS && events[i].name == NULL; i++) {
+        const struct latency_event *happening = &happenings[i / LOADS % HAPPENINGS];
+        snprintf(names[i], sizeof names[i], "site_%s_%s_%s", sites[i / LOADS / HAPPENINGS],
+                 happening->name, loads[i % LOADS].name);
+        events[i] = (struct latency_event){names[i], happening->play, prepare};
     }
-#define SITE(name, site_kind)                                                                      \
-    PREPARE(name##_light, site_kind, 0.02) PREPARE(name##_busy, site_kind, 1.0 / 3)
-
-SITE(rack, SITE_RACK)
-SITE(lab, SITE_LAB)
-SITE(small_volume, SITE_SMALL_VOLUME)
-SITE(large_volume, SITE_LARGE_VOLUME)
-
-#define EVENT(name, play, load)                                                                    \
-    {                                                                                              \
-        "site_" #name "_" #play "_" #load, play, name##_##load                                     \
-    }
-#define LOADS(name, play) EVENT(name, play, light), EVENT(name, play, busy)
-#define EVENTS(name)                                                                               \
-    LOADS(name, restart), LOADS(name, new_member), LOADS(name, late_reader),                       \
-        LOADS(name, reordering), LOADS(name, heavy_loss)
-
-const struct latency_event latency_events_of_sites[] = {
-    EVENTS(rack), EVENTS(lab), EVENTS(small_volume), EVENTS(large_volume), {0},
-};
+    return events;
+}

@@ -12,7 +12,7 @@
 #define SITE_RECORD_BYTES  1024u
 #define SITE_PENDING_BYTES (8 * MIB) /* All writers together keep this much without an outcome. */
 
-enum site_kind { SITE_RACK, SITE_LAB, SITE_SMALL_VOLUME, SITE_LARGE_VOLUME };
+enum site_kind { SITE_RACK, SITE_LAB, SITE_SMALL_VOLUME, SITE_LARGE_VOLUME, SITE_KINDS };
 
 struct site {
     struct world world;
