@@ -19,7 +19,7 @@ client_core_sources = seal_sources + files(
   'protocol/answers.c', 'protocol/ask.c', 'protocol/busy_poll.c', 'protocol/group_check.c',
   'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_discovery.c', 'protocol/client_members.c',
   'protocol/client_reads.c', 'protocol/client_versions.c', 'protocol/survey.c', 'protocol/unavailable.c',
-  'protocol/client_paths.c', 'protocol/wait_limit.c', 'protocol/pace.c',
+  'protocol/client_paths.c', 'protocol/wait_limit.c', 'protocol/send_control.c',
   'reader/fetch.c', 'reader/read_buffer.c', 'reader/read_source.c', 'reader/read_stream.c',
   'reader/read_rates.c', 'reader/record_queue.c',
   'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_outcome.c',

@@ -13,7 +13,7 @@
 #include "engine/base/counter.h"
 #include "engine/base/mem.h"
 #include "engine/base/prng.h"
-#include "engine/client/protocol/pace.h"
+#include "engine/client/protocol/send_control.h"
 #include "engine/identity/log_identity.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
@@ -313,7 +313,7 @@ bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint6
 void client_note_probe(struct client *client, struct probes *probes, uint64_t now_ns);
 
 /* Let the client's own requests, such as searches, slow down with the pace of its writer. */
-void client_follow_pace(struct client *client, const struct pace *pace);
+void client_follow_control(struct client *client, const struct send_control *control);
 
 /* End the backoff of searches, so that the next round may follow after the usual interval. */
 void client_reset_search_backoff(struct client *client);

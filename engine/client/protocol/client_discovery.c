@@ -55,15 +55,15 @@ bool client_is_unanswered(const struct client *client)
 
 /* ---- Requests. ---- */
 
-void client_follow_pace(struct client *client, const struct pace *pace)
+void client_follow_control(struct client *client, const struct send_control *control)
 {
-    client->pace = pace;
+    client->control = control;
 }
 
 uint64_t client_repeat_ns(const struct client *client, uint64_t now_ns, uint64_t usual_ns)
 {
     struct backoff backoff = client->claims.backoff;
-    backoff.min_ns = client->pace != NULL ? pace_delay_ns(client->pace, now_ns) : 0;
+    backoff.min_ns = client->control != NULL ? send_control_delay_ns(client->control, now_ns) : 0;
     return backoff_due_ns(&backoff, now_ns, usual_ns);
 }
 
@@ -187,7 +187,8 @@ void client_refresh(struct client *client, uint64_t now_ns)
     if (LIKELY(now_ns < claims->refresh_ns) || !client->config.watches_log) {
         return;
     }
-    uint64_t usual_ns = client->pace != NULL ? REFRESH_TRIPS * client->pace->trip.smoothed_ns : 0;
+    uint64_t usual_ns =
+        client->control != NULL ? REFRESH_TRIPS * client->control->trip.smoothed_ns : 0;
     usual_ns = max_u64(usual_ns, MEMBERS_REFRESH_NS);
     claims->refresh_ns = client_repeat_ns(client, now_ns, min_u64(usual_ns, BACKOFF_MAX_NS));
     /* Search if the presumed leader is in doubt, or if a member may have moved. Otherwise an idle

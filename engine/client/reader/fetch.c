@@ -51,7 +51,7 @@ void fetch_seek(struct fetch *fetch, uint64_t time_ns)
     ASSERT(time_ns >= 1 && time_ns <= TIME_NS_MAX);
     fetch->sought_ns = time_ns;
     fetch->next_read_ns = 0;
-    backoff_end(&fetch->stream.pace.backoff);
+    backoff_end(&fetch->stream.control.backoff);
 }
 
 void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
@@ -70,7 +70,7 @@ void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
     fetch->ended = FETCH_ACTIVE;
     fetch->needs_proof = false;
     fetch->next_read_ns = 0;
-    backoff_end(&fetch->stream.pace.backoff);
+    backoff_end(&fetch->stream.control.backoff);
 }
 
 void fetch_stop(struct fetch *fetch)
@@ -92,7 +92,7 @@ bool fetch_is_done(const struct fetch *fetch)
  * node that follows the log delays its reply until a record is committed. */
 static void retry_later(struct fetch *fetch)
 {
-    struct backoff *backoff = &fetch->stream.pace.backoff;
+    struct backoff *backoff = &fetch->stream.control.backoff;
     fetch->next_read_ns = backoff_next_ns(backoff, fetch->read_sent_ns, BACKOFF_REFUSED_NS);
 }
 
@@ -192,7 +192,7 @@ static void note_progress(struct fetch *fetch)
     fetch->progress_mark = fetch->limit.waited_ns;
     fetch->any_reply = false;
     fetch->busy_node = 0;
-    backoff_stay_short(&fetch->stream.pace.backoff, fetch->now_ns);
+    backoff_stay_short(&fetch->stream.control.backoff, fetch->now_ns);
 }
 
 static void set_view(struct fetch *fetch, const struct client_read_result *result)
@@ -328,7 +328,7 @@ static bool follow_view(struct fetch *fetch, const struct client_read_result *re
 static void note_records(struct fetch *fetch)
 {
     note_progress(fetch);
-    backoff_end(&fetch->stream.pace.backoff);
+    backoff_end(&fetch->stream.control.backoff);
     fetch->next_read_ns = fetch->now_ns;
 }
 
@@ -424,7 +424,7 @@ static void receive_streamed(void *context, const struct client_read_result *res
 {
     struct fetch *fetch = context;
     struct read_stream *stream = &fetch->stream;
-    expired_answer(&stream->expired, &stream->pace.trip, result->token, result->now_ns);
+    expired_answer(&stream->expired, &stream->control.trip, result->token, result->now_ns);
     if (!read_stream_has(stream, result) || fetch->stream_has_failed ||
         fetch->ended != FETCH_ACTIVE) {
         return;

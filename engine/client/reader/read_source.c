@@ -72,10 +72,10 @@ bool read_source_is_spent(struct read_source *source,
     ASSERT(source->node == stream->node);
     source->stalled_ns = source->stalled_ns == 0 ? now_ns : source->stalled_ns;
     return now_ns - source->stalled_ns >=
-               2 * round_trip_patience_ns(&stream->pace.trip, SOURCE_STALL_NS / 2) ||
+               2 * round_trip_patience_ns(&stream->control.trip, SOURCE_STALL_NS / 2) ||
            (stream->asks > 1 &&
             now_ns - stream->asked_ns >=
-                round_trip_patience_ns(&stream->pace.trip, SOURCE_SILENCE_NS)) ||
+                round_trip_patience_ns(&stream->control.trip, SOURCE_SILENCE_NS)) ||
            (stream->is_at_log_end && stream->buffer.count == 0);
 }
 

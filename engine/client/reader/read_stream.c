@@ -28,12 +28,12 @@ void read_stream_init(struct read_stream *stream,
     if (nic->rx_buffer_bytes >= bytes_min && nic->rx_buffer_bytes < bytes_max) {
         bytes_max = nic->rx_buffer_bytes; /* The kernel would drop the rest. */
     }
-    pace_init(&stream->pace, bytes_min, bytes_max, client_id(client) + lane->number);
+    send_control_init(&stream->control, bytes_min, bytes_max, client_id(client) + lane->number);
 }
 
 static uint32_t window_frames(const struct read_stream *stream)
 {
-    uint32_t frames = stream->pace.window.bytes / stream->buffer.frame_bytes;
+    uint32_t frames = stream->control.window.bytes / stream->buffer.frame_bytes;
     uint32_t port_bytes = stream->sharers > 1 ? client_nic(stream->client)->rx_buffer_bytes : 0;
     if (port_bytes == 0) {
         return frames;
@@ -80,7 +80,7 @@ static void send_state(struct read_stream *stream, bool asks)
 
 static void send_credit(struct read_stream *stream, bool asks, uint64_t now_ns)
 {
-    struct window *window = &stream->pace.window;
+    struct window *window = &stream->control.window;
     uint32_t more = numbers_after(stream->received + credit_of(stream), stream->granted);
     more = more > 0 ? min_u32(more, window_burst(window, stream->frame_bytes, now_ns)) : 0;
     if (more > 0) {
@@ -110,7 +110,7 @@ void read_stream_open(
         .client = stream->client,
         .lane = stream->lane,
         .buffer = stream->buffer,
-        .pace = stream->pace,
+        .control = stream->control,
         .expired = stream->expired,
         .node = node,
         .sharers = stream->sharers,
@@ -125,8 +125,8 @@ void read_stream_open(
         .repair_ns = UINT64_MAX,
     };
     if (stream->lane->read.trip.smoothed_ns > CLIENT_RETRY_FIRST_NS / 2 &&
-        stream->pace.trip.smoothed_ns == 0) {
-        stream->pace.trip = stream->lane->read.trip; /* The first timeout would be too short. */
+        stream->control.trip.smoothed_ns == 0) {
+        stream->control.trip = stream->lane->read.trip; /* The first timeout would be too short. */
     }
     send_credit(stream, true, now_ns);
     client_flush(stream->client);
@@ -149,7 +149,7 @@ bool read_stream_has(const struct read_stream *stream, const struct client_read_
 
 static void note_lost(struct read_stream *stream, uint32_t frames, uint64_t now_ns)
 {
-    if (frames > 0 && window_lost(&stream->pace.window, frames, now_ns, now_ns)) {
+    if (frames > 0 && window_lost(&stream->control.window, frames, now_ns, now_ns)) {
         stream->shrunk_after = stream->granted;
         for (uint32_t i = 0; i < stream->buffer.count; i++) {
             read_buffer_at(&stream->buffer, i)->hole.has_shrunk = true;
@@ -173,7 +173,7 @@ static uint32_t count_frame(struct read_stream *stream,
     stream->heard_ns = result->now_ns;
     stream->expired.sent_ns = 0; /* The timeout suffices. */
     if (stream->is_at_log_end && stream->asks == 1 && frame->record_count == 0) {
-        round_trip_add(&stream->pace.trip, result->now_ns - stream->asked_ns);
+        round_trip_add(&stream->control.trip, result->now_ns - stream->asked_ns);
     }
     stream->asks = 0;
     if (!read_point_is_before(frame->end, stream->sent)) {
@@ -186,12 +186,12 @@ static uint32_t count_frame(struct read_stream *stream,
     }
     if (step > 0 || stream->is_at_log_end) {
         stream->timeouts = 0;
-        backoff_end(&stream->pace.backoff);
+        backoff_end(&stream->control.backoff);
     }
     if (stream->timed_ns != 0 && numbers_after(stream->received, stream->timed_after) > 0) {
-        round_trip_add(&stream->pace.trip, result->now_ns - stream->timed_ns);
-        stream->pace.window.was_full = true;
-        window_answered(&stream->pace.window, stream->timed_ns, result->now_ns);
+        round_trip_add(&stream->control.trip, result->now_ns - stream->timed_ns);
+        stream->control.window.was_full = true;
+        window_answered(&stream->control.window, stream->timed_ns, result->now_ns);
         stream->timed_ns = 0;
     }
     if (stream->is_at_log_end) {
@@ -242,13 +242,13 @@ void read_stream_put(struct read_stream *stream,
     /* Later frames have overtaken this one. It is no duplicate, because the buffer has kept it. */
     if (!is_repair && numbers_after(stream->received, result->reply.number) > 0 &&
         frame.record_count > 0 && stream->buffer.count > buffered) {
-        window_found(&stream->pace.window);
+        window_found(&stream->control.window);
     }
 }
 
 static uint64_t retry_ns(const struct read_stream *stream, uint64_t sent_ns)
 {
-    return pace_overdue_ns(&stream->pace, sent_ns, FETCH_RETRY_MIN_NS);
+    return send_control_overdue_ns(&stream->control, sent_ns, FETCH_RETRY_MIN_NS);
 }
 
 /* Whether the node has credit, and records to use it for. */
@@ -263,7 +263,7 @@ static bool expects_frames(const struct read_stream *stream)
 /* Other frames end the stream's backoff, so each hole doubles its own wait. */
 static uint64_t hole_overdue_ns(const struct read_stream *stream, const struct read_hole *hole)
 {
-    const struct round_trip *trip = &stream->pace.trip;
+    const struct round_trip *trip = &stream->control.trip;
     uint64_t wait_ns = round_trip_timeout_ns(trip, FETCH_RETRY_MIN_NS)
                        << min_u32(hole->timeouts, 16);
     wait_ns = min_u64(wait_ns, round_trip_patience_ns(trip, CLIENT_RETRY_MAX_NS));
@@ -276,7 +276,7 @@ static void watch_hole(struct read_stream *stream, struct read_hole *hole, uint6
     uint32_t awaited = (uint32_t)(hole->requested - hole->received);
     if (awaited > 0 && now_ns >= hole_overdue_ns(stream, hole)) {
         note_lost(stream, hole->has_shrunk ? 0 : awaited, now_ns);
-        if (hole->timeouts >= window_losses_explained(&stream->pace.window)) {
+        if (hole->timeouts >= window_losses_explained(&stream->control.window)) {
             client_doubt_path(stream->client, stream->node, now_ns);
         }
         hole->timeouts = (uint8_t)min_u32(hole->timeouts + 1u, UINT8_MAX);
@@ -294,7 +294,7 @@ static bool repair(struct read_stream *stream,
                    struct read_frame *frame,
                    uint64_t now_ns)
 {
-    struct window *window = &stream->pace.window;
+    struct window *window = &stream->control.window;
     struct read_hole *hole = &frame->hole;
     uint32_t in_flight =
         stream->repair_frames + (expects_frames(stream) ? stream->granted - stream->received : 0);
@@ -367,7 +367,7 @@ static uint64_t question_ns(const struct read_stream *stream)
     if (stream->asks > 0) {
         return retry_ns(stream, stream->sent_ns);
     }
-    uint64_t renewal_ns = min_u64(round_trip_patience_ns(&stream->pace.trip, READ_HOLD_NS),
+    uint64_t renewal_ns = min_u64(round_trip_patience_ns(&stream->control.trip, READ_HOLD_NS),
                                   READ_STREAM_SILENCE_NS / 2);
     return min_u64(overdue_ns(stream), stream->sent_ns + renewal_ns);
 }
@@ -375,7 +375,8 @@ static uint64_t question_ns(const struct read_stream *stream)
 /* The last credit or the last frames may be lost, unless the node has nothing to send. */
 static uint64_t probe_ns(const struct read_stream *stream)
 {
-    return expects_frames(stream) ? probes_due_ns(&stream->probes, &stream->pace.trip) : UINT64_MAX;
+    return expects_frames(stream) ? probes_due_ns(&stream->probes, &stream->control.trip)
+                                  : UINT64_MAX;
 }
 
 static bool needs_credit(const struct read_stream *stream)
@@ -384,7 +385,7 @@ static bool needs_credit(const struct read_stream *stream)
     return stream->sent.offset < stream->end &&
            more >=
                min_u32(window_frames(stream) / RENEWAL_PART,
-                       window_is_paced(&stream->pace.window) ? PACED_CREDIT_FRAMES : UINT32_MAX);
+                       window_is_paced(&stream->control.window) ? PACED_CREDIT_FRAMES : UINT32_MAX);
 }
 
 static bool may_be_forgotten(const struct read_stream *stream, uint64_t now_ns)
@@ -405,7 +406,7 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     uint32_t frame_bytes = client_use_path(stream->client, stream->node, now_ns);
     if (UNLIKELY(frame_bytes < stream->frame_bytes)) {
         /* Most frames in flight are lost, and a node of 0.3.0 keeps the first size of a stream. */
-        pace_restart(&stream->pace);
+        send_control_restart(&stream->control);
         if (client_node_is_current(stream->client, stream->node)) {
             read_stream_open(stream, stream->node, delivered, stream->end, now_ns);
         } else {
@@ -417,18 +418,18 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     uint32_t work = now_ns >= stream->repair_ns ? repair_holes(stream, delivered, now_ns) : 0;
     if (now_ns >= question_ns(stream)) {
         if (stream->asks > 0) {
-            window_timed_out(&stream->pace.window, stream->asked_ns, now_ns);
+            window_timed_out(&stream->control.window, stream->asked_ns, now_ns);
         } else if (restarts_in_vain(stream, now_ns)) {
             client_doubt_path(stream->client, stream->node, now_ns);
         }
         if (stream->asks > 0 || now_ns >= overdue_ns(stream) || may_be_forgotten(stream, now_ns)) {
             stream->timeouts++;
-            backoff_fail(&stream->pace.backoff, last_exchange_ns(stream));
+            backoff_fail(&stream->control.backoff, last_exchange_ns(stream));
         }
         send_credit(stream, true, now_ns);
         work++;
     } else if (needs_credit(stream) &&
-               window_burst(&stream->pace.window, frame_bytes, now_ns) > 0) {
+               window_burst(&stream->control.window, frame_bytes, now_ns) > 0) {
         send_credit(stream, false, now_ns);
         work++;
     } else if (now_ns >= probe_ns(stream)) {
@@ -442,14 +443,15 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
 
 static uint64_t silent_ns(const struct read_stream *stream)
 {
-    return stream->asks > 1 ? stream->asked_ns +
-                                  round_trip_patience_ns(&stream->pace.trip, CLIENT_READ_TIMEOUT_NS)
+    return stream->asks > 1 ? stream->asked_ns + round_trip_patience_ns(&stream->control.trip,
+                                                                        CLIENT_READ_TIMEOUT_NS)
                             : UINT64_MAX;
 }
 
 uint64_t read_stream_deadline_ns(const struct read_stream *stream)
 {
-    uint64_t deadline_ns = needs_credit(stream) ? window_due_ns(&stream->pace.window) : UINT64_MAX;
+    uint64_t deadline_ns =
+        needs_credit(stream) ? window_due_ns(&stream->control.window) : UINT64_MAX;
     deadline_ns = min_u64(min_u64(question_ns(stream), silent_ns(stream)), deadline_ns);
     deadline_ns = min_u64(probe_ns(stream), deadline_ns);
     return min_u64(stream->repair_ns, deadline_ns);

@@ -10,14 +10,14 @@
 #define ENGINE_CLIENT_READER_READ_STREAM_H
 
 #include "engine/client/protocol/client.h"
-#include "engine/client/protocol/pace.h"
+#include "engine/client/protocol/send_control.h"
 #include "engine/client/reader/read_buffer.h"
 
 struct read_stream {
     struct client *client;
     const struct read_lane *lane;
     struct read_buffer buffer;
-    struct pace pace;
+    struct send_control control;
     struct expired expired; /* An earlier stream that was given up without an answer. */
     uint8_t node;           /* 0: the stream is closed. */
     bool has_batches;       /* The node marks them. */

@@ -13,7 +13,7 @@ uint64_t writer_overdue_ns(const struct writer *writer, const struct writer_requ
     return request->has_loss
                ? request->sent_ns +
                      round_trip_timeout_ns(writer_trip_of(writer, request), PROBE_MIN_NS)
-               : pace_overdue_ns(&writer->pace, request->sent_ns, WRITER_RETRY_MIN_NS);
+               : send_control_overdue_ns(&writer->control, request->sent_ns, WRITER_RETRY_MIN_NS);
 }
 
 /* ---- Repeats. ---- */
@@ -63,19 +63,19 @@ void writer_note_leader(struct writer *writer, uint8_t node)
 
 static void note_failure(struct writer *writer, uint64_t sent_ns)
 {
-    if (writer->pace.backoff.since_ns == 0) {
+    if (writer->control.backoff.since_ns == 0) {
         writer->awaited_leader = client_leader(writer->client);
-        writer->pace.was_refused &= pace_delay_ns(&writer->pace, writer->now_ns) != 0;
+        writer->control.was_refused &= send_control_delay_ns(&writer->control, writer->now_ns) != 0;
     }
-    backoff_fail(&writer->pace.backoff, sent_ns);
+    backoff_fail(&writer->control.backoff, sent_ns);
 }
 
 void writer_pause(struct writer *writer, uint64_t queue_index)
 {
     note_failure(writer, writer->now_ns);
-    writer->pace.was_refused = true;
+    writer->control.was_refused = true;
     writer->pause_until_ns =
-        backoff_due_ns(&writer->pace.backoff, writer->now_ns, BACKOFF_REFUSED_NS);
+        backoff_due_ns(&writer->control.backoff, writer->now_ns, BACKOFF_REFUSED_NS);
     writer_repeat_from(writer, queue_index);
 }
 
@@ -83,8 +83,8 @@ void writer_progress(struct writer *writer)
 {
     writer->progress_ns = writer->now_ns;
     writer->pause_until_ns = 0;
-    pace_progress(&writer->pace, writer->awaited_leader == client_leader(writer->client),
-                  writer->now_ns);
+    send_control_progress(&writer->control, writer->awaited_leader == client_leader(writer->client),
+                          writer->now_ns);
     writer->timeouts = 0;
     writer->redirects = 0;
     writer->any_reply = false;
@@ -106,7 +106,7 @@ void writer_receive_path(void *context, const struct wire_frame *frame, uint64_t
         }
     }
     writer->timeouts = 0;
-    pace_restart(&writer->pace);
+    send_control_restart(&writer->control);
 }
 
 /* ---- The leader. ---- */
@@ -178,7 +178,7 @@ void writer_check_timeouts(struct writer *writer)
         }
         /* The first timeout only causes a probe, because a commit may just be slow (RFC 8985). */
         if (!request->has_loss && ++request->timeouts > 1) {
-            window_timed_out(&writer->pace.window, request->begun_ns, writer->now_ns);
+            window_timed_out(&writer->control.window, request->begun_ns, writer->now_ns);
         }
         request->due = true;
         request->has_loss = false;

@@ -50,7 +50,7 @@ void writer_cancel_open(struct writer *writer)
 
 static uint64_t open_overdue_ns(const struct writer *writer)
 {
-    return pace_overdue_ns(&writer->pace, writer->opening.sent_ns, WRITER_RETRY_MIN_NS);
+    return send_control_overdue_ns(&writer->control, writer->opening.sent_ns, WRITER_RETRY_MIN_NS);
 }
 
 static void post_open(struct writer *writer)
@@ -77,7 +77,7 @@ uint32_t writer_send_open(struct writer *writer)
         writer_handle_timeout(writer, opening->sent_ns);
         opening->due = true;
     }
-    if (!opening->due && writer->now_ns >= writer_probe_ns(writer, &writer->pace.trip)) {
+    if (!opening->due && writer->now_ns >= writer_probe_ns(writer, &writer->control.trip)) {
         post_open(writer);
         client_note_probe(writer->client, &writer->probes, writer->now_ns);
         writer->counters.probes++;
@@ -97,7 +97,7 @@ uint32_t writer_send_open(struct writer *writer)
                                    .sessions = {.after = WIRE_SESSIONS_NONE}};
         (void)client_post(writer->client, &names, 0);
     }
-    pace_fade(&writer->pace, writer->now_ns);
+    send_control_fade(&writer->control, writer->now_ns);
     post_open(writer);
     /* The reply to a probe would count as a further refusal. */
     bool may_probe = writer->timeouts == 0 && opening->full_replies == 0;
@@ -118,7 +118,7 @@ uint64_t writer_open_deadline_ns(const struct writer *writer)
         return UINT64_MAX;
     }
     uint64_t timeout_ns = writer->opening.due ? 0 : open_overdue_ns(writer);
-    return min_u64(writer_probe_ns(writer, &writer->pace.trip), timeout_ns);
+    return min_u64(writer_probe_ns(writer, &writer->control.trip), timeout_ns);
 }
 
 /* ---- Replies to OPEN. ---- */

@@ -39,7 +39,7 @@ static void send_burst(struct writer *writer,
 {
     struct wire_frame frame = writer_frame_of(writer, request);
     frame.is_repeat = request->upload.lost != 0 || request->timed_out;
-    window_sent(&writer->pace.window, end - first, request->part_bytes);
+    window_sent(&writer->control.window, end - first, request->part_bytes);
     for (uint32_t number = first; number < end; number += 1 + frame.successor_count) {
         frame.request.offset = number * request->part_bytes;
         frame.request.asks = asks && number + 1 == end;
@@ -55,7 +55,7 @@ static void send_burst(struct writer *writer,
 /* The first fragment that may not be sent yet. */
 static uint32_t window_end(const struct writer *writer, const struct writer_request *request)
 {
-    uint32_t end = request->upload.arrived + writer->pace.window.bytes / request->part_bytes + 1;
+    uint32_t end = request->upload.arrived + writer->control.window.bytes / request->part_bytes + 1;
     end = min_u32(end, writer_fragment_count(request));
     return request->upload.is_in_line ? 0 : end;
 }
@@ -75,7 +75,7 @@ static void count_lost(struct writer *writer, struct writer_upload *upload)
     }
     uint32_t count = (uint32_t)__builtin_popcountll(upload->lost >> known);
     upload->counted = (uint16_t)(upload->arrived + 64 - __builtin_clzll(upload->lost));
-    if (window_lost(&writer->pace.window, count, writer->now_ns, writer->now_ns)) {
+    if (window_lost(&writer->control.window, count, writer->now_ns, writer->now_ns)) {
         upload->counted = upload->sent;
     }
 }
@@ -116,7 +116,7 @@ static void send_new_bursts(struct writer *writer, struct writer_request *reques
         }
         upload->sent = (uint16_t)end;
     }
-    writer->pace.window.was_full |= limit < writer_fragment_count(request);
+    writer->control.window.was_full |= limit < writer_fragment_count(request);
 }
 
 __attribute__((noinline)) void writer_upload(struct writer *writer, struct writer_request *request)
@@ -144,7 +144,7 @@ static void measure(struct writer *writer, const struct writer_request *request,
     struct writer_uploads *uploads = &writer->uploads;
     if (uploads->timed_token == request->token && asked_end >= uploads->timed_end) {
         round_trip_add(&uploads->trip, writer->now_ns - uploads->timed_ns);
-        window_answered(&writer->pace.window, uploads->timed_ns, writer->now_ns);
+        window_answered(&writer->control.window, uploads->timed_ns, writer->now_ns);
         uploads->timed_token = 0;
     } else if ((int64_t)(request->token - uploads->timed_token) > 0) {
         uploads->timed_token = 0; /* The receipt of that earlier request was lost. */

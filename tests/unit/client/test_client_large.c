@@ -243,7 +243,7 @@ static struct client_world *open_expecting(uint64_t commit_ns)
     struct client_world *c = open_world(0);
     client_world_append(c, 1, BYTES);
     struct writer *writer = c->clients[0].writer;
-    writer->pace.trip = (struct round_trip){.smoothed_ns = commit_ns};
+    writer->control.trip = (struct round_trip){.smoothed_ns = commit_ns};
     writer->uploads.needed_probe = false;
     return c;
 }

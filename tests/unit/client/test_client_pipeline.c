@@ -352,7 +352,7 @@ static void losses_of_one_burst_slow_the_writer_once(void **state)
     c->clients[0].out.head = c->clients[0].out.tail - 1;
     while (c->clients[0].committed < 108) {
         run(c, 1);
-        assert_true(c->clients[0].writer->pace.window.bytes >= WRITER_WINDOW_BYTES_MAX / 2);
+        assert_true(c->clients[0].writer->control.window.bytes >= WRITER_WINDOW_BYTES_MAX / 2);
     }
     client_world_close(c);
 }
@@ -371,11 +371,12 @@ static void outage_does_not_set_the_pace_of_a_new_window(void **state)
     }
     c->loss_ppm = 0;
     while (c->clients[0].committed < 2) {
-        pace_restart(&writer->pace); /* As if the losses had made the path seem narrower. */
+        send_control_restart(
+            &writer->control); /* As if the losses had made the path seem narrower. */
         run(c, 1);
     }
     const uint64_t lost_ns = writer->now_ns;
-    assert_true(window_lost(&writer->pace.window, 8, lost_ns, lost_ns));
+    assert_true(window_lost(&writer->control.window, 8, lost_ns, lost_ns));
     client_world_append(c, 3, 50000);
     assert_in_range(c->w->now_ns - lost_ns, 0, 100 * NS_PER_MS);
     client_world_close(c);

@@ -215,7 +215,7 @@ static uint32_t window_after_reading(bool swaps_neighbors)
     }
     assert_int_equal(r.next_offset, RECORDS);
     client_world_close(r.c);
-    return r.fetch.stream.pace.window.bytes;
+    return r.fetch.stream.control.window.bytes;
 }
 
 static void frames_that_overtake_their_neighbors_do_not_shrink_the_window(void **state)

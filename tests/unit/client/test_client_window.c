@@ -2,7 +2,7 @@
  *
  * The path is one link with an unbounded queue, and then a fixed delay. All times are the model's.
  */
-#include "engine/client/protocol/pace.h"
+#include "engine/client/protocol/send_control.h"
 
 #include "engine/base/limits.h"
 #include "engine/base/prng.h"
@@ -27,7 +27,7 @@ struct flight {
 };
 
 static struct path {
-    struct pace pace;
+    struct send_control control;
     struct prng prng;
     uint64_t delay_ns;
     uint32_t loss_ppm;
@@ -51,21 +51,21 @@ static void path_init(uint64_t delay_ns, uint32_t bytes_max)
 {
     path = (struct path){.delay_ns = delay_ns, .offered_frames = FRAMES_MAX, .now_ns = NS_PER_MS};
     prng_init(&path.prng, SEED);
-    pace_init(&path.pace, BYTES_MIN, bytes_max, SEED);
+    send_control_init(&path.control, BYTES_MIN, bytes_max, SEED);
 }
 
 static void send_frames(void)
 {
     while (path.tail - path.head < path.offered_frames) {
-        if ((path.tail - path.head + 1) * FRAME_BYTES > path.pace.window.bytes) {
-            path.pace.window.was_full = true;
+        if ((path.tail - path.head + 1) * FRAME_BYTES > path.control.window.bytes) {
+            path.control.window.was_full = true;
             return;
         }
         uint64_t begin_ns = path.link_free_ns > path.now_ns ? path.link_free_ns : path.now_ns;
         path.link_free_ns = begin_ns + FRAME_NS;
         path.flights[path.tail++ % FRAMES_MAX] =
             (struct flight){path.now_ns, path.link_free_ns + path.delay_ns};
-        window_sent(&path.pace.window, 1, FRAME_BYTES);
+        window_sent(&path.control.window, 1, FRAME_BYTES);
     }
 }
 
@@ -79,13 +79,14 @@ static struct outcome run(uint64_t duration_ns)
         const struct flight flight = path.flights[path.head++ % FRAMES_MAX];
         path.now_ns = flight.due_ns > path.now_ns ? flight.due_ns : path.now_ns;
         if (prng_chance(&path.prng, path.loss_ppm)) {
-            outcome.shrink_count += window_lost(&path.pace.window, 1, flight.sent_ns, path.now_ns);
+            outcome.shrink_count +=
+                window_lost(&path.control.window, 1, flight.sent_ns, path.now_ns);
             continue;
         }
-        uint32_t before = path.pace.window.bytes;
-        window_answered(&path.pace.window, flight.sent_ns, path.now_ns);
-        uint32_t bytes = path.pace.window.bytes;
-        assert_in_range(bytes, BYTES_MIN, path.pace.window.limits.bytes_max);
+        uint32_t before = path.control.window.bytes;
+        window_answered(&path.control.window, flight.sent_ns, path.now_ns);
+        uint32_t bytes = path.control.window.bytes;
+        assert_in_range(bytes, BYTES_MIN, path.control.window.limits.bytes_max);
         uint64_t took_ns = path.now_ns - flight.sent_ns;
         outcome.longest_ns = took_ns > outcome.longest_ns ? took_ns : outcome.longest_ns;
         outcome.largest_bytes = bytes > outcome.largest_bytes ? bytes : outcome.largest_bytes;
@@ -108,15 +109,15 @@ static void assert_full_with_a_short_queue(void)
 static void first_window_lies_within_its_bounds(void **state)
 {
     (void)state;
-    struct pace pace;
-    pace_init(&pace, BYTES_MIN, BYTES_MAX, SEED);
-    assert_int_equal(pace.window.bytes, WINDOW_FIRST_BYTES);
-    pace_init(&pace, BYTES_MIN, BYTES_MIN, SEED);
-    assert_int_equal(pace.window.bytes, BYTES_MIN);
-    pace_init(&pace, MIB, BYTES_MAX, SEED);
-    assert_int_equal(pace.window.bytes, MIB);
-    expect_assert_failure(pace_init(&pace, 0, BYTES_MAX, SEED));
-    expect_assert_failure(pace_init(&pace, BYTES_MAX, BYTES_MIN, SEED));
+    struct send_control control;
+    send_control_init(&control, BYTES_MIN, BYTES_MAX, SEED);
+    assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES);
+    send_control_init(&control, BYTES_MIN, BYTES_MIN, SEED);
+    assert_int_equal(control.window.bytes, BYTES_MIN);
+    send_control_init(&control, MIB, BYTES_MAX, SEED);
+    assert_int_equal(control.window.bytes, MIB);
+    expect_assert_failure(send_control_init(&control, 0, BYTES_MAX, SEED));
+    expect_assert_failure(send_control_init(&control, BYTES_MAX, BYTES_MIN, SEED));
 }
 
 static void window_fills_a_long_pipe_within_a_few_round_trips(void **state)
@@ -160,7 +161,7 @@ static void loss_of_one_percent_does_not_shrink_the_window(void **state)
     path_init(20 * NS_PER_MS, MIB); /* Too small for a queue that would shrink it. */
     path.loss_ppm = 10000;
     assert_int_equal(run(10000 * NS_PER_MS).shrink_count, 0);
-    assert_int_equal(path.pace.window.bytes, MIB);
+    assert_int_equal(path.control.window.bytes, MIB);
 }
 
 static void loss_of_ten_percent_shrinks_the_window_while_it_lasts(void **state)
@@ -168,13 +169,13 @@ static void loss_of_ten_percent_shrinks_the_window_while_it_lasts(void **state)
     (void)state;
     path_init(20 * NS_PER_MS, MIB);
     (void)run(1000 * NS_PER_MS);
-    assert_int_equal(path.pace.window.bytes, MIB);
+    assert_int_equal(path.control.window.bytes, MIB);
     path.loss_ppm = 100000;
     (void)run(1000 * NS_PER_MS);
     assert_in_range(run(10000 * NS_PER_MS).largest_bytes, BYTES_MIN, MIB / 8);
     path.loss_ppm = 0;
     (void)run(2000 * NS_PER_MS);
-    assert_int_equal(path.pace.window.bytes, MIB);
+    assert_int_equal(path.control.window.bytes, MIB);
 }
 
 static void window_follows_a_lasting_change_of_the_delay(void **state)
@@ -198,44 +199,44 @@ static void window_follows_a_lasting_change_of_the_delay(void **state)
 static void congestion_halves_the_window_once_for_all_that_was_in_flight(void **state)
 {
     (void)state;
-    struct pace pace;
-    pace_init(&pace, BYTES_MIN, BYTES_MAX, SEED);
-    window_refused(&pace.window, 1 * NS_PER_MS, 3 * NS_PER_MS);
-    window_refused(&pace.window, 2 * NS_PER_MS, 4 * NS_PER_MS);
-    assert_int_equal(pace.window.bytes, WINDOW_FIRST_BYTES / 2);
+    struct send_control control;
+    send_control_init(&control, BYTES_MIN, BYTES_MAX, SEED);
+    window_refused(&control.window, 1 * NS_PER_MS, 3 * NS_PER_MS);
+    window_refused(&control.window, 2 * NS_PER_MS, 4 * NS_PER_MS);
+    assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES / 2);
     for (uint64_t i = 0; i < 10; i++) {
-        window_refused(&pace.window, (5 + 2 * i) * NS_PER_MS, (6 + 2 * i) * NS_PER_MS);
+        window_refused(&control.window, (5 + 2 * i) * NS_PER_MS, (6 + 2 * i) * NS_PER_MS);
         uint32_t bytes = WINDOW_FIRST_BYTES / 4 >> i;
-        assert_int_equal(pace.window.bytes, bytes > BYTES_MIN ? bytes : BYTES_MIN);
+        assert_int_equal(control.window.bytes, bytes > BYTES_MIN ? bytes : BYTES_MIN);
     }
 }
 
 static void window_grows_by_an_eighth_after_it_has_shrunk(void **state)
 {
     (void)state;
-    struct pace pace;
-    pace_init(&pace, KIB, BYTES_MAX, SEED);
-    window_refused(&pace.window, 1 * NS_PER_MS, 3 * NS_PER_MS);
-    pace.window.was_full = true;
-    window_answered(&pace.window, 2 * NS_PER_MS,
+    struct send_control control;
+    send_control_init(&control, KIB, BYTES_MAX, SEED);
+    window_refused(&control.window, 1 * NS_PER_MS, 3 * NS_PER_MS);
+    control.window.was_full = true;
+    window_answered(&control.window, 2 * NS_PER_MS,
                     4 * NS_PER_MS); /* It was sent before this round. */
-    assert_int_equal(pace.window.bytes, WINDOW_FIRST_BYTES / 2);
-    window_answered(&pace.window, 3 * NS_PER_MS, 5 * NS_PER_MS);
-    assert_int_equal(pace.window.bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
+    assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES / 2);
+    window_answered(&control.window, 3 * NS_PER_MS, 5 * NS_PER_MS);
+    assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
 }
 
 static void window_does_not_double_while_round_trips_rise(void **state)
 {
     (void)state;
-    struct pace pace;
-    pace_init(&pace, KIB, BYTES_MAX, SEED);
-    pace.window.was_full = true;
-    window_answered(&pace.window, 0, 20 * NS_PER_MS);
-    assert_int_equal(pace.window.bytes, 2 * WINDOW_FIRST_BYTES);
-    pace.window.was_full = true;
-    window_answered(&pace.window, 1 * NS_PER_MS, 40 * NS_PER_MS);
-    window_answered(&pace.window, 20 * NS_PER_MS, 80 * NS_PER_MS);
-    assert_int_equal(pace.window.bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
+    struct send_control control;
+    send_control_init(&control, KIB, BYTES_MAX, SEED);
+    control.window.was_full = true;
+    window_answered(&control.window, 0, 20 * NS_PER_MS);
+    assert_int_equal(control.window.bytes, 2 * WINDOW_FIRST_BYTES);
+    control.window.was_full = true;
+    window_answered(&control.window, 1 * NS_PER_MS, 40 * NS_PER_MS);
+    window_answered(&control.window, 20 * NS_PER_MS, 80 * NS_PER_MS);
+    assert_int_equal(control.window.bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
 }
 
 /* ---- The round trip. ---- */
@@ -332,51 +333,52 @@ static void clients_that_fail_together_repeat_apart(void **state)
     }
 }
 
-static struct pace pace_after_a_wait(bool was_crowded)
+static struct send_control control_after_a_wait(bool was_crowded)
 {
-    struct pace pace;
-    pace_init(&pace, BYTES_MIN, BYTES_MIN, SEED);
-    backoff_fail(&pace.backoff, 100 * NS_PER_MS);
-    pace_progress(&pace, was_crowded, 200 * NS_PER_MS);
-    return pace;
+    struct send_control control;
+    send_control_init(&control, BYTES_MIN, BYTES_MIN, SEED);
+    backoff_fail(&control.backoff, 100 * NS_PER_MS);
+    send_control_progress(&control, was_crowded, 200 * NS_PER_MS);
+    return control;
 }
 
 static void delay_outlasts_one_answer_but_not_many_or_a_long_time(void **state)
 {
     (void)state;
-    struct pace pace = pace_after_a_wait(true);
-    assert_int_equal(pace_gap_ns(&pace, 1, true), 0); /* A mere pause spaces no full request. */
-    pace.was_refused = true;
-    assert_int_equal(pace_gap_ns(&pace, 1, true), 200 * NS_PER_MS);
-    assert_in_range(pace_overdue_ns(&pace, 200 * NS_PER_MS, NS_PER_MS), 300 * NS_PER_MS,
+    struct send_control control = control_after_a_wait(true);
+    assert_int_equal(send_control_gap_ns(&control, 1, true),
+                     0); /* A mere pause spaces no full request. */
+    control.was_refused = true;
+    assert_int_equal(send_control_gap_ns(&control, 1, true), 200 * NS_PER_MS);
+    assert_in_range(send_control_overdue_ns(&control, 200 * NS_PER_MS, NS_PER_MS), 300 * NS_PER_MS,
                     400 * NS_PER_MS);
-    assert_int_equal(pace_delay_ns(&pace, 1000 * NS_PER_MS), 0);
+    assert_int_equal(send_control_delay_ns(&control, 1000 * NS_PER_MS), 0);
     for (uint64_t i = 0; i < 50; i++) {
-        pace_progress(&pace, true, (200 + i) * NS_PER_MS);
-        assert_true(i > 0 || pace_gap_ns(&pace, 1, true) > 150 * NS_PER_MS);
+        send_control_progress(&control, true, (200 + i) * NS_PER_MS);
+        assert_true(i > 0 || send_control_gap_ns(&control, 1, true) > 150 * NS_PER_MS);
     }
-    assert_int_equal(pace_gap_ns(&pace, 1, true), 0);
+    assert_int_equal(send_control_gap_ns(&control, 1, true), 0);
 }
 
 static void failover_leaves_no_delay(void **state)
 {
     (void)state;
-    const struct pace pace = pace_after_a_wait(false);
-    assert_int_equal(pace_delay_ns(&pace, 200 * NS_PER_MS), 0);
+    const struct send_control control = control_after_a_wait(false);
+    assert_int_equal(send_control_delay_ns(&control, 200 * NS_PER_MS), 0);
 }
 
 static void timeouts_of_one_request_halve_the_window_once_and_for_one_round(void **state)
 {
     (void)state;
-    struct pace pace;
-    pace_init(&pace, KIB, BYTES_MAX, SEED);
+    struct send_control control;
+    send_control_init(&control, KIB, BYTES_MAX, SEED);
     for (uint64_t i = 2; i < 10; i++) {
-        window_timed_out(&pace.window, NS_PER_MS, i * NS_PER_MS);
+        window_timed_out(&control.window, NS_PER_MS, i * NS_PER_MS);
     }
-    assert_int_equal(pace.window.bytes, WINDOW_FIRST_BYTES / 2);
-    pace.window.was_full = true;
-    window_answered(&pace.window, 10 * NS_PER_MS, 11 * NS_PER_MS);
-    assert_int_equal(pace.window.bytes, WINDOW_FIRST_BYTES);
+    assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES / 2);
+    control.window.was_full = true;
+    window_answered(&control.window, 10 * NS_PER_MS, 11 * NS_PER_MS);
+    assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES);
 }
 
 static void timeout_exceeds_a_long_round_trip(void **state)

@@ -1,4 +1,4 @@
-/* pace.h: how fast a writer or a reader sends. The pace follows from round trips, losses and
+/* send_control.h: how fast a writer or a reader sends. That follows from round trips, losses and
  * refusals.
  *
  * While answers come, window.h limits the bytes in flight. Without them the sender repeats one
@@ -9,8 +9,8 @@
  *
  * Must not know frames or sessions.
  */
-#ifndef ENGINE_CLIENT_PROTOCOL_PACE_H
-#define ENGINE_CLIENT_PROTOCOL_PACE_H
+#ifndef ENGINE_CLIENT_PROTOCOL_SEND_CONTROL_H
+#define ENGINE_CLIENT_PROTOCOL_SEND_CONTROL_H
 
 #include "engine/base/time/backoff.h"
 #include "engine/base/time/round_trip.h"
@@ -19,7 +19,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct pace {
+struct send_control {
     struct round_trip trip;
     /* The shortest round trip of a request that was sent only once; UINT64_MAX: none yet. */
     uint64_t shortest_ns;
@@ -31,34 +31,38 @@ struct pace {
     struct window window;
 };
 
-void pace_init(struct pace *pace, uint32_t bytes_min, uint32_t bytes_max, uint64_t seed);
+void send_control_init(struct send_control *control,
+                       uint32_t bytes_min,
+                       uint32_t bytes_max,
+                       uint64_t seed);
 
 /* Return to the initial window, because congestion did not cause the losses so far. */
-void pace_restart(struct pace *pace);
+void send_control_restart(struct send_control *control);
 
 /* Note that the sender has made progress. `was_crowded`: the sender has waited for the same node
  * throughout, so the wait indicates load and sets the delay. */
-void pace_progress(struct pace *pace, bool was_crowded, uint64_t now_ns);
+void send_control_progress(struct send_control *control, bool was_crowded, uint64_t now_ns);
 
 /* What is left of the delay at this time. */
-uint64_t pace_delay_ns(const struct pace *pace, uint64_t now_ns);
+uint64_t send_control_delay_ns(const struct send_control *control, uint64_t now_ns);
 
 /* Let the delay fade by the time that has passed. Call this before a new request. */
-void pace_fade(struct pace *pace, uint64_t now_ns);
+void send_control_fade(struct send_control *control, uint64_t now_ns);
 
 /* The minimum time between the previous request and the next, while `in_flight` requests are
  * unanswered. `is_full`: waiting cannot make the next request larger. */
-uint64_t pace_gap_ns(const struct pace *pace, uint64_t in_flight, bool is_full);
+uint64_t send_control_gap_ns(const struct send_control *control, uint64_t in_flight, bool is_full);
 
 /* When the answer to a request sent at `sent_ns` is overdue. The timeout is at least `min_ns`. */
-static inline uint64_t pace_overdue_ns(const struct pace *pace, uint64_t sent_ns, uint64_t min_ns)
+static inline uint64_t
+send_control_overdue_ns(const struct send_control *control, uint64_t sent_ns, uint64_t min_ns)
 {
-    uint64_t usual_ns = round_trip_timeout_ns(&pace->trip, min_ns);
+    uint64_t usual_ns = round_trip_timeout_ns(&control->trip, min_ns);
     /* The backoff does not double a timeout of this length, so lengthen it here. */
-    if (UNLIKELY(pace->trip.smoothed_ns > BACKOFF_DOUBLING_NS)) {
-        usual_ns += min_u64(backoff_waited_ns(&pace->backoff, sent_ns) / 2, BACKOFF_MAX_NS);
+    if (UNLIKELY(control->trip.smoothed_ns > BACKOFF_DOUBLING_NS)) {
+        usual_ns += min_u64(backoff_waited_ns(&control->backoff, sent_ns) / 2, BACKOFF_MAX_NS);
     }
-    return backoff_due_ns(&pace->backoff, sent_ns, usual_ns);
+    return backoff_due_ns(&control->backoff, sent_ns, usual_ns);
 }
 
 #endif
