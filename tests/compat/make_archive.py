@@ -95,9 +95,10 @@ def begin(made, release, level, formatter):
             made.wait_status(lambda found: found["available"], "two nodes have begun")
         node.start()
     made.wait_healthy()
-    while made.status().get("level", 1) < level:
+    while (made.status().get("level") or 1) < level:  # None: a new leader does not know it yet.
         request_level(made, level)
-    assert made.wait_healthy().get("level", 1) == level
+    made.wait_healthy()
+    made.wait_status(lambda found: found.get("level", 1) == level, "the level is committed")
 
 
 def change_members(made):

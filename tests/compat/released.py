@@ -178,7 +178,10 @@ V0_5_0 = Release(
     "0.5.0", "19105802ced6b6d95afcc82d8ae3b04eee95e857", level=6, frame_kinds=44,
     commands=SINCE_0_2_0 + SINCE_0_5_0 + MEASURE, client_files=V0_4_0.client_files,
     library_file="libthole.so.0.5.0")
-RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0)
+V0_6_0 = Release(
+    "0.6.0", "8929bc9970973509ec61fa261b59815a95f734fb", level=6, frame_kinds=44,
+    commands=V0_5_0.commands, client_files=V0_5_0.client_files, library_file="libthole.so.0.6.0")
+RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 

@@ -24,11 +24,16 @@ SINCE_0_4_0 = (
     "client/records", "client/sessions", "client/times", "python/cancel", "python/interrupts",
     "python/outcomes", "python/python")
 SINCE_0_5_0 = ("client/causes", "client/forks", "client/languages", "client/large")
-FILES = {released.V0_4_0: SINCE_0_4_0, released.V0_5_0: SINCE_0_4_0 + SINCE_0_5_0}
+FILES = {released.V0_4_0: SINCE_0_4_0, released.V0_5_0: SINCE_0_4_0 + SINCE_0_5_0,
+         released.V0_6_0: SINCE_0_4_0 + SINCE_0_5_0}
 
 EXCEPTED_FILES = {
     "python/pip": "It builds and tests the release's own library.",
     "python/python_speed": "It measures, which needs an idle machine.",
+}
+CRATE_VERSION = {
+    "Rust.test_the_tests_of_the_crate_pass":
+        "It wants equal versions of crate and library. `Crate` below runs those tests.",
 }
 # By version and file: the cases that cannot pass, and why.
 EXCEPTED_CASES = {
@@ -40,10 +45,8 @@ EXCEPTED_CASES = {
         "Backups.test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level":
             "An upgrade now leads to level 6, whose backups have format 4.",
     },
-    ("0.5.0", "client/languages"): {
-        "Rust.test_the_tests_of_the_crate_pass":
-            "It wants equal versions of crate and library. `Crate` below runs those tests.",
-    },
+    ("0.5.0", "client/languages"): CRATE_VERSION,
+    ("0.6.0", "client/languages"): CRATE_VERSION,
 }
 
 

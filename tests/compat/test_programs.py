@@ -133,6 +133,19 @@ BINDING_OF_0_5_0 = """
     assert [one.offset for one in records if not one.continues] == [104, 104 + len(longest)]
 """
 
+# And for those since 0.6.0.
+BINDING_OF_0_6_0 = """
+    import errno
+    log.set_position("slow", 1)
+    try:
+        log.trim(105)
+    except thole.Error as error:
+        assert error.errno == errno.EBUSY, error
+    else:
+        raise AssertionError("trimmed past a reader")
+    assert log.trim(105, force=True) == next(iter(log.read())).offset <= 105
+"""
+
 # Last for every release: its binding understands an outcome that the session has forgotten.
 FORGOTTEN = """
 for outcome in ("refused", "unknown"):
@@ -270,7 +283,8 @@ class Library(Programs):
 
     def run_python(self, binding):
         made, _ = self.healthy(size="8MiB")
-        parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0, BINDING_OF_0_4_0, BINDING_OF_0_5_0)
+        parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0, BINDING_OF_0_4_0, BINDING_OF_0_5_0,
+                 BINDING_OF_0_6_0)
         script = "".join(parts[:released.RELEASES.index(self.release) + 1]) + FORGOTTEN
         self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
                          THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
