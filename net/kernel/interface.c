@@ -12,8 +12,10 @@
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 int interface_ioctl(const char *name, unsigned long request, struct ifreq *entry)
@@ -110,6 +112,15 @@ static int state_read(struct interface *interface)
     return entry.ifr_hwaddr.sa_family == ARPHRD_ETHER ? 0 : -ENOTSUP;
 }
 
+static uint32_t linux_version_read(void)
+{
+    struct utsname names = {0};
+    char *rest = NULL;
+    (void)uname(&names);
+    unsigned long major = strtoul(names.release, &rest, 10);
+    return (uint32_t)(1000 * major + (*rest == '.' ? strtoul(rest + 1, NULL, 10) : 0));
+}
+
 int interface_read(const char *name, struct interface *interface)
 {
     *interface = (struct interface){0};
@@ -124,6 +135,7 @@ int interface_read(const char *name, struct interface *interface)
     }
     netlink_link_read(interface->index, &interface->link);
     driver_read(interface);
+    interface->linux_version = linux_version_read();
     interface_count_queues(interface);
     return result;
 }

@@ -30,6 +30,7 @@ struct interface {
     bool has_combined_queues; /* ethtool counts pairs of queues. */
     bool has_channels;        /* ethtool can show and change its queues. */
     bool strips_tags;         /* The NIC removes VLAN tags before XDP sees them. */
+    uint32_t linux_version;   /* Of the kernel: 6012 for 6.12. */
     struct netlink_link link;
 };
 

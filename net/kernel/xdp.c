@@ -155,7 +155,7 @@ int xdp_check(const struct xdp_state *state, const char *interface, struct fault
 
 int xdp_try_load(void)
 {
-    int fd = xdp_program_load(&(struct xdp_match){0}, 1);
+    int fd = xdp_program_load(&(struct xdp_match){0}, 1, true);
     return fd < 0 ? fd : close(fd);
 }
 
@@ -200,7 +200,8 @@ int xdp_attach(struct xdp_link *link,
     if (state.is_abandoned && bpf_xdp_detach((int)interface->index, 0, NULL) == 0) {
         (void)unlink(record_path(interface->index, path));
     }
-    int program_fd = xdp_program_load(match, interface->rx_queues);
+    int program_fd =
+        xdp_program_load(match, interface->rx_queues, xdp_mode_allows_fragments(interface));
     result = program_fd < 0 ? program_fd : link_open(link, program_fd, interface);
     if (program_fd >= 0) {
         (void)close(program_fd);

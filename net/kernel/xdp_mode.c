@@ -1,6 +1,7 @@
 /* xdp_mode.c: see xdp_mode.h.
  *
- * Source: Linux, ena_xdp_allowed(), verify_xdp_configuration() of gve, and netvsc_bpf().
+ * Source: Linux, ena_xdp_allowed(), verify_xdp_configuration() of gve, netvsc_bpf(),
+ * mlx5e_skb_from_cqe_mpwrq_nonlinear() and xdp_do_redirect().
  */
 #include "net/kernel/xdp_mode.h"
 
@@ -10,6 +11,8 @@
 
 #define PAGE_MTU_MAX 3498u /* A packet shares 4 KiB with its headroom and the kernel's data. */
 #define GVE_MTU_MAX  2032u
+
+#define LINUX_JOINS_FRAGMENTS 6006u
 
 static bool has_driver(const struct interface *interface, const char *name)
 {
@@ -40,6 +43,13 @@ static struct xdp_mode blame_queues(const struct interface *interface)
     return mode;
 }
 
+/* mlx5 puts even the shortest packet into a fragment, and older kernels drop such a packet on its
+ * way to the socket. Newer ones join its fragments, also for a socket without XDP_USE_SG. */
+bool xdp_mode_allows_fragments(const struct interface *interface)
+{
+    return !has_driver(interface, "mlx5_core") || interface->linux_version >= LINUX_JOINS_FRAGMENTS;
+}
+
 struct xdp_mode
 xdp_mode_expect(const struct interface *interface, const uint64_t *features, bool wants_generic)
 {
@@ -59,7 +69,8 @@ xdp_mode_expect(const struct interface *interface, const uint64_t *features, boo
         return (struct xdp_mode){true, .cause = "the driver has no native XDP"};
     }
     bool needs_one_buffer =
-        features != NULL ? (*features & XDP_FEATURE_FRAGMENTS) == 0 : is_of_cloud;
+        !xdp_mode_allows_fragments(interface) ||
+        (features != NULL ? (*features & XDP_FEATURE_FRAGMENTS) == 0 : is_of_cloud);
     if (needs_one_buffer && !has_driver(interface, "tun") && /* A tap does not check its MTU. */
         interface->mtu > (is_gve ? GVE_MTU_MAX : PAGE_MTU_MAX)) {
         return blame_mtu(interface, "is");

@@ -24,14 +24,18 @@
 #define OWN_FUNCTION        "thole_port" /* It distinguishes this program from that of libxdp. */
 
 #define DHCP_CLIENT_PORT 68u
-#define CODE_MAX         (40u + PORT_XDP_QUEUES_MAX)
+#define CODE_MAX         (56u + PORT_XDP_QUEUES_MAX)
+
+/* Where a copy of the headers begins on the stack. Loads from there must be aligned. */
+#define COPY_OFFSET (-62)
+_Static_assert((COPY_OFFSET + (int)OFFSET_IPV4_TO) % 4 == 0, "the destination is aligned");
 
 /* ---- The assembler ---- */
 
-enum { CONTEXT = BPF_REG_1, PACKET = BPF_REG_2, PACKET_END = BPF_REG_3, VALUE = BPF_REG_4 };
+enum { CONTEXT = BPF_REG_6, PACKET = BPF_REG_2, PACKET_END = BPF_REG_3, VALUE = BPF_REG_4 };
 
 /* All jumps go forward, so a negative offset can name a label until that is placed. */
-enum label { TO_KERNEL = -1, TO_PORT = -2, TO_IPV4 = -3 };
+enum label { TO_KERNEL = -1, TO_PORT = -2, TO_IPV4 = -3, TO_HEADERS = -4 };
 
 struct code {
     struct bpf_insn instructions[CODE_MAX];
@@ -73,7 +77,27 @@ static void place(struct code *code, enum label label)
 
 /* ---- The program ---- */
 
-static void require_bytes(struct code *code, uint32_t bytes)
+static void point_to_copy(struct code *code, uint8_t pointer)
+{
+    emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV | BPF_X, pointer & 15u, BPF_REG_10});
+    emit(code, (struct bpf_insn){BPF_ALU64 | BPF_ADD, pointer & 15u, .imm = COPY_OFFSET});
+}
+
+/* if (bpf_xdp_load_bytes(context, 0, copy, bytes) != 0) return XDP_PASS; */
+static void copy_headers(struct code *code, uint32_t bytes)
+{
+    emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV | BPF_X, BPF_REG_1, CONTEXT});
+    emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV, BPF_REG_2, .imm = 0});
+    point_to_copy(code, BPF_REG_3);
+    emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV, BPF_REG_4, .imm = (int32_t)bytes});
+    emit(code, (struct bpf_insn){BPF_JMP | BPF_CALL, .imm = BPF_FUNC_xdp_load_bytes});
+    emit(code, (struct bpf_insn){BPF_JMP | BPF_JNE, BPF_REG_0, .off = TO_KERNEL});
+    point_to_copy(code, PACKET);
+}
+
+/* Let PACKET point to the first `bytes` of the packet. If a program accepts fragments, the linear
+ * part may be shorter. mlx5 with a jumbo MTU leaves it empty. */
+static void find_headers(struct code *code, uint32_t bytes, bool accepts_fragments)
 {
     const uint8_t load_word = BPF_LDX | BPF_MEM | BPF_W;
     emit(code, (struct bpf_insn){load_word, PACKET, CONTEXT, offsetof(struct xdp_md, data)});
@@ -81,7 +105,13 @@ static void require_bytes(struct code *code, uint32_t bytes)
          (struct bpf_insn){load_word, PACKET_END, CONTEXT, offsetof(struct xdp_md, data_end)});
     emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV | BPF_X, VALUE, PACKET});
     emit(code, (struct bpf_insn){BPF_ALU64 | BPF_ADD, VALUE, .imm = (int32_t)bytes});
-    emit(code, (struct bpf_insn){BPF_JMP | BPF_JGT | BPF_X, VALUE, PACKET_END, TO_KERNEL});
+    emit(code, (struct bpf_insn){BPF_JMP | BPF_JLE | BPF_X, VALUE, PACKET_END, TO_HEADERS});
+    if (accepts_fragments) {
+        copy_headers(code, bytes);
+    } else {
+        jump(code, TO_KERNEL);
+    }
+    place(code, TO_HEADERS);
 }
 
 static void require(struct code *code, uint8_t width, uint32_t offset, uint32_t value)
@@ -106,7 +136,9 @@ static void take_arp(struct code *code, uint32_t ipv4)
     jump_if(code, BPF_JNE, htons(ETHERTYPE_ARP), TO_IPV4);
     load(code, BPF_W, OFFSET_ARP_TARGET_IPV4);
     jump_if(code, BPF_JEQ, htonl(ipv4), TO_PORT);
-    require(code, BPF_W, OFFSET_ARP_SENDER_IPV4, htonl(ipv4));
+    /* In halves, because this field is not aligned in a copy. */
+    require(code, BPF_H, OFFSET_ARP_SENDER_IPV4, htons((uint16_t)(ipv4 >> 16)));
+    require(code, BPF_H, OFFSET_ARP_SENDER_IPV4 + 2, htons((uint16_t)ipv4));
     jump(code, TO_PORT);
     place(code, TO_IPV4);
 }
@@ -145,10 +177,12 @@ static void redirect(struct code *code, int map_fd)
     emit(code, (struct bpf_insn){BPF_JMP | BPF_EXIT});
 }
 
-static void assemble(struct code *code, const struct xdp_match *match, int map_fd)
+static void
+assemble(struct code *code, const struct xdp_match *match, int map_fd, bool accepts_fragments)
 {
     _Static_assert(OFFSET_ARP_TARGET_IPV4 + 4 == HEADERS_BYTES, "one length fits ARP and UDP");
-    require_bytes(code, HEADERS_BYTES + (match->vlan != 0 ? VLAN_TAG_BYTES : 0));
+    emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV | BPF_X, CONTEXT, BPF_REG_1});
+    find_headers(code, HEADERS_BYTES + (match->vlan != 0 ? VLAN_TAG_BYTES : 0), accepts_fragments);
     if (match->vlan != 0) {
         require_vlan(code, match->vlan);
     }
@@ -187,8 +221,10 @@ static int types_load(struct btf *types)
     return result == 0 ? function : result;
 }
 
-static int code_load(const struct code *code, uint32_t flags)
+static int code_load(const struct xdp_match *match, int map_fd, bool accepts_fragments)
 {
+    struct code code = {0};
+    assemble(&code, match, map_fd, accepts_fragments);
     struct btf *types = btf__new_empty();
     int result = types != NULL ? types_load(types) : -ENOMEM;
     if (result >= 0) {
@@ -201,27 +237,25 @@ static int code_load(const struct code *code, uint32_t flags)
         options.func_info = &function;
         options.func_info_cnt = 1;
         options.func_info_rec_size = sizeof function;
-        options.prog_flags = flags;
-        result = bpf_prog_load(BPF_PROG_TYPE_XDP, LIBXDP_PROGRAM, "Apache-2.0", code->instructions,
-                               code->count, &options);
+        options.prog_flags = accepts_fragments ? BPF_F_XDP_HAS_FRAGS : 0;
+        result = bpf_prog_load(BPF_PROG_TYPE_XDP, LIBXDP_PROGRAM, "Apache-2.0", code.instructions,
+                               code.count, &options);
     }
     btf__free(types);
     return result;
 }
 
-int xdp_program_load(const struct xdp_match *match, uint32_t queue_end)
+int xdp_program_load(const struct xdp_match *match, uint32_t queue_end, bool accepts_fragments)
 {
     int map_fd = bpf_map_create(BPF_MAP_TYPE_XSKMAP, LIBXDP_MAP, sizeof(uint32_t), sizeof(int),
                                 queue_end, NULL);
     if (map_fd < 0) {
         return map_fd;
     }
-    struct code code = {0};
-    assemble(&code, match, map_fd);
-    /* With a jumbo MTU, drivers need a program that accepts packets in several buffers. This one
-     * reads only headers. Linux has the flag since 5.18. */
-    int result = code_load(&code, BPF_F_XDP_HAS_FRAGS);
-    result = result == -EINVAL ? code_load(&code, 0) : result;
+    int result = code_load(match, map_fd, accepts_fragments);
+    if (result == -EINVAL && accepts_fragments) { /* Linux has flag and helper since 5.18. */
+        result = code_load(match, map_fd, false);
+    }
     (void)close(map_fd); /* The program keeps the map. */
     return result;
 }

@@ -23,8 +23,10 @@ struct xdp_match {
     uint32_t udp_port_count;
 };
 
-/* Load the program for the queues below `queue_end`. Returns its descriptor or -errno. */
-MUST_USE int xdp_program_load(const struct xdp_match *match, uint32_t queue_end);
+/* Load the program for the queues below `queue_end`. With a jumbo MTU, drivers need one that
+ * accepts packets in fragments. Returns its descriptor or -errno. */
+MUST_USE int
+xdp_program_load(const struct xdp_match *match, uint32_t queue_end, bool accepts_fragments);
 
 /* Whether the type information with this id is that of such a program. */
 bool xdp_program_has_types(uint32_t btf_id);

@@ -13,6 +13,10 @@
 #define CODE_MAX 128u
 #define SKIPPED  77
 
+/* The kernel prepares no empty linear part. For that layout the test lets the program want a longer
+ * one than any packet has. */
+static enum { WITHOUT_FRAGMENTS, LINEAR, EMPTY_LINEAR_PART, SHORT_LINEAR_PART } layout;
+
 typedef int loader(enum bpf_prog_type type,
                    const char *name,
                    const char *license,
@@ -34,9 +38,14 @@ int changed_load(enum bpf_prog_type type,
     ASSERT(count <= CODE_MAX);
     memcpy(changed, code, count * sizeof *code);
     for (size_t i = 1; i < count; i++) {
-        if (code[i].code == (BPF_JMP | BPF_CALL)) {
+        if (code[i].code == (BPF_JMP | BPF_CALL) && code[i].imm == BPF_FUNC_redirect_map) {
             ASSERT(code[i - 1].imm == XDP_PASS);
             changed[i - 1].imm = XDP_DROP;
+        }
+    }
+    for (size_t i = 0; i < count && layout == EMPTY_LINEAR_PART; i++) {
+        if (code[i].code == (BPF_JMP | BPF_JLE | BPF_X)) {
+            changed[i - 1].imm = PORT_MTU_MAX;
         }
     }
     return real_load(type, name, license, changed, count, options);
@@ -47,20 +56,39 @@ struct packet {
     uint32_t count;
 };
 
-static bool takes(struct xdp_match match, struct packet packet)
+/* The action, or -errno. */
+static int verdict(struct xdp_match match, struct packet packet)
 {
     static struct bpf_test_run_opts run = {.sz = sizeof run};
+    static const struct xdp_md context = {.data_end = ETHERNET_BYTES};
     static struct packet input;
-    int fd = xdp_program_load(&match, 1);
+    int fd = xdp_program_load(&match, 1, layout != WITHOUT_FRAGMENTS);
     assert_true(fd >= 0);
     input = packet;
     run.data_size_out = 0;
+    run.ctx_size_out = 0;
     run.data_in = input.bytes;
     run.data_size_in = input.count;
-    assert_int_equal(bpf_prog_test_run_opts(fd, &run), 0);
+    run.ctx_in = layout == SHORT_LINEAR_PART ? &context : NULL;
+    run.ctx_size_in = layout == SHORT_LINEAR_PART ? sizeof context : 0;
+    int result = bpf_prog_test_run_opts(fd, &run);
     (void)close(fd);
-    assert_true(run.retval == XDP_DROP || run.retval == XDP_PASS);
-    return run.retval == XDP_DROP;
+    return result == 0 ? (int)run.retval : result;
+}
+
+/* All layouts must have the same verdict. Linux prepares a short linear part since 6.18. */
+static bool takes(struct xdp_match match, struct packet packet)
+{
+    layout = WITHOUT_FRAGMENTS;
+    int expected = verdict(match, packet);
+    assert_true(expected == XDP_DROP || expected == XDP_PASS);
+    for (layout = LINEAR; layout <= SHORT_LINEAR_PART; layout++) {
+        int found = verdict(match, packet);
+        if (layout != SHORT_LINEAR_PART || found != -EINVAL) {
+            assert_int_equal(found, expected);
+        }
+    }
+    return expected == XDP_DROP;
 }
 
 static struct packet datagram(uint32_t ipv4, uint16_t port)
@@ -104,7 +132,11 @@ static void own_address_gets_its_ipv4_and_arp(void **state)
     assert_true(takes(match, arp(OTHER, OWN)));
     assert_true(takes(match, arp(OWN, OTHER)));
     assert_false(takes(match, datagram(OWN, 68))); /* DHCP */
-    assert_false(takes(match, arp(1, OTHER)));
+    assert_false(takes(match, arp(OWN ^ 1u, OTHER)));
+    assert_false(takes(match, arp(OWN ^ 1u << 16, OTHER)));
+    struct packet truncated = datagram(OWN, 1);
+    truncated.count = HEADERS_BYTES - 1;
+    assert_false(takes(match, truncated));
     assert_false(takes(match, datagram(OTHER, 1)));
     assert_false(takes(match, with_byte(datagram(OWN, 1), OFFSET_ETHERTYPE, 0x86)));
     assert_false(takes(match, tagged(datagram(OWN, 1), 7)));
@@ -142,7 +174,7 @@ static void shared_address_gets_only_whole_datagrams_to_its_ports(void **state)
 
 int main(void)
 {
-    if (xdp_program_load(&(struct xdp_match){OWN}, 1) == -EPERM) {
+    if (xdp_program_load(&(struct xdp_match){OWN}, 1, true) == -EPERM) {
         (void)fputs("skipped: loading an XDP program needs root\n", stderr);
         return SKIPPED;
     }

@@ -100,6 +100,20 @@ static void cloud_cards_get_generic_xdp_with_a_remedy(void **state)
     assert_true(xdp_mode_expect(&card, &features, false).is_forced);
 }
 
+static void mlx5_gets_fragments_only_where_they_reach_the_socket(void **state)
+{
+    (void)state;
+    const uint64_t features = XDP_FEATURES_NATIVE | XDP_FEATURE_FRAGMENTS;
+    struct interface card = {"e", .driver = "mlx5_core", .mtu = 1500, .linux_version = 6005};
+    assert_false(xdp_mode_allows_fragments(&card)); /* The MTU may grow later. */
+    assert_false(xdp_mode_expect(&card, &features, false).is_generic);
+    card.mtu = 9000;
+    assert_true(xdp_mode_expect(&card, &features, false).is_generic);
+    card.linux_version = 6006;
+    assert_true(xdp_mode_allows_fragments(&card));
+    assert_false(xdp_mode_expect(&card, &features, false).is_generic);
+}
+
 /* The checks that a port survives, at most 1000, if its counts grow by `step` in each. */
 static uint32_t checks_survived(uint64_t sent_before, struct tx_sample step)
 {
@@ -131,6 +145,7 @@ static void port_is_mute_if_it_gets_packets_and_sends_none(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(mlx5_gets_fragments_only_where_they_reach_the_socket),
         cmocka_unit_test_setup_teardown(card_needs_a_driver_for_user_space, root_folder_make,
                                         root_folder_remove),
         cmocka_unit_test_setup_teardown(shared_card_is_refused_while_the_machine_uses_it,
