@@ -48,7 +48,7 @@ net_lib = static_library(
   'dpdk/nic_dpdk_link.c', 'dpdk/nic_dpdk_probe.c', 'dpdk/nic_dpdk_watch.c',
   'kernel/capture_file.c', 'kernel/pci_nic.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
   'kernel/link_socket.c', 'kernel/packet_ring.c', 'kernel/survey.c', 'kernel/xdp.c', 'kernel/xdp_program.c',
-  'kernel/driver_socket.c', 'kernel/shared_nic.c', 'kernel/xdp_mode.c', pcapng_sources,
+  'kernel/driver_socket.c', 'kernel/shared_nic.c', 'kernel/static_neighbours.c', 'kernel/xdp_mode.c', pcapng_sources,
   include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,
   c_args: commit_path_args,
 )

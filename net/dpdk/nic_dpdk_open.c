@@ -463,7 +463,12 @@ static int port_start(struct nic_port *port, struct fault *fault)
         result = packets_filter(port, plan, fault);
     }
     for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
-        result = queue_init(port->queues[i], plan, fault);
+        struct nic_queue *queue = port->queues[i];
+        result = queue_init(queue, plan, fault);
+        if (result == 0 && port->kind == NIC_AF_XDP) {
+            result = shared_nic_follow_neighbours(&queue->shared_nic, &port->interface,
+                                                  &queue->endpoint, fault);
+        }
     }
     if (result == 0) {
         result = threads_start(port, plan, fault);

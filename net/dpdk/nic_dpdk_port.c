@@ -31,7 +31,7 @@ uint64_t nic_port_coarse_now_ns(void)
 void nic_queue_read_copies(struct nic_queue *queue)
 {
     queue->awaits_arp = false;
-    if (queue->shared_nic.arp_fd >= 0) {
+    if (queue->port->kind == NIC_AF_XDP) {
         shared_nic_learn(&queue->shared_nic, &queue->endpoint, queue->now_ns);
     }
 }

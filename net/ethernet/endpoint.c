@@ -17,6 +17,7 @@ void endpoint_init(struct endpoint *endpoint,
     endpoint->counters = counters;
     endpoint->accept = (struct nic_accept){0};
     endpoint->gateway = (struct endpoint_gateway){0};
+    endpoint->statics = NULL;
     endpoint->only_learns = false;
     endpoint->arp = (struct endpoint_answers){0};
     endpoint->echoes = (struct endpoint_answers){0};
@@ -180,8 +181,25 @@ static inline uint32_t next_hop(struct endpoint *endpoint, uint32_t ipv4, uint64
 uint32_t
 endpoint_silent_hop(struct endpoint *endpoint, uint32_t ipv4, uint64_t patience_ns, uint64_t now_ns)
 {
+    if (neighbours_peek(&endpoint->neighbours, ipv4, now_ns) != NULL) {
+        return 0;
+    }
     uint32_t hop = next_hop(endpoint, ipv4, now_ns);
     return neighbours_unanswered_ns(&endpoint->neighbours, hop) >= patience_ns ? hop : 0;
+}
+
+/* A static neighbour counts as if it had answered a request at once. */
+__attribute__((noinline)) static bool
+learn_static(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns, struct mac *mac)
+{
+    const struct neighbour_list *statics = endpoint->statics;
+    uint32_t place = statics != NULL ? neighbour_list_find(statics, ipv4) : 0;
+    if (statics == NULL || place == statics->count) {
+        return false;
+    }
+    *mac = statics->entries[place].mac;
+    change_count(endpoint->counters, neighbours_learn(&endpoint->neighbours, ipv4, mac, now_ns));
+    return true;
 }
 
 bool endpoint_route(struct endpoint *endpoint,
@@ -196,20 +214,24 @@ bool endpoint_route(struct endpoint *endpoint,
         return false;
     }
     uint32_t hop = next_hop(endpoint, to.ipv4, now_ns);
-    switch (neighbours_find(&endpoint->neighbours, hop, now_ns, mac)) {
-    case NEIGHBOUR_KNOWN:
-        return true;
-    case NEIGHBOUR_AGEING:
-        *wanted_ipv4 = hop;
-        return true;
-    case NEIGHBOUR_UNKNOWN:
-        *wanted_ipv4 = hop;
-        break;
-    case NEIGHBOUR_PENDING:
-        break;
+    if (hop != to.ipv4) {
+        neighbours_keep_router(&endpoint->neighbours, hop, now_ns);
     }
-    endpoint->counters->tx_unresolved++;
-    return false;
+    enum neighbour_lookup lookup = neighbours_find(&endpoint->neighbours, hop, now_ns, mac);
+    if (LIKELY(lookup == NEIGHBOUR_KNOWN) || learn_static(endpoint, hop, now_ns, mac)) {
+        return true;
+    }
+    *wanted_ipv4 = lookup == NEIGHBOUR_PENDING ? 0 : hop;
+    if (lookup == NEIGHBOUR_AGEING) {
+        return true;
+    }
+    const struct mac *heard = neighbours_peek(&endpoint->neighbours, to.ipv4, now_ns);
+    if (heard == NULL) {
+        endpoint->counters->tx_unresolved++;
+        return false;
+    }
+    *mac = *heard;
+    return true;
 }
 
 void endpoint_request(struct endpoint *endpoint,

@@ -34,6 +34,7 @@ struct endpoint_gateway {
 struct endpoint {
     struct headers_end self;
     struct endpoint_gateway gateway;
+    const struct neighbour_list *statics; /* These need no ARP. It may be NULL. */
     struct nic_counters *counters;
     struct nic_accept accept;
     bool only_learns; /* From ARP requests: another endpoint of this address replies. */
@@ -65,7 +66,8 @@ enum endpoint_verdict endpoint_receive(struct endpoint *endpoint,
                                        struct headers_found *found);
 
 /* Find the MAC address for a frame to `to`, which is the gateway's if `to` is outside of the
- * subnet. False: it is unknown, and the frame counts as tx_unresolved or tx_unknown. Unless
+ * subnet. While the gateway's is unknown, the one from which `to` was last heard stands in. False:
+ * it is unknown, and the frame counts as tx_unresolved or tx_unknown. Unless
  * `*wanted_ipv4` is 0, the caller sends an endpoint_request() for that address. */
 MUST_USE bool endpoint_route(struct endpoint *endpoint,
                              struct nic_address to,
@@ -73,8 +75,8 @@ MUST_USE bool endpoint_route(struct endpoint *endpoint,
                              struct mac *mac,
                              uint32_t *wanted_ipv4);
 
-/* The next hop to `ipv4`, if that has never answered ARP, although it was asked for `patience_ns`.
- * Otherwise 0. */
+/* The next hop to `ipv4`, if that has never answered ARP, although it was asked for `patience_ns`,
+ * and no other MAC address stands in. Otherwise 0. */
 uint32_t endpoint_silent_hop(struct endpoint *endpoint,
                              uint32_t ipv4,
                              uint64_t patience_ns,

@@ -6,6 +6,15 @@
 _Static_assert(NEIGHBOURS_MAX % NEIGHBOUR_WAYS == 0, "all sets are full size");
 _Static_assert((NEIGHBOUR_SETS & (NEIGHBOUR_SETS - 1)) == 0, "a mask selects the set");
 
+uint32_t neighbour_list_find(const struct neighbour_list *list, uint32_t ipv4)
+{
+    uint32_t place = 0;
+    while (place < list->count && list->entries[place].ipv4 != ipv4) {
+        place++;
+    }
+    return place;
+}
+
 void neighbours_init(struct neighbours *neighbours, uint64_t fresh_ns)
 {
     ASSERT(fresh_ns > 0);
@@ -40,9 +49,22 @@ is_valid(const struct neighbours *neighbours, const struct neighbour *entry, uin
            now_ns - entry->seen_ns < 2 * neighbours->fresh_ns;
 }
 
-/* The entry for a new address: a free one, else an unresolved one, else the one seen longest
- * ago. */
-static struct neighbour *entry_to_replace(struct neighbours *neighbours, uint32_t ipv4)
+enum worth { WORTH_UNRESOLVED, WORTH_RESOLVED, WORTH_ROUTER };
+
+/* A router that is still in use is valid, or has just been requested. */
+static enum worth
+worth_of(const struct neighbours *neighbours, const struct neighbour *entry, uint64_t now_ns)
+{
+    if (entry->is_router && (is_valid(neighbours, entry, now_ns) ||
+                             now_ns - entry->requested_ns < neighbours->fresh_ns)) {
+        return WORTH_ROUTER;
+    }
+    return entry->resolved ? WORTH_RESOLVED : WORTH_UNRESOLVED;
+}
+
+/* The entry for a new address: a free one, else the oldest among those of the least worth. */
+static struct neighbour *
+entry_to_replace(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
 {
     struct neighbour *set = set_find(neighbours, ipv4);
     struct neighbour *worst = &set[0];
@@ -50,8 +72,9 @@ static struct neighbour *entry_to_replace(struct neighbours *neighbours, uint32_
         if (set[i].ipv4 == 0) {
             return &set[i];
         }
-        bool worse =
-            set[i].resolved == worst->resolved ? set[i].seen_ns < worst->seen_ns : !set[i].resolved;
+        enum worth worth = worth_of(neighbours, &set[i], now_ns);
+        enum worth least = worth_of(neighbours, worst, now_ns);
+        bool worse = worth == least ? set[i].seen_ns < worst->seen_ns : worth < least;
         worst = worse ? &set[i] : worst;
     }
     return worst;
@@ -60,12 +83,29 @@ static struct neighbour *entry_to_replace(struct neighbours *neighbours, uint32_
 /* Add an unresolved entry. NULL: that would evict a valid neighbour, which a lookup must not. */
 static struct neighbour *entry_add(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
 {
-    struct neighbour *replaced = entry_to_replace(neighbours, ipv4);
+    struct neighbour *replaced = entry_to_replace(neighbours, ipv4, now_ns);
     if (is_valid(neighbours, replaced, now_ns)) {
         return NULL;
     }
     *replaced = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns};
     return replaced;
+}
+
+const struct mac *neighbours_peek(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
+{
+    const struct neighbour *entry = entry_find(neighbours, ipv4);
+    return entry != NULL && is_valid(neighbours, entry, now_ns) ? &entry->mac : NULL;
+}
+
+void neighbours_keep_router(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
+{
+    struct neighbour *entry = entry_find(neighbours, ipv4);
+    if (UNLIKELY(entry == NULL)) {
+        entry = entry_to_replace(neighbours, ipv4, now_ns);
+        *entry = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns};
+        entry->requested_ns = now_ns - NEIGHBOUR_REQUEST_NS; /* A request is due. */
+    }
+    entry->is_router = true;
 }
 
 uint32_t *neighbours_hop(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
@@ -143,7 +183,7 @@ enum neighbour_change neighbours_learn(struct neighbours *neighbours,
     if (LIKELY(entry != NULL)) {
         return entry_update(entry, mac, now_ns);
     }
-    entry = entry_to_replace(neighbours, ipv4);
+    entry = entry_to_replace(neighbours, ipv4, now_ns);
     bool evicted = is_valid(neighbours, entry, now_ns);
     *entry = (struct neighbour){.ipv4 = ipv4};
     (void)entry_update(entry, mac, now_ns);

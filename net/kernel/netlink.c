@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* SOCK_NONBLOCK */
 #include "net/kernel/netlink.h"
 
+#include <arpa/inet.h>
 #include <libmnl/libmnl.h>
 #include <linux/genetlink.h>
 #include <linux/if_link.h>
@@ -121,6 +122,27 @@ void netlink_link_read(uint32_t index, struct netlink_link *found)
     struct ifinfomsg *link = mnl_nlmsg_put_extra_header(request, sizeof(*link));
     link->ifi_index = (int)index;
     kernel_request(NETLINK_ROUTE, request, netlink_link_parse, found);
+}
+
+/* ---- Neighbours ---- */
+
+bool netlink_neighbour_parse(const struct nlmsghdr *message, struct netlink_neighbour *found)
+{
+    const struct ndmsg *neighbour = mnl_nlmsg_get_payload(message);
+    const struct nlattr *attributes[ATTRIBUTE_TYPES] = {0};
+    bool exists = message->nlmsg_type == RTM_NEWNEIGH;
+    if ((!exists && message->nlmsg_type != RTM_DELNEIGH) ||
+        mnl_nlmsg_get_payload_len(message) < sizeof *neighbour ||
+        neighbour->ndm_family != AF_INET) {
+        return false;
+    }
+    uint32_t ipv4 = 0;
+    (void)mnl_attr_parse(message, sizeof *neighbour, attribute_enter, attributes);
+    (void)value_copy(attributes[NDA_DST], &ipv4, sizeof ipv4);
+    *found = (struct netlink_neighbour){(uint32_t)neighbour->ndm_ifindex, ntohl(ipv4)};
+    found->is_static = exists && (neighbour->ndm_state & (NUD_PERMANENT | NUD_NOARP)) != 0 &&
+                       value_copy(attributes[NDA_LLADDR], found->mac.bytes, MAC_BYTES);
+    return ipv4 != 0;
 }
 
 /* ---- XDP features ---- */

@@ -6,6 +6,8 @@
 #ifndef NET_KERNEL_NETLINK_H
 #define NET_KERNEL_NETLINK_H
 
+#include "net/ethernet/headers.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -38,5 +40,15 @@ bool netlink_xdp_features_read(uint32_t index, uint64_t *features);
 /* Parse the reply that netlink_link_read() gets; `found` is a struct netlink_link. Parsing ends at
  * an attribute whose length does not fit into the message. Returns MNL_CB_OK. */
 int netlink_link_parse(const struct nlmsghdr *reply, void *found);
+
+struct netlink_neighbour {
+    uint32_t interface_index;
+    uint32_t ipv4;
+    bool is_static; /* The kernel sends to `mac` without ARP. False for a deleted neighbour. */
+    struct mac mac;
+};
+
+/* False: the message is not about an IPv4 neighbour. */
+bool netlink_neighbour_parse(const struct nlmsghdr *message, struct netlink_neighbour *found);
 
 #endif

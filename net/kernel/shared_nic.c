@@ -98,6 +98,21 @@ int shared_nic_open(struct shared_nic *shared,
     return udp_port_reserve(shared, *address, fault);
 }
 
+int shared_nic_follow_neighbours(struct shared_nic *shared,
+                                 const struct interface *interface,
+                                 struct endpoint *endpoint,
+                                 struct fault *fault)
+{
+    int result = shared->vlan == 0 ? static_neighbours_open(&shared->statics, interface->index) : 0;
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot open a netlink socket for the kernel's neighbours: %s. See `ulimit -n`",
+                  strerror(-result));
+    }
+    endpoint->statics = &shared->statics.list;
+    return result;
+}
+
 void shared_nic_close(struct shared_nic *shared)
 {
     if (shared->arp_fd >= 0) {
@@ -107,6 +122,7 @@ void shared_nic_close(struct shared_nic *shared)
         (void)close(shared->udp_fd);
     }
     routes_close(&shared->routes);
+    static_neighbours_close(&shared->statics);
     *shared = SHARED_NIC_CLOSED;
 }
 
@@ -121,13 +137,21 @@ struct endpoint_gateway shared_nic_gateway(const struct shared_nic *shared)
                                      .routes = &shared->routes};
 }
 
-void shared_nic_learn(const struct shared_nic *shared, struct endpoint *endpoint, uint64_t now_ns)
+void shared_nic_learn(struct shared_nic *shared, struct endpoint *endpoint, uint64_t now_ns)
 {
     if (endpoint->gateway.ipv4 == ENDPOINT_BY_ROUTES && routes_have_changed(&shared->routes)) {
         neighbours_forget_hops(&endpoint->neighbours);
     }
+    if (static_neighbours_read(&shared->statics)) {
+        for (uint32_t i = 0; i < shared->statics.list.count; i++) {
+            const struct neighbour_address *entry = &shared->statics.list.entries[i];
+            endpoint->counters->neighbours_moved +=
+                neighbours_refresh(&endpoint->neighbours, entry->ipv4, &entry->mac, now_ns) ==
+                NEIGHBOUR_MOVED;
+        }
+    }
     endpoint->only_learns = true;
-    for (uint32_t i = 0; i < COPIES_MAX; i++) {
+    for (uint32_t i = 0; i < COPIES_MAX && shared->arp_fd >= 0; i++) {
         uint8_t packet[ETHERNET_PACKET_MIN];
         struct headers_found found;
         ssize_t received = recv(shared->arp_fd, packet, sizeof packet, 0);

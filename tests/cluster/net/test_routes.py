@@ -1,4 +1,5 @@
 """Nodes on Ethernet ports of their own that are in a VLAN, or in subnets with a router between."""
+import os
 import re
 import subprocess
 
@@ -98,6 +99,49 @@ class Routes(EthernetCase):
             self.ip(f"n{node.number}", "route", "add", "10.0.0.0/8", "via", router_of(node),
                     "dev", "eth0", "onlink", "table", "7")
         self.check(made)
+
+    def mac(self, host):
+        return re.search(r"link/ether (\S+)", self.link(host))[1]
+
+    def test_nodes_and_a_client_speak_first_through_a_static_gateway_that_changes(self):
+        """As in a pod, no host has the gateway's address."""
+        made = self.two_subnets()
+        entry = "neighbour replace 169.254.1.1 dev eth0 lladdr "
+        for node in made.nodes:
+            host = f"n{node.number}"
+            self.ip(host, "address", "add", node.address.split(":")[0], "dev", "eth0")
+            self.ip(host, *"route add default via 169.254.1.1 dev eth0 onlink".split())
+            self.ip(host, *entry.split(), self.mac("home"))
+            node.start("--net", "af_xdp:eth0")
+        made.wait_healthy()
+        self.assertEqual(made[3].stop(), 0)
+
+        moved = "02:00:00:00:00:77"
+        self.ip("home", "link", "set", "eth0", "address", moved)
+        made[1].pause()  # The reports of these changes overflow its socket.
+        flood = "".join(f"neighbour {verb} 10.80.0.1 dev eth0 lladdr {moved}\n"
+                        for verb in ["replace", "del"] * 1000)
+        self.net.do(self.net["n1"], ["ip", "-batch", "-"], flood)
+        for host in "n1", "n2", "n3":
+            self.ip(host, *entry.split(), moved)
+        made[1].resume()
+        port = "af_xdp:eth0,address=10.78.0.50,gateway=169.254.1.1/32"
+        self.assert_exit(thole("append", "-c", made.path, "--timeout", "20s", input="x\n",
+                               place=self.net["n3"], env={**os.environ, "THOLE_NET": port}), 0)
+
+    def test_groups_find_peers_that_are_only_static_neighbours(self):
+        made = self.rigged(["n1", "n2", "home"], kernel=["n1", "n2"], groups=2)
+        for host, state in ("n1", "permanent"), ("n2", "noarp"), ("home", "permanent"):
+            self.net.do(self.net[host], ["sysctl", "-qw", "net.ipv4.conf.eth0.arp_ignore=8"], "")
+            self.net.set_queues(host, 2)
+            for other in {"n1", "n2"} - {host}:
+                self.ip(host, "neighbour", "replace", self.net.address(other), "dev", "eth0",
+                        "lladdr", self.mac(other), "nud", state)
+        for node in made.nodes:
+            node.start("--net", "af_xdp:eth0")
+        made.wait_healthy()
+        done = thole("net", "stat", "--json", "-c", made.path, "--group", "1", place=made.place)
+        self.assertEqual(set(re.findall(r'"port.tx_arp": ?(\d+)', done.stdout)), {"0"})
 
     def test_gateway_of_another_subnet_is_refused(self):
         made = self.rigged(["n1", "home"])

@@ -296,6 +296,63 @@ static void lookup_evicts_no_neighbour(void **state)
     assert_int_equal(counters.neighbours_evicted, evicted);
 }
 
+static void static_neighbour_needs_no_arp_and_never_expires(void **state)
+{
+    (void)state;
+    static struct neighbour_list statics = {.count = 1};
+    statics.entries[0] = (struct neighbour_address){peer_address.ipv4, peer_mac};
+    endpoint.statics = &statics;
+    struct mac mac;
+    uint32_t request;
+    uint64_t now_ns = NOW_NS;
+    for (uint32_t pause = 1; pause <= 3; now_ns += pause++ * FRESH_NS) {
+        assert_true(endpoint_route(&endpoint, peer_address, now_ns, &mac, &request));
+        assert_true(mac_equal(&mac, &peer_mac));
+        assert_int_equal(request, 0);
+    }
+    statics.count = 0;
+    assert_false(knows(&peer_mac, now_ns));
+}
+
+static uint32_t route_through_peer(const void *routes, uint32_t ipv4)
+{
+    (void)routes;
+    (void)ipv4;
+    return peer_address.ipv4;
+}
+
+/* Many clients send from `other_mac`, and each reply must go to `expected`. Returns the number of
+ * ARP requests. */
+static uint32_t serve_routed_clients(const struct mac *expected)
+{
+    endpoint.gateway = (struct endpoint_gateway){ENDPOINT_BY_ROUTES, .find = route_through_peer};
+    uint32_t request_count = 0;
+    for (uint32_t i = 1; i <= 8 * NEIGHBOURS_MAX; i++) {
+        const struct headers_end client = {other_mac, {0x0b000000 + i, 1}};
+        struct mac mac;
+        uint32_t request;
+        headers_build(packet, &client, &endpoint.self, 100);
+        assert_int_equal(receive(HEADERS_BYTES + 100, NOW_NS + i), ENDPOINT_FRAME);
+        assert_true(endpoint_route(&endpoint, client.address, NOW_NS + i, &mac, &request));
+        assert_true(mac_equal(&mac, expected));
+        request_count += request != 0;
+    }
+    return request_count;
+}
+
+static void routed_clients_do_not_evict_their_router(void **state)
+{
+    (void)state;
+    (void)request_receive(&peer_mac, peer_address.ipv4, self_address.ipv4, NOW_NS);
+    assert_int_equal(serve_routed_clients(&peer_mac), 0);
+}
+
+static void silent_router_is_replaced_by_the_mac_of_the_request(void **state)
+{
+    (void)state;
+    assert_int_equal(serve_routed_clients(&other_mac), 1);
+}
+
 /* ---- ICMP echo ---- */
 
 static uint32_t internet_sum(const uint8_t *at, uint32_t count)
@@ -483,6 +540,9 @@ int main(void)
         cmocka_unit_test_setup(zero_and_own_address_have_no_route, endpoint_new),
         cmocka_unit_test_setup(full_table_keeps_active_neighbours, endpoint_new),
         cmocka_unit_test_setup(lookup_evicts_no_neighbour, endpoint_new),
+        cmocka_unit_test_setup(static_neighbour_needs_no_arp_and_never_expires, endpoint_new),
+        cmocka_unit_test_setup(routed_clients_do_not_evict_their_router, endpoint_new),
+        cmocka_unit_test_setup(silent_router_is_replaced_by_the_mac_of_the_request, endpoint_new),
         cmocka_unit_test_setup(ping_is_answered_with_its_payload, endpoint_new),
         cmocka_unit_test_setup(other_icmp_is_not_answered, endpoint_new),
         cmocka_unit_test_setup(unwanted_frame_is_counted_and_teaches_nothing, endpoint_new),
