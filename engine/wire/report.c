@@ -11,6 +11,15 @@
 
 const struct report_row report_rows[REPORT_ITEMS] = {REPORT_TABLE(ROW, WORD_ROW)};
 
+const struct report_row report_follower_rows[FOLLOWER_ITEMS] = {
+    [FOLLOWER_WINDOW] = {"window_bytes", .metric = "follower_window_bytes",
+                         .help = "How much the leader may have in flight to the peer."},
+    [FOLLOWER_ROUND_TRIP] = {"round_trip_ns", .metric = "follower_round_trip_seconds",
+                             .help = "From sending an entry until the peer reports it durable."},
+    [FOLLOWER_NETWORK] = {"network_ns", .metric = "follower_network_seconds",
+                          .help = "The round trip to the peer without its disk."},
+};
+
 _Static_assert(STATS_NAME_MAX < REPORT_NAME_BYTES, "a list holds every name");
 
 enum report_item report_item_named(const char *name)
@@ -227,6 +236,23 @@ static uint8_t addressed_node(const char *name)
         strncmp(name, stem, bytes) == 0 && name[bytes] == '.' ? name + bytes + 1 : "";
     uint64_t node;
     return take_number(&rest, NODE_ID_MAX, '\0', &node) ? (uint8_t)node : 0;
+}
+
+const struct report_row *report_follower_row(const char *name, uint8_t *node)
+{
+    size_t bytes = strlen(REPORT_FOLLOWER_PREFIX);
+    const char *rest = strncmp(name, REPORT_FOLLOWER_PREFIX, bytes) == 0 ? name + bytes : "";
+    uint64_t id;
+    if (!take_number(&rest, NODE_ID_MAX, '.', &id)) {
+        return NULL;
+    }
+    *node = (uint8_t)id;
+    for (uint32_t item = 0; item < FOLLOWER_ITEMS; item++) {
+        if (strcmp(rest, report_follower_rows[item].name) == 0) {
+            return &report_follower_rows[item];
+        }
+    }
+    return NULL;
 }
 
 static void read_item(struct report *report, const struct report_list_item *received)

@@ -53,9 +53,10 @@ extern const struct report_row report_rows[REPORT_ITEMS];
 enum report_item report_item_named(const char *name);
 
 /* The lists that a STATS can name beside the histograms. The item `lists` announces them. */
-#define STATS_LIST_MAIN  0u
-#define STATS_LIST_EXTRA 128u /* The counters for which the main list has no room. */
-#define STATS_LIST_KEYS  129u /* For each key the fact `key.N`, with the text "NAME ROLE TIME". */
+#define STATS_LIST_MAIN      0u
+#define STATS_LIST_EXTRA     128u /* The counters for which the main list has no room. */
+#define STATS_LIST_KEYS      129u /* For each key the fact `key.N`: "NAME ROLE TIME". */
+#define STATS_LIST_FOLLOWERS 130u /* The fact `followers`, and the facts `follower.N.NAME`. */
 
 #define REPORT_KEY_PREFIX  "key."
 #define REPORT_KEY_UNIT_NS 1000000u /* Of that time. */
@@ -64,6 +65,16 @@ static inline uint64_t report_list_bit(uint32_t list)
 {
     return 1ull << (list - STATS_LIST_EXTRA);
 }
+
+/* What a leader knows about its stream to one follower. */
+enum follower_item { FOLLOWER_WINDOW, FOLLOWER_ROUND_TRIP, FOLLOWER_NETWORK, FOLLOWER_ITEMS };
+
+#define REPORT_FOLLOWER_PREFIX "follower."
+
+extern const struct report_row report_follower_rows[FOLLOWER_ITEMS];
+
+/* The row and the node of an item `follower.N.NAME`. NULL for any other name. */
+const struct report_row *report_follower_row(const char *name, uint8_t *node);
 
 /* ---- A report. ---- */
 

@@ -8,6 +8,7 @@ python_tests += {
   'compat_upgrade': ['test_upgrade.py', ['compat', 'heavy'], {'timeout': 1200}],
   'compat_batches': ['test_batches.py', ['compat'], {'timeout': 1200}],
   'compat_clients': ['test_clients.py', ['compat'], {'depends': installed_targets, 'timeout': 1200}],
+  'compat_followers': ['test_followers.py', ['compat'], {'timeout': 1200}],
   'compat_groups': ['test_groups.py', ['compat'], {'timeout': 1200}],
   'compat_keys': ['test_keys.py', ['compat'], {'timeout': 1200}],
   'compat_results': ['test_results.py', ['compat'], {'timeout': 1200}],

@@ -183,6 +183,10 @@ void replica_answer_stats(struct replica *r,
     } else if (list == STATS_LIST_KEYS && seal_is_layer(r->nic)) {
         reply.payload_bytes = stats_write_keys(r->nic, replica_wall_ns(r), frame->stats,
                                                r->status->stats, &reply.stats_reply);
+    } else if (list == STATS_LIST_FOLLOWERS) {
+        const struct follower_facts facts = replica_follower_facts(r);
+        reply.payload_bytes =
+            stats_write_followers(&facts, frame->stats, r->status->stats, &reply.stats_reply);
     } else if (list <= REPLICA_HISTOGRAM_LAST) {
         reply.payload_bytes = write_histogram(r, frame->stats, &reply.stats_reply);
     } else {

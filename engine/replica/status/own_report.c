@@ -67,10 +67,38 @@ static void add_readers(const struct replica *r, struct report *report)
     report_set(report, REPORT_readers_outdated_offset, is_recent ? outdated->offset : 0);
 }
 
+static bool leads(const struct replica *r)
+{
+    return r->opened && raft_is_leader(r->raft);
+}
+
+static raft_set unheard_peers(const struct replica *r)
+{
+    return r->opened ? raft_silent_members(r->raft, 2 * r->config.election_max_ns) : 0;
+}
+
+/* The figures of a silent follower are outdated, so it has none. */
+struct follower_facts replica_follower_facts(const struct replica *r)
+{
+    struct follower_facts facts = {0};
+    const raft_set unheard = unheard_peers(r);
+    for (uint32_t i = 0; leads(r) && i < r->context.peer_count; i++) {
+        const struct stream_out *out = &r->outs[i];
+        if (out->active && !set_has(unheard, out->peer)) {
+            uint64_t *values = facts.values[facts.count];
+            facts.nodes[facts.count++] = out->peer;
+            values[FOLLOWER_WINDOW] = out->flight.window.bytes;
+            values[FOLLOWER_ROUND_TRIP] = out->trip.smoothed_ns;
+            values[FOLLOWER_NETWORK] = out->flight.trip.smoothed_ns;
+        }
+    }
+    return facts;
+}
+
 static raft_set peers_limited_by(const struct replica *r, enum stream_limit limit)
 {
     raft_set peers = 0;
-    for (uint32_t i = 0; r->opened && raft_is_leader(r->raft) && i < r->context.peer_count; i++) {
+    for (uint32_t i = 0; leads(r) && i < r->context.peer_count; i++) {
         peers |= stream_out_limit(&r->outs[i]) == limit ? set_of(r->outs[i].peer) : 0;
     }
     return peers;
@@ -78,8 +106,7 @@ static raft_set peers_limited_by(const struct replica *r, enum stream_limit limi
 
 static void add_peers(const struct replica *r, struct report *report)
 {
-    report_set(report, REPORT_peers_unheard,
-               r->opened ? raft_silent_members(r->raft, 2 * r->config.election_max_ns) : 0);
+    report_set(report, REPORT_peers_unheard, unheard_peers(r));
     struct nic_address from = {0};
     uint8_t peer = replica_peer_elsewhere(r, &from);
     report_set_elsewhere(report, peer, from);
@@ -174,5 +201,6 @@ void replica_fill_report(struct replica *r, struct report *report)
     add_counters(report, of_replica, &r->counters);
     add_counters(report, of_raft, r->opened ? raft_counters(r->raft) : NULL);
     uint64_t of_keys = seal_is_layer(r->nic) ? report_list_bit(STATS_LIST_KEYS) : 0;
-    report_set(report, REPORT_lists, report_list_bit(STATS_LIST_EXTRA) | of_keys);
+    uint64_t of_leader = leads(r) ? report_list_bit(STATS_LIST_FOLLOWERS) : 0;
+    report_set(report, REPORT_lists, report_list_bit(STATS_LIST_EXTRA) | of_keys | of_leader);
 }

@@ -133,3 +133,28 @@ uint32_t stats_write_keys(const struct nic *nic,
     *reply = page.reply;
     return page.bytes;
 }
+
+uint32_t stats_write_followers(const struct follower_facts *facts,
+                               struct wire_stats request,
+                               uint8_t out[STATS_BYTES_MAX],
+                               struct wire_stats_reply *reply)
+{
+    struct page page = {.out = out, .reply.first = request.first};
+    if (page_wants_next(
+            &page)) { /* A list is never empty, even if the leadership has just ended. */
+        page_add(&page, (struct wire_item){.name = "followers", .value = facts->count});
+    }
+    for (uint32_t i = 0; i < facts->count; i++) {
+        for (uint32_t item = 0; item < FOLLOWER_ITEMS; item++) {
+            if (facts->values[i][item] == 0 || !page_wants_next(&page)) {
+                continue;
+            }
+            char name[STATS_NAME_MAX + 1];
+            (void)snprintf(name, sizeof name, REPORT_FOLLOWER_PREFIX "%u.%s", facts->nodes[i],
+                           report_follower_rows[item].name);
+            page_add(&page, (struct wire_item){.name = name, .value = facts->values[i][item]});
+        }
+    }
+    *reply = page.reply;
+    return page.bytes;
+}

@@ -20,4 +20,16 @@ uint32_t stats_write_keys(const struct nic *nic,
                           uint8_t out[STATS_BYTES_MAX],
                           struct wire_stats_reply *reply);
 
+struct follower_facts {
+    uint32_t count;
+    uint8_t nodes[PEERS_MAX];
+    uint64_t values[PEERS_MAX][FOLLOWER_ITEMS]; /* 0: unknown, so the item is absent. */
+};
+
+/* The same for STATS_LIST_FOLLOWERS. */
+uint32_t stats_write_followers(const struct follower_facts *facts,
+                               struct wire_stats request,
+                               uint8_t out[STATS_BYTES_MAX],
+                               struct wire_stats_reply *reply);
+
 #endif

@@ -71,6 +71,7 @@ void replica_watch_overload(struct replica *r);
 
 /* own_report.c: all items of the replica and its host. */
 void replica_fill_report(struct replica *r, struct report *report);
+struct follower_facts replica_follower_facts(const struct replica *r);
 
 /* stages.c: for how long a leader's entries have waited without a commit, at least. */
 uint64_t replica_commit_stalled_ns(struct replica *r);

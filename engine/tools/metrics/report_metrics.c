@@ -83,6 +83,20 @@ static void add_peers(const struct series *node, const struct report *report)
     }
 }
 
+/* If the followers change between two pages, an item can arrive twice. */
+static void add_followers(const struct series *node, const struct report_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct report_list_item *item = &list->items[i];
+        uint8_t id = 0;
+        const struct report_row *row = report_follower_row(item->name, &id);
+        if (row != NULL && report_list_find(list, item->name) == item) {
+            struct series peer = series_with_number(node, "peer", id);
+            add_value(&peer, (struct metric){row->metric, row->help}, item);
+        }
+    }
+}
+
 static void add_padding(const struct series *node, const struct report *report)
 {
     const struct metric metric = {
@@ -118,6 +132,7 @@ void report_metrics_add(const struct series *node,
         add_item(node, &list->items[i]);
     }
     add_peers(node, report);
+    add_followers(node, list);
     add_padding(node, report);
     for (uint32_t i = 0; i < list->key_count; i++) {
         add_key(node, &list->keys[i]);

@@ -13,6 +13,7 @@ from harness.metrics import MONITORING, Samples
 
 ALERTS = os.path.join(MONITORING, "alerts.yml")
 LONG_LINES = ("x" * 59990 + "\n") * 200  # More than a log of 8 MiB holds.
+AFTER_A_POLL = {"thole_follower_network_seconds"}  # The manual names it below its tables.
 
 
 def text_of(*path):
@@ -61,6 +62,8 @@ class Figures(Metrics):
         self.assertEqual(found.by("group", "cluster_healthy"), {"1": 0})
         self.assertEqual(self.samples(made, "--node", dead, code=4).by("node", "node_up"),
                          {dead: 0})
+        made.wait(lambda: dead not in self.samples(made).by("peer", "follower_window_bytes"),
+                  "the figures of the silent follower end")
 
     def test_padding_is_what_an_entry_leaves_of_its_last_page(self) -> None:
         made, _ = self.healthy(count=1, groups=1, storage="small_entries = 1k\n")
@@ -88,6 +91,11 @@ class Figures(Metrics):
         self.assertEqual(found.by("node", "node_lag_entries", **own), dict.fromkeys("123", 0))
         self.assertAlmostEqual(found.one("log_fill_ratio", **leader), found.one(
             "log_used_bytes", **leader) / found.one("log_room_bytes", **leader), 5)
+        for name in "follower_window_bytes", "follower_round_trip_seconds":
+            self.assertEqual(set(found.by("node", name, **own)), {str(status["leader"])})
+            values = found.by("peer", name, **leader)
+            self.assertEqual(set(values), set("123") - {str(status["leader"])})
+            self.assertGreater(min(values.values()), 0)
         self.assertGreater(found.one("loop_busy_seconds_total", **leader), 0)
         for name in ("commit_duration_seconds", "disk_write_duration_seconds",
                      "loop_iteration_duration_seconds"):
@@ -106,7 +114,7 @@ class Figures(Metrics):
                           re.M)
         listed = {"thole_" + name for name in re.findall(r"`(\w+)`", " ".join(rows))}
         self.assertEqual(listed, {name for name, kind in found.types.items()
-                                  if kind != "counter" or name in listed})
+                                  if kind != "counter" or name in listed} - AFTER_A_POLL)
         health = text_of(REPOSITORY, "docs", "reference", "findings.md")
         for kind in "failure", "warning":
             table = health.split(f"| {kind} | meaning |")[1].split("\n\n")[0]

@@ -86,6 +86,8 @@ class Largest(changing.Light):
             self.assertEqual(sum(found.by("finding", "finding", group=group).values()), 1)
             for name in "log_retention_bytes", "raft_failovers_total", "key_last_used_time_seconds":
                 self.assertEqual(len(found.by("node", name, group=group)), MEMBERS)
+            self.assertEqual(len(found.by("peer", "follower_window_bytes", group=group)),
+                             MEMBERS - 1)
         (stat,) = self.objects("net stat", "--group", 1)
         self.assertEqual([node["facts"]["groups"] for node in stat["nodes"]], [2] * MEMBERS)
         self.assertEqual([len(one["members"]) for one in self.objects("member list")],

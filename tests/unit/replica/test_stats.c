@@ -77,6 +77,41 @@ static void receive_text(const char *name, const char *text)
     report_receive(&report, &reply, &list);
 }
 
+static void receive_followers(const struct follower_facts *facts)
+{
+    report_begin(&report, REPORT_ALL);
+    report_set(&sent, REPORT_lists,
+               report_list_bit(STATS_LIST_EXTRA) | report_list_bit(STATS_LIST_FOLLOWERS));
+    while (report_request(&report).histogram != STATS_LIST_FOLLOWERS) {
+        (void)exchange();
+    }
+    while (!report.is_complete) {
+        struct wire_frame reply = empty_reply();
+        reply.payload_bytes =
+            stats_write_followers(facts, report_request(&report), payload, &reply.stats_reply);
+        assert_true(reply.stats_reply.count > 0);
+        report_receive(&report, &reply, &list);
+    }
+}
+
+static void followers_have_only_the_facts_that_are_known(void **state)
+{
+    (void)state;
+    struct follower_facts facts = {0};
+    receive_followers(&facts);
+    const uint32_t other_count = list.count;
+    for (; facts.count < PEERS_MAX; facts.count++) {
+        facts.nodes[facts.count] = (uint8_t)(NODE_ID_MAX - facts.count);
+        memcpy(facts.values[facts.count], (uint64_t[]){4096, 900, facts.count},
+               sizeof facts.values[0]);
+    }
+    receive_followers(&facts);
+    assert_int_equal(list.count, other_count + PEERS_MAX * FOLLOWER_ITEMS - 1);
+    assert_null(report_list_find(&list, "follower.63.network_ns"));
+    assert_int_equal(report_list_find(&list, "follower.48.network_ns")->value, 15);
+    assert_true(list.count + KEYS_MAX < REPORT_LIST_ITEMS_MAX);
+}
+
 static void every_item_arrives_once(void **state)
 {
     (void)state;
@@ -322,6 +357,7 @@ int main(void)
         cmocka_unit_test_setup(unknown_items_and_malformed_texts_are_only_listed, set_up),
         cmocka_unit_test_setup(the_host_is_asked_only_for_a_reply_that_reaches_its_item, set_up),
         cmocka_unit_test_setup(keys_are_listed_by_their_names_as_typed, set_up),
+        cmocka_unit_test_setup(followers_have_only_the_facts_that_are_known, set_up),
         cmocka_unit_test_setup(no_item_follows_the_last_number, set_up),
         cmocka_unit_test_setup(a_time_counts_in_the_bucket_that_is_named_after_its_end, set_up),
         cmocka_unit_test_setup(a_histogram_arrives_from_one_incarnation, set_up),

@@ -27,13 +27,17 @@ static void items_peers_and_keys_become_metrics(void **state)
 {
     (void)state;
     static const struct report_list list = {
-        .count = 7,
+        .count = 11,
         .items = {{"loop.busy_ns", "", 1500000000, WIRE_ITEM_COUNTER},
                   {"replica.scrub_waiting", "", 2, WIRE_ITEM_COUNTER},
                   {"port.tx_dropped", "", 3, WIRE_ITEM_DROP},
                   {"frames.wrong_crc", "", 4, WIRE_ITEM_DROP},
                   {"newer.things", "", 5, WIRE_ITEM_COUNTER},
                   {"program.start_ns", "", 6000000000, WIRE_ITEM_FACT},
+                  {"follower.63.window_bytes", "", 4096, WIRE_ITEM_FACT},
+                  {"follower.63.window_bytes", "", 7777, WIRE_ITEM_FACT},
+                  {"follower.63.newer", "", 7777, WIRE_ITEM_FACT},
+                  {"follower.2.network_ns", "", 250000000, WIRE_ITEM_FACT},
                   {"port.tx_external", "", 0, WIRE_ITEM_COUNTER}},
         .key_count = 1,
         .keys = {{"Bill@a", "writer", 7000000000}},
@@ -54,6 +58,10 @@ static void items_peers_and_keys_become_metrics(void **state)
     assert_has("thole_node_reaches_peer{n=\"1\",peer=\"2\"} 1");
     assert_has("thole_node_reaches_peer{n=\"1\",peer=\"3\"} 0");
     assert_has("thole_key_last_used_time_seconds{n=\"1\",key=\"Bill@a\",role=\"writer\"} 7.0");
+    assert_has("thole_follower_window_bytes{n=\"1\",peer=\"63\"} 4096");
+    assert_has("thole_follower_network_seconds{n=\"1\",peer=\"2\"} 0.25");
+    assert_null(strstr(text, "7777"));
+    assert_null(strstr(text, "follower_round_trip"));
     assert_null(strstr(text, "tx_external"));
     assert_null(strstr(text, "reason=\"tx_dropped\""));
 }
