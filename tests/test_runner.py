@@ -226,6 +226,10 @@ class Choosing(RunnerCase):
                 ("default", ["test_voter"], False)]:
             self.assertEqual(test.may_be_wanted({suite}, words), wanted, (suite, words))
 
+    def test_misspelt_suite_is_refused_beside_a_valid_one(self):
+        with self.assertRaisesRegex(Failure, "some .*assan"):
+            self.program("default", "assan")
+
     def test_case_whose_name_or_part_is_not_in_its_file_is_refused(self):
         for old, new in [('"measure"', '"mea" + "sure"'), ("cases.main()", textwrap.dedent("""
                 setattr(Some, "test_hid" + "den", Some.test_passes)

@@ -13,7 +13,7 @@ import re
 
 from . import ROOT, Failure, builds
 from .job import Job, read_text, run_all
-from .parts import DEV, PARTS, suites_after_mark, suites_of
+from .parts import DEV, PARTS, TRAITS, suites_after_mark, suites_of
 
 # A macro that wraps a case has a name like CORE_TEST. report.py fails a case that is not found.
 CMOCKA_CASE = re.compile(r"(?:cmocka_unit_test\w*|_TEST)\(\s*(\w+)")
@@ -84,10 +84,19 @@ def read(scratch, parts, words):
     return wanted
 
 
+def check_suites(name: str, suites: set) -> None:
+    """Beside a valid suite, a misspelt one would silently keep the test out of a part."""
+    known = suites_of(PARTS) | TRAITS
+    if suites - known:
+        raise Failure(1, f"{name} names an unknown suite: {', '.join(sorted(suites - known))}. "
+                         f"The suites are {', '.join(sorted(known))}")
+
+
 def test_of(entry, targets):
     needed = [targets[name] for name in entry["depends"]]
     command = entry["cmd"]
     suites = {suite.split(":", 1)[1] for suite in entry["suite"] if ":" in suite}
+    check_suites(entry["name"], suites)
     members = [name for target in needed if command[0] in target["filename"]
                for name in cmocka_cases(target)]
     script = os.path.basename(command[1]) if command[1:] else ""

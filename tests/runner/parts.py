@@ -103,6 +103,8 @@ HEAVY = "heavy"  # It may wait for a build, and then runs many busy processes.
 AGAINST_GCC = "against_gcc"  # It also gets its last argument as the shipped build has it.
 OPTIMIZED = "optimized"  # It examines the shipped machine code, so -k does not change its build.
 VARIANT = "variant"  # It repeats a program with other arguments, so marks do not move its cases.
+SCRIPT = "script"  # `meson test` leaves it out.
+TRAITS = {COMPUTES, EVERY_CPU, HEAVY, AGAINST_GCC, OPTIMIZED, VARIANT, SCRIPT}
 
 
 def runs_of(name):
