@@ -1,5 +1,5 @@
 /* log_identity.h: the rule by which clients and commands decide which log they use, and which of
- * its nodes may lead (docs/concepts/guarantees.md).
+ * its nodes may lead (docs/internals/log-identity.md).
  *
  * Each node *claims* a log in its MEMBERS_REPLY: the log id, and the newest configuration that it
  * knows. A claim holds for one incarnation of one store.

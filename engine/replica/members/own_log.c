@@ -1,4 +1,4 @@
-/* own_log.c: what a node knows of its log apart from the entries (docs/concepts/guarantees.md).
+/* own_log.c: what a node knows of its log apart from the entries (docs/internals/log-identity.md).
  *
  * Damage hides all later entries, and an old disk lacks them. Either can make a node believe that
  * it is still the only voter. So the superblock keeps the log id and the newest members, and a node

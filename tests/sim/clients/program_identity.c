@@ -1,5 +1,5 @@
 /* program_identity.c: checks that a program uses the cluster's log wherever
- * docs/concepts/guarantees.md promises that.
+ * docs/internals/log-identity.md promises that.
  *
  * The check notes which replies the port has given to the client, and shares no code with the
  * client's rule. A program that had no way to know is *misled*. Nothing more is checked of it, and
