@@ -22,7 +22,8 @@ client_core_sources = seal_sources + files(
   'protocol/client_paths.c', 'protocol/wait_limit.c', 'protocol/send_control.c',
   'reader/fetch.c', 'reader/read_buffer.c', 'reader/read_source.c', 'reader/read_stream.c',
   'reader/read_rates.c', 'reader/record_queue.c',
-  'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_outcome.c',
+  'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_gap.c',
+  'writer/writer_outcome.c',
   'writer/writer_queue.c', 'writer/writer_retry.c', 'writer/writer_send.c', 'writer/writer_session.c',
   'writer/writer_upload.c',
 )

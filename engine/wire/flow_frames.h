@@ -14,7 +14,9 @@
 
 /* RECEIPT: which frames of the request header.token the leader has. It answers a REQUEST with
  * `asks` if that request, or an earlier one of its session, lacks frames. A large request gets one
- * for each `asks`, and one when it gets a buffer after it has stood in line. */
+ * for each `asks`, and one when it gets a buffer after it has stood in line. A second receipt
+ * follows when late frames complete the request. It has an `asked_end` if they came after the frame
+ * that asked, also for a request that is not large. */
 struct wire_receipt {
     uint64_t session;
     uint64_t received_sequence; /* The leader has all requests below this number, complete. */

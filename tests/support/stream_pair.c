@@ -388,6 +388,7 @@ void pair_run(struct pair *pair, uint32_t steps, uint64_t step_ns)
         }
         pair_receive(pair);
         update_context(&pair->follower);
+        (void)stream_in_deliver(&pair->in, &pair->follower.context);
         if (stream_in_ack_due(&pair->in, &pair->follower.context)) {
             pair_ack(pair);
         }

@@ -49,6 +49,7 @@ unit_tests = {
     'base_runs': [base],
     'base_siphash': [base],
     'base_units': [base],
+    'base_window': [base],
   },
   'bench': {
     'bench_answer': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
@@ -74,6 +75,7 @@ unit_tests = {
     'client_pipeline': [engine],
     'client_probes': [engine],
     'client_read': [engine],
+    'client_reordering': [engine],
     'client_slow_polls': [engine, library_clock_known],
     'client_stream': [engine],
     'client_snapshot': [engine],

@@ -10,31 +10,35 @@
 #define LOSS_SHARE    20u
 #define RECENT_FRAMES 128u
 
-/* A paced sender that loses more than this is far too fast. */
+/* A paced sender that loses more than this is far too fast, and divides its rate. */
 #define OVERRUN_PERCENT 40u
+#define OVERRUN_DIVISOR 8u
 
-/* A round trip shows a queue if it exceeds this multiple of the base by WINDOW_QUEUE_NS. A disk
+/* Only answers speed a paced sender up, so its slowest rate must bring them soon. It sends a window
+ * in PERIOD_MAX_NS, which is the largest request in 0.7 s, or on a long path in PERIOD_MAX_RTTS. */
+#define PERIOD_MAX_NS   50000000u
+#define PERIOD_MAX_RTTS 4u
+/* After this many rounds without any loss, each further one doubles a throttled rate. */
+#define THROTTLED_ROUNDS 8u
+
+/* A round trip shows a queue if it exceeds this multiple of the minimum by WINDOW_QUEUE_NS. A disk
  * needs several writes in flight for its rate, and these wait for each other. On a long path twice
- * the base and LONG_QUEUE_NS suffice. */
-#define BASE_FACTOR   4u
+ * the minimum and LONG_QUEUE_NS suffice. */
+#define QUEUE_FACTOR  4u
 #define LONG_QUEUE_NS 50000000u
 
 /* A long round trip may be a slow disk, so it alone leaves a sender this many bytes. */
 #define DELAYED_BYTES_MIN (16u * 1024u)
 
-/* A window grows by this part in a round. After GROWTHS_TO_DOUBLE such rounds it is far above the
- * size at which it shrank, so the path has changed, and it doubles again. */
-#define GROWTH_PARTS      8u
-#define GROWTHS_TO_DOUBLE 12u
-#define ROUND_GROWTHS_MAX 8u
+/* After it has shrunk, a window grows by this part in a round. After CAUTIOUS_ROUNDS it is far
+ * above the size at which it shrank, so the path has changed, and it grows faster. */
+#define GROWTH_PARTS    8u
+#define CAUTIOUS_ROUNDS 12u
+/* One answer to a long request counts as at most this many rounds. */
+#define ANSWER_ROUNDS_MAX 16u
 
-/* A stretch fades by a few RELAX_PARTS of the time that passes. During a request of many windows no
- * answer can shorten it, so a long stretch then decays with the time constant RELAX_NS. */
-#define RELAX_PARTS 256u
-#define RELAX_NS    2000000000u
-
-/* The pace lasts for this many rounds after heavy loss. Frames then leave in bursts of at most this
- * size, or of a quarter of the window. */
+/* Pacing lasts for this many clean rounds. Frames then leave in bursts of at most this size, or of
+ * a quarter of the window. */
 #define PACED_ROUNDS    128u
 #define BURST_BYTES_MAX (16u * 1024u)
 
@@ -44,225 +48,186 @@ static void resize(struct window *window, uint64_t bytes)
         (uint32_t)min_u64(max_u64(bytes, window->limits.bytes_min), window->limits.bytes_max);
 }
 
-void window_init(struct window *window, struct window_limits limits)
-{
-    ASSERT(limits.bytes_min > 0);
-    ASSERT(limits.bytes_min <= limits.bytes_max);
-    *window = (struct window){.limits = limits,
-                              .doubling_bytes = UINT32_MAX,
-                              .base_ns = UINT64_MAX,
-                              .missed_ns = UINT64_MAX,
-                              .shortest_ns = UINT64_MAX};
-    resize(window, limits.bytes_first);
-}
-
-void window_restart(struct window *window, uint64_t now_ns)
-{
-    uint32_t bytes = max_u32(window->bytes, DELAYED_BYTES_MIN);
-    window_init(window, window->limits);
-    resize(window, bytes);
-    window->shrunk_ns = now_ns;
-}
-
 static void begin_round(struct window *window, uint64_t now_ns)
 {
-    window->round_ns = now_ns;
-    window->shortest_ns = UINT64_MAX;
-    window->was_full = false;
-    window->round_bytes = 0;
+    window->round = (struct window_round){.begun_ns = now_ns, .min_rtt_ns = UINT64_MAX};
+    window->undo.excess_frames = 0;
+}
+
+void window_init(struct window *window, struct window_limits limits)
+{
+    ASSERT(limits.bytes_min >= OVERRUN_DIVISOR);
+    ASSERT(limits.bytes_min <= limits.bytes_max);
+    *window = (struct window){.limits = limits, .min_rtt_ns = UINT64_MAX, .pacer = pacer_begin()};
+    resize(window, limits.bytes_first);
+    begin_round(window, 0);
+}
+
+static void set_period(struct window *window, uint64_t period_ns)
+{
+    uint64_t long_ns = min_u64(PERIOD_MAX_RTTS * window->path_rtt_ns, ROUND_TRIP_MAX_NS);
+    window->period_ns = min_u64(period_ns, max_u64(PERIOD_MAX_NS, long_ns));
+}
+
+static bool is_cautious(const struct window *window)
+{
+    return window->state != WINDOW_SLOW_START && window->clean_rounds <= CAUTIOUS_ROUNDS;
 }
 
 /* ---- Shrinking. ---- */
 
-static void shrink(struct window *window, uint32_t bytes, uint64_t now_ns)
+/* A paced or throttled window keeps its state. Any other enters `state`. */
+static void shrink(struct window *window, uint32_t bytes, enum window_state state, uint64_t now_ns)
 {
     resize(window, bytes);
-    window->doubling_bytes = 0;
-    window->growths = 0;
+    window->state = window_is_paced(window) ? window->state : state;
+    window->clean_rounds = 0;
     window->shrunk_ns = now_ns;
-    window->sent_frames = 0;
-    window->lost_frames = 0;
-    window->paced_bytes = 0;
     begin_round(window, now_ns);
 }
 
-static bool loses_much(const struct window *window)
+static void shrink_for_loss(struct window *window, uint64_t now_ns)
 {
-    return window->lost_frames > window->sent_frames / LOSS_SHARE;
-}
-
-static uint64_t period_ns(const struct window *window)
-{
-    return max_u64(window->trip_ns, window->stretch_ns);
-}
-
-/* A policer is empty at each heavy loss, so what has passed between two of them shows its rate.
- * Send a little less, so that it has capacity for other senders too. Rates are times per smallest
- * window. */
-static void match_rate(struct window *window, uint64_t now_ns)
-{
-    const uint64_t least = window->limits.bytes_min;
-    uint64_t lost_bytes = min_u64(window->lost_frames * FRAME_BYTES_USUAL, window->paced_bytes);
-    uint64_t passed_ns =
-        (now_ns - window->shrunk_ns) * least / (window->paced_bytes - lost_bytes + 1);
-    uint64_t present_ns = period_ns(window) * least / window->bytes + 1;
-    uint64_t wanted_ns = min_u64(passed_ns * 3 / 2, present_ns * (window->growths == 0 ? 8 : 4));
-    wanted_ns = max_u64(wanted_ns, present_ns * 4 / 3);
-    shrink(window, (uint32_t)(window->trip_ns * least / wanted_ns), now_ns);
-    window->stretch_ns = wanted_ns > window->trip_ns ? min_u64(wanted_ns, BACKOFF_MAX_NS) : 0;
-    window->relaxed_ns = now_ns;
-}
-
-/* The stretch fades with time. A longer one fades faster, so that senders on one link converge. */
-static void relax(struct window *window, uint64_t now_ns)
-{
-    uint64_t doublings =
-        64u - (uint32_t)__builtin_clzll(window->stretch_ns / (window->trip_ns + 1) + 1);
-    uint64_t parts = doublings + 1;
-    if (window->round_bytes > 2ull * window->bytes && window->lost_frames == 0) {
-        parts = max_u64(window->stretch_ns * RELAX_PARTS / RELAX_NS, parts);
+    /* A window that has grown slowly is only a little too large. But a quarter of a small one is
+     * less than it has lost, and the rest would still overflow the queue. */
+    bool is_close = is_cautious(window) && window->clean_rounds > 0 &&
+                    window->bytes / 4 >= HEAVY_LOSSES * FRAME_BYTES_USUAL;
+    uint32_t bytes = window->bytes - window->bytes / (is_close ? 4 : 2);
+    if (window_is_paced(window) &&
+        100 * window->lost_frames > OVERRUN_PERCENT * window->sent_frames) {
+        bytes = window->bytes / OVERRUN_DIVISOR;
+        window->state = bytes < window->limits.bytes_min ? WINDOW_THROTTLED : WINDOW_PACED;
     }
-    uint64_t faded_ns = (now_ns - window->relaxed_ns) * parts / RELAX_PARTS;
-    window->stretch_ns -= min_u64(faded_ns, window->stretch_ns);
-    window->relaxed_ns = now_ns;
+    if (window->state == WINDOW_THROTTLED) {
+        set_period(window, window->period_ns * window->limits.bytes_min / bytes);
+    }
+    shrink(window, bytes, WINDOW_PACED, now_ns);
+    window->sent_frames = 0;
+    window->lost_frames = 0;
 }
 
 bool window_lost(struct window *window, uint32_t frames, uint64_t sent_ns, uint64_t now_ns)
 {
-    if (sent_ns < window->shrunk_ns) {
+    if (frames == 0 || sent_ns < window->shrunk_ns) {
+        window->undo.excess_frames += window->undo.excess_frames > 0 ? frames : 0;
         return false;
+    }
+    if (window->state == WINDOW_THROTTLED) {
+        window->clean_rounds = 0;
+        window->round.paced_bytes = 0;
     }
     window->lost_frames += frames;
-    if (window->lost_frames < HEAVY_LOSSES || !loses_much(window)) {
+    const uint64_t tolerated = max_u64(HEAVY_LOSSES - 1, window->sent_frames / LOSS_SHARE);
+    if (window->lost_frames <= tolerated) {
         return false;
     }
-    if (window_is_paced(window) && window->trip_ns != 0 &&
-        100 * window->lost_frames > OVERRUN_PERCENT * window->sent_frames) {
-        match_rate(window, now_ns);
-    } else {
-        /* A window that has grown slowly is only a little too large. But a quarter of a small one
-         * is less than it has lost, and the rest would still overflow the queue. */
-        bool is_close = window->growths > 0 && window->doubling_bytes < window->bytes &&
-                        window->bytes / 4 >= HEAVY_LOSSES * FRAME_BYTES_USUAL;
-        shrink(window, window->bytes - window->bytes / (is_close ? 4 : 2), now_ns);
-    }
-    window->paced_rounds = PACED_ROUNDS;
-    window->late_ns /= 2;
+    const struct window_undo undo = {(uint32_t)(window->lost_frames - tolerated), window->bytes,
+                                     window->state};
+    shrink_for_loss(window, now_ns);
+    window->undo = undo;
     return true;
 }
 
-void window_found(struct window *window)
+void window_found(struct window *window, uint32_t frames)
 {
-    window->lost_frames -= window->lost_frames > 0;
+    struct window_undo *undo = &window->undo;
+    const uint32_t recent = (uint32_t)min_u64(frames, window->lost_frames);
+    const uint32_t earlier = min_u32(frames - recent, undo->excess_frames);
+    window->lost_frames -= recent;
+    undo->excess_frames -= earlier;
+    if (earlier > 0 && undo->excess_frames == 0) {
+        window->bytes = undo->bytes;
+        window->state = undo->state;
+    }
 }
 
 void window_refused(struct window *window, uint64_t sent_ns, uint64_t now_ns)
 {
     if (sent_ns >= window->shrunk_ns) {
-        shrink(window, window->bytes / 2, now_ns);
+        shrink(window, window->bytes / 2, WINDOW_AVOIDANCE, now_ns);
     }
 }
 
 void window_timed_out(struct window *window, uint64_t sent_ns, uint64_t now_ns)
 {
     if (sent_ns >= window->shrunk_ns) {
-        window->doubling_bytes = max_u32(window->doubling_bytes, window->bytes);
-        resize(window, window->bytes / 2);
-        window->paced_bytes = 0;
-        window->shrunk_ns = now_ns;
-        begin_round(window, now_ns);
+        shrink(window, window->bytes / 2, WINDOW_SLOW_START, now_ns);
     }
 }
 
-/* ---- Rounds. ---- */
+/* ---- Growing. ---- */
 
-/* The shortest round trip of a round is that of the window before. Only the last one shows whether
- * the latest doubling has begun to fill a queue. */
-static void grow(struct window *window, uint64_t last_ns)
+/* `rtt_ns` is the last round trip of the round. Only that one shows whether the latest growth has
+ * begun to fill a queue, because the shortest one is that of the window before. */
+static void grow(struct window *window, uint64_t rtt_ns)
 {
-    window->has_passed = window_is_paced(window);
-    if (++window->growths > GROWTHS_TO_DOUBLE) {
-        window->doubling_bytes = UINT32_MAX;
-    }
-    uint64_t bytes = window->bytes;
-    bool doubles =
-        bytes < window->doubling_bytes && last_ns <= 2 * window->base_ns + WINDOW_QUEUE_NS;
-    if (window->stretch_ns > window->trip_ns && window_is_paced(window)) {
-        window->stretch_ns -= doubles ? window->stretch_ns / 16 : 0;
-        return;
-    }
-    window->stretch_ns = 0;
-    if (window_is_paced(window)) {
-        uint64_t more_bytes = bytes / GROWTH_PARTS * (doubles ? 2 : 1);
-        resize(window, bytes + max_u64(more_bytes, window->limits.bytes_min / 4));
-    } else if (doubles) {
-        resize(window, min_u64(2 * bytes, window->doubling_bytes));
-    } else {
-        resize(window, bytes + max_u64(bytes / GROWTH_PARTS, window->limits.bytes_min));
+    const uint64_t bytes = window->bytes;
+    const bool is_slow = is_cautious(window) || rtt_ns > 2 * window->min_rtt_ns + WINDOW_QUEUE_NS;
+    const uint64_t part_bytes = bytes / GROWTH_PARTS;
+    window->has_grown_paced = window_is_paced(window);
+    switch (window->state) {
+    case WINDOW_SLOW_START:
+    case WINDOW_AVOIDANCE:
+        resize(window, bytes + (is_slow ? max_u64(part_bytes, window->limits.bytes_min) : bytes));
+        break;
+    case WINDOW_PACED:
+        resize(window,
+               bytes + max_u64(part_bytes * (is_slow ? 1 : 2), window->limits.bytes_min / 4));
+        break;
+    case WINDOW_THROTTLED:
+        window->period_ns /= window->clean_rounds > THROTTLED_ROUNDS ? 2 : 1;
+        window->state =
+            window->period_ns > window->round.min_rtt_ns ? WINDOW_THROTTLED : WINDOW_PACED;
+        break;
     }
 }
 
 /* A paced request may be many windows long, and only its end is answered. Each window counts. */
-static void grow_for_round(struct window *window, uint64_t last_ns)
+static void end_clean_round(struct window *window, uint64_t rtt_ns)
 {
     uint64_t counted_bytes = 0;
     uint32_t count = 0;
     do {
         counted_bytes += window->bytes;
-        grow(window, last_ns);
-    } while (++count < ROUND_GROWTHS_MAX &&
-             counted_bytes + 2ull * window->bytes <= window->round_bytes);
+        window->clean_rounds += window->clean_rounds < PACED_ROUNDS;
+        if (window->round.is_limited) {
+            grow(window, rtt_ns);
+        }
+    } while (++count < ANSWER_ROUNDS_MAX &&
+             counted_bytes + 2ull * window->bytes <= window->round.paced_bytes);
+    if (window->clean_rounds >= (window_is_paced(window) ? PACED_ROUNDS : CAUTIOUS_ROUNDS)) {
+        window->state = WINDOW_SLOW_START;
+    }
 }
 
-/* If half of the window meets the same delay, the disk or the path has become slower. */
-static void drain_queue(struct window *window, uint64_t now_ns)
+/* ---- Rounds. ---- */
+
+void window_bound_rtt(struct window *window, uint64_t rtt_ns)
 {
-    bool has_halved = window->bytes <= window->queued_bytes / 2;
-    if (has_halved && window->shortest_ns > window->queued_ns - window->queued_ns / 8) {
-        window->base_ns = window->shortest_ns;
-        window->doubling_bytes = window->queued_bytes;
-        return;
+    if (UNLIKELY(rtt_ns < window->path_rtt_ns || window->path_rtt_ns == 0)) {
+        window->path_rtt_ns = rtt_ns;
+        set_period(window, window->period_ns != 0 ? window->period_ns : rtt_ns);
     }
-    if (window->was_full && (window->queued_bytes == 0 || has_halved ||
-                             window->shortest_ns > window->queued_ns + window->queued_ns / 8)) {
-        window->queued_bytes = window->bytes;
-        window->queued_ns = window->shortest_ns;
-    }
-    shrink(window, window->bytes - window->bytes / 4, now_ns);
 }
 
-/* One pause must not slow the pace much, even if the pace only begins after it. Two long rounds in
- * a row show that the path has become longer. */
-static void update_trip(struct window *window)
+static void end_round(struct window *window, uint64_t rtt_ns, uint64_t now_ns)
 {
-    if (LIKELY(window->shortest_ns <= 2 * window->trip_ns) || window->trip_ns == 0) {
-        window->trip_ns = window->shortest_ns;
-        window->long_ns = 0;
-        return;
-    }
-    window->trip_ns = max_u64(2 * window->trip_ns, min_u64(window->shortest_ns, window->long_ns));
-    window->long_ns = (uint32_t)min_u64(window->shortest_ns, UINT32_MAX);
-}
-
-static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
-{
+    const uint64_t shortest_ns = window->round.min_rtt_ns;
     /* With a small window the delay is not this sender's: the disk or the path is slower. */
     bool is_small = window->bytes <= max_u32(DELAYED_BYTES_MIN, window->limits.bytes_min);
-    if (window->shortest_ns < window->base_ns || is_small) {
-        window->base_ns = window->shortest_ns;
+    if (shortest_ns < window->min_rtt_ns || is_small) {
+        window->min_rtt_ns = shortest_ns;
     }
-    update_trip(window);
-    if (window_is_paced(window)) {
-        window->paced_rounds--;
+    window_bound_rtt(window, shortest_ns);
+    if (window->state != WINDOW_THROTTLED) {
+        /* One pause must not slow the pacer much, even if pacing only begins after it. */
+        set_period(window, min_u64(shortest_ns, 2 * window->period_ns + 1));
     }
-    bool shows_queue =
-        window->shortest_ns > min_u64(BASE_FACTOR * window->base_ns + WINDOW_QUEUE_NS,
-                                      2 * window->base_ns + LONG_QUEUE_NS);
-    window->queued_bytes = shows_queue ? window->queued_bytes : 0;
-    if (shows_queue) {
-        drain_queue(window, now_ns);
-    } else if (window->was_full && (window->lost_frames < 2 || !loses_much(window))) {
-        grow_for_round(window, last_ns);
+    if (shortest_ns > min_u64(QUEUE_FACTOR * window->min_rtt_ns + WINDOW_QUEUE_NS,
+                              2 * window->min_rtt_ns + LONG_QUEUE_NS)) {
+        shrink(window, window->bytes - window->bytes / 4, WINDOW_AVOIDANCE, now_ns);
+    } else if (window->round.is_limited || window->state != WINDOW_SLOW_START) {
+        end_clean_round(window, rtt_ns);
     }
     if (window->sent_frames > 2 * RECENT_FRAMES) {
         window->sent_frames /= 2;
@@ -274,56 +239,35 @@ static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
 void window_answered(struct window *window, uint64_t sent_ns, uint64_t now_ns)
 {
     ASSERT(sent_ns <= now_ns);
-    window->shortest_ns = min_u64(now_ns - sent_ns, window->shortest_ns);
-    if (sent_ns >= window->round_ns) {
+    window->round.min_rtt_ns = min_u64(now_ns - sent_ns, window->round.min_rtt_ns);
+    if (sent_ns >= window->round.begun_ns) {
         end_round(window, now_ns - sent_ns, now_ns);
     }
 }
 
-/* ---- The pace. ---- */
+/* ---- Pacing. ---- */
 
-/* The pace is a quarter faster than the window needs, so that jitter wastes none of that. */
+/* The rate is a quarter higher than the window needs, so that jitter wastes none of that. */
 static uint64_t cost_ns(const struct window *window, uint32_t bytes)
 {
-    return min_u64(period_ns(window), ROUND_TRIP_MAX_NS) * 4 / 5 * bytes / window->bytes + 1;
+    return window->period_ns * 4 / 5 * bytes / window->bytes + 1;
 }
 
-/* A sender that cannot keep its times, such as a program that polls seldom, makes up for them. */
 uint32_t window_paced_frames(struct window *window, uint32_t frame_bytes, uint64_t now_ns)
 {
-    if (now_ns < window->paced_ns) {
-        window->waits = true;
-        window->was_full = true;
+    const uint64_t due = pacer_due_frames(&window->pacer, cost_ns(window, frame_bytes), now_ns);
+    if (due == 0) {
+        window_note_limited(window);
         return 0;
     }
-    if (window->waits) {
-        window->late_ns = min_u64(now_ns - window->paced_ns, window->missed_ns);
-        window->missed_ns = now_ns - window->paced_ns;
-    }
-    window->waits = false;
-    relax(window, now_ns);
-    window->paced_ns = now_ns - min_u64(now_ns - window->paced_ns, window->late_ns);
-    uint64_t missed = (now_ns - window->paced_ns) / cost_ns(window, frame_bytes);
     /* A policer that others keep empty passes at most one frame of a burst. */
-    bool is_stretched = window->stretch_ns > window->trip_ns;
-    uint32_t burst =
-        is_stretched ? 1 : min_u32(window->bytes / 4, BURST_BYTES_MAX) / frame_bytes + 1;
-    return burst + (uint32_t)min_u64(missed, window->bytes / frame_bytes);
+    uint32_t burst_bytes =
+        window->state == WINDOW_THROTTLED ? 0 : min_u32(window->bytes / 4, BURST_BYTES_MAX);
+    return (uint32_t)min_u64(due, window->bytes / frame_bytes + 1) + burst_bytes / frame_bytes;
 }
 
 void window_charge(struct window *window, uint32_t bytes)
 {
-    window->paced_ns += cost_ns(window, bytes);
-    window->paced_bytes += bytes;
-    window->round_bytes += bytes;
-}
-
-void window_take_back(struct window *window, uint32_t frames, uint32_t frame_bytes)
-{
-    const uint32_t bytes = frames * frame_bytes;
-    window->sent_frames -= min_u64(frames, window->sent_frames);
-    if (window_is_paced(window)) {
-        window->paced_ns -= min_u64(cost_ns(window, bytes), window->paced_ns);
-        window->paced_bytes -= min_u64(bytes, window->paced_bytes);
-    }
+    pacer_charge(&window->pacer, cost_ns(window, bytes));
+    window->round.paced_bytes += bytes;
 }

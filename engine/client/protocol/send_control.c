@@ -38,6 +38,9 @@ void send_control_restart(struct send_control *control)
                                      .backoff.seed = control->backoff.seed,
                                      .has_restarted = true};
     window_init(&control->window, limits);
+    if (control->shortest_ns != UINT64_MAX) {
+        window_bound_rtt(&control->window, control->shortest_ns);
+    }
 }
 
 /* ---- The delay. ---- */

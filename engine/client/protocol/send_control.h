@@ -13,6 +13,7 @@
 #define ENGINE_CLIENT_PROTOCOL_SEND_CONTROL_H
 
 #include "engine/base/time/backoff.h"
+#include "engine/base/time/reordering.h"
 #include "engine/base/time/round_trip.h"
 #include "engine/base/time/window.h"
 
@@ -29,6 +30,7 @@ struct send_control {
     bool was_refused;       /* The delay comes from a refusal, and not only from silence. */
     bool has_restarted;
     struct window window;
+    struct reordering reordering;
 };
 
 void send_control_init(struct send_control *control,

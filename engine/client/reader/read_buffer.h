@@ -25,13 +25,16 @@ static inline bool read_point_is_before(struct read_point one, struct read_point
 
 /* Missing frames, and the latest request for them. */
 struct read_hole {
-    uint64_t active_ns; /* When that was sent, or last brought a frame. */
+    uint64_t active_ns; /* When the hole appeared, or the request was sent or brought a frame. */
     uint16_t frames;    /* About how many fill the hole. */
     uint16_t token;     /* The low bits of the request's. */
     uint8_t requested;  /* Frames, of which those up to the next number have arrived or are lost. */
     uint8_t received;
     uint8_t timeouts; /* In a row. */
     bool has_shrunk;  /* The window, since the request. Its further losses are the same event. */
+    bool is_new;      /* Its frames may only be late, so they have not counted as lost yet. */
+    bool is_numbered; /* They are the frames of the main stream before the number `end`. */
+    uint32_t end;
 };
 
 /* The records of a READ_REPLY. One without records marks how far the node has sent. */

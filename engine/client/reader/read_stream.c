@@ -147,9 +147,17 @@ bool read_stream_has(const struct read_stream *stream, const struct client_read_
     return stream->node == result->node && (int64_t)(result->token - stream->token) >= 0;
 }
 
-static void note_lost(struct read_stream *stream, uint32_t frames, uint64_t now_ns)
+static uint64_t patience_ns(const struct read_stream *stream, uint64_t now_ns)
 {
-    if (frames > 0 && window_lost(&stream->control.window, frames, now_ns, now_ns)) {
+    return reordering_window_ns(&stream->control.reordering, now_ns);
+}
+
+static void note_lost(struct read_stream *stream,
+                      const struct read_hole *hole,
+                      uint32_t frames,
+                      uint64_t now_ns)
+{
+    if (window_lost(&stream->control.window, frames, hole->has_shrunk ? 0 : now_ns, now_ns)) {
         stream->shrunk_after = stream->granted;
         for (uint32_t i = 0; i < stream->buffer.count; i++) {
             read_buffer_at(&stream->buffer, i)->hole.has_shrunk = true;
@@ -157,10 +165,10 @@ static void note_lost(struct read_stream *stream, uint32_t frames, uint64_t now_
     }
 }
 
-/* Count a frame of the main stream. Returns how many frames before it are missing. */
-static uint32_t count_frame(struct read_stream *stream,
-                            const struct client_read_result *result,
-                            const struct read_frame *frame)
+/* Count a frame of the main stream. Returns the hole before it. */
+static struct read_hole count_frame(struct read_stream *stream,
+                                    const struct client_read_result *result,
+                                    const struct read_frame *frame)
 {
     uint32_t step = numbers_after(result->reply.number, stream->received);
     uint32_t lost = step - (step > 0 && frame->record_count > 0);
@@ -169,7 +177,7 @@ static uint32_t count_frame(struct read_stream *stream,
     stream->granted += numbers_after(stream->received, stream->granted);
     uint32_t since_shrink = numbers_after(stream->received, stream->shrunk_after);
     stream->shrunk_after += since_shrink; /* So the difference never wraps. */
-    note_lost(stream, min_u32(lost, since_shrink), result->now_ns);
+
     stream->heard_ns = result->now_ns;
     stream->expired.sent_ns = 0; /* The timeout suffices. */
     if (stream->is_at_log_end && stream->asks == 1 && frame->record_count == 0) {
@@ -190,19 +198,54 @@ static uint32_t count_frame(struct read_stream *stream,
     }
     if (stream->timed_ns != 0 && numbers_after(stream->received, stream->timed_after) > 0) {
         round_trip_add(&stream->control.trip, result->now_ns - stream->timed_ns);
-        stream->control.window.was_full = true;
+        window_note_limited(&stream->control.window);
         window_answered(&stream->control.window, stream->timed_ns, result->now_ns);
         stream->timed_ns = 0;
     }
     if (stream->is_at_log_end) {
         stream->timed_ns = 0; /* The node now waits for records, and not for credit. */
     }
-    return lost;
+    return (struct read_hole){.active_ns = result->now_ns,
+                              .frames = (uint16_t)lost,
+                              .has_shrunk = since_shrink < step,
+                              .is_new = true,
+                              .is_numbered = true,
+                              .end = result->reply.number + (frame->record_count == 0)};
+}
+
+/* Later frames of the main stream have overtaken this one, which splits their hole. Returns the
+ * part before it. A duplicate finds no hole. */
+static struct read_hole count_late(struct read_stream *stream,
+                                   const struct client_read_result *result)
+{
+    const uint32_t number = result->reply.number;
+    struct read_hole before = {.active_ns = result->now_ns, .end = number};
+    for (uint32_t i = stream->buffer.count; i > 0; i--) {
+        struct read_hole *hole = &read_buffer_at(&stream->buffer, i - 1)->hole;
+        const uint32_t later = hole->end - number - 1;
+        if (hole->is_numbered && later < hole->frames) {
+            struct send_control *control = &stream->control;
+            uint64_t waited_ns = hole->requested > 0 ? patience_ns(stream, result->now_ns) : 0;
+            reordering_add(&control->reordering, hole->active_ns - waited_ns, &control->trip,
+                           result->now_ns);
+            window_found(&control->window, !hole->is_new);
+            before = (struct read_hole){.active_ns = hole->active_ns,
+                                        .frames = (uint16_t)(hole->frames - later - 1),
+                                        .has_shrunk = hole->has_shrunk,
+                                        .is_new = hole->is_new,
+                                        .is_numbered = true,
+                                        .end = number};
+            hole->frames = (uint16_t)later;
+            break;
+        }
+    }
+    return before;
 }
 
 /* The same for a frame that fills a hole. A hole that outlasts its frames was larger than
  * estimated. */
-static uint32_t count_repair(struct read_stream *stream, const struct client_read_result *result)
+static struct read_hole count_repair(struct read_stream *stream,
+                                     const struct client_read_result *result)
 {
     for (uint32_t i = 0; i < stream->buffer.count; i++) {
         struct read_hole *hole = &read_buffer_at(&stream->buffer, i)->hole;
@@ -210,16 +253,19 @@ static uint32_t count_repair(struct read_stream *stream, const struct client_rea
         if (hole->token == (uint16_t)result->token && number > hole->received &&
             number <= hole->requested) {
             uint32_t step = number - hole->received;
-            note_lost(stream, hole->has_shrunk ? 0 : step - 1, result->now_ns);
+            hole->is_numbered = false;
             hole->frames =
                 (uint16_t)(hole->frames > step ? hole->frames - step : 2u * hole->requested);
             hole->received = (uint8_t)number;
             hole->timeouts = 0;
             hole->active_ns = result->now_ns;
-            return step - 1;
+            return (struct read_hole){.active_ns = result->now_ns,
+                                      .frames = (uint16_t)(step - 1),
+                                      .has_shrunk = hole->has_shrunk,
+                                      .is_new = true};
         }
     }
-    return 0;
+    return (struct read_hole){.active_ns = result->now_ns};
 }
 
 void read_stream_put(struct read_stream *stream,
@@ -232,17 +278,18 @@ void read_stream_put(struct read_stream *stream,
         return; /* No correct node sends that. */
     }
     bool is_repair = result->token != stream->token;
-    const uint32_t buffered = stream->buffer.count;
-    frame.hole.frames =
-        (uint16_t)(is_repair ? count_repair(stream, result) : count_frame(stream, result, &frame));
-    if (read_buffer_put(&stream->buffer, &frame, delivered) || is_repair ||
-        stream->has_waiting_hole) {
-        stream->repair_ns = 0;
+    bool is_late = !is_repair && frame.record_count > 0 &&
+                   numbers_after(result->reply.number, stream->received) == 0;
+    frame.hole = is_repair ? count_repair(stream, result) : count_frame(stream, result, &frame);
+    if (UNLIKELY(is_late)) {
+        frame.hole = count_late(stream, result);
     }
-    /* Later frames have overtaken this one. It is no duplicate, because the buffer has kept it. */
-    if (!is_repair && numbers_after(stream->received, result->reply.number) > 0 &&
-        frame.record_count > 0 && stream->buffer.count > buffered) {
-        window_found(&stream->control.window);
+    if (read_buffer_put(&stream->buffer, &frame, delivered)) {
+        stream->repair_ns =
+            min_u64(frame.hole.active_ns + patience_ns(stream, result->now_ns), stream->repair_ns);
+    }
+    if (is_repair || stream->has_waiting_hole || (is_late && stream->repair_frames > 0)) {
+        stream->repair_ns = 0;
     }
 }
 
@@ -270,12 +317,27 @@ static uint64_t hole_overdue_ns(const struct read_stream *stream, const struct r
     return max_u64(hole->active_ns + wait_ns, retry_ns(stream, hole->active_ns));
 }
 
+/* Whether the frames of a hole may still arrive late. Afterwards they count as lost. */
+static bool awaits_late(struct read_stream *stream, struct read_hole *hole, uint64_t now_ns)
+{
+    const uint64_t due_ns = hole->active_ns + patience_ns(stream, now_ns);
+    if (now_ns < due_ns) {
+        stream->repair_ns = min_u64(due_ns, stream->repair_ns);
+        return true;
+    }
+    if (hole->is_new) {
+        hole->is_new = false;
+        note_lost(stream, hole, hole->frames, now_ns);
+    }
+    return false;
+}
+
 /* Count the frames that are requested for a hole, or give them up. */
 static void watch_hole(struct read_stream *stream, struct read_hole *hole, uint64_t now_ns)
 {
     uint32_t awaited = (uint32_t)(hole->requested - hole->received);
     if (awaited > 0 && now_ns >= hole_overdue_ns(stream, hole)) {
-        note_lost(stream, hole->has_shrunk ? 0 : awaited, now_ns);
+        note_lost(stream, hole, awaited, now_ns);
         if (hole->timeouts >= window_losses_explained(&stream->control.window)) {
             client_doubt_path(stream->client, stream->node, now_ns);
         }
@@ -310,8 +372,11 @@ static bool repair(struct read_stream *stream,
     }
     frames = min_u32(frames, burst == 1 ? 1 : max_u32(room, 1));
     uint64_t token = client_new_token(stream->client);
-    *hole = (struct read_hole){now_ns, hole->frames,  (uint16_t)token, (uint8_t)frames,
-                               0,      hole->timeouts};
+    hole->active_ns = now_ns;
+    hole->token = (uint16_t)token;
+    hole->requested = (uint8_t)frames;
+    hole->received = 0;
+    hole->has_shrunk = false;
     window_sent(window, frames, stream->frame_bytes);
     watch_hole(stream, hole, now_ns);
     send_range(stream, token,
@@ -335,7 +400,9 @@ repair_holes(struct read_stream *stream, struct read_point delivered, uint64_t n
         struct read_point have = delivered;
         for (uint32_t i = 0; i < stream->buffer.count && !stream->has_waiting_hole; i++) {
             struct read_frame *frame = read_buffer_at(&stream->buffer, i);
-            bool has_hole = read_point_is_before(have, frame->begin);
+            bool has_hole =
+                read_point_is_before(have, frame->begin) &&
+                (frame->hole.requested > 0 || !awaits_late(stream, &frame->hole, now_ns));
             if (has_hole && pass == 0) {
                 watch_hole(stream, &frame->hole, now_ns);
             } else if (has_hole && frame->hole.requested == frame->hole.received) {

@@ -67,14 +67,16 @@ static bool has_fragments_due(const struct writer *writer, const struct writer_r
 
 /* Each fragment counts once, and not at all if it was sent before the window shrank. It counts only
  * when its repeat is due, because a later receipt may show that it was merely late. */
-static void count_lost(struct writer *writer, struct writer_upload *upload)
+static void count_lost(struct writer *writer, struct writer_request *request)
 {
+    struct writer_upload *upload = &request->upload;
     uint32_t known = upload->counted > upload->arrived ? upload->counted - upload->arrived : 0;
     if (known >= RECEIPT_BITS || upload->lost >> known == 0) {
         return;
     }
     uint32_t count = (uint32_t)__builtin_popcountll(upload->lost >> known);
     upload->counted = (uint16_t)(upload->arrived + 64 - __builtin_clzll(upload->lost));
+    request->gap.lost_frames += request->gap.due_ns == 0 ? count : 0;
     if (window_lost(&writer->control.window, count, writer->now_ns, writer->now_ns)) {
         upload->counted = upload->sent;
     }
@@ -83,13 +85,13 @@ static void count_lost(struct writer *writer, struct writer_upload *upload)
 static void repeat_lost(struct writer *writer, struct writer_request *request)
 {
     struct writer_upload *upload = &request->upload;
-    count_lost(writer, upload);
+    count_lost(writer, request);
     while (upload->lost != 0 && writer_burst(writer) > 0) {
         uint32_t number = upload->arrived + (uint32_t)__builtin_ctzll(upload->lost);
         uint64_t others = upload->lost & (upload->lost - 1);
         client_flush(writer->client);
         send_burst(writer, request, number, number + 1, others == 0);
-        if (writer_flush_burst(writer, request, 1) == 0) {
+        if (writer_flush_burst(writer, 1) == 0) {
             return;
         }
         upload->lost = others;
@@ -108,7 +110,7 @@ static void send_new_bursts(struct writer *writer, struct writer_request *reques
     while (upload->sent < limit && (count = writer_burst(writer)) > 0) {
         uint32_t end = min_u32(upload->sent + count, limit);
         send_burst(writer, request, upload->sent, end, true);
-        end = upload->sent + writer_flush_burst(writer, request, end - upload->sent);
+        end = upload->sent + writer_flush_burst(writer, end - upload->sent);
         if (uploads->timed_token == 0) {
             uploads->timed_token = request->token;
             uploads->timed_ns = writer->now_ns;
@@ -116,7 +118,9 @@ static void send_new_bursts(struct writer *writer, struct writer_request *reques
         }
         upload->sent = (uint16_t)end;
     }
-    writer->control.window.was_full |= limit < writer_fragment_count(request);
+    if (limit < writer_fragment_count(request)) {
+        window_note_limited(&writer->control.window);
+    }
 }
 
 __attribute__((noinline)) void writer_upload(struct writer *writer, struct writer_request *request)
@@ -134,6 +138,7 @@ __attribute__((noinline)) void writer_upload(struct writer *writer, struct write
     uint32_t end = upload->sent > 0 ? upload->sent : 1;
     upload->counted = upload->repeated > upload->arrived ? 0 : upload->counted;
     upload->repeated = 0;
+    request->gap.opened_ns = request->gap.due_ns != 0 ? request->gap.opened_ns : 0;
     send_burst(writer, request, end - 1, end, true);
 }
 
@@ -158,13 +163,31 @@ static uint64_t find_lost(const struct writer *writer,
 {
     const struct writer_upload *upload = &request->upload;
     uint32_t end = window_end(writer, request);
-    end = min_u32(end, upload->reported);
+    end = min_u32(end, upload->aged);
     end -= end == writer_fragment_count(request) && receipt->has_last;
     uint64_t lost = 0;
     for (uint32_t i = 0; i < RECEIPT_BITS && upload->arrived + i < end; i++) {
         lost |= upload->arrived + i >= upload->repeated ? ~receipt->arrived & 1ull << i : 0;
     }
     return lost;
+}
+
+/* Let the fragments that a receipt shows as missing age for the reordering window. A receipt that
+ * repeats the `asked_end` of an earlier one was caused by a late fragment, and not by a repair. */
+static void age_gap(struct writer *writer, struct writer_request *request, uint32_t asked_end)
+{
+    struct writer_upload *upload = &request->upload;
+    if (request->gap.opened_ns != 0 && upload->arrived >= upload->aging) {
+        writer_close_gap(writer, request,
+                         asked_end == upload->reported && asked_end > upload->repeated);
+    }
+    upload->reported = (uint16_t)max_u32(upload->reported, asked_end);
+    if (request->gap.due_ns == 0 && max_u32(upload->arrived, upload->aged) < upload->reported) {
+        upload->aging = upload->reported;
+        if (!writer_open_gap(writer, request)) {
+            upload->aged = upload->aging;
+        }
+    }
 }
 
 static void note_fragments(struct writer *writer,
@@ -179,11 +202,12 @@ static void note_fragments(struct writer *writer,
     if (arrived > upload->arrived) {
         request->timeouts = 0;
         request->sent_ns = writer->now_ns;
+        request->confirmed_ns = writer->now_ns;
         writer->probes = probes_begin(writer->now_ns);
     }
     upload->arrived = arrived;
     upload->sent = upload->sent > arrived ? upload->sent : arrived;
-    upload->reported = upload->reported > asked_end ? upload->reported : (uint16_t)asked_end;
+    age_gap(writer, request, asked_end);
     upload->lost = find_lost(writer, request, receipt);
 }
 
@@ -198,6 +222,11 @@ __attribute__((noinline)) void writer_note_upload(struct writer *writer,
         (asked_end > upload->sent && asked_end > 1)) {
         return; /* The receipt is about fragments that were sent before the upload began anew. */
     }
+    if (receipt->first_missing + (uint32_t)(receipt->has_last && request->is_held) <
+            upload->arrived &&
+        writer_receipt_is_stale(writer, request)) {
+        return;
+    }
     if (receipt->is_in_line || (upload->is_in_line && asked_end > 0)) {
         writer->uploads.meets_line = receipt->is_in_line;
     }
@@ -211,6 +240,6 @@ __attribute__((noinline)) void writer_note_upload(struct writer *writer,
         measure(writer, request, asked_end);
         note_fragments(writer, request, receipt, asked_end);
     }
-    request->has_loss = upload->arrived < upload->reported;
+    request->has_loss = upload->arrived < upload->aged;
     request->due |= has_fragments_due(writer, request);
 }

@@ -45,7 +45,7 @@ uint32_t flight_room(struct stream_out *out, uint64_t now_ns)
     struct stream_flight *flight = &out->flight;
     uint64_t frames = flight->sent_number - flight->arrived_number;
     if (UNLIKELY(frames >= window_frames(out))) {
-        flight->window.was_full = true;
+        window_note_limited(&flight->window);
         /* Lost polls may fill the window. If the follower has all entries, no further poll would
          * free the window, so allow one frame. */
         return out->durable_index >= out->latest.id.index ? 1 : 0;
@@ -150,6 +150,7 @@ static void note_gap(struct stream_out *out,
         frame_size_check_loss(out, context, index, bitmap);
     }
     if (out->flight.has_echo) {
+        out->flight.lost_index = max_u64(index, out->flight.lost_index);
         (void)window_lost(&out->flight.window, (uint32_t)__builtin_popcountll(lost), sent->sent_ns,
                           context->now_ns);
     }
@@ -171,6 +172,19 @@ note_gaps(struct stream_out *out, const struct replica_context *context, const s
         for (uint64_t index = max_u64(begin, first); index < min_u64(begin + gap.count, end);
              index++) {
             note_gap(out, context, index, gap.bitmap, index == ack->received_index + 1);
+        }
+    }
+}
+
+/* An entry that is complete without its retransmissions had only late fragments. */
+void flight_take_back(struct stream_out *out, const struct wire_ack *ack)
+{
+    const uint64_t last = min_u64(ack->received_index, out->flight.lost_index);
+    for (uint64_t index = out->received_index + 1; index <= last; index++) {
+        const struct stream_sent *sent = stream_sent_at(out, index);
+        if (sent->index == index) {
+            uint64_t late = sent->missing | (sent->repeat_number > ack->echo ? sent->repeated : 0);
+            window_found(&out->flight.window, (uint32_t)__builtin_popcountll(late));
         }
     }
 }

@@ -61,9 +61,6 @@ void frame_size_check_loss(struct stream_out *out,
         return;
     }
     shrink(out, context, ENTRY_FRAME_BYTES_MIN);
-    if (!size->is_congested) {
-        window_restart(&out->flight.window, context->now_ns);
-    }
 }
 
 static uint8_t number_after(uint8_t number)

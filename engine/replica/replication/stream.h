@@ -13,6 +13,7 @@
 #ifndef ENGINE_REPLICA_REPLICATION_STREAM_H
 #define ENGINE_REPLICA_REPLICATION_STREAM_H
 
+#include "engine/base/time/reordering.h"
 #include "engine/base/time/round_trip.h"
 #include "engine/base/time/window.h"
 #include "engine/log/damaged_ranges.h"
@@ -87,6 +88,7 @@ struct stream_flight {
     uint64_t asked_number; /* The number of the latest frame that asked for an ACK. */
     uint64_t asked_ns;
     uint64_t arrived_number; /* The frames up to this one have arrived, or are lost. */
+    uint64_t lost_index;     /* The highest entry of which fragments have counted as lost. */
     bool has_echo;           /* The follower's ACKs echo frame numbers. */
     struct round_trip trip;  /* Timed on frames that ask for an ACK, so it excludes the disk. */
     uint64_t timed_number;   /* 0: no frame is being timed. */
@@ -154,6 +156,14 @@ struct stream_out {
     struct stream_sent *sent; /* STREAM_ENTRIES_MAX, by index. */
 };
 
+/* How far the leader has sent, as far as the follower knows (gaps.c). */
+struct stream_mark {
+    uint64_t index;
+    uint64_t bitmap; /* The fragments of that entry. */
+    uint64_t number; /* Of the frame; 0: the leader does not number frames. */
+    uint64_t arrived_ns;
+};
+
 /* The follower's half. */
 struct stream_in {
     uint8_t leader;
@@ -161,18 +171,20 @@ struct stream_in {
     uint32_t stream_number;
     bool staging_used;
     bool ack_requested;
-    bool wants_commits;    /* For the ACKs. The caller sets it. */
-    bool polled;           /* The leader requested an ACK, which reports gaps of any age. */
-    uint64_t seen_index;   /* The highest entry of which a fragment or a poll arrived. */
-    uint64_t seen_bitmap;  /* The fragments of that entry that the leader must have sent. */
+    bool wants_commits;  /* For the ACKs. The caller sets it. */
+    bool polled;         /* The leader requested an ACK, which reports gaps of any age. */
+    uint32_t poll_count; /* Since the last fragment. */
+    struct stream_mark seen, aging, aged;
+    uint64_t aged_due_ns; /* When `aged` takes the value of `aging`; 0: no mark is aging. */
+    struct reordering reordering;
     uint8_t probe_number;  /* The number of the last probe that arrived. */
     uint64_t gap_since_ns; /* When the gap at gap_index was noticed; 0: no gap. */
     uint64_t gap_index;
     uint64_t later_gap_ns; /* When a gap was noticed that no ACK has reported; 0: none. */
-    uint64_t echo; /* The highest frame number received; 0: the leader does not number frames. */
     struct wire_gap gaps[STREAM_GAPS_MAX]; /* The gaps that the latest ACK reports. */
     uint64_t reported_index;               /* The last reported gap, and when it was reported. */
     uint64_t reported_ns;
+    uint64_t reported_number;        /* The last report covered the frames up to this one. */
     uint64_t credit_position;        /* The highest credit granted in this stream. */
     uint64_t commit_index;           /* The highest in the leader's frames. */
     uint64_t allowed_index;          /* Later entries wait. The caller sets it. */
@@ -275,8 +287,8 @@ void stream_in_fill_ack(struct stream_in *in,
 /* Follower: whether a poll, a probe or a gap makes an ACK due now. */
 bool stream_in_ack_due(const struct stream_in *in, const struct replica_context *context);
 
-/* Follower: when the next such ACK is due. Returns 0 if the leader has requested one, or UINT64_MAX
- * if there is no gap either. */
+/* Follower: when to deliver, and to check for such an ACK. Returns 0 if the leader has requested
+ * one, or UINT64_MAX if no fragment is missing either. */
 uint64_t stream_in_deadline_ns(const struct stream_in *in);
 
 #endif

@@ -5,13 +5,12 @@
  * it if the core accepts it. stream_in_fill_ack() tells the leader what has arrived, what is
  * missing, and how far it may send.
  *
- * A gap is an incomplete entry, if the leader has sent fragments of it that have not
- * arrived. The next ACK reports them, and the leader sends them again. So the follower may drop a
- * fragment that it cannot use yet.
+ * The leader sends missing fragments again (gaps.c). So the follower may drop a fragment that it
+ * cannot use yet.
  */
 #include "engine/base/min_max.h"
 #include "engine/log/replicated_state.h"
-#include "engine/replica/replication/stream.h"
+#include "engine/replica/replication/stream_in_internal.h"
 
 #include <string.h>
 
@@ -31,11 +30,6 @@ void stream_in_init(struct stream_in *in, struct mem *mem)
     in->reassemblies =
         mem_alloc(mem, "reassemblies", REASSEMBLY_MAX, sizeof(struct reassembly), 64);
     in->runs = mem_alloc(mem, "runs of an entry", 1, sizeof *in->runs, 64);
-}
-
-static struct reassembly *reassembly_at(const struct stream_in *in, uint64_t index)
-{
-    return &in->reassemblies[index & (REASSEMBLY_MAX - 1)];
 }
 
 static void release_reassembly(struct stream_in *in, struct reassembly *reassembly)
@@ -76,10 +70,7 @@ static bool accept_sender(struct stream_in *in,
         in->term = term;
         in->stream_number = stream_number;
         in->probe_number = 0;
-        in->echo = 0;
-        in->seen_index = 0;
-        in->seen_bitmap = 0;
-        in->gap_since_ns = 0;
+        gaps_begin(in);
         in->credit_position = 0;
         in->commit_index = 0;
     }
@@ -106,72 +97,6 @@ static uint64_t stable_position(const struct replica_context *context)
         end.position = oldest == NULL ? context->log->start.position : oldest->position;
     }
     return min_u64(end.position, position);
-}
-
-/* The last entry before the first one that is incomplete. Verified entries, which are known to
- * equal the leader's, count as complete. */
-static uint64_t received_index(const struct stream_in *in, const struct replica_context *context)
-{
-    uint64_t index = raft_verified_index(context->raft);
-    for (uint32_t i = 0; i < REASSEMBLY_MAX; i++) {
-        const struct reassembly *next = reassembly_at(in, index + 1);
-        if (next->index != index + 1 || !next->complete) {
-            break;
-        }
-        index++;
-    }
-    return index;
-}
-
-/* A bitmap of the fragments of an incomplete entry that are missing, although later frames show
- * that the leader has sent them. If no fragment of the entry has arrived, all bits are set. */
-static uint64_t missing_fragments(const struct stream_in *in, uint64_t index)
-{
-    if (index > in->seen_index) {
-        return 0;
-    }
-    const struct reassembly *reassembly = reassembly_at(in, index);
-    uint64_t expected = index < in->seen_index ? ~0ull : in->seen_bitmap;
-    if (reassembly->index != index) {
-        return expected;
-    }
-    return reassembly->complete ? 0 : expected & reassembly_all(reassembly) & ~reassembly->bitmap;
-}
-
-/* Note since when the first incomplete entry has missed fragments. */
-static void update_gap(struct stream_in *in, const struct replica_context *context)
-{
-    uint64_t index = received_index(in, context) + 1;
-    if (missing_fragments(in, index) == 0) {
-        in->gap_since_ns = 0;
-        in->later_gap_ns = 0;
-    } else if (in->gap_since_ns == 0 || in->gap_index != index) {
-        in->gap_since_ns = context->now_ns;
-        in->gap_index = index;
-    }
-}
-
-/* Note how far the leader has sent. It sends fragments in order, so each one shows that those
- * before it were sent, too. `bitmap` has that fragment and those before it in the entry. */
-static void note_seen(struct stream_in *in, uint64_t index, uint64_t bitmap)
-{
-    if (index > in->seen_index) {
-        in->seen_index = index;
-        in->seen_bitmap = bitmap;
-    } else if (index == in->seen_index) {
-        in->seen_bitmap |= bitmap;
-    }
-}
-
-/* Whether a fragment shows that fragments are missing between it and the highest one so far. */
-static bool skips(const struct stream_in *in, uint64_t index, uint32_t number)
-{
-    if (index <= in->seen_index) {
-        return index == in->seen_index && number > (uint32_t)__builtin_popcountll(in->seen_bitmap);
-    }
-    const struct reassembly *last = reassembly_at(in, in->seen_index);
-    return index > in->seen_index + 1 || number > 0 ||
-           (last->index == in->seen_index && (reassembly_all(last) & ~in->seen_bitmap) != 0);
 }
 
 /* Where to copy the fragments of an entry: its slot in the log, or the staging slot. Returns NULL
@@ -259,10 +184,9 @@ uint32_t stream_in_entry(struct stream_in *in,
         in->commit_index = entry->commit_index;
     }
     const uint64_t token = context->numbers_frames ? frame->header.token : 0;
-    in->echo = max_u64(token >> WIRE_TOKEN_NUMBER_SHIFT, in->echo);
+    gaps_note_frame(in, frame, token, context->now_ns);
     in->ack_requested |= (token & WIRE_TOKEN_ASKS) != 0;
-    if (frame->payload_bytes == 0) { /* A poll names the last entry that was begun. */
-        note_seen(in, entry->id.index, (token & WIRE_TOKEN_PARTIAL) != 0 ? 0 : ~0ull);
+    if (frame->payload_bytes == 0) { /* A poll. */
         in->ack_requested = true;
         in->polled = true;
         return 0;
@@ -272,12 +196,6 @@ uint32_t stream_in_entry(struct stream_in *in,
         context->counters->fragments_known += count;
         return 0;
     }
-    uint32_t number = entry->offset / entry->fragment_bytes;
-    if (UNLIKELY(in->gap_since_ns != 0) && in->later_gap_ns == 0 &&
-        skips(in, entry->id.index, number)) {
-        in->later_gap_ns = context->now_ns;
-    }
-    note_seen(in, entry->id.index, reassembly_bits(number + count));
     if (entry->id.index > verified + REASSEMBLY_MAX) {
         context->counters->fragments_refused += count;
         return 0;
@@ -429,7 +347,8 @@ static bool deliver_entry(struct stream_in *in,
 
 uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *context)
 {
-    if (in->seen_index <= raft_verified_index(context->raft) && in->gap_since_ns == 0) {
+    if (in->seen.index <= raft_verified_index(context->raft) &&
+        (in->gap_since_ns | in->aged_due_ns) == 0) {
         return 0;
     }
     uint32_t delivered = 0;
@@ -445,43 +364,11 @@ uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *c
         delivered++;
     }
     if (is_current_leader) {
-        update_gap(in, context);
+        gaps_update(in, context);
     } else {
-        in->gap_since_ns = 0;
+        gaps_forget(in);
     }
     return delivered;
-}
-
-/* Report all gaps to a leader that numbers its frames, and only the first gap to any other. */
-__attribute__((noinline)) static void
-report_gaps(struct stream_in *in, const struct replica_context *context, struct wire_ack *ack)
-{
-    if (ack->echo == 0) {
-        ack->missing_bitmap = missing_fragments(in, ack->received_index + 1);
-        ack->has_missing = ack->missing_bitmap != 0;
-        ack->missing_index = ack->has_missing ? ack->received_index + 1 : 0;
-        return;
-    }
-    if (raft_truncate_pending(context->raft)) {
-        return; /* The follower would drop retransmissions too, which would look like congestion. */
-    }
-    /* Entries that conflict with the log are accepted one at a time. */
-    uint64_t last =
-        ack->received_index < context->log->last.index ? ack->received_index + 1 : in->seen_index;
-    last = min_u64(last, raft_verified_index(context->raft) + REASSEMBLY_MAX);
-    uint64_t previous = 0;
-    for (uint32_t distance = 1; ack->received_index + distance <= last; distance++) {
-        uint64_t missing = missing_fragments(in, ack->received_index + distance);
-        if (missing != 0 && missing == previous) {
-            in->gaps[ack->gap_count - 1].count++;
-        } else if (missing != 0 && ack->gap_count == STREAM_GAPS_MAX) {
-            break;
-        } else if (missing != 0) {
-            in->gaps[ack->gap_count++] = (struct wire_gap){distance, 1, missing};
-        }
-        previous = missing;
-    }
-    ack->gaps = (const uint8_t *)in->gaps;
 }
 
 /* Credit never falls within a stream, because the leader may have used it already. */
@@ -510,42 +397,10 @@ void stream_in_fill_ack(struct stream_in *in,
     ack->missing_index = 0;
     ack->missing_bitmap = 0;
     ack->gap_count = 0;
-    ack->echo = is_current_stream && ack->matched ? in->echo : 0;
-    bool may_report = in->polled || (in->gap_since_ns != 0 &&
-                                     context->now_ns - in->gap_since_ns >= STREAM_GAP_NS);
-    if (may_report) {
-        /* Count the gap as reported even if this ACK cannot name the gap, because the core knows a
-         * newer stream whose first frame has not arrived. Otherwise an ACK would be due in every
-         * poll. */
-        in->reported_ns = context->now_ns;
-        in->reported_index = in->gap_index;
-        in->later_gap_ns = 0;
-    }
-    if (is_current_stream) {
-        ack->received_index = received_index(in, context);
-        if (may_report) {
-            report_gaps(in, context, ack);
-        }
-    }
+    ack->echo = is_current_stream && ack->matched ? in->seen.number : 0;
+    gaps_report(in, context, is_current_stream, ack);
     in->ack_requested = false;
     in->polled = false;
-}
-
-uint64_t stream_in_deadline_ns(const struct stream_in *in)
-{
-    if (in->ack_requested) {
-        return 0;
-    }
-    if (in->gap_since_ns == 0) {
-        return UINT64_MAX;
-    }
-    uint64_t first_ns = in->gap_since_ns + STREAM_GAP_NS;
-    /* A leader that numbers its frames asks again by itself. */
-    uint64_t repeat_ns = in->echo == 0           ? in->reported_ns + STREAM_GAP_REPEAT_NS
-                         : in->later_gap_ns != 0 ? in->later_gap_ns + STREAM_GAP_NS
-                                                 : UINT64_MAX;
-    bool is_reported = in->reported_index == in->gap_index && in->reported_ns > in->gap_since_ns;
-    return is_reported && repeat_ns > first_ns ? repeat_ns : first_ns;
 }
 
 bool stream_in_ack_due(const struct stream_in *in, const struct replica_context *context)

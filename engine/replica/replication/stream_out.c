@@ -435,6 +435,9 @@ void stream_out_ack(struct stream_out *out,
         round_trip_add(&out->trip, context->now_ns - out->timed_ns);
         out->timed_index = 0;
     }
+    if (UNLIKELY(out->flight.lost_index > out->received_index)) {
+        flight_take_back(out, ack);
+    }
     bool has_progress = received > out->received_index;
     out->received_index = max_u64(received, out->received_index);
     /* These fragments have arrived meanwhile. */

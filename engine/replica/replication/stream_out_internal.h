@@ -25,6 +25,9 @@ bool flight_wants_ack(const struct stream_out *out, uint32_t count);
  * own. */
 uint64_t flight_number(struct stream_out *out, uint32_t count, bool asks, uint64_t now_ns);
 
+/* Take back the losses that an ACK disproves. Call it before out->received_index rises. */
+void flight_take_back(struct stream_out *out, const struct wire_ack *ack);
+
 /* Process the echo and the gaps of an ACK. Returns whether fragments have left the network. */
 bool flight_ack(struct stream_out *out,
                 const struct replica_context *context,

@@ -56,20 +56,44 @@ static void send_receipt(const struct replica_context *context,
     context->counters->receipts++;
 }
 
-/* Tell the client what has arrived, if its request or an earlier one lacks frames. */
-static void report_missing(const struct batcher *batcher,
+/* Report what has arrived of a request, if it or an earlier one lacks frames. Returns whether one
+ * does. */
+static bool report_missing(const struct batcher *batcher,
                            const struct replica_context *context,
-                           const struct staging_request *staged,
+                           struct staging_request *staged,
                            uint64_t next_sequence)
 {
     const struct client_request *request = &staged->request;
     uint64_t received = staging_received_end(&batcher->staging, request, next_sequence);
-    if (received < request->head.first_sequence + request->head.record_count) {
+    if (received >= request->head.first_sequence + request->head.record_count) {
+        return false;
+    }
+    staged->has_receipt = true;
+    send_receipt(context, request,
+                 (struct wire_receipt){.session = request->head.session,
+                                       .received_sequence = received,
+                                       .arrived = staged->arrived,
+                                       .has_last = staged->last_bytes > 0});
+    return true;
+}
+
+/* Correct an earlier receipt: the frame with this head has completed its request. A repair ends
+ * with a frame that asks, so any other frame was late. A client without `wants_next` may be older
+ * than 0.5.0, and would drop this receipt. */
+__attribute__((noinline)) static void report_complete(const struct batcher *batcher,
+                                                      const struct replica_context *context,
+                                                      const struct client_request *request,
+                                                      uint64_t next_sequence)
+{
+    const struct wire_request *head = &request->head;
+    if (head->wants_next) {
         send_receipt(context, request,
-                     (struct wire_receipt){.session = request->head.session,
-                                           .received_sequence = received,
-                                           .arrived = staged->arrived,
-                                           .has_last = staged->last_bytes > 0});
+                     (struct wire_receipt){.session = head->session,
+                                           .received_sequence = staging_received_end(
+                                               &batcher->staging, request, next_sequence),
+                                           .arrived = UINT64_MAX,
+                                           .has_last = true,
+                                           .asked_end = head->asks ? 0 : head->request_bytes});
     }
 }
 
@@ -154,19 +178,18 @@ static struct staging_request *slot_of(struct batcher *batcher,
     return staged;
 }
 
-/* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
- * frame contradicts earlier ones, or if the complete request is invalid or decided. */
-static struct staging_request *stage(struct batcher *batcher,
-                                     const struct replica_context *context,
-                                     const struct client_request *request,
-                                     const struct wire_frame *frame,
-                                     struct standing standing)
+/* Put a frame into the slot of its request, and send the receipt that it calls for. */
+static void stage(struct batcher *batcher,
+                  const struct replica_context *context,
+                  const struct client_request *request,
+                  const struct wire_frame *frame,
+                  struct standing standing)
 {
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
     struct staging_request *staged = slot_of(batcher, context, request, standing);
     if (staged == NULL) {
-        return NULL;
+        return;
     }
     if (staged->received_bytes == 0 && !batcher_is_open(batcher) &&
         is_placeable(batcher, frame, standing)) {
@@ -175,20 +198,26 @@ static struct staging_request *stage(struct batcher *batcher,
             staging_place(staging, staged, entry);
         }
     }
-    if (!staging_put(staging, staged, frame, context->now_ns)) {
-        return staged;
-    }
-    if (!staging_check(staging, staged)) {
+    const bool completes = staging_put(staging, staged, frame, context->now_ns);
+    if (completes && !staging_check(staging, staged)) {
         staging_remove(staging, staged);
-        return NULL;
+        return;
     }
-    if (head->pipelined || is_behind(batcher, head)) {
+    if (completes && !head->pipelined && !is_behind(batcher, head)) {
+        staging_remove(staging, staged);
+        batcher_decide(batcher, context, request, staged->bytes);
+        return;
+    }
+    if (completes) {
         staging_make_ready(staging, staged);
-        return staged;
     }
-    staging_remove(staging, staged);
-    batcher_decide(batcher, context, request, staged->bytes);
-    return NULL;
+    if (!head->pipelined ||
+        (head->asks && report_missing(batcher, context, staged, standing.next_sequence))) {
+        return;
+    }
+    if (completes && (head->asks ? staging_was_overtaken(staging, request) : staged->has_receipt)) {
+        report_complete(batcher, context, request, standing.next_sequence);
+    }
 }
 
 /* The records of a large request are checked piece by piece, when the request is cut. Checking all
@@ -226,7 +255,7 @@ static void receive_plain(struct batcher *batcher,
         return;
     }
     staging_evict(&batcher->staging); /* The frame may belong to the placed request. */
-    (void)stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
+    stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
 }
 
 /* Returns false if the open entry must be sealed first. */
@@ -246,6 +275,10 @@ static bool receive_pipelined(struct batcher *batcher,
     }
     if (frame->payload_bytes == head->request_bytes && standing.order == ORDER_NEXT &&
         batcher_has_room(batcher, batcher_request_need(head))) {
+        if (UNLIKELY(batcher->staging.count > 0) &&
+            staging_was_overtaken(&batcher->staging, request)) {
+            report_complete(batcher, context, request, head->first_sequence + head->record_count);
+        }
         batcher_decide(batcher, context, request, frame->payload);
         return true;
     }
@@ -257,10 +290,7 @@ static bool receive_pipelined(struct batcher *batcher,
         !batcher_has_room(batcher, batcher_request_need(head))) {
         return false; /* The end of this burst would seal the entry anyway. */
     }
-    const struct staging_request *staged = stage(batcher, context, request, frame, standing);
-    if (staged != NULL && head->asks) {
-        report_missing(batcher, context, staged, standing.next_sequence);
-    }
+    stage(batcher, context, request, frame, standing);
     return true;
 }
 

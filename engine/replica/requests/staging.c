@@ -407,3 +407,15 @@ uint64_t staging_received_end(const struct staging *staging,
     }
     return sequence;
 }
+
+bool staging_was_overtaken(const struct staging *staging, const struct client_request *request)
+{
+    const struct staging_request *later = LIST_FIRST(bucket_of(staging, request));
+    for (; later != NULL; later = LIST_NEXT(later, link)) {
+        if (later->has_receipt && is_same_sender(&later->request, request) &&
+            later->request.head.first_sequence > request->head.first_sequence) {
+            return true;
+        }
+    }
+    return false;
+}

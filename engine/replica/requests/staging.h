@@ -66,6 +66,7 @@ struct staging_request {
     TAILQ_ENTRY(staging_request) in_line; /* While a large request has no buffer. */
     struct upload *upload;
     bool is_in_line;
+    bool has_receipt;  /* Its client has heard that it, or an earlier request, lacks frames. */
     uint64_t heard_ns; /* When the latest frame of a large request arrived. */
     uint64_t pause_ns; /* The longest between two frames of a large request. */
     uint64_t updated_ns;
@@ -185,6 +186,10 @@ MUST_USE bool staging_hold_frame(struct staging *staging,
 uint64_t staging_received_end(const struct staging *staging,
                               const struct client_request *sender,
                               uint64_t sequence);
+
+/* Whether a later request of the same sender has got a receipt, which showed this one as missing.
+ */
+bool staging_was_overtaken(const struct staging *staging, const struct client_request *request);
 
 /* ---- Large requests ---- */
 

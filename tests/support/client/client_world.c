@@ -13,17 +13,33 @@
 #define STEPS_MAX 2000000u
 
 /* Returns NULL if the queue is full. */
-static struct link_frame *queue_push(struct link_queue *queue)
+static struct link_frame *queue_push(struct client_world *c, struct link_queue *queue)
 {
-    bool is_full = queue->tail - queue->head == LINK_QUEUE_FRAMES;
-    return is_full ? NULL : &queue->frames[queue->tail++ % LINK_QUEUE_FRAMES];
+    if (queue->tail - queue->head == LINK_QUEUE_FRAMES) {
+        return NULL;
+    }
+    queue->free_ns = max_u64(queue->free_ns, c->w->now_ns) + c->frame_ns;
+    const uint64_t due_ns =
+        queue->free_ns + c->delay_ns + (c->jitter_ns != 0 ? prng_below(&c->prng, c->jitter_ns) : 0);
+    uint32_t at = queue->tail++;
+    for (; at != queue->head && queue->frames[(at - 1) % LINK_QUEUE_FRAMES].due_ns > due_ns; at--) {
+        queue->frames[at % LINK_QUEUE_FRAMES] = queue->frames[(at - 1) % LINK_QUEUE_FRAMES];
+    }
+    queue->frames[at % LINK_QUEUE_FRAMES].due_ns = due_ns;
+    return &queue->frames[at % LINK_QUEUE_FRAMES];
+}
+
+static bool queue_has_due(const struct client_world *c, const struct link_queue *queue)
+{
+    return queue->head != queue->tail &&
+           queue->frames[queue->head % LINK_QUEUE_FRAMES].due_ns <= c->w->now_ns;
 }
 
 static uint32_t link_tx(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
     struct linked_client *linked = (struct linked_client *)(void *)nic;
     for (uint32_t i = 0; i < count; i++) {
-        struct link_frame *frame = queue_push(&linked->out);
+        struct link_frame *frame = queue_push(linked->world, &linked->out);
         if (frame == NULL) {
             return i;
         }
@@ -39,9 +55,10 @@ static uint32_t link_tx(struct nic *nic, const struct nic_send *sends, uint32_t 
 
 static uint32_t link_rx(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
-    struct link_queue *in = &((struct linked_client *)(void *)nic)->in;
+    struct linked_client *linked = (struct linked_client *)(void *)nic;
+    struct link_queue *in = &linked->in;
     uint32_t count = 0;
-    for (; count < frames_max && in->head != in->tail; count++) {
+    for (; count < frames_max && queue_has_due(linked->world, in); count++) {
         const struct link_frame *frame = &in->frames[in->head++ % LINK_QUEUE_FRAMES];
         frames[count] =
             (struct nic_frame){.data = frame->data, .bytes = frame->bytes, .from = frame->address};
@@ -75,6 +92,7 @@ static void open_client(struct client_world *c, uint32_t number)
     for (uint8_t i = 0; i < WORLD_NODES; i++) {
         client.nodes[i] = (struct client_node){(uint8_t)(i + 1), c->w->net.ports[i].nic.self};
     }
+    linked->world = c;
     linked->nic = (struct nic){.ops = &link_ops, .frame_bytes_max = FRAME_BYTES_USUAL};
     assert_int_equal(mem_open_huge(&linked->mem, client_memory_bytes() +
                                                      writer_memory_bytes(&writer) +
@@ -155,7 +173,7 @@ static void carry_to_nodes(struct client_world *c, struct nic *port)
     uint32_t carried = 0;
     for (uint32_t idle = 0; carried < c->frames_per_step && idle < c->client_count; idle++) {
         struct link_queue *out = &c->clients[c->turn++ % c->client_count].out;
-        if (out->head == out->tail) {
+        if (!queue_has_due(c, out)) {
             continue;
         }
         const struct link_frame *frame = &out->frames[out->head++ % LINK_QUEUE_FRAMES];
@@ -178,7 +196,7 @@ static void carry_to_clients(struct client_world *c, struct nic *port)
         memcpy(&id, received.data + 48, sizeof id); /* to_incarnation: docs/reference/wire.md. */
         bool arrives = id - FIRST_ID < c->client_count && received.bytes <= c->to_clients_bytes &&
                        !is_lost(c, received.data);
-        struct link_frame *frame = arrives ? queue_push(&c->clients[id - FIRST_ID].in) : NULL;
+        struct link_frame *frame = arrives ? queue_push(c, &c->clients[id - FIRST_ID].in) : NULL;
         if (frame != NULL) {
             assert_true(received.bytes <= sizeof frame->data);
             frame->address = received.from;

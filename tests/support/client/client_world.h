@@ -1,5 +1,5 @@
 /* client_world.h: shipped clients and three replicas, joined by a link that interleaves the
- * clients' frames and may lose frames in both directions. */
+ * clients' frames and may lose or reorder frames in both directions. */
 #ifndef TESTS_SUPPORT_CLIENT_CLIENT_WORLD_H
 #define TESTS_SUPPORT_CLIENT_CLIENT_WORLD_H
 
@@ -11,8 +11,10 @@
 struct link_queue {
     uint32_t head;
     uint32_t tail;
+    uint64_t free_ns; /* When its last frame has left. */
     struct link_frame {
         struct nic_address address;
+        uint64_t due_ns;
         uint32_t bytes;
         uint8_t data[FRAME_BYTES_USUAL];
     } frames[LINK_QUEUE_FRAMES];
@@ -20,6 +22,7 @@ struct link_queue {
 
 struct linked_client {
     struct nic nic; /* First, because the client gets a pointer to it. */
+    struct client_world *world;
     struct link_queue out;
     struct link_queue in;
     struct mem mem; /* With room for a fetch. */
@@ -35,6 +38,9 @@ struct client_world {
     struct world *w;
     struct prng prng;
     uint32_t loss_ppm;
+    uint64_t frame_ns;       /* To send one frame. */
+    uint64_t delay_ns;       /* For a frame to travel, ... */
+    uint64_t jitter_ns;      /* ... and up to this much more, which reorders the frames. */
     uint32_t to_nodes_bytes; /* The link loses larger frames in this direction. */
     uint32_t to_clients_bytes;
     uint8_t lost_kind; /* The next frame of this kind is lost; 0: none. */

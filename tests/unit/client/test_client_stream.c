@@ -224,6 +224,30 @@ static void frames_that_overtake_their_neighbors_do_not_shrink_the_window(void *
     assert_int_equal(window_after_reading(true), window_after_reading(false));
 }
 
+static void reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones(void **state)
+{
+    (void)state;
+    struct reading r;
+    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 0, 2000);
+    const struct send_control *control = &r.fetch.stream.control;
+    r.c->delay_ns = 10 * WORLD_STEP_NS;
+    r.c->loss_ppm = 10000;
+    uint32_t before = frames_in(&r);
+    read_range(&r, 0, 2000);
+    const uint32_t needed = frames_in(&r) - before;
+    assert_int_equal(control->reordering.peak_ns, 0);
+    r.c->jitter_ns = 4 * WORLD_STEP_NS;
+    r.c->loss_ppm = 0;
+    read_range(&r, 0, 2000);
+    assert_false(window_is_paced(&control->window));
+    r.c->loss_ppm = 10000;
+    before = frames_in(&r);
+    read_range(&r, 0, 2000);
+    assert_in_range(frames_in(&r) - before, 0, needed + needed / 20);
+    assert_false(window_is_paced(&control->window));
+    client_world_close(r.c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +259,7 @@ int main(void)
         cmocka_unit_test(fetch_continues_at_an_older_leader),
         cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
         cmocka_unit_test(frames_that_overtake_their_neighbors_do_not_shrink_the_window),
+        cmocka_unit_test(reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,7 +58,7 @@ static void send_frames(void)
 {
     while (path.tail - path.head < path.offered_frames) {
         if ((path.tail - path.head + 1) * FRAME_BYTES > path.control.window.bytes) {
-            path.control.window.was_full = true;
+            window_note_limited(&path.control.window);
             return;
         }
         uint64_t begin_ns = path.link_free_ns > path.now_ns ? path.link_free_ns : path.now_ns;
@@ -217,7 +217,7 @@ static void window_grows_by_an_eighth_after_it_has_shrunk(void **state)
     struct send_control control;
     send_control_init(&control, KIB, BYTES_MAX, SEED);
     window_refused(&control.window, 1 * NS_PER_MS, 3 * NS_PER_MS);
-    control.window.was_full = true;
+    window_note_limited(&control.window);
     window_answered(&control.window, 2 * NS_PER_MS,
                     4 * NS_PER_MS); /* It was sent before this round. */
     assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES / 2);
@@ -230,10 +230,10 @@ static void window_does_not_double_while_round_trips_rise(void **state)
     (void)state;
     struct send_control control;
     send_control_init(&control, KIB, BYTES_MAX, SEED);
-    control.window.was_full = true;
+    window_note_limited(&control.window);
     window_answered(&control.window, 0, 20 * NS_PER_MS);
     assert_int_equal(control.window.bytes, 2 * WINDOW_FIRST_BYTES);
-    control.window.was_full = true;
+    window_note_limited(&control.window);
     window_answered(&control.window, 1 * NS_PER_MS, 40 * NS_PER_MS);
     window_answered(&control.window, 20 * NS_PER_MS, 80 * NS_PER_MS);
     assert_int_equal(control.window.bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
@@ -376,7 +376,7 @@ static void timeouts_of_one_request_halve_the_window_once_and_for_one_round(void
         window_timed_out(&control.window, NS_PER_MS, i * NS_PER_MS);
     }
     assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES / 2);
-    control.window.was_full = true;
+    window_note_limited(&control.window);
     window_answered(&control.window, 10 * NS_PER_MS, 11 * NS_PER_MS);
     assert_int_equal(control.window.bytes, WINDOW_FIRST_BYTES);
 }
@@ -387,125 +387,6 @@ static void timeout_exceeds_a_long_round_trip(void **state)
     struct round_trip trip = {0};
     add_round_trips(&trip, 600 * NS_PER_MS, 40);
     assert_in_range(round_trip_timeout_ns(&trip, NS_PER_MS), 700 * NS_PER_MS, 900 * NS_PER_MS);
-}
-
-/* The smallest window, paced, after the answer to a request of this many frames. */
-static uint32_t window_after_request(uint32_t frames)
-{
-    struct window window;
-    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
-    assert_true(window_lost(&window, 8, 1, 2));
-    window_sent(&window, frames, FRAME_BYTES);
-    window.was_full = true;
-    window_answered(&window, NS_PER_MS, 2 * NS_PER_MS);
-    return window.bytes;
-}
-
-static void paced_window_grows_for_each_window_of_a_long_request(void **state)
-{
-    (void)state;
-    assert_int_equal(window_after_request(4), 5 * KIB);
-    assert_in_range(window_after_request(60), 10 * KIB, 14 * KIB);
-}
-
-/* The percentage that heavy loss leaves of a window that has halved from `bytes` and then grown. */
-static uint32_t percent_after_second_loss(uint32_t bytes)
-{
-    struct window window;
-    window_init(&window, (struct window_limits){BYTES_MIN, bytes, BYTES_MAX});
-    assert_true(window_lost(&window, 8, 1, NS_PER_MS));
-    window.was_full = true;
-    window_answered(&window, NS_PER_MS, 2 * NS_PER_MS);
-    const uint32_t grown = window.bytes;
-    window_sent(&window, 50, FRAME_BYTES);
-    assert_true(window_lost(&window, 8, 2 * NS_PER_MS, 3 * NS_PER_MS));
-    return 100 * window.bytes / grown;
-}
-
-static void window_halves_if_a_quarter_is_less_than_its_loss(void **state)
-{
-    (void)state;
-    assert_int_equal(percent_after_second_loss(128 * KIB), 75);
-    assert_int_equal(percent_after_second_loss(64 * KIB), 50);
-}
-
-static void pause_before_heavy_loss_does_not_set_the_pace(void **state)
-{
-    (void)state;
-    struct window window;
-    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
-    window_answered(&window, 0, NS_PER_MS);
-    window_answered(&window, NS_PER_MS, NS_PER_SEC);
-    assert_true(window_lost(&window, 8, NS_PER_SEC, NS_PER_SEC));
-    assert_true(window_burst(&window, FRAME_BYTES, NS_PER_SEC) > 0);
-    window_sent(&window, 1, FRAME_BYTES);
-    assert_in_range(window_due_ns(&window) - NS_PER_SEC, 1, NS_PER_MS);
-}
-
-/* How long a paced window takes after one round of 1 ms and two of 100 ms. */
-static uint64_t pace_after_long_rounds_ns(bool have_timed_out)
-{
-    struct window window;
-    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
-    window_answered(&window, 0, NS_PER_MS);
-    for (uint64_t sent_ms = 1; sent_ms < 200; sent_ms += 100) {
-        if (have_timed_out) {
-            window_doubt_trip(&window);
-        }
-        window_answered(&window, sent_ms * NS_PER_MS, (sent_ms + 100) * NS_PER_MS);
-    }
-    assert_true(window_lost(&window, 8, NS_PER_SEC, NS_PER_SEC));
-    assert_true(window_burst(&window, FRAME_BYTES, NS_PER_SEC) > 0);
-    window_sent(&window, 1, BYTES_MIN);
-    return window_due_ns(&window) - NS_PER_SEC;
-}
-
-static void pace_follows_a_longer_path_after_two_rounds(void **state)
-{
-    (void)state;
-    assert_in_range(pace_after_long_rounds_ns(false), 75 * NS_PER_MS, 100 * NS_PER_MS);
-    assert_in_range(pace_after_long_rounds_ns(true), 1, 4 * NS_PER_MS);
-}
-
-/* Only the end of a request is answered, so time alone must end the slowest pace. */
-static void slowest_pace_ends_within_seconds(void **state)
-{
-    (void)state;
-    struct window window;
-    window_init(&window, (struct window_limits){BYTES_MIN, BYTES_MIN, BYTES_MAX});
-    window_answered(&window, 0, NS_PER_MS);
-    uint64_t now_ns = 0;
-    for (uint32_t i = 0; i < 6; i++) {
-        now_ns += NS_PER_SEC;
-        assert_true(window_lost(&window, 8, now_ns, now_ns));
-    }
-    assert_int_equal(window.stretch_ns, BACKOFF_MAX_NS);
-    for (uint64_t end_ns = now_ns + 11 * NS_PER_SEC; now_ns < end_ns; now_ns += NS_PER_MS) {
-        window_sent(&window, window_burst(&window, FRAME_BYTES, now_ns), FRAME_BYTES);
-    }
-    assert_int_equal(window.stretch_ns, 0);
-}
-
-/* The frames that a paced sender may send if it comes so late. */
-static uint32_t burst_after(struct window *window, uint64_t late_ns)
-{
-    window_sent(window, 16, FRAME_BYTES);
-    assert_int_equal(window_burst(window, FRAME_BYTES, window_due_ns(window) - 1), 0);
-    return window_burst(window, FRAME_BYTES, window_due_ns(window) + late_ns);
-}
-
-static void paced_sender_makes_up_for_late_polls_but_not_for_one_pause(void **state)
-{
-    (void)state;
-    struct window window;
-    window_init(&window, (struct window_limits){BYTES_MIN, MIB, BYTES_MAX});
-    window_answered(&window, 0, 50 * NS_PER_MS);
-    assert_true(window_lost(&window, 8, 1, 50 * NS_PER_MS));
-    const uint32_t usual = burst_after(&window, 0);
-    assert_int_equal(burst_after(&window, 30 * NS_PER_MS), usual);
-    assert_true(burst_after(&window, 30 * NS_PER_MS) > 10 * usual);
-    window.stretch_ns = 2 * NS_PER_SEC;
-    assert_int_equal(burst_after(&window, 0), 1);
 }
 
 /* The wait for the next READ, after the reply to an expired one has taken `took_ns`. */
@@ -549,13 +430,7 @@ int main(void)
         cmocka_unit_test(failover_leaves_no_delay),
         cmocka_unit_test(timeouts_of_one_request_halve_the_window_once_and_for_one_round),
         cmocka_unit_test(timeout_exceeds_a_long_round_trip),
-        cmocka_unit_test(paced_window_grows_for_each_window_of_a_long_request),
-        cmocka_unit_test(window_halves_if_a_quarter_is_less_than_its_loss),
-        cmocka_unit_test(pause_before_heavy_loss_does_not_set_the_pace),
-        cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
         cmocka_unit_test(one_late_reply_may_be_a_pause_but_two_show_a_long_path),
-        cmocka_unit_test(pace_follows_a_longer_path_after_two_rounds),
-        cmocka_unit_test(slowest_pace_ends_within_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,6 +71,93 @@ static void heavy_loss_halves_the_window_once_and_paces_the_repairs(void **state
     assert_int_equal(pair.leader.counters.fragments_repaired, lost);
 }
 
+#define HELD_FRAMES 20u
+
+static struct loop_frame held[HELD_FRAMES];
+
+/* Send an entry, and deliver all of it but HELD_FRAMES. */
+static void send_and_hold(void)
+{
+    pair_propose(&pair, RECORD_BYTES_MAX);
+    assert_true(pair_send(&pair) > HELD_FRAMES);
+    for (uint32_t i = 0; i < HELD_FRAMES; i++) {
+        held[i] = *pair_frame(&pair, i);
+    }
+    pair.net.ports[1].tail += HELD_FRAMES;
+    pair_receive(&pair);
+}
+
+/* The held frames arrive, and retransmissions do not. */
+static void deliver_held(void)
+{
+    pair.net.ports[1].head = pair.net.ports[1].tail + HELD_FRAMES;
+    for (uint32_t i = 0; i < HELD_FRAMES; i++) {
+        *pair_frame(&pair, i) = held[i];
+    }
+    pair_receive(&pair);
+    if (stream_in_ack_due(&pair.in, &pair.follower.context)) {
+        pair_ack(&pair);
+    }
+}
+
+/* Frames count as lost and are repeated, but arrive after `late_ns`, before their copies. */
+static void meet_late_frames(uint64_t late_ns)
+{
+    begin(0, 0);
+    pair.follower.disk_held = true; /* So no ACK is due for another reason. */
+    send_and_hold();
+    pair_run(&pair, 1, STREAM_GAP_NS);
+    assert_int_equal(pair.out.flight.window.bytes, STREAM_WINDOW_FIRST_BYTES / 2);
+    assert_true(pair_send(&pair) > 0);
+    pair.now_ns += late_ns - STREAM_GAP_NS;
+    deliver_held();
+    pair.leader.counters.fragments_repaired = 0;
+}
+
+static void late_frames_restore_the_window(void **state)
+{
+    (void)state;
+    meet_late_frames(50 * NS_PER_US);
+    assert_int_equal(pair.out.flight.window.bytes, STREAM_WINDOW_FIRST_BYTES);
+    assert_false(window_is_paced(&pair.out.flight.window));
+}
+
+static void follower_waits_as_long_as_frames_were_late(void **state)
+{
+    (void)state;
+    meet_late_frames(50 * NS_PER_US);
+    send_and_hold();
+    assert_int_equal(stream_in_deadline_ns(&pair.in), pair.now_ns + 100 * NS_PER_US);
+    pair_run(&pair, 9, 10 * NS_PER_US);
+    deliver_held();
+    assert_int_equal(pair.leader.counters.fragments_repaired, 0);
+    send_and_hold(); /* These are lost. */
+    pair_run(&pair, 24, 10 * NS_PER_US);
+    assert_int_equal(pair.leader.counters.fragments_repaired, HELD_FRAMES);
+    pair_assert_same(&pair);
+}
+
+static void polls_end_a_patience_that_exceeds_the_round_trip(void **state)
+{
+    (void)state;
+    begin(0, 0);
+    pair.in.reordering = (struct reordering){20 * NS_PER_MS, pair.now_ns};
+    send_and_hold();
+    pair_run(&pair, 50, 100 * NS_PER_US);
+    pair_assert_same(&pair);
+}
+
+static void repairs_do_not_pass_for_late_frames(void **state)
+{
+    (void)state;
+    begin(6, RECORD_BYTES_MAX);
+    (void)send_and_lose(2);
+    pair_run(&pair, 100, 10 * NS_PER_US);
+    pair_assert_same(&pair);
+    assert_int_equal(reordering_window_ns(&pair.in.reordering, pair.now_ns), 0);
+    assert_true(window_is_paced(&pair.out.flight.window));
+}
+
 static void repair_beside(struct pair_side *released)
 {
     released->context.numbers_frames = false;
@@ -153,6 +240,12 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(heavy_loss_halves_the_window_once_and_paces_the_repairs,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(late_frames_restore_the_window, setup, teardown),
+        cmocka_unit_test_setup_teardown(follower_waits_as_long_as_frames_were_late, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(polls_end_a_patience_that_exceeds_the_round_trip, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(repairs_do_not_pass_for_late_frames, setup, teardown),
         cmocka_unit_test_setup_teardown(follower_that_echoes_nothing_is_repaired, setup, teardown),
         cmocka_unit_test_setup_teardown(leader_that_numbers_nothing_gets_one_gap_at_a_time, setup,
                                         teardown),

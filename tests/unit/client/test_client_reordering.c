@@ -1,0 +1,109 @@
+/* test_client_reordering.c: writers on a path that reorders frames, against real replicas. */
+#include "engine/client/writer/writer_internal.h"
+#include "tests/support/client/client_world.h"
+#include "tests/support/cmocka.h"
+
+#define DELAY_NS    (10 * WORLD_STEP_NS)
+#define JITTER_NS   (4 * WORLD_STEP_NS)
+#define LARGE_BYTES 500000u
+
+static struct client_world *c;
+static const struct writer *writer;
+
+static int setup(void **state)
+{
+    (void)state;
+    c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 1);
+    writer = c->clients[0].writer;
+    c->frame_ns = WORLD_STEP_NS / 2;
+    c->delay_ns = DELAY_NS;
+    client_world_append(c, 1, 100);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    client_world_close(c);
+    return 0;
+}
+
+/* Offer one record in each step. Returns how many frames the writer has repeated. */
+static uint64_t append(uint32_t count, uint32_t bytes)
+{
+    const uint64_t before = writer->counters.frames_repeated;
+    const uint64_t first = c->clients[0].committed;
+    for (uint32_t i = 1; i <= count; i++) {
+        client_world_offer(c, first + i, bytes);
+        client_world_step(c);
+    }
+    client_world_append(c, first + count, bytes);
+    return writer->counters.frames_repeated - before;
+}
+
+static uint64_t patience_ns(void)
+{
+    return reordering_window_ns(&writer->control.reordering, writer->now_ns);
+}
+
+static void assert_writer_learns(uint32_t count, uint32_t bytes)
+{
+    c->jitter_ns = JITTER_NS;
+    assert_true(append(count, bytes) > 0);
+    assert_in_range(patience_ns(), JITTER_NS, 4 * JITTER_NS);
+    assert_in_range(append(count, bytes), 0, 2);
+    assert_false(window_is_paced(&writer->control.window));
+}
+
+static void writer_learns_from_late_fragments(void **state)
+{
+    (void)state;
+    assert_writer_learns(40, RECORD_BYTES_MAX);
+}
+
+static void writer_learns_from_late_requests_of_one_frame(void **state)
+{
+    (void)state;
+    assert_writer_learns(600, 10);
+}
+
+static void writer_learns_from_late_fragments_of_large_records(void **state)
+{
+    (void)state;
+    assert_writer_learns(4, LARGE_BYTES);
+}
+
+static void writer_repeats_only_the_lost_frames_among_late_ones(void **state)
+{
+    (void)state;
+    assert_writer_learns(20, RECORD_BYTES_MAX);
+    c->loss_ppm = 10000;
+    const uint64_t repeated = append(60, RECORD_BYTES_MAX) + append(4, LARGE_BYTES);
+    assert_in_range(repeated, 20, 3 * c->lost_frames);
+    assert_false(window_is_paced(&writer->control.window));
+}
+
+static void loss_in_order_teaches_no_patience(void **state)
+{
+    (void)state;
+    c->loss_ppm = 30000;
+    assert_true(append(600, 10) > 0);
+    assert_true(append(40, RECORD_BYTES_MAX) > 0);
+    assert_true(append(4, LARGE_BYTES) > 0);
+    assert_int_equal(writer->control.reordering.peak_ns, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(writer_learns_from_late_fragments, setup, teardown),
+        cmocka_unit_test_setup_teardown(writer_learns_from_late_requests_of_one_frame, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(writer_learns_from_late_fragments_of_large_records, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(writer_repeats_only_the_lost_frames_among_late_ones, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(loss_in_order_teaches_no_patience, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
