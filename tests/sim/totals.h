@@ -54,6 +54,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(fetches_completed) X(fetches_trimmed) X(frames_too_new) X(batches) X(batches_unsupported)    \
     X(requests_spanning) X(request_slices) X(receipts) X(read_streams) X(read_repairs)             \
     X(read_frames) X(read_proofs) X(read_blocks) X(locks_acquired) X(locks_broken)                 \
+    X(locks_broken_on_retry)                                                                       \
     X(fetched_from_spare) X(commits_requested)                                                     \
     X(new_logs) X(old_machines) X(old_founders) X(test_beds) X(test_bed_clients) X(strays_led)     \
     X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)                    \

@@ -70,6 +70,7 @@ unit_tests = {
     'client_ask': [engine],
     'client_busy_poll': [engine],
     'client_full': [engine],
+    'client_lock': [engine],
     'client_members': [engine],
     'client_large': [engine],
     'client_pipeline': [engine],

@@ -12,6 +12,7 @@
 #include "engine/client/lock/lease_owner.h"
 
 #include <stdio.h>
+#include <string.h>
 
 /* Limits the load of contenders that poll for a release. It delays no append. */
 #define LOCK_READ_EVERY_NS 50000000u
@@ -83,15 +84,21 @@ static void receive_reply(void *context, const struct wire_frame *frame, uint64_
     epoch_swap_receive(&lock->swap, lock->config.client, frame, now_ns);
 }
 
+static void restart_wait(struct lock *lock, uint64_t now_ns)
+{
+    lock->changed_ns = now_ns;
+    lock->next_class = 0;
+    lock->lease_session = lock->holder_lease_ns == 0 ? 0 : lock->lease_session;
+}
+
 /* Store an epoch that a contender has read. Any change restarts its wait. */
 static void observe(struct lock *lock, uint32_t *epoch, uint64_t now_ns)
 {
     if (*epoch != lock->swap.reply.epoch) {
-        lock->holder_is_alive = lock->holder_is_alive || *epoch != 0;
-        lock->changed_ns = now_ns;
-        lock->next_class = 0;
+        lock->holder_is_alive = lock->holder_is_alive || (lock->has_read && *epoch != 0);
         lock->holder_lease_ns = epoch == &lock->lock_epoch ? 0 : lock->holder_lease_ns;
         *epoch = lock->swap.reply.epoch;
+        restart_wait(lock, now_ns);
     }
 }
 
@@ -123,7 +130,13 @@ static void class_tried(struct lock *lock, bool is_right, uint64_t now_ns)
     if (lock->swap.reply.epoch != lock->lease_epoch) {
         observe(lock, &lock->lease_epoch, now_ns);
     } else if (is_right) {
+        if (lock->changed_ns < lock->begun_ns && lock->swap.reply.session != lock->lease_session) {
+            lock->changed_ns = now_ns; /* The earlier attempt may have watched another holder. */
+        }
         lock->holder_lease_ns = lease_class_ns(lock->next_class);
+        lock->lease_session = lock->swap.reply.session;
+    } else if (lock->lease_session != 0) { /* The lease of the earlier attempt is gone. */
+        restart_wait(lock, now_ns);
     } else if (++lock->next_class < LEASE_CLASSES) {
         request(lock, LOCK_STEP_TRY_CLASS, now_ns);
         return;
@@ -197,14 +210,19 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
         return;
     case LOCK_STEP_READ_LOCK:
         observe(lock, &lock->lock_epoch, now_ns);
+        lock->has_read = true;
         contend(lock, now_ns);
         return;
     case LOCK_STEP_TRY_CLASS:
         class_tried(lock, ok, now_ns);
         return;
     case LOCK_STEP_END_LEASE:
-        lock->lease_epoch = ok ? reply.epoch : lock->lease_epoch;
-        request(lock, ok ? LOCK_STEP_FREE : LOCK_STEP_READ_LEASE, now_ns);
+        if (ok) {
+            lock->lease_epoch = reply.epoch;
+            request(lock, LOCK_STEP_FREE, now_ns);
+        } else {
+            start_over(lock, now_ns);
+        }
         return;
     case LOCK_STEP_FREE: /* If the swap failed, another client has freed that epoch. */
         start_over(lock, now_ns);
@@ -254,6 +272,18 @@ static bool check_log(struct lock *lock, uint64_t now_ns)
     return true;
 }
 
+/* The holder's lease counts as unknown until class_tried() has confirmed it. */
+static void continue_wait(struct lock *lock, const struct lock *earlier)
+{
+    lock->lock_epoch = earlier->lock_epoch;
+    lock->lease_epoch = earlier->lease_epoch;
+    lock->log = earlier->log;
+    lock->changed_ns = earlier->changed_ns;
+    lock->lease_session = earlier->lease_session;
+    lock->next_class = earlier->holder_lease_ns == 0 ? earlier->next_class
+                                                     : lease_class_of(earlier->holder_lease_ns);
+}
+
 /* ---- The interface ---- */
 
 void lock_acquire(struct lock *lock,
@@ -263,10 +293,14 @@ void lock_acquire(struct lock *lock,
 {
     ASSERT(!lock_is_active(lock));
     ASSERT(writer_pending(config->writer) == 0);
+    const struct lock earlier = *lock;
     *lock = (struct lock){
         .config = *config, .state = LOCK_WAITING, .begun_ns = now_ns, .changed_ns = now_ns};
     (void)snprintf(lock->lock_name, sizeof lock->lock_name, LOCK_PREFIX "%s", name);
     (void)snprintf(lock->lease_name, sizeof lock->lease_name, LOCK_LEASE_PREFIX "%s", name);
+    if (earlier.acquisition.owner == 0 && strcmp(earlier.lock_name, lock->lock_name) == 0) {
+        continue_wait(lock, &earlier);
+    }
     prng_init(&lock->prng, config->seed);
     writer_reopen(config->writer, prng_next(&lock->prng) | 1); /* It leaves its session. */
     client_listen(config->client, WIRE_OPEN_REPLY, receive_reply, lock);
@@ -279,7 +313,7 @@ void lock_release(struct lock *lock, uint64_t now_ns)
     if (lock->state == LOCK_WAITING) {
         /* These requests must finish, or the lock could stay without a holder for a lease. */
         bool must_finish = lock->step == LOCK_STEP_ACQUIRE || lock->step == LOCK_STEP_PUBLISH ||
-                           lock->step == LOCK_STEP_FREE;
+                           lock->step == LOCK_STEP_END_LEASE || lock->step == LOCK_STEP_FREE;
         lock->state = must_finish ? LOCK_RELEASING : LOCK_IDLE;
     } else if (lock->owner != 0 && lock->end != LOCK_END_FENCED) {
         request(lock, LOCK_STEP_CHECK_OWNER, now_ns);

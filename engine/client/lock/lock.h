@@ -14,6 +14,10 @@
  * lease. It uses its own only if none is published. So a client holds the lock only after its first
  * renewal, and gives the lock up if that swap fails: a contender may have begun to break it.
  *
+ * A contender that gives up and tries again continues its wait. An operator may have ended the
+ * sessions in between, and their epochs may have reached the same values again. So the contender
+ * first checks that the same session still publishes the same lease.
+ *
  * The same epochs have other owners in another log. So a contender starts again when the log
  * changes, and a holder asks whether it still owns its epoch before it frees the lock. A request
  * does not name its log, so one that is in flight during the change can still free the new lock.
@@ -92,9 +96,11 @@ struct lock {
     uint32_t log; /* client_log_number() of the log that has these epochs; 0: not known yet. */
 
     uint64_t changed_ns;      /* Of a contender: when it last saw an epoch change. */
-    bool holder_is_alive;     /* It has seen another client acquire or renew the lock. */
+    bool has_read;            /* It has read both epochs since lock_acquire(). */
+    bool holder_is_alive;     /* It has then seen another client acquire or renew the lock. */
     uint32_t slow_count;      /* See LOCK_END_TOO_SLOW. */
     uint64_t holder_lease_ns; /* As published for lock_epoch; 0: not known. */
+    uint64_t lease_session;   /* The id of the session that has published it; 0: not known. */
     uint32_t next_class;      /* The lower ones are not published in lease_epoch. */
 
     struct epoch_swap acquisition; /* The successful ACQUIRE, until the lease is published. */
@@ -104,7 +110,9 @@ struct lock {
     bool is_denied;      /* The nodes have denied the holder since then. */
 };
 
-/* Start to wait for the lock. `name` has 1 to LOCK_NAME_MAX bytes, and is copied. */
+/* Start to wait for the lock, or continue the last wait if that was for the same name and has
+ * failed. `lock` is zeroed before the first call. `name` has 1 to LOCK_NAME_MAX bytes, and is
+ * copied. */
 void lock_acquire(struct lock *lock,
                   const struct lock_config *config,
                   const char *name,

@@ -84,7 +84,8 @@ struct sim_fetching {
 struct sim_locking {
     bool is_used;
     uint64_t lease_ns;
-    uint32_t turns; /* It holds the lock for about this many. */
+    uint32_t turns;      /* It holds the lock for about this many. */
+    uint64_t attempt_ns; /* It gives up after this time, and tries again; 0: never. */
     struct lock lock;
 };
 

@@ -1,5 +1,5 @@
 /* program_lock.c: programs that contend for one lock with the shipped code, each with its own
- * lease, and append while they hold it.
+ * lease, and append while they hold it. Some limit each attempt to less than a lease.
  *
  * The invariant: while a holder may believe that its lease lasts, no other program acquires the
  * lock. That includes holders that are frozen, killed or cut off.
@@ -34,6 +34,7 @@ void locking_start(struct sim *sim, struct sim_program *program)
                                 ? SHORT_LEASE_NS
                                 : prng_between(prng, SHORT_LEASE_NS, LONG_LEASE_NS);
         locking->turns = prng_below(prng, 2) == 0 ? SHORT_TURNS : LONG_TURNS;
+        locking->attempt_ns = prng_below(prng, 2) == 0 ? 0 : prng_between(prng, 1, SHORT_LEASE_NS);
     }
 }
 
@@ -72,6 +73,16 @@ static void acquire(struct sim *sim, struct sim_program *program)
     program_wake(sim, program);
 }
 
+/* After the faults an attempt ends only in a pause between two reads, so that it makes progress on
+ * a slow network too. */
+static bool gives_up(const struct sim *sim, const struct sim_locking *locking)
+{
+    const struct lock *lock = &locking->lock;
+    bool pauses = lock->swap.first_sent_ns == 0 && lock->swap.due_ns > sim->now_ns;
+    return lock->state == LOCK_WAITING && locking->attempt_ns != 0 &&
+           sim->now_ns - lock->begun_ns >= locking->attempt_ns && (pauses || !sim->calm);
+}
+
 bool locking_allows_append(struct sim *sim, struct sim_program *program)
 {
     struct lock *lock = &program->locking.lock;
@@ -81,6 +92,10 @@ bool locking_allows_append(struct sim *sim, struct sim_program *program)
     bool is_done =
         !wants || (!sim->calm && prng_below(&sim->random_client, program->locking.turns) == 0);
     if (is_flushed && is_done && (lock->state == LOCK_WAITING ? !wants : lock->owner != 0)) {
+        release(sim, program);
+        return false;
+    }
+    if (gives_up(sim, &program->locking)) {
         release(sim, program);
         return false;
     }
@@ -114,7 +129,9 @@ uint32_t locking_poll(struct sim *sim, struct sim_program *program)
     if (!lock_is_active(lock)) {
         return 0;
     }
+    bool ends_lease = lock->step == LOCK_STEP_END_LEASE && lock->changed_ns < lock->begun_ns;
     uint32_t work = lock_poll(lock, sim->now_ns);
+    sim->totals->covers.locks_broken_on_retry += ends_lease && lock->step == LOCK_STEP_FREE;
     locking_note_id(sim, program);
     if (!identity_is_misled(sim, program)) {
         holder_check(sim, program);
@@ -139,5 +156,6 @@ const struct sim_fault lock_fault = {
     .help = "programs contend for a lock, each with its own lease",
     .percent = 20,
     .prepare = prepare,
-    .states = (const char *const[]){"locks_acquired", "locks_broken", NULL},
+    .states =
+        (const char *const[]){"locks_acquired", "locks_broken", "locks_broken_on_retry", NULL},
 };
