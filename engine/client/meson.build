@@ -25,7 +25,7 @@ client_core_sources = seal_sources + files(
   'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_gap.c',
   'writer/writer_outcome.c',
   'writer/writer_queue.c', 'writer/writer_retry.c', 'writer/writer_send.c', 'writer/writer_session.c',
-  'writer/writer_upload.c',
+  'writer/writer_upload.c', 'writer/family.c',
 )
 client_core_lib = static_library(
   'client_core', client_core_sources, c_args: commit_path_args,

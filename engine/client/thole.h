@@ -32,10 +32,10 @@
  * the wait. It restores the mask of its thread before any callback, and when it returns.
  *
  * A child of fork() that uses its parent's client gets a socket and a session of its own, and no
- * lock. A named session gets a new epoch, which fences the parent. If the parent has lost that
- * session, also to another child, the child stops as the parent would. Call thole_flush() before
- * fork(): in the child, records without an outcome end as THOLE_UNKNOWN, and stop a named session.
- * Parent and child must not both use a DPDK port.
+ * lock. A named session gets a new epoch, which fences the parent and earlier children. If a client
+ * outside that family has taken the session, the child stops as the parent would. Call
+ * thole_flush() before fork(): in the child, records without an outcome end as THOLE_UNKNOWN, and
+ * stop a named session. Parent and child must not both use a DPDK port.
  *
  * A failed assertion is a bug of the library and aborts the process. Functions return 0 or more, or
  * a negative errno; thole_error_text() then explains the error.

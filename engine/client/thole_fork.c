@@ -4,11 +4,14 @@
  * in one epoch of a session, each would get the outcomes of the other. So at its first call the
  * child takes another id, and leaves the session and the lock to its parent.
  */
+#define _DEFAULT_SOURCE /* MAP_ANONYMOUS */
 #include "engine/client/thole_internal.h"
 
+#include "engine/client/writer/family.h"
 #include "net/udp/nic_socket.h"
 
 #include <errno.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 static void mark_process(struct thole *client)
@@ -24,9 +27,26 @@ int thole_fork_init(struct thole *client, struct fault *fault)
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client");
         return -ENOMEM;
     }
+    if (client->has_session_name) {
+        client->family = mmap(NULL, sizeof *client->family, PROT_READ | PROT_WRITE,
+                              MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    }
+    if (client->family == MAP_FAILED) {
+        mem_close(&client->fork_mark);
+        fault_set(fault, FAULT_ENVIRONMENT, "no shared memory for a client with a named session");
+        return -ENOMEM;
+    }
     client->self = client;
     mark_process(client);
     return 0;
+}
+
+void thole_fork_fini(struct thole *client)
+{
+    if (client->family != NULL) {
+        (void)munmap(client->family, sizeof *client->family);
+    }
+    mem_close(&client->fork_mark);
 }
 
 bool thole_is_inherited(const struct thole *client)

@@ -373,6 +373,7 @@ static void allocate_parts(struct thole *client, struct mem *mem, struct plan *p
         thole_readers_init(client, mem);
     }
     plan->writer.client = client->core;
+    plan->writer.family = client->family;
     client->writer = writer_init(mem, &plan->writer);
     if (plan->by_key.count != 0) {
         client->groups = mem_alloc(mem, "check of groups", 1, sizeof *client->groups, 64);
@@ -417,7 +418,7 @@ static int open_plan(struct thole **out,
         client->nic = plan->setup->port->nic;
     }
     if (result != 0) {
-        mem_close(&client->fork_mark);
+        thole_fork_fini(client);
         mem_close(&mem);
         return result;
     }
@@ -464,7 +465,7 @@ void thole_close(struct thole *client)
         if (client->owns_nic) {
             nic_close(client->nic);
         }
-        mem_close(&client->fork_mark);
+        thole_fork_fini(client);
         struct mem mem = client->mem; /* `client` is in this memory. */
         mem_close(&mem);
     }

@@ -46,6 +46,10 @@ EXCEPTED_CASES = {
             "An upgrade now leads to level 6, whose backups have format 4.",
     },
     ("0.5.0", "client/languages"): CRATE_VERSION,
+    ("0.6.0", "client/forks"): {
+        "Forks.test_a_second_child_takes_the_session_only_by_reopening_it":
+            "Only 0.6.0 fenced that child, which kept a supervisor from restarting its worker.",
+    },
     ("0.6.0", "client/languages"): CRATE_VERSION,
 }
 

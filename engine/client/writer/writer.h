@@ -77,6 +77,8 @@ struct writer_outcome {
 
 typedef void (*writer_done)(void *context, const struct writer_outcome *outcome);
 
+struct family;
+
 struct writer_config {
     struct client *client; /* It must outlive the writer, which becomes its listener. */
     const uint8_t *name;   /* The name of the session. It is copied. */
@@ -85,6 +87,7 @@ struct writer_config {
     uint32_t records_max;  /* Records without an outcome: 1 to WRITER_RECORDS_MAX. */
     uint32_t bytes_max;    /* Their bytes, with headers: WRITER_BYTES_MIN to WRITER_BYTES_MAX. */
     bool stops_at_refused; /* Stop when a condition does not hold. */
+    struct family *family; /* Shared with the copies of a named writer. NULL: it has none. */
 };
 
 #define WRITER_BYTES_MIN (RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8u)
@@ -166,7 +169,7 @@ void writer_reopen(struct writer *writer, uint64_t id);
 /* In a copy of the client: leave the epoch of the session to the original. The original may still
  * send every pending record, so `done` gets those without an answer as WRITER_UNKNOWN. Then the
  * writer acts like writer_reopen(), unless it `stops`, repeats numbers, or had stopped before. But
- * it opens a named session only while the original owns it. */
+ * it opens a named session only while a writer of its family owns it. */
 void writer_abandon(
     struct writer *writer, uint64_t id, bool stops, writer_done done, void *context);
 

@@ -6,6 +6,7 @@
 
 #include "engine/base/level.h"
 #include "engine/base/min_max.h"
+#include "engine/client/writer/family.h"
 
 #include <string.h>
 
@@ -18,6 +19,10 @@ void writer_begin_open(struct writer *writer, uint32_t epoch)
     writer->silent_leader = 0;
     writer->opening = (struct writer_opening){
         .epoch = epoch, .token = client_new_token(writer->client), .due = true};
+    if (writer->config.family != NULL && epoch != UINT32_MAX) {
+        family_claim(writer->config.family,
+                     (struct family_claim){client_id(writer->client), epoch + 1});
+    }
 }
 
 /* An OPEN with the epoch UINT32_MAX changes nothing, and succeeds only for the session's owner. */
@@ -137,6 +142,10 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
         writer->repeats_end = reply->next_sequence;
         writer->counters.sessions_opened++;
     }
+    if (writer->config.family != NULL) {
+        family_confirm(writer->config.family,
+                       (struct family_claim){client_id(writer->client), reply->epoch});
+    }
     if (writer_is_overtaken(writer, reply->next_sequence)) {
         writer_stop(writer, WRITER_OVERTAKEN, WIRE_OK, 0);
         return;
@@ -197,13 +206,26 @@ void writer_receive_name_count(struct writer *writer, const struct wire_frame *f
     }
 }
 
+/* Ask whether the next relative that has claimed this epoch owns it. */
+static void try_relative(struct writer *writer, uint32_t epoch)
+{
+    uint32_t cursor = epoch == writer->inherited.epoch ? writer->inherited.cursor : 0;
+    uint64_t owner = family_next_owner(writer->config.family, epoch, &cursor);
+    if (owner == 0) {
+        writer_stop(writer, WRITER_FENCED, WIRE_FENCED, 0);
+        return;
+    }
+    writer->inherited = (struct writer_inherited){owner, epoch, cursor};
+    writer_begin_first_open(writer);
+}
+
 /* Another writer owns the session in this epoch. Epoch 0 means that the session does not exist. */
 static void receive_other_epoch(struct writer *writer, uint32_t epoch)
 {
     if (writer->inherited.epoch != 0 && epoch == 0) {
         writer_stop(writer, WRITER_EXPIRED, WIRE_NO_SESSION, 0);
     } else if (writer->inherited.epoch != 0) {
-        writer_stop(writer, WRITER_FENCED, WIRE_FENCED, 0);
+        try_relative(writer, epoch);
     } else if (epoch != writer->opening.epoch) {
         writer_begin_open(writer, epoch);
     }
@@ -242,8 +264,8 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
         note_use(writer, reply->session);
         writer_progress(writer);
         if (writer->inherited.owner != 0) {
-            writer->inherited.owner = 0;
-            writer_begin_open(writer, writer->inherited.epoch);
+            writer->inherited = (struct writer_inherited){.epoch = reply->epoch};
+            writer_begin_first_open(writer);
         } else {
             session_opened(writer, reply);
         }
@@ -320,8 +342,8 @@ void writer_abandon(struct writer *writer, uint64_t id, bool stops, writer_done 
     (void)writer_report_settled(writer, done, context);
     if (goes_on) {
         struct writer_inherited inherited = writer->inherited; /* A daemon may fork twice. */
-        if (writer->config.name_bytes > 0 && writer->session != 0) {
-            inherited = (struct writer_inherited){client_id(writer->client), writer->epoch};
+        if (writer->config.family != NULL && writer->session != 0) {
+            inherited = (struct writer_inherited){client_id(writer->client), writer->epoch, 0};
         }
         writer_reopen(writer, id);
         writer->inherited = inherited;

@@ -147,6 +147,10 @@ static void run_scenario(struct thole *client, const char *scenario)
         start_child(client, put_in_grandchild);
         await_children(client);
         start_child(client, put_after_reopen);
+        await_children(client);
+        start_child(client, put_one);
+        await_children(client);
+        lose_session(client, false);
     } else {
         require(client, daemon(1, 1) == 0, "a daemon");
     }

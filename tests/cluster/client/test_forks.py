@@ -35,10 +35,10 @@ class Forks(keys.Case):
             self.assertEqual(self.failures(scenario, "orders").get("child"), "refused")
             self.assertEqual(self.stored, ["first", "standby", "standby-again"])
 
-    @harness.part("commands")
-    def test_a_second_child_takes_the_session_only_by_reopening_it(self):
+    def test_each_child_continues_the_session_until_another_client_takes_it(self):
         self.failures("siblings", "orders")
-        self.assertEqual(self.stored, ["first", "child", "reopened"])
+        self.assertEqual(self.stored, ["first", "child", "sibling", "reopened", "child", "standby",
+                                       "standby-again"])
 
     def test_only_the_parent_sends_a_record_from_before_the_fork(self):
         self.assertEqual(self.failures("pending"), {"inherited": "unknown"})

@@ -1,5 +1,6 @@
 /* test_client_writer_session.c: a writer whose session is fenced, expires, or finds no room. */
 
+#include "engine/client/writer/family.h"
 #include "tests/support/client/writers.h"
 #include "tests/support/cmocka.h"
 
@@ -276,6 +277,74 @@ static void too_many_names_are_distinguished_from_a_full_log(void **state)
     writers_end(f);
 }
 
+/* ---- Copies of fork(). ---- */
+
+static struct family family;
+
+/* Author 0 has opened the session. Author 1 is idle, and has the same name. */
+static struct writers *begin_family(bool second_is_relative)
+{
+    struct writer_config config = writers_named();
+    family = (struct family){0};
+    config.family = &family;
+    struct writers *f = writers_begin_with(1, config);
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    writers_add_author(f, 1, second_is_relative ? config : writers_named());
+    return f;
+}
+
+/* Author 0 becomes a copy of itself, and appends. */
+static void assert_child_ends(struct writers *f, enum writer_state expected)
+{
+    uint64_t records = f->model->next_offset;
+    writer_abandon(f->authors[0].writer, WRITERS_CLIENT_ID + 2, false, NULL, NULL);
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    assert_int_equal(writer_state(f->authors[0].writer), expected);
+    assert_int_equal(f->model->next_offset, records + (expected == WRITER_OPEN));
+    writers_end(f);
+}
+
+static void child_takes_the_session_only_from_a_relative(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 4; i++) {
+        bool is_relative = i % 2 == 0;
+        struct writers *f = begin_family(is_relative);
+        if (i >= 2) { /* The second writer then gets the epoch of the first. */
+            session_model_expire(f->model, writer_session(f->authors[0].writer));
+        }
+        (void)writers_append(f, 1, 1);
+        writers_finish(f);
+        for (uint64_t id = 1000; id < 1000 + FAMILY_CLAIMS; id++) { /* Attempts in an outage. */
+            family_claim(&family, (struct family_claim){id, 1});
+        }
+        assert_child_ends(f, is_relative ? WRITER_OPEN : WRITER_FENCED);
+    }
+}
+
+static void child_follows_a_relative_that_died_before_the_reply_to_its_open(void **state)
+{
+    (void)state;
+    struct writers *f = begin_family(true);
+    writer_open(f->authors[1].writer, f->now_ns);
+    while (f->model->sessions[0].epoch == 1) {
+        writers_step(f);
+    }
+    assert_int_equal(writer_state(f->authors[1].writer), WRITER_OPENING);
+    writer_cancel_open(f->authors[1].writer);
+    assert_child_ends(f, WRITER_OPEN);
+}
+
+static void child_does_not_revive_an_ended_session(void **state)
+{
+    (void)state;
+    struct writers *f = begin_family(false);
+    session_model_expire(f->model, writer_session(f->authors[0].writer));
+    assert_child_ends(f, WRITER_EXPIRED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +360,9 @@ int main(void)
         cmocka_unit_test(full_log_rejects_records_until_the_session_is_reopened),
         cmocka_unit_test(full_log_leaves_records_of_a_new_session_unsent),
         cmocka_unit_test(too_many_names_are_distinguished_from_a_full_log),
+        cmocka_unit_test(child_takes_the_session_only_from_a_relative),
+        cmocka_unit_test(child_follows_a_relative_that_died_before_the_reply_to_its_open),
+        cmocka_unit_test(child_does_not_revive_an_ended_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
