@@ -683,6 +683,9 @@ enum thole_verb {
      */
     THOLE_TRIM,
     THOLE_FORCE_TRIM,
+
+    /* Like THOLE_TRIM, but it stops at the lowest position of a reader instead of failing. */
+    THOLE_TRIM_UP_TO_READERS,
 };
 
 /* What to request. The caller sets `size`, because later versions add members at the end. */

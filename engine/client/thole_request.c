@@ -19,6 +19,7 @@ static int (*const steps[])(struct thole_request *) = {
     [THOLE_UNLOCK] = request_unlock,
     [THOLE_TRIM] = request_trim,
     [THOLE_FORCE_TRIM] = request_trim,
+    [THOLE_TRIM_UP_TO_READERS] = request_trim,
 };
 
 static int advance(struct thole_request *request)

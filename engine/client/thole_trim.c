@@ -10,10 +10,13 @@ static int fail_beyond_end(struct thole *client, uint64_t end_offset)
                       end_offset);
 }
 
-/* A reader below the start of the log has missed records, but needs all the rest. */
-static int
-protect_readers(struct thole *client, const struct position_list *positions, uint64_t before)
+/* Refuse or shorten a trim that would pass a reader. A reader below the start of the log has missed
+ * records, but needs all the rest. */
+static int protect_readers(struct thole_request *request)
 {
+    struct thole *client = request->client;
+    const uint64_t before = request->query.value;
+    const struct position_list *positions = &request->positions;
     const struct wire_position_reply *reply = &positions->reply;
     if (reply->outcome != WIRE_POSITION_DONE && reply->outcome != WIRE_POSITION_OLD_LEVEL) {
         return thole_fail(client, -ENOSPC,
@@ -29,6 +32,10 @@ protect_readers(struct thole *client, const struct position_list *positions, uin
     }
     if (before > reply->end_offset) {
         return fail_beyond_end(client, reply->end_offset);
+    }
+    if (request->query.verb == THOLE_TRIM_UP_TO_READERS) {
+        request->query.value = lowest.offset;
+        return 0;
     }
     return thole_fail(client, -EBUSY,
                       "nothing was trimmed: the trim would pass reader `%.*s` at offset %" PRIu64
@@ -65,7 +72,7 @@ int request_trim(struct thole_request *request)
         return accept_reply(request);
     }
     if (request->phase == PHASE_LOOKING) {
-        int result = protect_readers(request->client, &request->positions, before);
+        int result = protect_readers(request);
         return result != 0 ? result : send_trim(request);
     }
     if (before > CLIENT_OFFSET_MAX) {

@@ -4,8 +4,8 @@ use std::env;
 use std::path::Path;
 use std::process::{self, Command};
 
-/// The first version with `THOLE_TRIM`.
-const NEEDED: &str = "libthole >= 0.6.0";
+/// The first version with `THOLE_TRIM_UP_TO_READERS`.
+const NEEDED: &str = "libthole >= 0.7.0";
 
 fn find_folder() -> Result<String, String> {
     if let Some(file) = env::var_os("THOLE_LIBRARY").filter(|file| !file.is_empty()) {

@@ -15,9 +15,9 @@ from ._async_appends import Entry, OffsetFuture, Submitted, numbers
 from ._async_lock import AsyncLock, LockWatch
 from ._async_reads import AsyncRecords
 from ._connection import Connection, Payload
-from ._driver import Driver
+from ._driver import Driver, yields_on_error
 from ._reader import Reader, period_start, range_of
-from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request
+from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request, trim_verb
 from ._settings import ConfigPath, Key, Settings
 from ._times import Time, nanoseconds, tail_length
 from ._values import END, START, Error, Session, Status, WrongLoop, closed_error
@@ -297,9 +297,9 @@ class AsyncClient:
         return request.value if request.has_found else None
 
     async def trim(self, before: int, timeout: Optional[float] = None, *,
-                   force: bool = False) -> int:
+                   force: bool = False, up_to_readers: bool = False) -> int:
         """Remove the whole segments below the offset `before`. Returns where the log begins."""
-        verb = _native.FORCE_TRIM if flag_of("force", force) else _native.TRIM
+        verb = trim_verb(force, up_to_readers)
         return (await self._ask(verb, timeout, value=number_of("before", before))).value
 
     async def status(self, timeout: float = 1.0) -> Status:

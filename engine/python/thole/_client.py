@@ -16,11 +16,12 @@ from ._native import library
 from ._outcomes import Outcome
 from ._reader import Reader, period_start, range_of
 from ._reads import Latest, Queues, Records
-from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request
+from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request, trim_verb
 from ._settings import ConfigPath, GroupOfKey, Key, Settings
 from ._times import Time, nanoseconds, tail_length
-from ._values import END, GROUPS_MAX, START, Error, Session, Status, Unknown
-from ._waiting import WAIT_MS, Waiting
+from ._values import (END, GROUPS_MAX, START, Abandoned, Error, InvalidValue, Session, Status,
+                      Unknown)
+from ._waiting import WAIT_MS, Waiting, yield_to_greenlets
 
 
 def version() -> str:
@@ -406,11 +407,14 @@ class Client:
         request = self._ask(_native.GET_POSITION, timeout, name)
         return request.value if request.has_found else None
 
-    def trim(self, before: int, timeout: Optional[float] = None, *, force: bool = False) -> int:
+    def trim(self, before: int, timeout: Optional[float] = None, *, force: bool = False,
+             up_to_readers: bool = False) -> int:
         """Remove the whole segments below the offset `before` from all nodes, for good. Returns the
-        offset at which the log then begins. Without `force` it raises Error with errno.EBUSY if a
-        reader has stored a lower position. With keys it needs the role admin."""
-        verb = _native.FORCE_TRIM if flag_of("force", force) else _native.TRIM
+        offset at which the log then begins. With keys it needs the role admin.
+
+        Raises Error with errno.EBUSY if a reader has stored a lower position. With `up_to_readers`
+        the trim stops at that position instead, and with `force` it passes it."""
+        verb = trim_verb(force, up_to_readers)
         return self._ask(verb, timeout, value=number_of("before", before)).value
 
     def status(self, timeout: float = 1.0) -> Status:

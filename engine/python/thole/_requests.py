@@ -7,14 +7,24 @@ import warnings
 from typing import Optional
 
 from . import _native
-from ._arguments import Limit, name_of
+from ._arguments import Limit, flag_of, name_of
 from ._connection import Connection
 from ._native import library
-from ._values import ROLES, Node, Status, Unnoticed
+from ._values import ROLES, InvalidValue, Node, Status, Unnoticed
 
 SESSION_WAIT_S = 30
 # After an exception a lock() block waits this long for the release. Then its lease frees the lock.
 GIVE_UP_S = 0.5
+
+
+def trim_verb(force: bool, up_to_readers: bool) -> int:
+    force, up_to_readers = flag_of("force", force), flag_of("up_to_readers", up_to_readers)
+    if force and up_to_readers:
+        raise InvalidValue(errno.EINVAL, "`force` passes the readers, and `up_to_readers` stops at "
+                           "them: give only one")
+    if up_to_readers:
+        return _native.TRIM_UP_TO_READERS
+    return _native.FORCE_TRIM if force else _native.TRIM
 
 
 class Request:

@@ -51,6 +51,11 @@ impl Client {
         self.ask(sys::THOLE_TRIM, "", before)
     }
 
+    /// Like [`trim`](Self::trim), but it stops at the lowest position instead of failing.
+    pub fn trim_up_to_readers(&self, before: u64) -> Result<u64> {
+        self.ask(sys::THOLE_TRIM_UP_TO_READERS, "", before)
+    }
+
     /// Like [`trim`](Self::trim), but it also passes the positions of readers.
     pub fn force_trim(&self, before: u64) -> Result<u64> {
         self.ask(sys::THOLE_FORCE_TRIM, "", before)

@@ -81,6 +81,7 @@ header! {
     const THOLE_UNLOCK: u32 = 10;
     const THOLE_TRIM: u32 = 11;
     const THOLE_FORCE_TRIM: u32 = 12;
+    const THOLE_TRIM_UP_TO_READERS: u32 = 13;
 
     struct thole_settings {
         size: usize,

@@ -150,6 +150,7 @@ fn a_lock_admits_one_client_and_a_position_stops_its_trim() -> thole::Result<()>
     }
     first.set_position("audit", 0)?;
     assert!(first.trim(3).unwrap_err().to_string().contains("audit"));
+    assert_eq!(first.trim_up_to_readers(3)?, 0);
     assert!((1..=3).contains(&first.force_trim(3)?));
     first.unlock()?;
     assert!(second.lock("job", lease, None)? > token);

@@ -1,6 +1,6 @@
 /* cmd_trim.c: `thole trim`: remove the oldest records of the log on all nodes.
  *
- * The command first asks the leader for the positions of readers, and refuses to pass one. Then it
+ * The command first asks the leader for the positions of readers, so as not to pass one. Then it
  * repeats its request until the leader has committed the trim. A repeated request does no harm, so
  * the command can be run again after an interruption.
  */
@@ -21,6 +21,7 @@
 struct trim {
     struct cluster_flags flags;
     bool force;
+    bool up_to_readers;
     struct wire_trim request;
     struct wire_trim_reply reply; /* The leader's last one. */
 };
@@ -31,6 +32,8 @@ static const struct option_row trim_options[] = {
     {"before", "OFFSET", "Keep the records from this offset on (required)",
      OPTION_NUMBER(struct trim, request.before, 0, CLIENT_OFFSET_MAX), .required = true},
     {"force", NULL, "Also pass the stored positions of readers", OPTION_SWITCH(struct trim, force)},
+    {"up-to-readers", NULL, "Stop at the lowest stored position instead of failing",
+     OPTION_SWITCH(struct trim, up_to_readers)},
     OPTION_JSON(struct trim, flags.json),
     {0},
 };
@@ -49,9 +52,9 @@ static void fault_old_level(struct cluster_view *cluster)
               LEVEL_SNAPSHOTS, cluster->path);
 }
 
-/* If readers still need records below the offset, set the fault, or with --force only warn. */
+/* If readers still need records below the offset, shorten the trim, warn, or set the fault. */
 static void protect_readers(struct cluster_view *cluster,
-                            const struct trim *trim,
+                            struct trim *trim,
                             const struct position_list *positions)
 {
     uint64_t before = trim->request.before;
@@ -63,6 +66,9 @@ static void protect_readers(struct cluster_view *cluster,
     }
     if (before > positions->reply.end_offset) { /* The leader also counts uncommitted records. */
         fault_beyond_end(cluster, positions->reply.end_offset);
+    } else if (trim->up_to_readers) {
+        fprintf(stderr, "the trim stops at %s\n", health_name_readers(&late, readers));
+        trim->request.before = late.lowest.offset;
     } else if (trim->force) {
         fprintf(stderr, "warning: the trim may pass %s\n", health_name_readers(&late, readers));
     } else {
@@ -70,13 +76,13 @@ static void protect_readers(struct cluster_view *cluster,
                   "nothing was trimmed: the trim would pass %s. %s, or add --force",
                   health_name_readers(&late, readers),
                   late.lowest.offset > positions->reply.start_offset
-                      ? "Trim only up to there"
+                      ? "Trim only up to there with --up-to-readers"
                       : "It needs every record that the log has: let it read on");
     }
 }
 
 /* Get the positions of readers, and protect them. False: no leader has listed them. */
-static bool check_readers(struct cluster_view *cluster, const struct trim *trim)
+static bool check_readers(struct cluster_view *cluster, struct trim *trim)
 {
     struct position_list *positions = &cluster->positions;
     uint64_t timeout_ns = trim->force ? READERS_WAIT_NS : TRIM_TIMEOUT_S * NS_PER_SEC;
@@ -134,8 +140,8 @@ static void fault_timeout(struct cluster_view *cluster)
 static bool trim_log(struct cluster_view *cluster, void *context)
 {
     struct trim *trim = context;
-    struct wire_frame frame = {.header.kind = WIRE_TRIM, .trim = trim->request};
     bool has_readers = check_readers(cluster, trim);
+    struct wire_frame frame = {.header.kind = WIRE_TRIM, .trim = trim->request};
     if (cluster->fault.code != 0) {
         return false;
     }
@@ -174,6 +180,12 @@ static int print_log_start(struct cluster_view *cluster, void *context)
 static int trim_run(void *arguments)
 {
     struct trim *trim = arguments;
+    if (trim->force && trim->up_to_readers) {
+        struct fault fault = {0};
+        fault_set(&fault, FAULT_USAGE,
+                  "--force passes the readers, and --up-to-readers stops at them: give only one");
+        return command_fail(&fault);
+    }
     return cluster_run(&trim->flags, trim_log, print_log_start, trim);
 }
 
@@ -185,7 +197,8 @@ const struct command command_trim = {
         "Remove records below OFFSET from all nodes, for good, and print where the log begins. "
         "A trim removes whole segments, so some records below OFFSET usually stay. It also works "
         "on a full log. It does not wait for nodes that are down. If a reader has stored a "
-        "position below OFFSET (`thole position`), the command warns, and trims only with --force."
+        "position below OFFSET (`thole position`), the command trims only with --up-to-readers or "
+        "--force."
         "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log or a reader's position, or "
         "the cluster needs `thole upgrade` first; 4 there is no leader, or the trim did not end in "
         "time.\n\n"

@@ -168,6 +168,29 @@ class Trims(keys.Case, Level):
         self.assertTrue(30 < start <= 60)
         self.assert_error(errno.EBUSY, log.trim, 80)
         self.assertEqual((log.trim(start), log.read().bounds().start), (start, start))
+        self.assertEqual(log.trim(80, up_to_readers=True), start)
+
+    def test_a_trim_goes_as_far_as_the_readers_allow(self):
+        made = self.keyed(count=1, size="16MiB", segment="256KiB")
+        log = self.enterContext(binding.Client(made.path))
+        made.append([LINE] * 100)
+        command = ["trim", "-c", made.path, "--up-to-readers", "--json", "--before"]
+
+        def by_command(before):
+            return self.object_of(harness.thole(*command, str(before)))["log_start_offset"]
+
+        def by_library(before):
+            return log.trim(before, up_to_readers=True)
+        log.set_position("audit", 95)
+        for trim, position in (by_command, 40), (by_library, 80):
+            log.set_position("billing", position)
+            self.assertIn(position - 20 - trim(position - 20), range(10))
+            self.assertIn(position - trim(100), range(10))
+        self.assert_exit(harness.thole(*command, "90"), 0, "`billing`")
+        self.assert_exit(harness.thole(*command, "101"), 1, "ends at offset 100")
+        self.assert_exit(harness.thole(*command, "100", "--force"), 2, "only one")
+        self.assert_error(errno.ERANGE, by_library, 101)
+        self.assertRaises(ValueError, log.trim, 100, force=True, up_to_readers=True)
 
     @on_a_loop
     async def test_a_busy_writer_is_denied_the_trim_and_keeps_its_lock(self):

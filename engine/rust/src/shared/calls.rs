@@ -57,6 +57,11 @@ impl Shared {
         self.ask(sys::THOLE_TRIM, "", before)
     }
 
+    /// Like [`Client::trim_up_to_readers`](crate::Client::trim_up_to_readers).
+    pub fn trim_up_to_readers(&self, before: u64) -> Call<u64> {
+        self.ask(sys::THOLE_TRIM_UP_TO_READERS, "", before)
+    }
+
     /// Like [`Client::force_trim`](crate::Client::force_trim).
     pub fn force_trim(&self, before: u64) -> Call<u64> {
         self.ask(sys::THOLE_FORCE_TRIM, "", before)

@@ -214,6 +214,7 @@ async fn a_position_finds_the_snapshot_and_keeps_it_from_trims() -> Result<()> {
     }
     log.set_position("snapshot", 4).await?;
     assert_eq!(log.trim(5).await.unwrap_err().errno(), EBUSY);
+    assert!((1..=4).contains(&log.trim_up_to_readers(5).await?));
     assert!(log.trim(4).await? > 0);
     assert_eq!(
         log.read(0).next().await.unwrap().unwrap_err().errno(),
