@@ -36,7 +36,7 @@ engine_sources = files(
   'replica/drain.c', 'replica/loop.c', 'replica/receive.c', 'replica/repair.c', 'replica/replica.c',
   'replica/replica_config.c',
   'node/cpu_budget.c', 'node/cpu_sharing.c', 'node/idle.c', 'node/poll_loop.c', 'node/polling_thread.c',
-  'node/leaders/balance.c', 'node/leaders/leader_report.c', 'node/leaders/successors.c',
+  'node/leaders/balance.c', 'node/leaders/leader_report.c', 'node/leaders/successors.c', 'node/refusal_report.c',
 )
 engine_needs = [base, raft, net_socket, storage, client_core]
 # Not compiled against `net`: DPDK's flags name another -march, and gcc inlines no function across that.

@@ -72,8 +72,8 @@ void node_report_open(struct node *node, uint64_t now_ns);
 void node_report_failure(struct node *node, int result, const struct fault *fault);
 /* Call this after each poll of the replica, which returned `work`. */
 void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work);
-/* Print what has changed about the leader, and about the members that it hears. */
-void node_report_leader(struct node *node, uint64_t now_ns);
+/* Print what has changed about the leader and the members, and what the node refuses. */
+void node_report_changes(struct node *node, uint64_t now_ns);
 /* Remove the mark of an overload, if there is one. */
 void node_end_overload(struct node *node);
 

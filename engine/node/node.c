@@ -43,7 +43,7 @@ __attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_
 {
     node->chores_ns = now_ns + CHORES_NS;
     peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
-    node_report_leader(node, now_ns);
+    node_report_changes(node, now_ns);
     node_port_report_arp(node);
 }
 
@@ -112,6 +112,7 @@ static bool task_prepare_stop(void *context)
 static void task_stop(void *context)
 {
     struct node *node = context;
+    node->is_stopping = true;
     replica_stop(node->replica);
 }
 
@@ -124,6 +125,10 @@ static bool task_is_stopped(const void *context)
 static void task_close(void *context)
 {
     struct node *node = context;
+    if (node->is_stopping &&
+        node_was_opened(node)) { /* A stop is often over before the next chores. */
+        node_report_changes(node, node->chores_ns);
+    }
     node_end_overload(node);
     node_disk_close(node);
 }

@@ -15,6 +15,7 @@
 #include "engine/node/node_stats.h"
 #include "engine/node/peer_hosts.h"
 #include "engine/node/poll_loop.h"
+#include "engine/node/refusal_report.h"
 #include "engine/replica/replica.h"
 #include "net/capture.h"
 #include "net/kernel/capture_file.h"
@@ -104,6 +105,8 @@ struct node {
     struct node_stats stats;
     struct succession succession;
     struct leader_report leaders;
+    struct refusal_report refusals;
+    bool is_stopping;
     uint64_t chores_ns; /* When the loop next does the work that no commit waits for. */
     bool has_thread;
     uint32_t log_protection; /* What the log required when the replica opened or refused it. */

@@ -90,7 +90,9 @@ void node_report_open(struct node *node, uint64_t now_ns)
         .self = node->config.self->id,
         .udp_port = node->config.self->address.port,
         .overdue_ns = now_ns + FIRST_LEADER_NS + 2 * node->config.cluster->election_max_ns,
+        .silence_ns = 2 * node->config.cluster->election_max_ns,
     };
+    node->refusals = (struct refusal_report){.out = node->out, .self = node->config.self->id};
     report_geometry(node);
     if (replica_found(node->replica)->hard.bootstrapped) {
         note_begun(node);
@@ -357,11 +359,25 @@ static void report_overload_change(struct node *node)
     }
 }
 
-/* ---- Leaders. ---- */
+/* ---- Leaders, members and refusals. ---- */
 
-void node_report_leader(struct node *node, uint64_t now_ns)
+static void report_refusals(struct node *node, bool leads, uint64_t now_ns)
 {
-    uint64_t silence_ns = 2 * node->config.cluster->election_max_ns;
+    struct refusal_sample sample = {
+        .leads = leads,
+        .is_full = leads && replica_is_full(node->replica),
+        .counts[REFUSAL_NO_ROOM] = replica_counters(node->replica)->full,
+    };
+    if (seal_is_layer(node->keyed.nic)) {
+        sample.counts[REFUSAL_UNKNOWN_KEY] = seal_counters(node->keyed.nic)->hellos_unknown_key;
+        sample.counts[REFUSAL_NO_KEY] = seal_counters(node->keyed.nic)->rx_plain_refused;
+    }
+    refusal_report_update(&node->refusals, &sample, now_ns);
+}
+
+void node_report_changes(struct node *node, uint64_t now_ns)
+{
+    uint64_t silence_ns = node->leaders.silence_ns;
     struct replica_status status;
     if (atomic_load_explicit(&node->repairing, memory_order_relaxed)) {
         node->leaders.overdue_ns = now_ns + FIRST_LEADER_NS + silence_ns;
@@ -381,8 +397,17 @@ void node_report_leader(struct node *node, uint64_t now_ns)
         .quorums_lost = raft_counters(raft)->quorum_lost,
         .is_excused =
             status.is_waiting || status.is_removed || status.is_superseded || status.is_diverged,
+        .voters = status.last_index > 0 && members->outgoing == 0 ? members->voters : 0,
+        .learners = members->learners,
+        .step_downs = raft_counters(raft)->step_downs,
+        .transfers = raft_counters(raft)->transfers_started,
+        .pauses = replica_counters(node->replica)->time_lost,
+        .fitness = replica_fitness(node->replica),
+        .is_transferring = raft_transfer_target(raft) != RAFT_NO_NODE,
+        .is_stopping = node->is_stopping || atomic_load(&node->shared->is_ending),
     };
     leader_report_update(&node->leaders, &sample, now_ns);
+    report_refusals(node, status.accepts_proposals, now_ns);
 }
 
 /* ---- In every iteration. ---- */

@@ -12,6 +12,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
+#include "engine/base/fitness.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
 #include "engine/config/settings.h"
@@ -218,6 +219,12 @@ bool replica_is_working(const struct replica *replica);
 
 /* Whether it gets more work than it can do: see engine/replica/status/overload.h. */
 bool replica_is_overloaded(const struct replica *replica);
+
+/* Why it must not lead. */
+enum fitness replica_fitness(const struct replica *replica);
+
+/* Of a leader that accepts proposals: whether it refuses all appends for lack of room. */
+bool replica_is_full(const struct replica *replica);
 
 /* The records of the log that are not known to be committed, also for the idle policy. */
 uint64_t replica_outstanding(const struct replica *replica);

@@ -125,6 +125,7 @@ unit_tests = {
     'leader_report': [engine],
     'poll_loop': [engine],
     'polling_thread': [engine, cpus_known],
+    'refusal_report': [engine],
   },
   'os': {
     'os_child': [base],

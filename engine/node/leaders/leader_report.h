@@ -1,4 +1,5 @@
-/* leader_report.h: prints which node leads a group, and which members the leader does not hear.
+/* leader_report.h: prints which node leads a group, why this node has stopped leading, changes of
+ * the members, and which members the leader does not hear.
  *
  * Each report is the difference between a sample and what was printed before. So the limit on the
  * rate can skip states, but the last lines always come to describe the present. Must not know the
@@ -11,7 +12,7 @@
 
 #include <stdio.h>
 
-/* After a burst of this many reports, one follows in each interval. A report has up to 3 lines. */
+/* After a burst of this many reports, one follows in each interval. A report has up to 5 lines. */
 #define LEADER_REPORT_BURST       10u
 #define LEADER_REPORT_INTERVAL_NS 3000000000ull
 
@@ -22,6 +23,16 @@ struct leader_sample {
     raft_set silent;       /* Only on a leader. */
     uint64_t quorums_lost; /* How often this node has stepped down for that reason. */
     bool is_excused;       /* Another message says why this node has no leader. */
+    raft_set voters;       /* 0: the log is empty, or the configuration is joint. */
+    raft_set learners;
+
+    /* What explains the end of this node's leadership. The numbers are counters. */
+    uint64_t step_downs;
+    uint64_t transfers;
+    uint64_t pauses;
+    enum fitness fitness;
+    bool is_transferring;
+    bool is_stopping;
 };
 
 struct leader_report {
@@ -30,8 +41,14 @@ struct leader_report {
     uint8_t self;
     uint16_t udp_port;
     uint64_t overdue_ns; /* When a first leader should be known. */
+    uint64_t silence_ns; /* A pause explains a step-down for this long. */
 
+    struct leader_sample latest;
+    uint64_t paused_until_ns;
+    const char *cause; /* Of a step-down that is not printed yet, or NULL. */
     struct leader_sample printed;
+    raft_set voters; /* As printed, like the next. */
+    raft_set learners;
     uint64_t refilled_ns; /* From then on a whole burst is allowed. */
 };
 

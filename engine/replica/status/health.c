@@ -142,6 +142,16 @@ bool replica_is_overloaded(const struct replica *r)
     return r->status->overload.holds;
 }
 
+enum fitness replica_fitness(const struct replica *r)
+{
+    return r->fitness;
+}
+
+bool replica_is_full(const struct replica *r)
+{
+    return batcher_is_full(&r->batcher, &r->context);
+}
+
 void replica_watch_health(struct replica *r)
 {
     replica_watch_overload(r);

@@ -264,6 +264,8 @@ int start_serve(struct node_config *configs, uint32_t count, struct fault *fault
         configs[i].look = wake_main;
     }
     const sigset_t signals = block_signals();
+    fprintf(stderr, "thole %s (%s) starts node %u\n", build_version, build_commit,
+            configs->self->id);
     if (key_watch_start(configs->file, configs->self, stderr, fault) != 0 ||
         open_groups(&groups, configs, count, fault) != 0) {
         return fault_errno(fault);

@@ -1,10 +1,10 @@
-"""What nodes print about an outage, and that they work while nothing reads their messages."""
+"""What nodes print about outages and refusals, and that they work while nothing reads that."""
 import os
 import re
 import time
 
 import harness
-from harness import cluster, thole
+from harness import cluster, keys, thole
 from harness.disks.logfile import LogFile, dump
 
 
@@ -38,6 +38,44 @@ class Outage(cluster.Light):
         made[1].kill()
         made[2].resume()
         self.expect(made[2], "no leader: node 1")
+
+
+@harness.part("faults")
+class Causes(keys.Case):
+    def expect(self, node, pattern):
+        node.cluster.wait(lambda: re.search(pattern, node.said()), pattern)
+
+    def test_a_node_names_its_version_a_full_log_its_end_and_refused_keys(self):
+        made = self.keyed(count=1, groups=2, storage="retention_age = 1h\n")
+        self.expect(made[1], re.search(r"\d+\.\d+\.\d+", thole("version").stdout)[0])
+        offsets = made.group(1).append([b"x" * 50000] * 200, code=1)
+        self.expect(made[1], "group 1: .*log is full")
+        self.assert_exit(thole("trim", "-c", made.group(1).path, "--before", str(offsets[-1])), 0)
+        self.expect(made[1], "group 1: .*has room")
+        for lines, pattern in ([keys.line("other", "reader")], "file lacks"), ([], "without a key"):
+            self.assertNotRegex(made[1].said(), pattern)
+            self.assertNotEqual(self.client(made, lines, "read", "--group", "1").returncode, 0)
+            self.expect(made[1], "group 1: .*refused.*" + pattern)
+
+    def test_a_leader_says_why_it_stops_and_all_nodes_name_new_members(self):
+        made, status = self.healthy()
+        first, second = made[status["leader"]], made[status["leader"] % 3 + 1]
+        self.assert_exit(thole("leader", "transfer", str(second.number), "-c", made.path), 0)
+        self.expect(first, "stopped leading.*request")
+        second.pause()
+        made.wait_other_leader(second.number)
+        second.resume()
+        self.expect(second, "stopped leading.*paused")
+        leader = made[made.wait_healthy()["leader"]]
+        leader.stop()
+        self.expect(leader, "stopped leading.*shut down")
+        leader.start()
+        leader = made[made.wait_healthy()["leader"]]
+        self.assert_exit(thole("member", "remove", str(leader.number), "-c", made.path), 0)
+        rest = [node for node in made.nodes if node is not leader]
+        for node in rest:
+            self.expect(node, f"members.*voters {rest[0].number}, {rest[1].number}\n")
+            self.assertNotIn("full", node.said())
 
 
 class Unread(cluster.Light):
