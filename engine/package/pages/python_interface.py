@@ -71,7 +71,8 @@ def call_of(name: str, node: Function, result: str = "") -> str:
 
 def signature(node: Function) -> str:
     result = ast.unparse(node.returns) if node.returns else "None"
-    decorators = [f"@{ast.unparse(decorator)}\n" for decorator in node.decorator_list]
+    decorators = [f"@{ast.unparse(decorator)}\n" for decorator in node.decorator_list
+                  if ast.unparse(decorator) != "yields_on_error"]  # It changes no call.
     keyword = "async def" if isinstance(node, ast.AsyncFunctionDef) else "def"
     call = call_of(f"{keyword} {node.name}", node, f" -> {result}")
     return code("".join(decorators) + call, "python")

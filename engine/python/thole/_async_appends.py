@@ -90,6 +90,7 @@ class AppendQueue:
                         entry.caller.set_result(None)
             except Error as error:
                 _refuse(entry, error)
+                _tally(entry, error, connection)
             self.backlog.popleft()
 
     def _withdraw(self, connection: Connection) -> None:
@@ -133,6 +134,15 @@ class AppendQueue:
             entry._is_done = True
         connection.appends.clear()
         self.report()
+
+
+def _tally(entry: Entry, error: Error, connection: Connection) -> None:
+    """If submit() had returned before the record came back to the backlog, flush() must know."""
+    future = entry.future
+    if isinstance(future, Submitted) and future.done():
+        entry._fail(Cause("refused", connection.session().stopped, 0, 0, str(error.strerror)),
+                    connection.tallies)
+        future.failure = entry._failure
 
 
 def _refuse(entry: Entry, error: BaseException) -> None:

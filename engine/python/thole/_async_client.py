@@ -81,9 +81,11 @@ class AsyncClient:
                             "the client belongs to another event loop: open one for each loop")
         return driver
 
+    @yields_on_error
     async def _opened(self) -> Connection:
         return await self._get_driver().until(lambda _: True)
 
+    @yields_on_error
     async def _ask(self, verb: int, timeout: Optional[float], name: str = "",
                    value: int = 0) -> Request:
         driver = self._get_driver()
@@ -125,22 +127,32 @@ class AsyncClient:
     async def submit(self, data: Data, expect: Optional[int] = None) -> OffsetFuture:
         """Queue a record, and return the future of its offset. Waits only if too many appends have
         no outcome. Cancelling the future does not withdraw the record."""
-        return await self._wait(self._queue(bytes_of(data), expect, Submitted()))
+        try:  # As yields_on_error(), without a further coroutine for each record.
+            return await self._wait(self._queue(bytes_of(data), expect, Submitted()))
+        except Error:
+            await asyncio.sleep(0)
+            raise
 
     async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
         """Append a record and return its offset. A cancelled append may still be committed."""
-        entry = self._queue(bytes_of(data), expect)
+        try:
+            entry = self._queue(bytes_of(data), expect)
+        except Error:
+            await asyncio.sleep(0)
+            raise
         try:  # As _wait(). In a burst each further coroutine slows the garbage collector.
             return await entry.caller
         except asyncio.CancelledError:
             self._withdraw(entry)
             raise
 
+    @yields_on_error
     async def submit_batch(self, records: Iterable[Data],
                            expect: Optional[int] = None) -> OffsetFuture:
         """Like submit(), for records that are committed together, or not at all."""
         return await self._wait(self._queue(batch_of(records), expect, Submitted()))
 
+    @yields_on_error
     async def append_batch(self, records: Iterable[Data],
                            expect: Optional[int] = None) -> Optional[int]:
         """Append a batch and return the offset of its first record."""
@@ -152,6 +164,7 @@ class AsyncClient:
         driver = self._driver
         return 0 if driver is None else len(driver.appends.backlog) + len(driver.appends.accepted)
 
+    @yields_on_error
     async def _flushed(self) -> Connection:
         driver, number = self._get_driver(), next(numbers)
         return await driver.until(lambda _: not driver.appends.has_any_before(number))
@@ -163,6 +176,7 @@ class AsyncClient:
 
     # ---- The session ----
 
+    @yields_on_error
     async def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it."""
         seconds = seconds_or_forever("timeout", timeout)
@@ -181,15 +195,18 @@ class AsyncClient:
         self._get_driver().appends.offer(connection)  # `next` counts the earlier appends.
         return connection.session()
 
+    @yields_on_error
     async def set_key(self, key: Key) -> None:
         """Use this line of `thole key new` from now on."""
         (await self._opened()).set_key(key)
         self._get_driver().step_soon()
 
+    @yields_on_error
     async def set_first(self, sequence: int) -> None:
         """Give the next append this number, to repeat records whose outcome is unknown."""
         (await self._opened()).set_first(sequence)
 
+    @yields_on_error
     async def reopen(self) -> None:
         """Continue after the session has stopped. If it has not, nothing changes, so each task
         whose append has failed may call this."""
@@ -214,6 +231,7 @@ class AsyncClient:
         holder = asyncio.current_task() if flag_of("cancel", cancel) else None
         wait_s, lease_ns = seconds_or_forever("wait", wait), duration_ns("lease", lease)
         if self._is_locking:
+            await asyncio.sleep(0)  # The block can only end while this task yields.
             raise Error(errno.EBUSY, "the client is in a lock() block already: give each contender "
                         "its own client")
         self._is_locking = True

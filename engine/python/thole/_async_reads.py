@@ -4,7 +4,7 @@ from __future__ import annotations
 import asyncio
 from typing import Callable, List, Optional
 
-from ._driver import Driver
+from ._driver import Driver, yields_on_error
 from ._reader import Reader
 from ._values import Bounds, Record
 
@@ -28,6 +28,7 @@ class AsyncRecords:
             await self._fetch()
         return reader.held.records.popleft()
 
+    @yields_on_error
     async def bounds(self) -> Bounds:
         """Begin the read now if it has not begun, and return where the log started and ended."""
         self._driver = self._get_driver()
@@ -45,6 +46,7 @@ class AsyncRecords:
             self._reader.close(self._driver.connection)
             self._driver.step_soon()
 
+    @yields_on_error
     async def _fetch(self) -> None:
         """Wait until records are held."""
         reader = self._reader

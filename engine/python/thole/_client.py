@@ -42,11 +42,19 @@ class Append(Outcome):
 
     _waiting: Waiting
 
+    def _wait(self, limit: Limit) -> bool:
+        try:
+            return self._waiting.until(self.done, limit, is_pure=True)
+        except InvalidValue:
+            if self._waiting.connection.is_closed():
+                raise Abandoned from None
+            raise
+
     def result(self, timeout: Optional[float] = None) -> Optional[int]:
         """Wait for the outcome. Returns the offset, or raises Refused or Unknown. After `timeout`
         seconds it raises Error with errno.ETIMEDOUT, and the append continues."""
         limit = NO_LIMIT if timeout is None else Limit(timeout)
-        if not self._is_done and not self._waiting.until(self.done, limit, is_pure=True):
+        if not self._is_done and not self._wait(limit):
             raise Error(errno.ETIMEDOUT, self._waiting.connection.with_cause(
                 f"the append has no outcome after {timeout} s", limit))
         if self._failure is not None:
@@ -185,8 +193,12 @@ class Client:
         append._is_done = False
         append._is_awaited = is_awaited
         append.sequence = 0
-        if not self._connection.offer(append, data, expect):
-            self._wait_for_room(append, data, expect, limit)
+        try:
+            if not self._connection.offer(append, data, expect):
+                self._wait_for_room(append, data, expect, limit)
+        except Error:
+            yield_to_greenlets()
+            raise
         if self._waiting.watched_until_s and is_awaited:  # Otherwise the caller's wait sends it.
             self._waiting.send_soon()
         return append
@@ -201,7 +213,7 @@ class Client:
                 timeout: Optional[float]) -> Optional[int]:
         limit = NO_LIMIT if timeout is None else Limit(timeout)
         append = self._submit(data, expect, limit, False)  # The caller gets a result or an error.
-        if not self._waiting.until(append.done, limit, is_pure=True):
+        if not append._wait(limit):
             raise Unknown("unknown", "timed_out", 0, 0,
                           self._connection.with_cause("the append continues", limit))
         return append.result()

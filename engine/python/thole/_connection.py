@@ -118,6 +118,9 @@ class Connection:
         cause = self.call(library.thole_explain_wait, round(limit.seconds * 1e9))
         return f"{text}; the cause: {cause.decode(errors='replace')}"
 
+    def is_closed(self) -> bool:
+        return not self._handle
+
     def is_usable(self) -> bool:
         return bool(self._handle) and self._forks == _forks
 

@@ -6,13 +6,28 @@ opens, and when no node answers.
 from __future__ import annotations
 
 import asyncio
-from typing import Callable, Dict, Optional
+import functools
+from typing import Any, Awaitable, Callable, Dict, Optional, TypeVar, cast
 
 from ._async_appends import AppendQueue
 from ._connection import Connection
 from ._native import blocking, library
 from ._settings import Settings
-from ._values import closed_error
+from ._values import Error, closed_error
+
+Method = TypeVar("Method", bound=Callable[..., Awaitable[Any]])
+
+
+def yields_on_error(method: Method) -> Method:
+    """A call can fail without a wait. A task that repeats it must still let the others run."""
+    @functools.wraps(method)
+    async def call(*arguments: Any, **options: Any) -> Any:
+        try:
+            return await method(*arguments, **options)
+        except Error:
+            await asyncio.sleep(0)
+            raise
+    return cast(Method, call)
 
 
 class Driver:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Callable, Deque, Iterator, List, Optional
 from ._arguments import Limit
 from ._reader import Reader
 from ._values import Bounds, Error, Record
-from ._waiting import Waiting
+from ._waiting import Waiting, yield_to_greenlets
 
 
 class Latest:
@@ -42,6 +42,7 @@ class Queues:
             self._latest.reader = None
             self.wait(reader.has_news)
             reader.raise_error()
+        yield_to_greenlets()
         reader.raise_error()
         raise StopIteration
 

@@ -160,3 +160,11 @@ class Unknown(NotCommitted):
     """The record is in the log once or not at all. There was no answer in time or, with the reason
     `expired` and the detail FORGOTTEN, the session no longer knows whether the condition of a
     repeated record held."""
+
+
+class Abandoned(Unknown, InvalidValue):
+    """The client was closed before the outcome of the append came."""
+
+    def __init__(self, *_: object) -> None:
+        super().__init__("unknown", "none", 0)
+        self.errno, self.strerror = errno.EBADF, "unknown: the client is closed"

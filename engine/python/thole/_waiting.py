@@ -32,6 +32,12 @@ Check = Callable[[], object]
 _libc = ctypes.PyDLL(None)  # os.write() would release the GIL while the mutex is held.
 
 
+def yield_to_greenlets() -> None:
+    """Call it before an error that needs no wait, or a greenlet that retries stops all others."""
+    if not isinstance(time.sleep, types.BuiltinFunctionType):
+        time.sleep(0)
+
+
 class Waiting:
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
@@ -79,6 +85,9 @@ class Waiting:
                 self._wake_next()
                 if is_pure and check():
                     return True
+        except Error:
+            yield_to_greenlets()
+            raise
         finally:
             if self._sleepers and not self._due:
                 self._hand_over()

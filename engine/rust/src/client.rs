@@ -208,14 +208,18 @@ impl Client {
             .map(drop)
     }
 
+    pub(crate) fn explain_stop(&self, error: Error) -> Error {
+        match error.errno() {
+            Some(sys::ESHUTDOWN) => error.with_reason(self.session().stopped),
+            _ => error,
+        }
+    }
+
     #[inline]
     fn count(&self, record_count: usize, result: c_int) -> Result<()> {
         self.handle
             .check(result)
-            .map_err(|error| match error.errno() {
-                Some(sys::ESHUTDOWN) => error.with_reason(self.session().stopped),
-                _ => error,
-            })?;
+            .map_err(|error| self.explain_stop(error))?;
         self.open_count.set(self.open_count.get() + record_count);
         Ok(())
     }

@@ -54,6 +54,8 @@ enum Kind {
     Committed,
     Refused,
     Unknown,
+    /// A call that was to learn an outcome has failed with this errno.
+    Unresolved(i32),
 }
 
 /// Where a shared client has sent a record.
@@ -120,9 +122,21 @@ impl Error {
         Self { reason, ..self }
     }
 
+    /// This failure of a call leaves the outcome of `append` unknown.
+    pub(crate) fn unresolved(self, append: Option<&Self>) -> Self {
+        let timed_out = (self.errno() == Some(sys::ETIMEDOUT)).then_some(Reason::TimedOut);
+        Self {
+            kind: self.errno().map_or(Kind::Unknown, Kind::Unresolved),
+            reason: self.reason.or(timed_out),
+            sequence: append.map_or(0, |append| append.sequence),
+            origin: append.and_then(|append| append.origin),
+            ..self
+        }
+    }
+
     /// The record is in the log once or not at all.
     pub fn is_unknown(&self) -> bool {
-        self.kind == Kind::Unknown
+        matches!(self.kind, Kind::Unknown | Kind::Unresolved(_))
     }
 
     /// A [repeated](crate::Client::set_first) record is in the log, but the cluster has forgotten
@@ -140,7 +154,7 @@ impl Error {
     /// The positive errno of a call, as `thole.h` lists them. The outcome of an append has none.
     pub fn errno(&self) -> Option<i32> {
         match self.kind {
-            Kind::Errno(errno) => Some(errno),
+            Kind::Errno(errno) | Kind::Unresolved(errno) => Some(errno),
             _ => None,
         }
     }
@@ -167,7 +181,7 @@ impl fmt::Display for Error {
             Kind::Errno(_) => "",
             Kind::Committed => "committed: ",
             Kind::Refused => "refused: ",
-            Kind::Unknown => "unknown: ",
+            Kind::Unknown | Kind::Unresolved(_) => "unknown: ",
         };
         write!(out, "{outcome}{}", self.text)
     }

@@ -3,6 +3,7 @@
 mod calls;
 mod futures;
 mod lock;
+mod losses;
 mod owner;
 mod promise;
 mod queue;
@@ -13,6 +14,7 @@ pub use self::futures::{Append, Call};
 pub use self::lock::Lock;
 pub use self::records::Records;
 
+use self::losses::{Caller, Losses};
 use self::owner::Owner;
 use self::promise::{lock, promise, Promise, Reply};
 use self::queue::{Id, Job, Payload, Queue, Task, CLOSED};
@@ -30,8 +32,10 @@ use std::{fmt, mem};
 ///
 /// Unless the program has called [`close`](Self::close), dropping the last clone blocks until all
 /// outcomes are known. Each [`Call`], [`Lock`] and [`Records`] holds a clone.
-#[derive(Clone)]
-pub struct Shared(Arc<Link>);
+pub struct Shared {
+    link: Arc<Link>,
+    losses: Arc<Mutex<Losses>>,
+}
 
 struct Link {
     queue: Arc<Mutex<Queue>>,
@@ -61,7 +65,7 @@ impl Client {
             .name("thole".into())
             .spawn(move || Owner::new(&self, &owners_queue).run())
             .expect("cannot start the client's thread");
-        Shared(Arc::new(Link {
+        Shared::new(Arc::new(Link {
             queue,
             waker,
             owner: Some(owner),
@@ -106,46 +110,74 @@ impl Shared {
     /// each thread whose append has failed may call this. A client that uses a lock continues only
     /// with [`lock`](Self::lock).
     pub fn reopen(&self) -> Result<()> {
-        let mut queue = lock(&self.0.queue);
+        let mut queue = lock(&self.link.queue);
         if let Some(error) = queue.refusal() {
             return Err(error);
         }
         if mem::take(&mut queue.needs_reopen) {
             queue.push(Job::Reopen);
-            self.0.waker.wake();
+            self.link.waker.wake();
         }
         Ok(())
+    }
+
+    /// Waits for the outcomes of all earlier appends. It returns the first failure since the last
+    /// flush that no future has returned; later records may have other outcomes. Without such a
+    /// failure, it fails with `ECANCELED` if dropping a future has withdrawn a record.
+    ///
+    /// The flush of another clone does not hide the losses of this one. So give each task its own.
+    pub fn flush(&self) -> Call<()> {
+        let reply = self.begin_job(Job::Flush);
+        let (queue, own) = (Arc::clone(&self.link.queue), Arc::clone(&self.losses));
+        Call::new(self, async move {
+            reply.await.map_err(|cause| cause.unresolved(None))?;
+            let mut queue = lock(&queue);
+            let lists = [mem::take(&mut *lock(&own)), mem::take(&mut queue.losses)];
+            drop(queue);
+            lists.iter().try_for_each(Losses::check_failures)?;
+            lists.iter().try_for_each(Losses::check_withdrawals)
+        })
     }
 
     /// Closes the client for all clones, whose further calls fail with `ESHUTDOWN`. It waits for the
     /// outcomes of earlier appends, and returns the first failure that it sees among them. Then it
     /// releases the lock, and ends the reads.
     ///
+    /// It also returns an earlier failure that no future or flush has returned. Only
+    /// [`flush`](Self::flush) reports withdrawn records.
+    ///
     /// Dropping the future gives up: the appends without an outcome fail, and some are unknown.
     pub fn close(&self) -> Call<()> {
         let (promise, reply) = promise();
-        let mut queue = lock(&self.0.queue);
+        let mut queue = lock(&self.link.queue);
         queue.closed.get_or_insert(CLOSED);
         match queue.end.clone() {
             Some(end) => promise.settle(end), // It has no waker yet.
             None => queue.closers.push(promise),
         }
-        self.0.waker.wake();
+        self.link.waker.wake();
         Call::new(self, reply)
+    }
+
+    fn new(link: Arc<Link>) -> Self {
+        let losses = Arc::default();
+        Self { link, losses }
     }
 
     fn push(&self, payload: Payload, offset: Option<u64>, if_full: IfFull) -> Append {
         let (promise, reply) = promise();
-        let id = self.push_job(Job::Append(payload, offset, promise), if_full);
+        let losses = Arc::clone(&self.losses);
+        let caller = Caller { promise, losses };
+        let id = self.push_job(Job::Append(payload, offset, caller), if_full);
         Append {
             reply,
-            waiting: id.map(|id| (Arc::downgrade(&self.0.queue), id)),
+            waiting: id.map(|id| (Arc::downgrade(&self.link.queue), id)),
         }
     }
 
     /// Returns an id if the job waits for room.
     fn push_job(&self, job: Job, if_full: IfFull) -> Option<Id> {
-        let mut queue = lock(&self.0.queue);
+        let mut queue = lock(&self.link.queue);
         let is_refused = if_full == IfFull::Refuse && queue.is_full();
         let no_room = || {
             Error::of_call(
@@ -154,23 +186,26 @@ impl Shared {
             )
         };
         if let Some(error) = queue.refusal().or_else(|| is_refused.then(no_room)) {
+            if let (Job::Append(.., caller), None) = (&job, queue.closed) {
+                caller.note_failure(&mut queue.losses, &error);
+            }
             job.fail(error);
             return None;
         }
         let id = queue.push(job);
         drop(queue);
-        self.0.waker.wake();
+        self.link.waker.wake();
         id
     }
 
     fn push_task(&self, task: Task) {
-        let mut queue = lock(&self.0.queue);
+        let mut queue = lock(&self.link.queue);
         match queue.refusal() {
             Some(error) => task.fail(error),
             None => queue.tasks.push(task),
         }
         drop(queue);
-        self.0.waker.wake();
+        self.link.waker.wake();
     }
 
     fn begin_job<T>(&self, job: impl FnOnce(Promise<T>) -> Job) -> Reply<T> {
@@ -186,7 +221,13 @@ impl Shared {
     }
 
     fn new_id(&self) -> Id {
-        lock(&self.0.queue).new_id()
+        lock(&self.link.queue).new_id()
+    }
+}
+
+impl Clone for Shared {
+    fn clone(&self) -> Self {
+        Self::new(Arc::clone(&self.link))
     }
 }
 

@@ -48,7 +48,9 @@ header! {
     const EINVAL: c_int = 22;
     const ENOLCK: c_int = 37;
     const ESHUTDOWN: c_int = 108;
+    const ETIMEDOUT: c_int = 110;
     const EINPROGRESS: c_int = 115;
+    const ECANCELED: c_int = 125;
 
     const THOLE_ANY_OFFSET: u64 = u64::MAX;
     const THOLE_NO_OFFSET: u64 = u64::MAX;

@@ -238,6 +238,49 @@ fn a_full_queue_refuses_and_a_drop_waits_for_the_rest() {
 }
 
 #[test]
+fn flush_and_close_report_the_failures_that_no_future_has_returned() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let refuse = || log.send_at(b"refused", 9);
+    refuse().wait().unwrap_err();
+    log.flush().wait()?;
+
+    let mut sends = Vec::from_iter((0..20).map(|_| refuse()));
+    sends.truncate(10);
+    drop(log.flush());
+    assert!(sends.into_iter().all(|send| send.wait().is_err()));
+    for clone in [&log.clone(), &log] {
+        assert_eq!(clone.flush().wait().unwrap_err().sequence(), Some(12));
+    }
+    log.flush().wait()?;
+
+    let dropped_late = refuse();
+    log.send(b"kept").wait()?;
+    drop(dropped_late);
+    assert_eq!(
+        log.close().wait().unwrap_err().reason(),
+        Some(Reason::Condition)
+    );
+    assert!(log.flush().wait().unwrap_err().is_unknown());
+    Ok(())
+}
+
+#[test]
+fn only_flush_reports_withdrawn_records() -> thole::Result<()> {
+    let mut node = Node::new();
+    let log = node.client().share();
+    for _ in 0..60 {
+        drop(log.send(&vec![0; 1 << 20]));
+    }
+    let flushed = log.flush();
+    node.start();
+    log.close().wait()?;
+    let lost = format!("withdrawn {} ", 60 - node.records().len());
+    assert!(flushed.wait().unwrap_err().to_string().contains(&lost));
+    Ok(())
+}
+
+#[test]
 fn threads_get_the_offsets_of_their_own_records() {
     let node = Node::running();
     let log = node.client().share();

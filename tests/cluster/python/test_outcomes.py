@@ -21,11 +21,20 @@ GEVENT = """
 from gevent import monkey, sleep, spawn
 monkey.patch_all()
 import sys, thole
+from contextlib import suppress
 with thole.Client(sys.argv[1]) as log:
     tail = spawn(list, log.read(0, 20, follow=True))
     sleep(0.05)  # This never returns if the tail blocks the process.
     offsets = [one.get() for one in [spawn(log.append, b"x") for _ in range(20)]]
     assert sorted(offsets) == [record.offset for record in tail.get()]
+    beyond = log.read(99)
+    with suppress(thole.Error):
+        next(beyond)
+for call in beyond.__next__, log.status, lambda: log.append(b"x"):
+    other = spawn(int)
+    with suppress(thole.Error):
+        call()
+    assert other.ready(), call
 """
 
 
@@ -94,6 +103,58 @@ class Outcomes(OneNode):
                 await log.submit(b"x", expect=7)
                 self.assertEqual([await asyncio.create_task(log.flush()), await log.flush(),
                                   await log.flush()], [1, 1, 0])
+
+    def test_an_append_whose_client_another_thread_closes_is_unknown(self):
+        log = self.client()
+        log.connect()
+        self.made[1].pause()
+        with concurrent.futures.ThreadPoolExecutor(1) as other:
+            append = other.submit(log.append, b"x")
+            harness.wait_for(lambda: log.pending == 1, "the client has the record")
+            log.close()
+        self.assertRaises(thole.Unknown, append.result)
+        self.assertRaises(ValueError, append.result)
+        self.assertEqual(append.exception().errno, errno.EBADF)
+
+    @on_a_loop
+    async def test_a_flush_reports_a_record_that_is_refused_behind_a_withdrawn_one(self):
+        async with thole.AsyncClient(self.made.path) as log:
+            with self.assertRaises(thole.Refused):
+                async with log.lock("job", lease=2) as lock:
+                    loss = asyncio.create_task(lock.lost())
+                    self.made[1].pause()
+                    await log.submit(b"holds back the others", expect=0)
+                    withdrawn = asyncio.create_task(log.append(b"withdrawn"))
+                    await asyncio.sleep(0)
+                    refused = await log.submit(b"refused")
+                    await loss
+                    withdrawn.cancel()
+                    await asyncio.wait([withdrawn])
+                    await log.session()
+                    self.made[1].resume()
+                    await log.flush(check=True)
+            self.assertEqual(refused.exception().errno, errno.ENOLCK)
+
+    @on_a_loop
+    async def test_a_call_that_fails_at_once_lets_other_tasks_run(self):
+        async def check(*calls):
+            for call in 2 * calls:
+                other = asyncio.Event()
+                asyncio.get_running_loop().call_soon(other.set)
+                with self.assertRaises(thole.Error):
+                    await call()
+                self.assertTrue(other.is_set(), call)
+        async with thole.AsyncClient(self.made.path) as log:
+            async with log.lock("job"):
+                await check(lambda: log.lock("job").__aenter__())
+            beyond = log.read(99)
+            calls = [beyond.__anext__, beyond.batches().__anext__, log.reopen, log.connect,
+                     lambda: log.connect(0), lambda: log.set_first(1), lambda: log.set_key("?"),
+                     lambda: log.submit(b"x"), lambda: log.submit_batch([b"x"]),
+                     lambda: log.append(b"x"), lambda: log.append_batch([b"x"])]
+            await check(*calls)
+        await check(*calls, log.tail().__anext__, log.tail().bounds, log.flush, log.session,
+                    log.status, log.lease_left, lambda: log.lock("job").__aenter__())
 
     def test_the_end_of_a_program_warns(self):
         for rest in "log.submit(b'x')", "kept = log.submit(b'x', expect=7); log.flush()":

@@ -16,8 +16,10 @@ impl Shared {
     /// Whether the record or batch whose append has failed with this error is in the log. Call it
     /// after [`reopen`](Self::reopen). Other tasks may append meanwhile.
     ///
-    /// It fails with [`Error::is_unknown`] if only a read can tell: the session has no name, was
-    /// opened more than once since, or has decided on a condition.
+    /// Each of its failures [is unknown](Error::is_unknown), and can be resolved in turn. That helps
+    /// after the reason [`TimedOut`](crate::Reason::TimedOut). Without an errno only a read can
+    /// tell: the session has no name, was opened more than once since, or has decided on a
+    /// condition.
     pub fn resolve(&self, error: &Error) -> Call<bool> {
         let error = error.clone();
         if !error.is_unknown() {
@@ -25,7 +27,9 @@ impl Shared {
         }
         let reply = self.begin_job(Job::Connect);
         Call::new(self, async move {
-            let (first, session) = reply.await?;
+            let (first, session) = reply
+                .await
+                .map_err(|cause| cause.unresolved(Some(&error)))?;
             is_in_log(&error, session, first)
         })
     }

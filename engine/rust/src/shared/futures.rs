@@ -13,7 +13,8 @@ use std::task::{Context, Poll};
 /// An append of a [`Shared`] client. Await it on any executor, or call [`wait`](Self::wait).
 ///
 /// Dropping it withdraws only a record of [`Shared::send`] that still waits for room. Any other
-/// append continues, so repeating it may duplicate the record.
+/// append continues, so repeating it may duplicate the record. [`Shared::flush`] reports the
+/// withdrawal or a failure.
 #[must_use = "the append may fail"]
 pub struct Append {
     pub(super) reply: Reply<u64>,
@@ -44,9 +45,7 @@ impl fmt::Debug for Append {
 impl Drop for Append {
     fn drop(&mut self) {
         if let Some((queue, id)) = &self.waiting {
-            let _withdrawn = queue
-                .upgrade()
-                .and_then(|queue| lock(&queue).waiting.remove(id));
+            let _withdrawn = queue.upgrade().and_then(|queue| lock(&queue).withdraw(*id));
         }
     }
 }
@@ -65,7 +64,7 @@ struct WakeOnDrop(Shared);
 
 impl Drop for WakeOnDrop {
     fn drop(&mut self) {
-        self.0 .0.waker.wake();
+        self.0.link.waker.wake();
     }
 }
 

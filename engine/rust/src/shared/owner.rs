@@ -1,5 +1,6 @@
 //! The thread that owns a shared client. It carries out the jobs in their order.
 
+use super::losses::Caller;
 use super::promise::{lock, Promise, PANICKED};
 use super::queue::{Job, Queue, CLOSED};
 use super::tasks::Tasks;
@@ -11,7 +12,7 @@ use std::sync::Mutex;
 use std::{mem, thread};
 
 struct Sent {
-    promise: Promise<u64>,
+    caller: Caller,
     has_condition: bool,
 }
 
@@ -24,6 +25,8 @@ pub struct Owner<'client> {
     /// Appends without an outcome. They have adjacent tags.
     sent: VecDeque<Sent>,
     oldest_tag: u64,
+    /// Each waits until `oldest_tag` has reached its number.
+    flushes: VecDeque<(u64, Promise<()>)>,
     is_stopped: bool,
     /// The result of `close()`.
     end: Result<()>,
@@ -38,6 +41,7 @@ impl<'client> Owner<'client> {
             backlog: VecDeque::new(),
             sent: VecDeque::new(),
             oldest_tag: 0,
+            flushes: VecDeque::new(),
             is_stopped: client.session().stopped.is_some(),
             end: Ok(()),
         }
@@ -54,6 +58,7 @@ impl<'client> Owner<'client> {
             }
             drop(queue);
             self.submit_backlog();
+            self.end_flushes();
             let is_over = has_all_jobs && self.sent.is_empty() && self.backlog.is_empty();
             if let Some(id) = self.tasks.tenure.filter(|_| is_over) {
                 self.tasks.unlock(id, None);
@@ -72,22 +77,22 @@ impl<'client> Owner<'client> {
     fn submit_backlog(&mut self) {
         let mut freed_bytes = 0;
         while let Some(job) = self.backlog.pop_front() {
+            let tag = self.oldest_tag + self.sent.len() as u64;
             match job {
-                Job::Append(payload, offset, promise) => {
-                    let tag = self.oldest_tag + self.sent.len() as u64;
+                Job::Append(payload, offset, caller) => {
                     match payload.submit(self.client, offset, tag) {
                         Ok(()) => self.sent.push_back(Sent {
-                            promise,
+                            caller,
                             has_condition: offset.is_some(),
                         }),
                         Err(error) if error.would_block() => {
                             self.backlog
-                                .push_front(Job::Append(payload, offset, promise));
+                                .push_front(Job::Append(payload, offset, caller));
                             break;
                         }
                         Err(error) => {
                             self.free(payload.bytes()); // The caller may try again.
-                            self.fail(promise, error);
+                            self.fail(caller, error);
                             continue;
                         }
                     }
@@ -102,6 +107,7 @@ impl<'client> Owner<'client> {
                 Job::Connect(promise) => self
                     .tasks
                     .ask(&Query::new(sys::THOLE_CONNECT, "", 0), Some(promise)),
+                Job::Flush(promise) => self.flushes.push_back((tag, promise)),
                 Job::Reopen => self.reopen(),
             }
         }
@@ -117,11 +123,23 @@ impl<'client> Owner<'client> {
         queue.free(bytes);
     }
 
-    fn fail(&mut self, promise: Promise<u64>, error: Error) {
-        if self.end.is_ok() && lock(self.queue).closed.is_some() {
-            self.end = Err(error.clone());
+    fn end_flushes(&mut self) {
+        let count = self
+            .flushes
+            .partition_point(|(tag, _)| *tag <= self.oldest_tag);
+        for (_, promise) in self.flushes.drain(..count) {
+            promise.settle(Ok(()));
         }
-        promise.settle(Err(error));
+    }
+
+    fn fail(&mut self, caller: Caller, error: Error) {
+        let mut queue = lock(self.queue);
+        if self.end.is_ok() && queue.closed.is_some() {
+            self.end = queue.losses.check_failures().and(Err(error.clone()));
+        }
+        caller.note_failure(&mut queue.losses, &error);
+        drop(queue);
+        caller.promise.settle(Err(error));
     }
 
     /// The first record of a batch has the outcome of all.
@@ -133,7 +151,7 @@ impl<'client> Owner<'client> {
             self.oldest_tag += 1;
             let sent = self.sent.pop_front().expect("each tag has a promise");
             match outcome.offset {
-                Ok(offset) => sent.promise.settle(Ok(offset)),
+                Ok(offset) => sent.caller.promise.settle(Ok(offset)),
                 Err(mut error) => {
                     let session = self.client.session();
                     error.origin = Some(Origin {
@@ -141,7 +159,7 @@ impl<'client> Owner<'client> {
                         epoch: session.epoch,
                         has_condition: sent.has_condition,
                     });
-                    self.fail(sent.promise, error);
+                    self.fail(sent.caller, error);
                 }
             }
         }
@@ -182,15 +200,20 @@ impl Drop for Owner<'_> {
         self.tasks.waiting.append(&mut queue.tasks);
         if thread::panicking() || !self.sent.is_empty() || !self.backlog.is_empty() {
             self.end = Err(Error::unknown(why));
+        } else if self.end.is_ok() {
+            self.end = queue.losses.check_failures();
         }
         (queue.closed, queue.end) = (Some(why), Some(self.end.clone()));
         let closers = mem::take(&mut queue.closers);
         drop(queue);
         for sent in self.sent.drain(..) {
-            sent.promise.settle(Err(Error::unknown(why)));
+            sent.caller.promise.settle(Err(Error::unknown(why)));
         }
         for job in self.backlog.drain(..) {
             job.fail(refusal.clone());
+        }
+        for (_, promise) in self.flushes.drain(..) {
+            promise.settle(Err(refusal.clone()));
         }
         self.tasks.fail_all(&refusal);
         for closer in closers {

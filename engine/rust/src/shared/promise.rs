@@ -1,11 +1,12 @@
 //! Hands one result from the client's thread to another thread or a task.
 
 use crate::{Error, Result};
+use std::cell::Cell;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
-use std::thread;
+use std::{mem, thread};
 
 pub const PANICKED: &str = "the client's thread has panicked";
 
@@ -14,10 +15,25 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+thread_local! {
+    /// The last result that this thread has got was an error.
+    static HAS_FAILED: Cell<bool> = Cell::new(false);
+}
+
+/// Whether the program learns a result.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Notice {
+    Possible,
+    Seen,
+    Missed,
+}
+
 #[derive(Debug)]
 struct Slot<T> {
     result: Option<Result<T>>,
     waker: Option<Waker>,
+    was_pending: bool,
+    notice: Notice,
 }
 
 #[derive(Debug)]
@@ -27,10 +43,21 @@ pub struct Reply<T>(Arc<Mutex<Slot<T>>>);
 /// the executor, so the queue must not be locked if the reply was polled.
 pub struct Promise<T>(Arc<Mutex<Slot<T>>>);
 
+/// Shows what becomes of a [`Reply`].
+pub struct Receipt<T>(Arc<Mutex<Slot<T>>>);
+
+impl<T> Receipt<T> {
+    pub fn notice(&self) -> Notice {
+        lock(&self.0).notice
+    }
+}
+
 pub fn promise<T>() -> (Promise<T>, Reply<T>) {
     let slot = Arc::new(Mutex::new(Slot {
         result: None,
         waker: None,
+        was_pending: false,
+        notice: Notice::Possible,
     }));
     (Promise(Arc::clone(&slot)), Reply(slot))
 }
@@ -42,7 +69,11 @@ impl<T> Promise<T> {
 
     /// Whether its reply still exists.
     pub fn is_awaited(&self) -> bool {
-        Arc::strong_count(&self.0) > 1
+        lock(&self.0).notice == Notice::Possible
+    }
+
+    pub fn receipt(&self) -> Receipt<T> {
+        Receipt(Arc::clone(&self.0))
     }
 }
 
@@ -60,19 +91,38 @@ impl<T> Drop for Promise<T> {
 }
 
 impl<T> Reply<T> {
-    /// `get` takes or copies the result.
+    /// `get` takes or copies the result. A repeated error yields first, or a task that retries at
+    /// once would never return to its executor.
     pub fn poll_with(
         &self,
         context: &Context<'_>,
         get: impl FnOnce(&mut Option<Result<T>>) -> Option<Result<T>>,
     ) -> Poll<Result<T>> {
         let mut slot = lock(&self.0);
+        let was_pending = mem::replace(&mut slot.was_pending, true);
+        if matches!(slot.result, Some(Err(_))) && !was_pending && HAS_FAILED.with(Cell::get) {
+            drop(slot);
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
         if let Some(result) = get(&mut slot.result) {
+            HAS_FAILED.with(|has_failed| has_failed.set(result.is_err()));
+            slot.was_pending = false;
+            slot.notice = Notice::Seen;
             return Poll::Ready(result);
         }
         let _earlier = slot.waker.replace(context.waker().clone());
         drop(slot); // Dropping a waker runs code of the executor.
         Poll::Pending
+    }
+}
+
+impl<T> Drop for Reply<T> {
+    fn drop(&mut self) {
+        let mut slot = lock(&self.0);
+        if slot.notice == Notice::Possible {
+            slot.notice = Notice::Missed;
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! What the threads of a program ask of the owner, and the queue that carries it.
 
+use super::losses::{Caller, Losses};
 use super::promise::Promise;
 use crate::requests::Query;
 use crate::{sys, Bounds, Client, Error, Range, Record, Result, Session};
@@ -60,7 +61,8 @@ pub struct Id(u64);
 
 /// Work on the session, which keeps the order of the calls.
 pub enum Job {
-    Append(Payload, Option<u64>, Promise<u64>),
+    Append(Payload, Option<u64>, Caller),
+    Flush(Promise<()>),
     Reopen,
     Connect(Promise<Answer>),
     Lock(Id, Query, Promise<Answer>),
@@ -89,7 +91,8 @@ impl Job {
 
     pub fn fail(self, error: Error) {
         match self {
-            Self::Append(.., promise) => promise.settle(Err(error)),
+            Self::Append(.., caller) => caller.promise.settle(Err(error)),
+            Self::Flush(promise) => promise.settle(Err(error)),
             Self::Connect(promise) | Self::Lock(.., promise) | Self::Unlock(_, Some(promise)) => {
                 promise.settle(Err(error))
             }
@@ -120,6 +123,7 @@ pub struct Queue {
     pub waiting: BTreeMap<Id, Job>,
     pub tasks: Vec<Task>,
     last_id: Id,
+    pub losses: Losses,
     /// The session has stopped, and no [`Job::Reopen`] is in progress.
     pub needs_reopen: bool,
     /// Why it accepts nothing more.
@@ -154,6 +158,15 @@ impl Queue {
         self.bytes += job.bytes();
         self.jobs.push_back(job);
         None
+    }
+
+    /// Removes an append if it still waits for room. Drop it after the queue is unlocked.
+    pub fn withdraw(&mut self, id: Id) -> Option<Job> {
+        let job = self.waiting.remove(&id);
+        if let Some(Job::Append(.., caller)) = &job {
+            caller.note_withdrawal(&mut self.losses);
+        }
+        job
     }
 
     /// Gives the room to waiting jobs.

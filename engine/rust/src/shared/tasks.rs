@@ -124,6 +124,7 @@ impl<'client> Tasks<'client> {
             .retain_mut(|asked| match ready(asked.request.try_wait()) {
                 Some(result) => {
                     if let Some(promise) = asked.promise.take() {
+                        let result = result.map_err(|error| self.client.explain_stop(error));
                         promise.settle(result.map(|value| (value, self.client.session())));
                     }
                     false

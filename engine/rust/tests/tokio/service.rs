@@ -132,13 +132,57 @@ async fn close_reports_a_failed_append_to_every_caller() {
     }
 }
 
+#[tokio::test]
+async fn a_repeated_error_leaves_the_executor_free() -> Result<()> {
+    let node = Node::running();
+    let log = patient(&node);
+    let (lock, mut tail) = (log.lock("job", DAY).await?, log.read(0));
+    log.close().await?;
+    for kind in 0..5 {
+        let retries = async {
+            for _ in 0..3 {
+                match kind {
+                    0 => drop(tail.next().await),
+                    1 => drop(log.send(b"late").await),
+                    2 => drop(log.lock("job", DAY).await),
+                    3 => drop(log.flush().await),
+                    _ => tokio::select! { _ = tail.next() => {}, _ = lock.lost() => {} },
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = retries => panic!("loop {kind} never yields"),
+            _ = async {} => {}
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_standby_with_a_tick_takes_over_from_a_dead_holder() -> Result<()> {
+    let node = Node::running();
+    let lease = Duration::from_secs(3);
+    let token = node.client().lock("job", lease, None)?;
+    let log = patient(&node);
+    for _ in 0..100 {
+        if let Ok(lock) = timeout(lease / 3, log.lock("job", lease)).await {
+            assert!(lock?.token() > token);
+            return Ok(());
+        }
+    }
+    panic!("no attempt has got the lock")
+}
+
 /// The node is frozen until the append has timed out. Then the session continues.
 async fn unknown(node: &Node, log: &Shared, data: &[u8], offset: Option<u64>) -> Result<Error> {
     log.send(b"-").await?;
     node.signal("STOP");
     let error = log.send_batch(&[data], offset).await.unwrap_err();
     assert!(error.is_unknown());
-    assert_eq!(log.resolve(&error).await.unwrap_err().errno(), ESHUTDOWN);
+    let error = log.resolve(&error).await.unwrap_err();
+    assert!(error.is_unknown() && error.errno() == ESHUTDOWN);
+    assert_eq!(error.reason(), Some(Reason::TimedOut));
     node.signal("CONT");
     node.client().connect()?; // The node has read its socket.
     log.reopen()?;
