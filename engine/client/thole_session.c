@@ -148,10 +148,12 @@ int thole_fail_stopped(struct thole *client)
             "continue with thole_reopen()",
             writer_names_max(client->writer));
     }
-    return thole_fail(client, -ESHUTDOWN,
-                      "the session has stopped: %s. Continue with thole_reopen() when every "
-                      "append has its outcome",
-                      thole_reason_name(session.stopped));
+    return thole_fail(
+        client, -ESHUTDOWN,
+        "the session has stopped: %s. %sContinue with thole_reopen() when every "
+        "append has its outcome",
+        thole_reason_name(session.stopped),
+        session.stopped == THOLE_FULL ? "`thole trim` or `thole log resize` makes room. " : "");
 }
 
 int thole_fail_just_stopped(struct thole *client)

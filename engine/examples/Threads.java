@@ -4,7 +4,8 @@
 //     javac Threads.java
 //     java --enable-native-access=ALL-UNNAMED Threads CONFIG THREADS COUNT
 //
-// It prints OFFSET RECORD for each committed record, and exits with 1 if any has failed.
+// It prints OFFSET RECORD for each committed record. A thread ends at a record that is refused or
+// unknown, and names it on stderr. The program then exits with 1.
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -53,9 +54,26 @@ public final class Threads {
     private static void write(SharedLog log, int thread, int count) {
         for (int i = 0; i < count; i++) {
             String record = thread + "-" + i;
-            long offset = log.append(record.getBytes(StandardCharsets.UTF_8)).join();
-            System.out.println(offset + " " + record);
+            try {
+                long offset = log.append(record.getBytes(StandardCharsets.UTF_8)).join();
+                System.out.println(offset + " " + record);
+            } catch (CompletionException error) {
+                String outcome = error.getCause().getMessage();
+                System.err.println("threads: record " + record + " is " + outcome);
+                return;
+            }
         }
+    }
+}
+
+/**
+ * The record is in the log once or not at all, so appending it again may duplicate it. After any
+ * other exception of an append it is not in the log.
+ */
+@SuppressWarnings("serial")
+final class UnknownOutcomeException extends IOException {
+    UnknownOutcomeException(String cause) {
+        super("unknown: " + cause);
     }
 }
 
@@ -68,6 +86,7 @@ final class SharedLog implements AutoCloseable {
     private final Queue<Job> sent = new ArrayDeque<>(); // Outcomes come in this order.
     private final CompletableFuture<Void> owner;
     private volatile boolean isClosing;
+    private boolean hasFailed;
 
     SharedLog(String config) throws IOException {
         try (var arena = Arena.ofConfined()) {
@@ -90,13 +109,19 @@ final class SharedLog implements AutoCloseable {
         return job.offset();
     }
 
-    /** Waits for all outcomes. No thread may be in append(), whose wake needs an open client. */
+    /**
+     * Waits for all outcomes. It fails unless all records are committed, also those whose futures
+     * were dropped. No thread may be in append(), whose wake needs an open client.
+     */
     @Override
-    public void close() {
+    public void close() throws IOException {
         isClosing = true;
         Thole.call(Thole.WAKE, client);
         owner.join();
         Thole.call(Thole.CLOSE, client);
+        if (hasFailed) {
+            throw new IOException("some records are refused or unknown");
+        }
     }
 
     private void serve() {
@@ -142,8 +167,10 @@ final class SharedLog implements AutoCloseable {
     }
 
     private void fail(Job job, int outcome) {
-        String name = outcome == Thole.REFUSED ? "refused" : "unknown";
-        job.offset().completeExceptionally(new IOException(name + ": " + Thole.errorText(client)));
+        String cause = Thole.errorText(client);
+        hasFailed = true;
+        job.offset().completeExceptionally(outcome == Thole.REFUSED
+            ? new IOException("refused: " + cause) : new UnknownOutcomeException(cause));
     }
 }
 

@@ -18,7 +18,8 @@
 struct tally {
     const char *session;
     uint64_t committed;
-    uint64_t not_committed;
+    uint64_t refused;
+    uint64_t unknown;
     uint64_t read;
 };
 
@@ -30,7 +31,8 @@ static void count_outcome(void *context, const struct thole_completion *done)
         tally->committed++;
         return;
     }
-    tally->not_committed++;
+    tally->refused += done->outcome == THOLE_REFUSED;
+    tally->unknown += done->outcome == THOLE_UNKNOWN;
     fprintf(stderr, "record %" PRIu64 " is %s: %s\n", done->tag, thole_outcome_name(done->outcome),
             thole_reason_name(done->reason));
 }
@@ -115,10 +117,13 @@ int main(int argc, char **argv)
         result = print_status(client);
     }
     printf("%" PRIu64 " committed now, %" PRIu64 " not; %" PRIu64 " found in the log\n",
-           tally.committed, tally.not_committed, tally.read);
+           tally.committed, tally.refused, tally.read);
+    if (tally.unknown > 0) {
+        printf("%" PRIu64 " more may be in the log: repeat the command\n", tally.unknown);
+    }
     if (result != 0) {
         fprintf(stderr, "example: %s\n", thole_error_text(client));
     }
     thole_close(client);
-    return result == 0 && tally.not_committed == 0 ? 0 : 1;
+    return result == 0 && tally.refused + tally.unknown == 0 ? 0 : 1;
 }

@@ -170,6 +170,10 @@ static void catch_up(struct thole *log, struct map *map)
         apply_record(map, record);
     }
     thole_reader_close(reader);
+    if (result == -ERANGE) {
+        warnx("%s", thole_error_text(log));
+        errx(1, "replace %s with the state file of a current copy", map->path);
+    }
     if (result != 0) {
         errx(1, "%s", thole_error_text(log));
     }
@@ -192,7 +196,7 @@ static const char *append_once(struct thole *log, const char *line, uint64_t num
         errx(1, "%s", thole_error_text(log));
     }
     if (done.outcome != THOLE_COMMITTED) {
-        errx(1, "%s: %s", thole_outcome_name(done.outcome), thole_reason_name(done.reason));
+        errx(1, "%s: %s", thole_outcome_name(done.outcome), thole_error_text(log));
     }
     return "ok";
 }

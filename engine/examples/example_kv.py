@@ -11,6 +11,7 @@ and is replaced atomically, so a restart neither skips nor repeats a record.
 """
 from __future__ import annotations
 
+import errno
 import os
 import re
 import sys
@@ -115,6 +116,9 @@ def main() -> int:
             return serve(log, Map(sys.argv[2]))
     except (OSError, ValueError) as error:
         print(f"kv: {error}", file=sys.stderr)
+        if isinstance(error, thole.Error) and error.errno == errno.ERANGE:
+            print(f"kv: replace {sys.argv[2]} with the state file of a current copy",
+                  file=sys.stderr)
         return 1
 
 

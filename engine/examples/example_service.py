@@ -5,7 +5,7 @@
 Each line on the Unix socket is a command: `add ACCOUNT AMOUNT`, or `show`. Any number of copies can
 run. Only the holder of the lock decides on writes, and the others follow the log.
 
-Invariant: the log has a snapshot at the stored position, and no trim of the service passes it.
+Invariant: no trim of the service passes its newest snapshot.
 """
 from __future__ import annotations
 
@@ -21,6 +21,25 @@ import thole
 NAME = "accounts"  # Of the lock, and of the position.
 LEASE_S = 3
 PERIOD_S = 1  # Between snapshots. A real service takes minutes.
+SNAPSHOT_EVERY = 50  # Records. Only a snapshot lets a trim make room after a burst.
+
+
+def parse(data: bytes) -> tuple[str, dict[str, int]]:
+    """The kind and the amounts of a record. One that no copy could have written has no kind."""
+    with contextlib.suppress(ValueError, AttributeError, RecursionError):
+        (kind, amounts), = json.loads(data).items()
+        if all(type(amount) is int for amount in amounts.values()):
+            return kind, amounts
+    return "", {}
+
+
+def report(error: thole.Error, is_holder: bool) -> None:
+    """Print an error that may pass, and raise any other. A standby can wait for a snapshot."""
+    if error.errno == errno.ESTALE:
+        raise OSError(f"{error.strerror}. Restart the service to use that log")
+    if error.errno == errno.ENODATA and is_holder:
+        raise error
+    print(error, file=sys.stderr)
 
 
 class Service:
@@ -28,33 +47,68 @@ class Service:
         self.log = log
         self.balances: dict[str, int] = {}
         self.offset = 0  # Of the next record to apply.
+        self.snapshot = 0  # The offset of the newest one.
+        self.has_gap = False  # The balances lack trimmed records.
         self.is_holder = False
         self.turn = asyncio.Lock()  # One task at a time uses the balances.
 
-    def apply(self, data: bytes) -> None:
-        record = json.loads(data)
-        self.balances = record.get("snapshot", self.balances)
-        for account, amount in record.get("add", {}).items():
-            self.balances[account] = self.balances.get(account, 0) + amount
-        self.offset += 1
-
-    async def commit(self, kind: str, amounts: dict[str, int]) -> None:
-        data = json.dumps({kind: amounts}).encode()
-        await self.log.append(data)  # An unknown outcome ends the lock.
-        self.apply(data)
+    def apply(self, offset: int, data: bytes) -> None:
+        kind, amounts = parse(data)
+        if kind == "snapshot":
+            self.balances, self.snapshot, self.has_gap = amounts, offset, False
+        elif kind == "add":
+            for account, amount in amounts.items():
+                self.balances[account] = self.balances.get(account, 0) + amount
+        self.offset = offset + 1
 
     async def catch_up(self) -> None:
-        """Apply every acknowledged record. If some are trimmed, begin at the newest snapshot."""
+        """Apply every acknowledged record. If some are trimmed, a later snapshot replaces them."""
         while True:
             try:
                 async for record in self.log.read(self.offset, linearizable=True):
-                    self.apply(record.data)
-                return
+                    self.apply(record.offset, record.data)
+                break
             except thole.Error as error:
-                snapshot = await self.log.position(NAME) if error.errno == errno.ERANGE else None
-                if snapshot is None or snapshot <= self.offset:
+                if error.errno != errno.ERANGE:
                     raise
-                self.offset = snapshot
+                self.offset, self.has_gap = thole.START, True
+        if self.has_gap:
+            raise thole.Error(errno.ENODATA, "a forced trim or a retention has removed all "
+                              "snapshots. If no other copy runs, use `thole restore` with a backup")
+
+    async def commit(self, kind: str, amounts: dict[str, int]) -> bool:
+        """Returns False if another writer came first. An unknown outcome ends the lock."""
+        data = json.dumps({kind: amounts}).encode()
+        try:
+            await self.log.append(data, expect=self.offset)
+        except thole.Refused as error:
+            if error.reason != "condition":
+                raise
+            await self.catch_up()
+            return False
+        self.apply(self.offset, data)
+        return True
+
+    async def write_snapshot(self) -> None:
+        while not await self.commit("snapshot", self.balances):
+            pass
+
+    async def refresh(self) -> None:
+        async with self.turn:
+            await self.catch_up()
+            if self.is_holder:
+                await self.write_snapshot()
+
+    async def trim(self) -> None:
+        """Every copy trims, because no copy can hold the lock in a full log."""
+        snapshot = self.snapshot
+        if self.has_gap:
+            return
+        try:
+            if snapshot > (await self.log.position(NAME) or 0):
+                await self.log.set_position(NAME, snapshot)
+        finally:
+            await self.log.trim(snapshot, up_to_readers=True)
 
     async def contend(self) -> None:
         while True:
@@ -65,24 +119,18 @@ class Service:
                         self.is_holder = True
                     await lock.lost()
             except thole.Error as error:
-                print(error, file=sys.stderr)
+                report(error, is_holder=True)
             self.is_holder = False
             await asyncio.sleep(PERIOD_S)
 
     async def maintain(self) -> None:
         while True:
             await asyncio.sleep(PERIOD_S)
-            try:
-                async with self.turn:
-                    if not self.is_holder:
-                        await self.catch_up()
-                        continue
-                    snapshot = self.offset
-                    await self.commit("snapshot", self.balances)
-                await self.log.set_position(NAME, snapshot)
-                await self.log.trim(snapshot)
-            except thole.Error as error:
-                print(error, file=sys.stderr)
+            for step in self.refresh, self.trim:
+                try:
+                    await step()
+                except thole.Error as error:
+                    report(error, self.is_holder)
 
     async def answer(self, command: str) -> str:
         if command == "show":
@@ -91,12 +139,14 @@ class Service:
         match = re.fullmatch(r"add +(\S+) +([-+]?\d{1,18})", command)
         if match is None:
             return "error: use `add ACCOUNT AMOUNT` or `show`"
-        if not self.is_holder or await self.log.lease_left() == 0:
+        if not self.is_holder or self.has_gap or await self.log.lease_left() == 0:
             return "standby"
-        if self.balances.get(match[1], 0) + int(match[2]) < 0:
-            return "overdrawn"
-        await self.commit("add", {match[1]: int(match[2])})
-        return "ok"
+        if self.offset - self.snapshot > SNAPSHOT_EVERY:
+            await self.write_snapshot()
+        while self.balances.get(match[1], 0) + int(match[2]) >= 0:
+            if await self.commit("add", {match[1]: int(match[2])}):
+                return "ok"
+        return "overdrawn"
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(ConnectionError):

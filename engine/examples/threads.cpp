@@ -3,7 +3,8 @@
 //     c++ -std=c++20 -pthread threads.cpp $(pkg-config --cflags --libs libthole) -o threads
 //     ./threads CONFIG THREADS COUNT
 //
-// It prints OFFSET RECORD for each committed record, and exits with 1 if any has failed.
+// It prints OFFSET RECORD for each committed record. A thread ends at a record that is refused or
+// unknown, and names it on stderr. The program then exits with 1.
 #include <thole.h>
 
 #include <atomic>
@@ -18,6 +19,12 @@
 #include <string>
 #include <thread>
 #include <vector>
+
+// The record is in the log once or not at all, so appending it again may duplicate it. After any
+// other exception it is not in the log.
+struct UnknownOutcome : std::runtime_error {
+    using runtime_error::runtime_error;
+};
 
 // One thread owns the client. The others reach it through a queue and thole_wake().
 class SharedLog
@@ -36,15 +43,24 @@ class SharedLog
         owner = std::thread(&SharedLog::serve, this);
     }
 
-    // Waits for all outcomes. The client closes after that, and so after the last wake.
+    // The client closes after this, and so after the last wake.
     ~SharedLog()
     {
-        is_closing = true;
-        thole_wake(client.get());
-        owner.join();
+        (void)close();
     }
 
-    std::future<uint64_t> append(std::string data)
+    // Waits for all outcomes. Returns whether all records are committed, also those whose futures
+    // were dropped. No append may follow.
+    [[nodiscard]] bool close()
+    {
+        if (!is_closing.exchange(true)) {
+            thole_wake(client.get());
+            owner.join();
+        }
+        return !has_failed;
+    }
+
+    [[nodiscard]] std::future<uint64_t> append(std::string data)
     {
         std::unique_lock lock(mutex);
         auto offset = queue.emplace_back(Job{std::move(data), {}}).offset.get_future();
@@ -105,7 +121,10 @@ class SharedLog
     {
         auto text =
             thole_outcome_name(outcome) + std::string(": ") + thole_error_text(client.get());
-        offset.set_exception(std::make_exception_ptr(std::runtime_error(text)));
+        has_failed = true;
+        offset.set_exception(outcome == THOLE_UNKNOWN
+                                 ? std::make_exception_ptr(UnknownOutcome(text))
+                                 : std::make_exception_ptr(std::runtime_error(text)));
     }
 
     std::unique_ptr<thole, decltype(&thole_close)> client{nullptr, thole_close};
@@ -113,6 +132,7 @@ class SharedLog
     std::deque<Job> queue;
     std::deque<std::promise<uint64_t>> sent; // Outcomes come in this order.
     std::atomic<bool> is_closing = false;
+    bool has_failed = false;
     std::thread owner;
 };
 
@@ -120,7 +140,12 @@ static void write_records(SharedLog &log, int thread, int count)
 {
     for (int i = 0; i < count; i++) {
         std::string record = std::to_string(thread) + "-" + std::to_string(i);
-        std::printf("%" PRIu64 " %s\n", log.append(record).get(), record.c_str());
+        try {
+            std::printf("%" PRIu64 " %s\n", log.append(record).get(), record.c_str());
+        } catch (const std::runtime_error &error) {
+            std::fprintf(stderr, "threads: record %s is %s\n", record.c_str(), error.what());
+            return;
+        }
     }
 }
 
@@ -145,6 +170,7 @@ int main(int argc, char **argv)
         for (auto &writer : writers) {
             writer.get();
         }
+        return log.close() ? 0 : 1;
     } catch (const std::exception &error) {
         std::fprintf(stderr, "threads: %s\n", error.what());
         return 1;

@@ -3,7 +3,8 @@
 //	go build -o threads threads.go
 //	./threads CONFIG THREADS COUNT
 //
-// It prints OFFSET RECORD for each committed record, and exits with 1 if any has failed.
+// It prints OFFSET RECORD for each committed record. A thread ends at a record that is refused or
+// unknown, and names it on stderr. The program then exits with 1.
 package main
 
 // #cgo pkg-config: libthole
@@ -20,6 +21,10 @@ import (
 	"sync"
 	"unsafe"
 )
+
+// ErrUnknown says that the record is in the log once or not at all, so appending it again may
+// duplicate it. After any other error it is not in the log.
+var ErrUnknown = errors.New("unknown")
 
 type job struct {
 	data   []byte
@@ -122,8 +127,11 @@ func (log *SharedLog) handOut() {
 }
 
 func (log *SharedLog) failure(outcome uint32) error {
-	name, cause := C.thole_outcome_name(outcome), C.thole_error_text(log.client)
-	return fmt.Errorf("%s: %s", C.GoString(name), C.GoString(cause))
+	cause := C.GoString(C.thole_error_text(log.client))
+	if outcome == C.THOLE_UNKNOWN {
+		return fmt.Errorf("%w: %s", ErrUnknown, cause)
+	}
+	return fmt.Errorf("refused: %s", cause)
 }
 
 func writeRecords(log *SharedLog, thread, count int) error {
@@ -131,7 +139,7 @@ func writeRecords(log *SharedLog, thread, count int) error {
 		record := fmt.Sprintf("%d-%d", thread, i)
 		offset, err := log.Append([]byte(record))
 		if err != nil {
-			return err
+			return fmt.Errorf("record %s is %w", record, err)
 		}
 		fmt.Println(offset, record)
 	}
@@ -149,8 +157,9 @@ func run(config string, threads, count int) error {
 		go func(thread int) { results <- writeRecords(log, thread, count) }(thread)
 	}
 	for thread := 0; thread < threads; thread++ {
-		if result := <-results; err == nil {
-			err = result
+		if result := <-results; result != nil {
+			fmt.Fprintln(os.Stderr, "threads:", result)
+			err = errors.New("some records are refused or unknown")
 		}
 	}
 	return err

@@ -1,6 +1,7 @@
 """The examples of state machines, with killed nodes and killed applications."""
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -153,6 +154,32 @@ class Service(keys.Case):
                 self.replies[account] = holder.ask(f"add {account} 1")
             return self.log.read().bounds().start > end
         self.made.wait(write, "the service trims")
+
+    def test_it_trims_behind_a_reader_and_counts_each_deposit_once_among_foreign_records(self):
+        self.made = self.keyed(count=1, size="16MiB", segment="256KiB")
+        self.log = self.enterContext(thole.Client(self.made.path))
+        self.log.set_position("audit", 0)
+        self.copies, paid = [Copy(self, "a")], 0
+        for record in [b'{"add": {"bob": 5}}', b"", b"\xff", b"7", b"{}", b'{"snapshot": null}',
+                       b'{"add": {"ann": "1"}}', *[b"[" * 60000] * 10]:
+            position = self.log.append(record)
+            paid += self.holder().ask("add ann 1") == "ok"
+        self.log.set_position("audit", position)
+        self.made.wait(lambda: 0 < self.log.read().bounds().start <= position, "the service trims")
+        for copy in self.copies[0], Copy(self, "b"):
+            self.assertEqual(json.loads(copy.ask("show")), {"ann": paid, "bob": 5})
+
+    def test_it_ends_when_its_cluster_is_formatted_anew(self):
+        self.made, _ = self.healthy(count=1)
+        self.copies = [Copy(self, "a")]
+        self.assertEqual(self.holder().ask("add ann 1"), "ok")
+        self.assertEqual(self.copies[0].ask("show"), '{"ann": 1}')
+        self.made[1].kill()
+        shutil.rmtree(self.made[1].data)
+        self.made.format()
+        self.made.start()
+        self.assertEqual(self.copies[0].process.wait(harness.PATIENCE_S), 1)
+        self.assertEqual(self.made.read("--linearizable"), [])
 
     def test_the_copies_agree_after_kills_of_holder_and_leader_and_after_a_pause(self):
         self.made = self.keyed(size="16MiB", segment="256KiB")
