@@ -101,6 +101,7 @@ python_tests += {
   'cluster_forks': ['client/test_forks.py', ['ci'], {'depends': forks}],
   'cluster_causes': ['client/test_causes.py', ['commands']],
   'cluster_languages': ['client/test_languages.py', ['tools']],
+  'cluster_bad_days': ['client/test_bad_days.py', ['tools'], {'priority': 10}],
   'cluster_diverged': ['storage/test_diverged.py', ['faults']],
   'cluster_lag': ['health/test_lag.py', ['faults']],
   'cluster_dead_machines': ['net/test_dead_machines.py', ['network'], {'depends': usual_send_buffer}],

@@ -2,15 +2,13 @@
 import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 
 import harness
-from harness import keys
 from harness.cluster import HASTY
-from harness.library import CLIENT, thole
+from harness.languages import ENGINE, Language
+from harness.library import thole
 
-ENGINE = Path(harness.REPOSITORY, "engine")
 THREADS, COUNT = 16, 100
 THROWS = """
 #include <memory>
@@ -24,22 +22,6 @@ int main() try {
     thole_flush(log.get());
 } catch (int) {}
 """
-TOKIO_PACKAGE = f"""
-[package]
-name = "service"
-version = "0.1.0"
-edition = "2021"
-[dependencies]
-thole = {{ path = "{ENGINE}/rust" }}
-tokio = {{ version = "1", features = ["macros", "rt", "time"] }}
-[[test]]
-name = "service"
-path = "{ENGINE}/rust/tests/tokio/service.rs"
-"""
-DEBIAN_CRATES = """
-source.crates-io.replace-with = "debian"
-source.debian.directory = "/usr/share/cargo/registry"
-"""
 TOKIO_MAIN = """
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> thole::Result<()> {
@@ -48,25 +30,6 @@ async fn main() -> thole::Result<()> {
     serve(log).await
 }
 """
-
-
-class Language(keys.Case):
-    def setUp(self):
-        """As with an installed library, and with Debian's compilers."""
-        folder = os.path.dirname(os.environ["THOLE_LIBRARY"])
-        Path(self.path("libthole.pc")).write_text(
-            f"libdir={folder}\nName: libthole\nDescription: built\nVersion: {thole.version()}\n"
-            f"Libs: '-L{folder}' -lthole\nCflags: '-I{CLIENT}'\n")
-        self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "LD_LIBRARY_PATH": folder,
-                    "PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
-                    "THOLE_LIBRARY": "", "TMPDIR": self.folder, "GOCACHE": self.path("cache"),
-                    "CARGO_HOME": self.path("cargo"), "CARGO_TARGET_DIR": self.path("target")}
-
-    def shell(self, command, code=0, cwd="."):
-        done = subprocess.run(["sh", "-c", command], cwd=self.path(cwd), env=self.env, text=True,
-                              capture_output=True)
-        self.assert_exit(done, code)
-        return done
 
 
 @harness.part("ci")
@@ -96,10 +59,7 @@ class Tokio(Language):
     def test_the_shared_client_and_the_manuals_functions_run_on_one_thread(self):
         page = Path(harness.REPOSITORY, "docs/coding/rust.md").read_text()
         functions = "".join(re.findall("(?s)```rust\n(async .*?)```", page))
-        for name, text in [("Cargo.toml", TOKIO_PACKAGE), ("cargo/config.toml", DEBIAN_CRATES),
-                           ("src/main.rs", functions + TOKIO_MAIN)]:
-            os.makedirs(os.path.dirname(self.path(name)), exist_ok=True)
-            Path(self.path(name)).write_text(text)
+        self.write_tokio_package(functions + TOKIO_MAIN)
         print(self.shell("cargo test --offline --test service").stdout)
         shutil.copy(self.healthy(count=1)[0].path, self.folder)
         self.assertIn("offset: 1,", self.shell("cargo run --offline").stdout)
@@ -135,10 +95,7 @@ class Examples(Language):
         self.check("threads.go", "&& go vet threads.go")
 
     def test_java(self):
-        version = re.search(r"javac (\d+)", subprocess.getoutput("javac -version"))
-        if not version or int(version[1]) < 22:
-            self.skipTest("needs JDK 22 or later in PATH")
-        self.env["PATH"] = os.environ["PATH"]
+        self.need_java()
         self.check("Threads.java", "--release 22 -Xlint:all -Werror")
 
     def test_the_abort_after_an_exception_names_the_mistake(self):

@@ -1,0 +1,58 @@
+"""For tests that build programs in other languages against the library of this build."""
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import harness
+from . import keys
+from .library import CLIENT, thole
+
+ENGINE = Path(harness.REPOSITORY, "engine")
+TOKIO_PACKAGE = f"""
+[package]
+name = "service"
+version = "0.1.0"
+edition = "2021"
+[dependencies]
+thole = {{ path = "{ENGINE}/rust" }}
+tokio = {{ version = "1", features = ["macros", "rt", "time"] }}
+[[test]]
+name = "service"
+path = "{ENGINE}/rust/tests/tokio/service.rs"
+"""
+DEBIAN_CRATES = """
+source.crates-io.replace-with = "debian"
+source.debian.directory = "/usr/share/cargo/registry"
+"""
+
+
+class Language(keys.Case):
+    def setUp(self):
+        """As with an installed library, and with Debian's compilers."""
+        folder = os.path.dirname(os.environ["THOLE_LIBRARY"])
+        Path(self.path("libthole.pc")).write_text(
+            f"libdir={folder}\nName: libthole\nDescription: built\nVersion: {thole.version()}\n"
+            f"Libs: '-L{folder}' -lthole\nCflags: '-I{CLIENT}'\n")
+        self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "LD_LIBRARY_PATH": folder,
+                    "PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
+                    "THOLE_LIBRARY": "", "TMPDIR": self.folder, "GOCACHE": self.path("cache"),
+                    "CARGO_HOME": self.path("cargo"), "CARGO_TARGET_DIR": self.path("target")}
+
+    def shell(self, command, code=0, cwd="."):
+        done = subprocess.run(["sh", "-c", command], cwd=self.path(cwd), env=self.env, text=True,
+                              capture_output=True)
+        self.assert_exit(done, code)
+        return done
+
+    def write_tokio_package(self, main):
+        for name, text in [("Cargo.toml", TOKIO_PACKAGE), ("cargo/config.toml", DEBIAN_CRATES),
+                           ("src/main.rs", main)]:
+            os.makedirs(os.path.dirname(self.path(name)), exist_ok=True)
+            Path(self.path(name)).write_text(text)
+
+    def need_java(self):
+        version = re.search(r"javac (\d+)", subprocess.getoutput("javac -version"))
+        if not version or int(version[1]) < 22:
+            self.skipTest("needs JDK 22 or later in PATH")
+        self.env["PATH"] = os.environ["PATH"]
