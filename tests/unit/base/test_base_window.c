@@ -206,6 +206,34 @@ static void paced_sender_makes_up_for_late_polls_but_not_for_one_pause(void **st
     assert_int_equal(burst_after(&window, 0), 1);
 }
 
+static uint32_t percent_after_loss(uint32_t clean_rounds)
+{
+    struct sender sender = begin(MIB, NS_PER_MS);
+    assert_true(lose(&sender, 8, 100));
+    pass_rounds(&sender, clean_rounds, false);
+    assert_true(lose(&sender, 8, 100));
+    return 100 * sender.window.bytes / (MIB / 2);
+}
+
+static void loss_takes_only_a_quarter_during_cautious_growth(void **state)
+{
+    (void)state;
+    assert_int_equal(percent_after_loss(0), 50);
+    assert_int_equal(percent_after_loss(12), 75);
+    assert_int_equal(percent_after_loss(13), 50);
+}
+
+static void pacer_sends_a_window_in_quarters_and_ends_before_the_round(void **state)
+{
+    (void)state;
+    struct sender sender = begin(32 * KIB, NS_PER_MS);
+    assert_true(lose(&sender, 8, 100));
+    assert_int_equal(window_burst(&sender.window, FRAME_BYTES, sender.now_ns), 4 + 1);
+    window_sent(&sender.window, 16, FRAME_BYTES);
+    assert_int_equal((window_due_ns(&sender.window) - sender.now_ns) / NS_PER_US, 800);
+    assert_int_equal(burst_after(&sender.window, NS_PER_SEC), 16 + 4 + 1);
+}
+
 /* ---- Throttling. ---- */
 
 static struct sender throttled(uint64_t rtt_ns)
@@ -247,6 +275,7 @@ static void clean_answers_end_the_slowest_rate_within_half_a_second(void **state
         assert_true(window_burst(&sender.window, FRAME_BYTES, sender.now_ns) > 0);
         window_sent(&sender.window, 1, BYTES_MIN);
         assert_int_equal(window_burst(&sender.window, FRAME_BYTES, sender.now_ns), 0);
+        assert_false(lose(&sender, 0, 0));
         pass_rounds(&sender, 1, false);
         sender.now_ns = max_u64(window_due_ns(&sender.window), sender.now_ns);
         assert_true(sender.now_ns < end_ns);
@@ -344,6 +373,8 @@ int main(void)
         cmocka_unit_test(window_halves_if_a_quarter_is_less_than_its_loss),
         cmocka_unit_test(pause_before_heavy_loss_does_not_set_the_pace),
         cmocka_unit_test(paced_sender_makes_up_for_late_polls_but_not_for_one_pause),
+        cmocka_unit_test(loss_takes_only_a_quarter_during_cautious_growth),
+        cmocka_unit_test(pacer_sends_a_window_in_quarters_and_ends_before_the_round),
         cmocka_unit_test(only_a_loss_above_forty_percent_throttles),
         cmocka_unit_test(slowest_rate_is_one_window_in_50_ms_or_four_round_trips),
         cmocka_unit_test(clean_answers_end_the_slowest_rate_within_half_a_second),
