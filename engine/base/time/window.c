@@ -18,6 +18,7 @@
  * in PERIOD_MAX_NS, which is the largest request in 0.7 s, or on a long path in PERIOD_MAX_RTTS. */
 #define PERIOD_MAX_NS   50000000u
 #define PERIOD_MAX_RTTS 4u
+#define PERIOD_GROWTH   4u /* The most that one round multiplies it by. */
 /* After this many rounds without any loss, each further one doubles a throttled rate. */
 #define THROTTLED_ROUNDS 8u
 
@@ -58,14 +59,18 @@ void window_init(struct window *window, struct window_limits limits)
 {
     ASSERT(limits.bytes_min >= OVERRUN_DIVISOR);
     ASSERT(limits.bytes_min <= limits.bytes_max);
-    *window = (struct window){.limits = limits, .min_rtt_ns = UINT64_MAX, .pacer = pacer_begin()};
+    *window = (struct window){.limits = limits,
+                              .rtt_bound_ns = UINT64_MAX,
+                              .min_rtt_ns = UINT64_MAX,
+                              .pacer = pacer_begin()};
     resize(window, limits.bytes_first);
     begin_round(window, 0);
 }
 
 static void set_period(struct window *window, uint64_t period_ns)
 {
-    uint64_t long_ns = min_u64(PERIOD_MAX_RTTS * window->path_rtt_ns, ROUND_TRIP_MAX_NS);
+    const uint64_t rtt_ns = min_u64(window->min_rtt_ns, window->rtt_bound_ns);
+    const uint64_t long_ns = PERIOD_MAX_RTTS * min_u64(rtt_ns, ROUND_TRIP_MAX_NS / PERIOD_MAX_RTTS);
     window->period_ns = min_u64(period_ns, max_u64(PERIOD_MAX_NS, long_ns));
 }
 
@@ -204,10 +209,18 @@ static void end_clean_round(struct window *window, uint64_t rtt_ns)
 
 void window_bound_rtt(struct window *window, uint64_t rtt_ns)
 {
-    if (UNLIKELY(rtt_ns < window->path_rtt_ns || window->path_rtt_ns == 0)) {
-        window->path_rtt_ns = rtt_ns;
-        set_period(window, window->period_ns != 0 ? window->period_ns : rtt_ns);
+    window->rtt_bound_ns = min_u64(rtt_ns, window->rtt_bound_ns);
+    set_period(window, window->period_ns != 0 ? window->period_ns : rtt_ns);
+}
+
+/* One pause must not slow the pacer much, even if pacing only begins after it. */
+static uint64_t next_period_ns(const struct window *window)
+{
+    if (window->state == WINDOW_THROTTLED) {
+        return window->period_ns;
     }
+    const uint64_t rtt_ns = window->round.min_rtt_ns;
+    return window->period_ns == 0 ? rtt_ns : min_u64(rtt_ns, PERIOD_GROWTH * window->period_ns);
 }
 
 static void end_round(struct window *window, uint64_t rtt_ns, uint64_t now_ns)
@@ -218,11 +231,7 @@ static void end_round(struct window *window, uint64_t rtt_ns, uint64_t now_ns)
     if (shortest_ns < window->min_rtt_ns || is_small) {
         window->min_rtt_ns = shortest_ns;
     }
-    window_bound_rtt(window, shortest_ns);
-    if (window->state != WINDOW_THROTTLED) {
-        /* One pause must not slow the pacer much, even if pacing only begins after it. */
-        set_period(window, min_u64(shortest_ns, 2 * window->period_ns + 1));
-    }
+    set_period(window, next_period_ns(window));
     if (shortest_ns > min_u64(QUEUE_FACTOR * window->min_rtt_ns + WINDOW_QUEUE_NS,
                               2 * window->min_rtt_ns + LONG_QUEUE_NS)) {
         shrink(window, window->bytes - window->bytes / 4, WINDOW_AVOIDANCE, now_ns);

@@ -50,12 +50,12 @@ struct window {
     uint32_t bytes;
     uint32_t clean_rounds; /* Since it last shrank, or lost any frame while throttled. */
     uint64_t shrunk_ns;
-    uint64_t path_rtt_ns; /* The shortest round trip ever; 0: not known. */
-    uint64_t min_rtt_ns;  /* The round trip without a queue; UINT64_MAX: not known. */
-    uint64_t period_ns;   /* Over which the pacer spreads a window; 0: not known. */
-    uint64_t sent_frames; /* Recently, ... */
-    uint64_t lost_frames; /* ... and how many of them are lost. */
-    bool has_grown_paced; /* Since pacing began, so frames of the present size can arrive. */
+    uint64_t rtt_bound_ns; /* See window_bound_rtt(); UINT64_MAX: there is none. */
+    uint64_t min_rtt_ns;   /* The round trip without a queue; UINT64_MAX: not known. */
+    uint64_t period_ns;    /* Over which the pacer spreads a window; 0: not known. */
+    uint64_t sent_frames;  /* Recently, ... */
+    uint64_t lost_frames;  /* ... and how many of them are lost. */
+    bool has_grown_paced;  /* Since pacing began, so frames of the present size can arrive. */
     struct window_round round;
     struct window_undo undo;
     struct pacer pacer;
@@ -74,8 +74,8 @@ static inline void window_note_limited(struct window *window)
 /* What was sent at `sent_ns` has been answered. */
 void window_answered(struct window *window, uint64_t sent_ns, uint64_t now_ns);
 
-/* The path's round trip is at most this long. Answers may also include an outage or a stalled disk,
- * which must not set the pace. */
+/* The path's round trip is at most this long. An owner reports this if its answers wait for
+ * commits, because an outage or a stalled disk must not set the pace. */
 void window_bound_rtt(struct window *window, uint64_t rtt_ns);
 
 /* The answers of this round have waited in a queue that a smaller window would not shorten. */

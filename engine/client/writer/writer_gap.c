@@ -33,6 +33,8 @@ bool writer_count_lost(struct writer *writer,
                        uint32_t frames,
                        uint64_t sent_ns)
 {
+    window_bound_rtt(&writer->control.window,
+                     min_u64(writer->now_ns - request->begun_ns, writer->control.shortest_ns));
     request->gap.lost_frames += frames;
     return request->gap.due_ns == 0 &&
            window_lost(&writer->control.window, frames, sent_ns, writer->now_ns);

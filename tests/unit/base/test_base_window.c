@@ -294,6 +294,15 @@ static void throttled_rate_stays_while_frames_are_lost(void **state)
     assert_int_equal(sender.window.period_ns, 50 * NS_PER_MS);
 }
 
+static void one_prompt_answer_ends_the_period_of_a_long_path(void **state)
+{
+    (void)state;
+    struct sender sender = throttled(100 * NS_PER_MS);
+    sender.rtt_ns = NS_PER_MS;
+    pass_rounds(&sender, 1, false);
+    assert_int_equal(sender.window.period_ns, 50 * NS_PER_MS);
+}
+
 static void stalled_commits_do_not_set_the_pace(void **state)
 {
     (void)state;
@@ -379,6 +388,7 @@ int main(void)
         cmocka_unit_test(slowest_rate_is_one_window_in_50_ms_or_four_round_trips),
         cmocka_unit_test(clean_answers_end_the_slowest_rate_within_half_a_second),
         cmocka_unit_test(throttled_rate_stays_while_frames_are_lost),
+        cmocka_unit_test(one_prompt_answer_ends_the_period_of_a_long_path),
         cmocka_unit_test(stalled_commits_do_not_set_the_pace),
         cmocka_unit_test(shrink_is_undone_when_the_remaining_loss_is_not_heavy),
         cmocka_unit_test(shrink_is_final_after_a_round),

@@ -357,6 +357,26 @@ static void losses_of_one_burst_slow_the_writer_once(void **state)
     client_world_close(c);
 }
 
+static void first_answer_after_an_outage_brings_the_other_requests_back(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 1, 100);
+    c->loss_ppm = 1000000;
+    for (uint32_t count = 2; count <= 4; count++) {
+        client_world_offer(c, count, 100);
+        run(c, 1);
+    }
+    run(c, 5 * NS_PER_MS / WORLD_STEP_NS); /* The probes are lost, and no timeout has come. */
+    c->loss_ppm = 0;
+    while (c->clients[0].committed < 2) {
+        run(c, 1);
+    }
+    run(c, 20);
+    assert_int_equal(c->clients[0].committed, 4);
+    client_world_close(c);
+}
+
 /* A request waits through an outage. Heavy loss follows before another round trip is measured. */
 static void outage_does_not_set_the_pace_of_a_new_window(void **state)
 {
@@ -482,6 +502,7 @@ int main(void)
         cmocka_unit_test(batch_beyond_the_window_is_one_request_and_small_ones_share_requests),
         cmocka_unit_test(older_leader_gets_the_records_before_a_batch_and_no_part_of_it),
         cmocka_unit_test(losses_of_one_burst_slow_the_writer_once),
+        cmocka_unit_test(first_answer_after_an_outage_brings_the_other_requests_back),
         cmocka_unit_test(outage_does_not_set_the_pace_of_a_new_window),
         cmocka_unit_test(late_fragments_of_an_upload_are_not_repeated),
         cmocka_unit_test(repair_corrects_a_round_trip_that_losses_have_raised),
