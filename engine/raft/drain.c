@@ -52,6 +52,7 @@ static void drain_state(struct raft *r, struct drain *drain)
     effect->write_state = r->state;
     r->state_writing = r->state;
     r->state_in_flight = true;
+    r->state_submitted_ns = r->now_ns;
 }
 
 static void drain_log(struct raft *r, struct drain *drain)

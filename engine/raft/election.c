@@ -4,8 +4,30 @@
  * grants neither kind (rules B3, B4). A leadership transfer (section 3.10) is the exception to
  * both. A vote counts once it is durable: until then raft_drain() returns neither the VOTE of a
  * candidate nor the reply of a voter, and the candidate does not count its own vote (rule A1).
+ *
+ * Three rules only decide when a node asks for votes, so safety does not depend on them: a term
+ * waits for slow disks (B11), the first round of pre-votes has one winner (B12), and evidence of
+ * the leader's end replaces the timeout (B13).
  */
 #include "engine/raft/internal.h"
+
+/* The hard state has two copies, and a vote may have to wait for an earlier write of both. */
+#define VOTE_WRITES_MAX 4u
+/* A failed term lasts as long as the slow writes, however short the wait. So it grows fast. */
+#define PATIENCE_GROWTH 4u
+
+/* How long a term without a leader waits for votes (rule B11). The voters' disks are probably as
+ * slow as this node's. In case they are slower, each term that has failed lengthens the wait. */
+static uint64_t election_patience_ns(const struct raft *r)
+{
+    uint64_t most_ns = r->timeout_ns + VOTE_WRITES_MAX * r->config.disk_stall_ns;
+    uint64_t patience_ns = r->timeout_ns + 2 * r->state_write_ns;
+
+    for (uint32_t i = 1; i < r->leaderless_terms && patience_ns < most_ns; i++) {
+        patience_ns *= PATIENCE_GROWTH;
+    }
+    return min_u64(patience_ns, most_ns);
+}
 
 /* Restart the election timeout with a new random length (rule B7). */
 static void election_restart_timer(struct raft *r)
@@ -20,23 +42,41 @@ void election_init(struct raft *r)
     election_restart_timer(r);
 }
 
-/* A new message of the leader restarts the election timeout with the same length. */
+/* A new message of the leader restarts the election timeout with the same length.
+ *
+ * The last messages of a leader may arrive after the evidence of its end. But the later one does,
+ * the more likely the evidence is wrong. So the node then waits as long again as the leader has
+ * outlived the evidence, which soon amounts to the usual timeout. */
 void election_leader_heard(struct raft *r)
 {
     r->leader_heard = true;
     r->removal = REMOVAL_NONE;
-    r->leader_heard_ns = r->now_ns;
+    r->first_round = FIRST_ROUND_AHEAD;
+    r->sticky_until_ns = r->now_ns + r->config.election_min_ns;
     r->election_due_ns = r->now_ns + r->timeout_ns;
+    if (UNLIKELY(r->leader_gone_ns != 0)) {
+        uint64_t due_ns = r->now_ns + (r->now_ns - r->leader_gone_ns);
+        r->sticky_until_ns = min_u64(due_ns, r->sticky_until_ns);
+        r->election_due_ns = min_u64(due_ns, r->election_due_ns);
+    }
+}
+
+/* The timeout and the stickiness end now. The other voters stay sticky without evidence of their
+ * own, so only a quorum with evidence replaces the leader (rule B13). */
+void election_leader_gone(struct raft *r)
+{
+    if (r->first_round == FIRST_ROUND_AHEAD) {
+        r->leader_gone_ns = r->now_ns;
+        r->sticky_until_ns = r->now_ns;
+        r->election_due_ns = r->now_ns;
+    }
 }
 
 /* Whether a leader was heard within the shortest election timeout (rule B4). A leader always hears
  * itself. */
 bool election_sticky(const struct raft *r)
 {
-    if (r->role == RAFT_LEADER) {
-        return true;
-    }
-    return r->leader_heard && r->now_ns - r->leader_heard_ns < r->config.election_min_ns;
+    return r->role == RAFT_LEADER || r->now_ns < r->sticky_until_ns;
 }
 
 static void election_set_role(struct raft *r, enum raft_role role)
@@ -47,6 +87,7 @@ static void election_set_role(struct raft *r, enum raft_role role)
     r->pre_vote_due = 0;
     r->create_due = false;
     r->campaign_for_transfer = false;
+    r->first_round = FIRST_ROUND_OVER;
     transfer_end(r);
     read_lose(r);
     r->dirty = true;
@@ -57,8 +98,10 @@ static void election_new_term(struct raft *r, uint64_t term)
 {
     ASSERT(term > r->state.term);
     r->state.term = term;
+    r->leaderless_terms = r->term_leader == RAFT_NO_NODE ? r->leaderless_terms + 1 : 1;
     r->state.vote = RAFT_NO_NODE; /* A vote is cleared only here (rule A2). */
     r->term_leader = RAFT_NO_NODE;
+    r->leader_gone_ns = 0;
     follower_new_term(r);
 }
 
@@ -124,7 +167,11 @@ void election_campaign_for_transfer(struct raft *r)
 
 static void election_pre_campaign(struct raft *r)
 {
+    bool is_first = r->first_round == FIRST_ROUND_AHEAD;
+
     election_set_role(r, RAFT_PRE_CANDIDATE);
+    r->first_round = is_first ? FIRST_ROUND_RUNNING : FIRST_ROUND_OVER;
+    r->pre_vote_begin_ns = r->now_ns;
     r->leader = RAFT_NO_NODE;
     r->granted = set_of(r->config.self);
     r->answered = 0;
@@ -136,6 +183,74 @@ static void election_pre_campaign(struct raft *r)
         election_campaign(r);
     }
 }
+
+/* ---- The first round (rule B12). ---- */
+
+/* All nodes of a term compute the same ranks. The store ids differ between groups, so the groups of
+ * a dead node get different leaders. */
+static uint64_t election_rank(const struct raft *r, uint8_t id)
+{
+    struct prng prng;
+
+    prng_init(&prng, membership_store(&r->configuration, id) + r->state.term * NODE_ID_MAX);
+    return (prng_next(&prng) & ~(uint64_t)NODE_ID_MAX) | id;
+}
+
+static bool election_is_ranked(const struct raft *r)
+{
+    return r->first_round == FIRST_ROUND_RUNNING || r->first_round == FIRST_ROUND_GRANTED;
+}
+
+/* Whether the sender of a PRE_VOTE has a longer log than this node, or else a higher rank. */
+static bool election_is_better(const struct raft *r, const struct raft_message *m)
+{
+    int order = entry_id_compare(m->vote.last, terms_last(&r->terms));
+
+    return order != 0 ? order > 0 : election_rank(r, m->from) > election_rank(r, r->config.self);
+}
+
+/* This node has granted a pre-vote, and leaves the first round to its sender. */
+static void election_yield(struct raft *r)
+{
+    if (election_is_ranked(r)) {
+        /* Its own requests still leave, so that a rival that it has refused earlier asks again. */
+        raft_set unsent = r->pre_vote_due;
+        election_set_role(r, RAFT_FOLLOWER);
+        r->pre_vote_due = unsent;
+    } else if (r->first_round == FIRST_ROUND_AHEAD) {
+        r->first_round = FIRST_ROUND_OVER;
+        r->election_due_ns = r->now_ns + r->timeout_ns;
+    }
+}
+
+/* Whether a voter of a higher rank may still campaign, apart from the lost leader. */
+static bool election_has_rival(const struct raft *r)
+{
+    raft_set open = membership_other_voters(r) & ~r->granted & ~r->rolled_back;
+
+    for (raft_set rest = open & ~set_of(r->term_leader); rest != 0; rest &= rest - 1) {
+        if (election_rank(r, set_first(rest)) > election_rank(r, r->config.self)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Two pre-candidates can both have a quorum. So the one of the lower rank also waits for the grant
+ * of the other, which has then yielded. That node may be down, so it gets only a heartbeat interval
+ * and the time that the quorum took. */
+static void election_on_pre_vote_quorum(struct raft *r)
+{
+    if (!election_is_ranked(r) || !election_has_rival(r)) {
+        election_campaign(r);
+    } else if (r->first_round == FIRST_ROUND_RUNNING) {
+        uint64_t took_ns = min_u64(r->now_ns - r->pre_vote_begin_ns, r->config.election_min_ns / 2);
+        r->first_round = FIRST_ROUND_GRANTED;
+        r->election_due_ns = r->now_ns + r->config.heartbeat_ns + took_ns;
+    }
+}
+
+/* ---- Timeouts and votes. ---- */
 
 /* A node that has known no leader since its start cannot tell a failure from a cluster's start. */
 static bool election_is_failover(const struct raft *r)
@@ -154,10 +269,20 @@ static void election_win(struct raft *r)
     leader_begin(r);
 }
 
+/* Whether this node has seen its term begin, and still expects it to elect a leader. */
+static bool election_awaits_votes(const struct raft *r)
+{
+    return r->term_leader == RAFT_NO_NODE && r->leaderless_terms > 0 &&
+           r->role != RAFT_PRE_CANDIDATE;
+}
+
 /* A write of the hard state is durable. If it has the candidate's own vote, that counts now, and
  * the candidate requests the votes of the others. */
 void election_state_durable(struct raft *r)
 {
+    if (election_awaits_votes(r)) {
+        r->election_due_ns = r->now_ns + election_patience_ns(r);
+    }
     if (r->role != RAFT_CANDIDATE || set_has(r->granted, r->config.self)) {
         return;
     }
@@ -183,28 +308,39 @@ bool election_may_campaign(const struct raft *r)
            !is_rolled_back(r, r->config.self);
 }
 
+static void election_time_out(struct raft *r)
+{
+    if (!election_may_campaign(r)) {
+        election_become_follower(r, r->state.term, RAFT_NO_NODE);
+    } else if (election_awaits_votes(r) && r->state.vote != RAFT_NO_NODE && r->state_in_flight) {
+        r->election_due_ns = r->now_ns + r->timeout_ns; /* The wait begins after the write. */
+    } else if (r->first_round == FIRST_ROUND_GRANTED && election_is_granted(r)) {
+        election_campaign(r);
+    } else {
+        election_pre_campaign(r);
+    }
+}
+
 void election_tick(struct raft *r)
 {
     ASSERT(r->role != RAFT_LEADER);
     if (r->now_ns >= r->election_due_ns) {
-        if (election_may_campaign(r)) {
-            election_pre_campaign(r);
-        } else {
-            election_become_follower(r, r->state.term, RAFT_NO_NODE);
-        }
+        election_time_out(r);
         return;
     }
     if (r->role == RAFT_FOLLOWER || r->now_ns < r->resend_due_ns) {
         return;
     }
-    /* Requests may be lost: repeat those that were not answered, with the same token. */
-    raft_set silent = membership_other_voters(r) & ~r->answered;
+    /* Requests may be lost: repeat those that were not answered, with the same token. A voter that
+     * has refused in the first round may have lost the leader since. */
+    raft_set open =
+        membership_other_voters(r) & ~(election_is_ranked(r) ? r->granted : r->answered);
     r->resend_due_ns = r->now_ns + r->config.heartbeat_ns;
     r->dirty = true;
     if (r->role == RAFT_PRE_CANDIDATE) {
-        r->pre_vote_due = silent;
+        r->pre_vote_due = open;
     } else if (set_has(r->granted, r->config.self)) {
-        r->vote_due = silent;
+        r->vote_due = open;
     }
 }
 
@@ -223,15 +359,27 @@ static bool election_may_vote_for(const struct raft *r, uint8_t id)
     return r->state.vote == id || (free && !is_rolled_back(r, r->config.self));
 }
 
-/* A pre-vote promises nothing, so only a reply becomes due. */
+/* A pre-vote promises nothing, so its reply waits for no write. */
 void election_on_pre_vote(struct raft *r, const struct raft_message *m)
 {
+    if (r->leader_gone_ns != 0 && r->first_round == FIRST_ROUND_AHEAD) {
+        election_tick(r); /* The request may come between the evidence and its tick. */
+    }
     struct peer *peer = &r->peers[m->from];
     bool newer = m->term > r->state.term && !is_rolled_back(r, r->config.self);
     bool free = newer || election_may_vote_for(r, m->from);
     bool granted = m->term >= r->state.term && free && !election_sticky(r) &&
                    election_up_to_date(r, m->vote.last);
 
+    if (election_is_ranked(r) && r->now_ns < r->election_due_ns && !election_is_better(r, m)) {
+        granted = false;
+        /* The sender has lost the leader by now, so ask it again, once for each of its rounds. */
+        if (m->token > peer->pre_vote_reply.token) {
+            r->pre_vote_due |= set_of(m->from) & membership_other_voters(r) & ~r->granted;
+        }
+    } else if (granted) {
+        election_yield(r);
+    }
     peer->pre_vote_reply = (struct reply_due){m->token, m->term, 0, granted};
     r->pre_vote_reply_due |= set_of(m->from);
     r->dirty = true;
@@ -250,7 +398,7 @@ void election_on_pre_vote_reply(struct raft *r, const struct raft_message *m)
     }
     r->granted |= set_of(m->from);
     if (election_is_granted(r)) {
-        election_campaign(r);
+        election_on_pre_vote_quorum(r);
     }
 }
 

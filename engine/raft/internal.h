@@ -71,6 +71,14 @@ struct peer {
 /* What reports say about this node's removal: see raft_report_is_proof(). */
 enum removal { REMOVAL_NONE, REMOVAL_REPORTED, REMOVAL_PROVEN };
 
+/* The first round of pre-votes after the loss of a leader (rule B12). */
+enum first_round {
+    FIRST_ROUND_OVER,
+    FIRST_ROUND_AHEAD,   /* The node has neither asked nor granted since it heard the leader. */
+    FIRST_ROUND_RUNNING, /* It is a pre-candidate. */
+    FIRST_ROUND_GRANTED, /* It has a quorum, and waits for the voters of a higher rank. */
+};
+
 struct raft {
     struct raft_config config;
     struct prng prng;
@@ -98,6 +106,8 @@ struct raft {
     struct hard_state state_writing;
     struct hard_state state_durable;
     bool state_in_flight; /* state_writing is. */
+    uint64_t state_submitted_ns;
+    uint64_t state_write_ns; /* How long the last write took. */
 
     /* Elections. */
     uint64_t timeout_ns; /* The random election timeout, drawn at the last change of role. */
@@ -108,6 +118,10 @@ struct raft {
     raft_set granted;
     raft_set answered;
     bool campaign_for_transfer; /* The last leader ordered this campaign. */
+    enum first_round first_round;
+    uint64_t pre_vote_begin_ns;
+    uint32_t leaderless_terms; /* Terms that this node has entered since it last knew a leader. */
+    uint64_t leader_gone_ns;   /* When LEADER_GONE came; 0: there is no such evidence. */
 
     /* The log. commit_index <= verified_index <= last index; durable_index <= submitted_index. */
     struct entry_id start;    /* The last trimmed entry. */
@@ -122,7 +136,7 @@ struct raft {
 
     /* A follower. The first three survive a new term: what a leader committed stays committed. */
     bool leader_heard;
-    uint64_t leader_heard_ns;
+    uint64_t sticky_until_ns;
     uint64_t leader_commit;
     uint64_t append_token; /* Of the newest APPEND; 0: none has come. */
     uint32_t append_stream_number;
@@ -219,6 +233,7 @@ void election_campaign_for_transfer(struct raft *r);
 void election_become_follower(struct raft *r, uint64_t term, uint8_t leader);
 void election_follow(struct raft *r, uint8_t leader);
 void election_leader_heard(struct raft *r);
+void election_leader_gone(struct raft *r);
 bool election_sticky(const struct raft *r);
 void election_state_durable(struct raft *r);
 void election_on_pre_vote(struct raft *r, const struct raft_message *m);

@@ -342,6 +342,7 @@ static void raft_on_state_durable(struct raft *r, const struct raft_event *event
     ASSERT(r->state_in_flight);
     ASSERT(hard_state_equals(&event->state_durable, &r->state_writing));
     r->state_in_flight = false;
+    r->state_write_ns = r->now_ns - r->state_submitted_ns;
     r->state_durable = r->state_writing;
     election_state_durable(r);
 }
@@ -391,13 +392,10 @@ static void raft_on_transfer(struct raft *r, uint8_t to)
     }
 }
 
-enum raft_result raft_step(struct raft *r, const struct raft_event *event)
+static enum raft_result raft_dispatch(struct raft *r, const struct raft_event *event)
 {
     enum raft_result result = RAFT_ACCEPTED;
 
-    ASSERT(event->now_ns >= r->now_ns);
-    r->now_ns = event->now_ns;
-    r->dirty = r->dirty || event->kind != RAFT_EVENT_TICK;
     switch (event->kind) {
     case RAFT_EVENT_TICK:
         raft_on_tick(r);
@@ -438,6 +436,9 @@ enum raft_result raft_step(struct raft *r, const struct raft_event *event)
     case RAFT_EVENT_TIME_LOST:
         raft_on_time_lost(r, event->time_lost.lost_ns);
         break;
+    case RAFT_EVENT_LEADER_GONE:
+        election_leader_gone(r);
+        break;
     case RAFT_EVENT_TRANSFER:
         raft_on_transfer(r, event->transfer.to);
         break;
@@ -457,6 +458,15 @@ enum raft_result raft_step(struct raft *r, const struct raft_event *event)
         r->reported = (struct raft_configuration){0};
         break;
     }
+    return result;
+}
+
+enum raft_result raft_step(struct raft *r, const struct raft_event *event)
+{
+    ASSERT(event->now_ns >= r->now_ns);
+    r->now_ns = event->now_ns;
+    r->dirty = r->dirty || event->kind != RAFT_EVENT_TICK;
+    enum raft_result result = raft_dispatch(r, event);
     ASSERT(r->commit_index <= r->verified_index);
     ASSERT(r->verified_index <= r->terms.last_index);
     return result;
@@ -536,6 +546,12 @@ uint64_t raft_durable_index(const struct raft *r)
 uint64_t raft_epoch(const struct raft *r)
 {
     return r->epoch;
+}
+
+uint64_t raft_state_write_ns(const struct raft *r, uint64_t now_ns)
+{
+    ASSERT(now_ns >= r->now_ns);
+    return max_u64(r->state_write_ns, r->state_in_flight ? now_ns - r->state_submitted_ns : 0);
 }
 
 bool raft_bootstrapped(const struct raft *r)

@@ -76,8 +76,9 @@ struct raft_config {
      * election_min_ns, a node helps no other candidate. */
     uint64_t election_min_ns;
     uint64_t election_max_ns;
-    uint64_t heartbeat_ns; /* At most a tenth of election_min_ns. */
-    uint64_t seed;         /* Of the random timeouts. */
+    uint64_t heartbeat_ns;  /* At most a tenth of election_min_ns. */
+    uint64_t disk_stall_ns; /* The slowest write to a disk that elections allow for. */
+    uint64_t seed;          /* Of the random timeouts. */
 };
 
 /* Consecutive entries of one term: from first_index up to the next run, or to the last entry. */
@@ -182,6 +183,8 @@ enum raft_event_kind {
     /* This node did not run for a while. That time counts neither in election timeouts nor as
      * silence of a peer, and pending reads are lost (rule O2). */
     RAFT_EVENT_TIME_LOST,
+    /* There is evidence that the process of raft_leader() has ended. It may be wrong (rule B13). */
+    RAFT_EVENT_LEADER_GONE,
     RAFT_EVENT_MESSAGE,
     RAFT_EVENT_ENTRY,   /* A whole entry from a leader, after all checks of its bytes. */
     RAFT_EVENT_PROPOSE, /* The caller has created the entry after the last one. */
@@ -392,6 +395,9 @@ bool raft_truncate_pending(const struct raft *r);
 uint64_t raft_entry_term(const struct raft *r, uint64_t index);
 /* The terms of all entries (terms.h). The address does not change. */
 const struct terms *raft_terms(const struct raft *r);
+
+/* How long the last WRITE_STATE took, or the one in flight if that has taken longer by `now_ns`. */
+uint64_t raft_state_write_ns(const struct raft *r, uint64_t now_ns);
 
 /* Whether the first entry of the cluster is known to be committed. */
 bool raft_bootstrapped(const struct raft *r);

@@ -136,6 +136,7 @@ unit_tests = {
   'raft': {
     'raft_change': [raft],
     'raft_election': [raft],
+    'raft_failover': [raft],
     'raft_install': [raft],
     'raft_log': [raft],
     'raft_lost': [raft],

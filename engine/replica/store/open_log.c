@@ -106,6 +106,7 @@ static void start_core(struct replica *r, uint64_t now_ns)
         .election_min_ns = r->config.election_min_ns,
         .election_max_ns = r->config.election_max_ns,
         .heartbeat_ns = r->config.heartbeat_ns,
+        .disk_stall_ns = r->config.disk_stall_ns,
         .seed = r->config.seed ^ wal_incarnation(r->wal) << 32 ^ r->config.self,
     };
     struct raft_recovered recovered = {
