@@ -146,7 +146,12 @@ static void accept_list(struct client *client, const struct log_report *report)
         client_meet_process(client); /* A node has joined, or returned. */
     }
     for (uint32_t i = 0; i < list->count && log_report_has_addresses(report); i++) {
-        accept_member(client, &report->members[i]);
+        /* A replaced node gives its own address for its id, and not that of the member. */
+        const struct wire_member *member = &report->members[i];
+        if (member->id != report->sender.node || member->store == report->sender.store ||
+            member->store == 0) {
+            accept_member(client, member);
+        }
     }
 }
 

@@ -17,6 +17,7 @@ static struct client *client;
 static uint64_t now_ns;
 static uint64_t tokens[HOSTS + 1];     /* Of the last MEMBERS request to each host. */
 static uint64_t stores[HOSTS + 1];     /* Of the members. */
+static uint64_t replaced_store;        /* If not 0, the next reply comes from this store. */
 static const char *logged;             /* The address that a node's log has for it. */
 static struct wire_members_reply list; /* What nodes report, ... */
 static uint8_t hosts[HOSTS + 1];       /* ... with the host of each node. */
@@ -51,15 +52,16 @@ static raft_set receive_requests(uint8_t host)
 static void send_reply(uint8_t node, uint8_t host)
 {
     struct wire_member members[HOSTS + 1]; /* The address follows them. */
-    struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS_REPLY,
-                                          .from = node,
-                                          .cluster = CLUSTER,
-                                          .from_store = stores[node],
-                                          .from_incarnation = 1,
-                                          .to_incarnation = CLIENT,
-                                          .token = tokens[host]},
-                               .payload = (const uint8_t *)members,
-                               .members_reply = list};
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_MEMBERS_REPLY,
+                   .from = node,
+                   .cluster = CLUSTER,
+                   .from_store = replaced_store != 0 ? replaced_store : stores[node],
+                   .from_incarnation = 1,
+                   .to_incarnation = CLIENT,
+                   .token = tokens[host]},
+        .payload = (const uint8_t *)members,
+        .members_reply = list};
     for (uint8_t id = 1; id <= HOSTS; id++) {
         const struct nic_address at = nic_of(hosts[id])->self;
         if ((list.voters >> id & 1) != 0) {
@@ -70,6 +72,7 @@ static void send_reply(uint8_t node, uint8_t host)
     }
     memcpy(&members[frame.members_reply.count], logged, strlen(logged));
     frame.payload_bytes += (uint32_t)strlen(logged);
+    replaced_store = 0;
     uint8_t head[WIRE_HEAD_BYTES_MAX];
     const struct nic_send send = {.to = nic_of(HOSTS + 1)->self,
                                   .head = head,
@@ -191,6 +194,25 @@ static void client_follows_a_node_that_is_silent_and_answers_at_the_reported_add
     tokens[4] = tokens[5];
     reply(3, 4); /* No node has reported this address. */
     assert_true(is_at(3, 3));
+    reply(3, 5);
+    assert_true(is_at(3, 5));
+}
+
+/* The replaced node repeats the new list, but gives its own address for its id. */
+static void client_finds_a_member_although_the_node_that_it_replaced_answers_last(void **state)
+{
+    (void)state;
+    const uint64_t old_store = stores[3];
+    stores[3] = 200;
+    hosts[3] = 5;
+    list.index++;
+    reply(1, 1);
+    hosts[3] = 3;
+    replaced_store = old_store;
+    reply(3, 3);
+    search();
+    assert_int_equal(receive_requests(5), 1u << 3);
+    hosts[3] = 5;
     reply(3, 5);
     assert_true(is_at(3, 5));
 }
@@ -429,6 +451,9 @@ int main(void)
             close_client),
         cmocka_unit_test_setup_teardown(
             member_does_not_count_as_silent_while_its_reply_is_in_the_port, open_confirmed,
+            close_client),
+        cmocka_unit_test_setup_teardown(
+            client_finds_a_member_although_the_node_that_it_replaced_answers_last, open_confirmed,
             close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
