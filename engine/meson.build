@@ -24,6 +24,7 @@ engine_sources = files(
   'replica/space/full_log.c', 'replica/space/log_sizes.c', 'replica/space/log_space.c', 'replica/space/expiry.c',
   'replica/space/retention_setting.c', 'replica/space/trim_goal.c', 'replica/space/trim_request.c',
   'replica/status/answers.c', 'replica/status/disk_stall.c', 'replica/status/health.c',
+  'replica/status/seekers.c',
   'replica/status/session_list.c', 'replica/status/stages.c', 'replica/status/own_report.c',
   'replica/status/overload.c', 'replica/status/stats.c',
   'replica/status/status.c',

@@ -270,6 +270,7 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
 
     /* Drain. Readers, the scrubber and checkpoints come last, because no commit waits for them. */
     work += replica_drain(r);
+    work += replica_answer_seekers(r);
     work += reader_serve(&r->reader, &r->context);
     (void)outbox_flush(&r->outbox);
     stop_disk(r);

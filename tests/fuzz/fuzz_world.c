@@ -577,6 +577,9 @@ static void replies_allow(struct fuzz_world *world,
     uint32_t client = client_of(from);
     if (client < FUZZ_CLIENTS) {
         world->replies_allowed[client] += frame.header.kind == WIRE_REQUEST ? ANSWERS_MAX : 1;
+        /* A new leader answers these again. */
+        world->replies_allowed[client] +=
+            frame.header.kind == WIRE_STATUS || frame.header.kind == WIRE_MEMBERS;
         if (frame.header.kind == WIRE_READ_RANGE && frame.read_range.proof != 0) {
             /* With a proof a client decides itself how many frames it gets. */
             world->replies_allowed[client] = INT32_MAX;

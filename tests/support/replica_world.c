@@ -1,6 +1,7 @@
 /* replica_world.c: see replica_world.h. */
 #include "tests/support/replica_world.h"
 
+#include "engine/wire/seal_frames.h"
 #include "storage/layout/format.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/settings.h"
@@ -278,6 +279,11 @@ static void client_receive(struct world *w)
         struct wire_frame frame;
         enum wire_reason reason =
             wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &counters);
+        uint8_t kind = frames[i].data[offsetof(struct prefix_layout, kind)];
+        if (reason == WIRE_DROP_wrong_boot &&
+            (kind == WIRE_STATUS_REPLY || kind == WIRE_MEMBERS_REPLY)) {
+            continue; /* A new leader announces itself to another client on this port. */
+        }
         assert_int_equal(reason, WIRE_DROP_ok);
         if (frame.header.kind == WIRE_REPLY) {
             assert_true(w->answer_count < 4096);

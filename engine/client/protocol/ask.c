@@ -17,6 +17,11 @@ static bool is_deferred(const struct ask *ask)
     return is_for_leader(ask) && client_defers(ask->target.client, ask->begun_ns);
 }
 
+static bool has_new_leader(const struct ask *ask)
+{
+    return is_for_leader(ask) && ask->successors != ask->target.client->counters.successors;
+}
+
 /* Schedule the request for `at_ns` with a new token. Replies to earlier copies no longer count. */
 static void renew(struct ask *ask, uint64_t at_ns)
 {
@@ -118,6 +123,12 @@ static uint32_t poll_ask(struct ask *ask, uint64_t now_ns)
         ask->begun_ns = now_ns;
         wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
     }
+    if (has_new_leader(ask)) {
+        ask->successors = ask->target.client->counters.successors;
+        ask->send_ns = ask->target.from_ns;
+        ask->sent_to = 0;
+        ask->page_node = 0;
+    }
     wait_limit_poll(&ask->limit, now_ns);
     bool is_over = wait_limit_is_over(&ask->limit, 0);
     uint32_t work = now_ns >= ask->send_ns && !is_over && !is_deferred(ask);
@@ -150,7 +161,7 @@ uint64_t asks_deadline_ns(const struct client *client)
     uint64_t due_ns = UINT64_MAX;
     for (const struct ask *ask = client->asks.first; UNLIKELY(ask != NULL); ask = ask->next) {
         uint64_t ready_ns = is_for_leader(ask) ? client_ready_ns(client) : 0;
-        uint64_t send_ns = max_u64(ask->send_ns, ready_ns);
+        uint64_t send_ns = has_new_leader(ask) ? 0 : max_u64(ask->send_ns, ready_ns);
         uint64_t limit_ns = ask->limit.polled_ns == 0 ? 0 : wait_limit_deadline_ns(&ask->limit, 0);
         due_ns = send_ns < due_ns && !is_deferred(ask) ? send_ns : due_ns;
         due_ns = min_u64(limit_ns, due_ns);

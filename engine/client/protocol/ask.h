@@ -66,6 +66,7 @@ struct ask {
     uint32_t page_count;
     uint64_t begun_ns; /* When the ask was first polled. */
     uint64_t send_ns;
+    uint64_t successors; /* The client's counter when the ask last looked. */
     struct backoff backoff;
     struct probes probes;
     struct wait_limit limit;

@@ -307,9 +307,12 @@ uint64_t client_new_token(struct client *client);
  * presumed to lead. Does nothing if `from` is no longer the presumed leader. */
 bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns);
 
+/* Ask all voters whether one of them leads, unless that was just done. A successor becomes the
+ * presumed leader, and raises the counter `successors`. */
+void client_doubt_leader(struct client *client, uint64_t now_ns);
+
 /* The caller has sent a probe to the presumed leader: count it in `probes`. If that node has been
- * silent for MEMBERS_DOUBT_NS, or this was the last probe, ask all voters whether one of them now
- * leads. A successor becomes the presumed leader, and raises the counter `successors`. */
+ * silent for MEMBERS_DOUBT_NS, or this was the last probe, call client_doubt_leader(). */
 void client_note_probe(struct client *client, struct probes *probes, uint64_t now_ns);
 
 /* Let the client's own requests, such as searches, slow down with the pace of its writer. */

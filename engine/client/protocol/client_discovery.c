@@ -13,8 +13,7 @@
  *   client_refresh()   asks the presumed leader periodically
  *
  * client_members.c receives the answers, and calls client_note_claim(). A node of version 0.1.0
- * does not answer MEMBERS, so its STATUS serves as its claim. docs/internals/client.md follows a
- * failover through these functions.
+ * does not answer MEMBERS, so its STATUS serves as its claim.
  */
 #include "engine/client/protocol/client_internal.h"
 
@@ -138,6 +137,7 @@ void client_search(struct client *client, uint64_t now_ns)
     claims->search_ns = client_repeat_ns(client, now_ns, MEMBERS_SEARCH_NS);
     claims->silent_rounds += !client_is_unanswered(client);
     claims->round_count++;
+    claims->leaderless_rounds++;
     claims->inquired = 0;
     claims->probes = client_begin_probes(client, now_ns);
     claims->is_timed = true;
@@ -295,7 +295,8 @@ void client_request_leader_status(struct client *client)
 static void note_leading(struct client *client, uint32_t slot)
 {
     struct claim_requests *claims = &client->claims;
-    client->news.is_awaited = backoff_waited_ns(&claims->backoff, claims->round_ns) > 0;
+    client->news.is_awaited = claims->leaderless_rounds > 1;
+    claims->leaderless_rounds = 0;
     if ((client->news.is_awaited || slot != client->leader_slot) &&
         !client->versions[slot].lacks_members) {
         client_request_status(client, slot);
@@ -314,11 +315,12 @@ void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         round_trip_add(&client->claims.trip, now_ns - client->claims.round_ns);
     }
     client_follow_successor(client);
-    if (client->claims.backoff.since_ns != 0 && client->log.claims[node].leader == node &&
+    if (client->claims.leaderless_rounds > 0 && client->log.claims[node].leader == node &&
         set_has(client->log.current, node)) {
         note_leading(client, slot);
     } else if (log_identity_is_deciding(&client->log)) {
         /* Only rounds advance the time that log_identity.h waits, so they must not slow down. */
+        client->claims.leaderless_rounds = 0;
         client_reset_search_backoff(client);
     }
     if (log_identity_standing(&client->log, node) != LOG_OTHER) {

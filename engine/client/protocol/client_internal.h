@@ -43,6 +43,7 @@ struct claim_requests {
     raft_set pending;       /* Nodes that have not answered their last request. */
     raft_set inquired;      /* Nodes that were asked again in this round. */
     uint32_t round_count;
+    uint32_t leaderless_rounds; /* Since the choice of the log, or the last claim to lead. */
     /* Rounds since the last answer. Answers for another log do not count. */
     uint32_t silent_rounds;
     uint64_t heard_ns[NODE_ID_MAX]; /* By slot: when the node last confirmed its claim. */
@@ -60,7 +61,7 @@ struct leader_news {
     /* The term of `successor`, while its claim is not known; otherwise 0. */
     uint64_t successor_term;
     uint8_t successor;
-    /* The search needed several rounds, so even the presumed leader counts as a successor. */
+    /* The client has waited for an election, so even the presumed leader counts as a successor. */
     bool is_awaited;
     uint64_t request_ns; /* When the client may ask all voters for their STATUS again. */
 };

@@ -88,21 +88,30 @@ void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_n
 /* ---- Successors. If a leader has stopped cleanly, or has failed while the client was idle,
  * another node leads already. The client can find that node without waiting for timeouts. ---- */
 
+/* A voter that does not lead yet answers again when it does, so one request to each suffices. */
+void client_doubt_leader(struct client *client, uint64_t now_ns)
+{
+    if (!client->config.watches_log || now_ns < client->news.request_ns) {
+        return;
+    }
+    client->news.request_ns = client_repeat_ns(client, now_ns, MEMBERS_DOUBT_NS);
+    raft_set others = client->members.retired | client->members.learners;
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        if (!set_has(others, client->config.nodes[slot].id)) {
+            client_request_status(client, slot);
+        }
+    }
+    client_flush(client);
+}
+
 /* A client that has just heard the leader asks the voters only with its last probe, so that jitter
  * causes few frames. */
 void client_note_probe(struct client *client, struct probes *probes, uint64_t now_ns)
 {
     probes_sent(probes, now_ns);
     bool was_quiet = now_ns - client->claims.heard_ns[client->leader_slot] >= MEMBERS_DOUBT_NS;
-    if (client->config.watches_log && now_ns >= client->news.request_ns &&
-        (was_quiet || probes->left == 0)) {
-        client->news.request_ns = client_repeat_ns(client, now_ns, MEMBERS_DOUBT_NS);
-        raft_set others = client->members.retired | client->members.learners;
-        for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
-            if (!set_has(others, client->config.nodes[slot].id)) {
-                client_request_status(client, slot);
-            }
-        }
+    if (was_quiet || probes->left == 0) {
+        client_doubt_leader(client, now_ns);
     }
     client_flush(client);
 }
@@ -129,6 +138,7 @@ void client_follow_successor(struct client *client)
     }
     enum log_standing standing = log_identity_standing(&client->log, news->successor);
     if (standing == LOG_CURRENT) {
+        news->is_awaited |= client->claims.leaderless_rounds > 0;
         client->counters.successors += news->successor != client_leader(client) || news->is_awaited;
         news->is_awaited = false;
         client_set_leader(client, news->successor);

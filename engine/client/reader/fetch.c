@@ -434,7 +434,8 @@ static void receive_streamed(void *context, const struct client_read_result *res
         fetch->has_new_proof = true;
         return;
     }
-    fetch->read_sent_ns = stream->sent_ns;
+    /* A stream may have worked for long since its last request. That is no time of backoff. */
+    fetch->read_sent_ns = max_u64(stream->sent_ns, stream->heard_ns);
     if (fetch->config.node == 0 && fetch->source.node == 0) {
         (void)client_follow_hint(fetch->client, result->node, result->reply.leader, result->now_ns);
     }
@@ -545,6 +546,22 @@ static uint8_t next_node(struct fetch *fetch)
     return has_follower ? fetch->source.node : client_leader(fetch->client);
 }
 
+static bool has_new_leader(const struct fetch *fetch)
+{
+    return fetch->successors != client_counters(fetch->client)->successors;
+}
+
+/* A reader of the leader leaves the old one, and ends its backoff. */
+static void follow_successor(struct fetch *fetch)
+{
+    fetch->successors = client_counters(fetch->client)->successors;
+    if (fetch_reads_leader(fetch) && fetch->source.node == 0) {
+        fetch->stream_has_failed |= fetch->stream.node != client_leader(fetch->client);
+        fetch->next_read_ns = 0;
+        backoff_end(&fetch->stream.control.backoff);
+    }
+}
+
 uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
 {
     ASSERT(now_ns > 0);
@@ -561,6 +578,9 @@ uint32_t fetch_step(struct fetch *fetch, uint64_t now_ns)
     if (fetch->log != 0 && fetch->log != client_log_number(fetch->client) &&
         !fetch_is_done(fetch)) {
         fetch->ended = FETCH_OTHER_LOG; /* The client knows it from other replies. */
+    }
+    if (UNLIKELY(has_new_leader(fetch))) {
+        follow_successor(fetch);
     }
     uint32_t work = fetch->stream.node != 0 ? poll_stream(fetch) : 0;
     if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
@@ -609,7 +629,7 @@ uint64_t fetch_deadline_ns(const struct fetch *fetch)
         return fetch->read_pending ? next_ns : UINT64_MAX;
     }
     uint64_t limit_ns = wait_limit_deadline_ns(&fetch->limit, fetch->progress_mark);
-    return min_u64(next_ns, limit_ns);
+    return has_new_leader(fetch) ? 0 : min_u64(next_ns, limit_ns);
 }
 
 bool fetch_has_timed_out(const struct fetch *fetch)

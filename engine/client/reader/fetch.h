@@ -99,6 +99,7 @@ struct fetch {
     uint64_t now_ns;        /* The time of the current poll. */
     uint64_t begun_ns;
     uint64_t read_sent_ns;
+    uint64_t successors;   /* The client's counter when the fetch last looked. */
     uint64_t next_read_ns; /* No read is sent earlier. */
     uint32_t pieces_bytes; /* Received of the record at `offset`. */
     uint8_t *pieces;       /* config.large_payload, or else RECORD_BYTES_MAX. */

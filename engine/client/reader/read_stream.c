@@ -9,6 +9,8 @@
 #define PACED_CREDIT_FRAMES 8u
 /* This part of the buffer gets no credit: it is for the frames that fill holes. */
 #define REPAIR_PART 8u
+/* A flow of records has stopped after this many of its usual gaps. */
+#define STOPPED_GAPS 4u
 
 static uint32_t numbers_after(uint32_t number, uint32_t before)
 {
@@ -180,7 +182,10 @@ static struct read_hole count_frame(struct read_stream *stream,
 
     stream->heard_ns = result->now_ns;
     stream->expired.sent_ns = 0; /* The timeout suffices. */
-    if (stream->is_at_log_end && stream->asks == 1 && frame->record_count == 0) {
+    /* A stream that opens at the end of the log may never get another sample. */
+    bool opens_at_end = stream->control.trip.smoothed_ns == 0 &&
+                        frame->end.offset >= result->reply.committed_offset;
+    if ((stream->is_at_log_end || opens_at_end) && stream->asks == 1 && frame->record_count == 0) {
         round_trip_add(&stream->control.trip, result->now_ns - stream->asked_ns);
     }
     stream->asks = 0;
@@ -191,6 +196,9 @@ static struct read_hole count_frame(struct read_stream *stream,
     }
     if (step > 0) {
         stream->probes = probes_begin(result->now_ns);
+        uint64_t gap_ns = stream->records_ns != 0 ? result->now_ns - stream->records_ns : 0;
+        stream->gap_ns = (7 * stream->gap_ns + min_u64(gap_ns, READ_HOLD_NS)) / 8;
+        stream->records_ns = result->now_ns;
     }
     if (step > 0 || stream->is_at_log_end) {
         stream->timeouts = 0;
@@ -428,6 +436,17 @@ static uint64_t overdue_ns(const struct read_stream *stream)
     return expects_frames(stream) ? retry_ns(stream, last_exchange_ns(stream)) : UINT64_MAX;
 }
 
+/* At the end of the log, only a question tells a dead node from a writer that has stopped. The
+ * questions back off with the time since the last records. */
+static uint64_t stopped_ns(const struct read_stream *stream)
+{
+    if (!stream->is_at_log_end || stream->records_ns == 0) {
+        return UINT64_MAX;
+    }
+    uint64_t wait_ns = max_u64(STOPPED_GAPS * stream->gap_ns, MEMBERS_DOUBT_NS);
+    return stream->heard_ns + max_u64(wait_ns, stream->heard_ns - stream->records_ns);
+}
+
 /* When to ask where the node's stream is. That also keeps the stream open there. */
 static uint64_t question_ns(const struct read_stream *stream)
 {
@@ -436,7 +455,7 @@ static uint64_t question_ns(const struct read_stream *stream)
     }
     uint64_t renewal_ns = min_u64(round_trip_patience_ns(&stream->control.trip, READ_HOLD_NS),
                                   READ_STREAM_SILENCE_NS / 2);
-    return min_u64(overdue_ns(stream), stream->sent_ns + renewal_ns);
+    return min_u64(min_u64(overdue_ns(stream), stopped_ns(stream)), stream->sent_ns + renewal_ns);
 }
 
 /* The last credit or the last frames may be lost, unless the node has nothing to send. */
@@ -486,6 +505,9 @@ uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivere
     if (now_ns >= question_ns(stream)) {
         if (stream->asks > 0) {
             window_timed_out(&stream->control.window, stream->asked_ns, now_ns);
+            if (stream->asks <= PROBES_MAX && stream->node == client_leader(stream->client)) {
+                client_doubt_leader(stream->client, now_ns);
+            }
         } else if (restarts_in_vain(stream, now_ns)) {
             client_doubt_path(stream->client, stream->node, now_ns);
         }

@@ -34,6 +34,8 @@ struct read_stream {
     uint64_t log_end;       /* The offset after those records. */
     uint64_t sent_ns;       /* When the last READ_RANGE with `token` was sent. */
     uint64_t heard_ns;
+    uint64_t records_ns;    /* When the last new records came; 0: none have. */
+    uint64_t gap_ns;        /* The smoothed time between such frames. */
     uint64_t asked_ns;      /* When the first question without a reply was sent. */
     uint32_t asks;          /* Questions without a reply. */
     uint32_t timeouts;      /* Since the last progress. */

@@ -150,6 +150,9 @@ void writer_handle_timeout(struct writer *writer, uint64_t sent_ns)
     bool is_silent_again = client_leader(writer->client) == writer->silent_leader &&
                            writer->repeated_to == writer->silent_leader;
     if (++writer->timeouts < WRITER_TIMEOUTS_MAX && !is_silent_again) {
+        if (writer->probes.left > 0) { /* Otherwise the last probe has done this. */
+            client_doubt_leader(writer->client, writer->now_ns);
+        }
         return;
     }
     writer->timeouts = 0;

@@ -39,6 +39,15 @@ void replica_answer_sessions(struct replica *r,
  * core is drained. Returns whether any still waits. */
 bool replica_poll_session_list(struct replica *r, uint32_t *work);
 
+/* seekers.c */
+
+/* A client's request was answered. Remember it if the client may be looking for a leader. */
+void replica_note_seeker(struct replica *r,
+                         const struct wire_frame *frame,
+                         struct nic_address from);
+/* On a new leader: answer some of these requests again. Returns how many. */
+uint32_t replica_answer_seekers(struct replica *r);
+
 /* stages.c */
 
 /* A term of leadership begins or ends: forget the entries that are being timed. */

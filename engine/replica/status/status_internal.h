@@ -27,6 +27,18 @@ struct pending_list {
     struct nic_address from;
 };
 
+#define SEEKERS_MAX 2048u
+
+/* The latest STATUS or MEMBERS of a client. */
+struct seeker {
+    uint64_t until_ns; /* Later the slot is free. */
+    uint64_t incarnation;
+    uint64_t token;
+    struct nic_address from;
+    uint8_t kind;
+    uint8_t address_of;
+};
+
 struct status_state {
     /* Health. */
     uint64_t expected_ns; /* The next poll was due then. */
@@ -64,6 +76,9 @@ struct status_state {
     uint32_t list_head;
     uint32_t list_count;
     struct pending_list lists[PENDING_LISTS_MAX]; /* A ring, in the order of arrival. */
+
+    uint32_t seeker_end; /* The slots from this one on are free. */
+    struct seeker seekers[SEEKERS_MAX];
 };
 
 /* health.c: bring `overload` up to date. */

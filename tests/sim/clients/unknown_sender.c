@@ -43,6 +43,9 @@ static uint32_t answers_max(const struct wire_frame *request, uint32_t from)
     if (request->header.kind == WIRE_READ_RANGE && from != SIM_UNKNOWN_SENDER) {
         return request->read_range.proof == 0 ? 1 : request->read_range.window + STREAM_NOTICES_MAX;
     }
+    if (request->header.kind == WIRE_STATUS || request->header.kind == WIRE_MEMBERS) {
+        return 2; /* A new leader answers again. */
+    }
     return request->header.kind == WIRE_REQUEST ? REQUEST_ANSWERS_MAX : 1;
 }
 

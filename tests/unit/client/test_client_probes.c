@@ -1,4 +1,5 @@
 /* test_client_probes.c: what a client does about a late reply, and after a pause of its own. */
+#include "engine/client/protocol/ask.h"
 #include "engine/client/reader/fetch.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
@@ -209,6 +210,38 @@ static void read_needs_no_timeout_after_a_lost_frame_or_a_new_leader(void **stat
     }
 }
 
+static enum ask_progress receive_role(struct ask *ask, const struct wire_frame *reply)
+{
+    ask->leader = reply->status_reply.leader;
+    return reply->status_reply.role == WIRE_LEADER ? ASK_COMPLETE : ASK_NOT_LEADER;
+}
+
+static void ask_reaches_a_new_leader_as_soon_as_that_is_elected(void **state)
+{
+    (void)state;
+    struct client_world *c = open_warm();
+    struct world *w = c->w;
+    struct client *client = c->clients[0].client;
+    struct ask ask = {0};
+    w->apart = world_leader(w);
+    w->net.lose = lose_apart;
+    w->net.context = w;
+    ask_begin(&ask, (struct ask_target){.client = client, .timeout_ns = 2000ull * WORLD_MS},
+              &(struct wire_frame){.header.kind = WIRE_STATUS}, receive_role, NULL);
+    uint64_t late_ns = 0;
+    while (ask.state == ASK_PENDING) {
+        client_world_step(c);
+        if (asks_deadline_ns(client) <= w->now_ns) {
+            (void)asks_poll(client, w->now_ns);
+        }
+        late_ns +=
+            world_leader(w) != w->apart && world_leader(w) != WORLD_NODES ? WORLD_STEP_NS : 0;
+    }
+    assert_int_equal(ask.state, ASK_ANSWERED);
+    assert_in_range(late_ns, 0, 20 * WORLD_STEP_NS);
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +252,7 @@ int main(void)
         cmocka_unit_test(quiet_writer_finds_a_successor_with_its_first_probe),
         cmocka_unit_test(probes_follow_a_short_refusal_but_not_a_long_one),
         cmocka_unit_test(read_needs_no_timeout_after_a_lost_frame_or_a_new_leader),
+        cmocka_unit_test(ask_reaches_a_new_leader_as_soon_as_that_is_elected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* test_replica_failover.c: how long a cluster commits nothing after it loses its leader, in virtual
  * time. */
 #include "tests/support/cmocka.h"
+#include "tests/support/replica_world.h"
 #include "tests/unit/replica/crowd.h"
 
 #define ELECTION_MAX_NS UINT64_C(300000000) /* Of crowd.c. */
@@ -37,10 +38,31 @@ static void most_failovers_take_one_election_timeout_and_none_takes_three(void *
     crowd_close(crowd);
 }
 
+static void new_leader_answers_the_last_recent_request_of_a_client_once_more(void **state)
+{
+    (void)state;
+    for (uint32_t age_ms = 0; age_ms <= 4000; age_ms += 4000) {
+        struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+        const uint32_t leader = world_wait_leader(w);
+        const uint32_t next = (leader + 1) % WORLD_NODES;
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_int_equal(world_ask_status(w, next).role, WIRE_FOLLOWER);
+        }
+        world_run_by(w, age_ms, WORLD_MS);
+        world_begin_transfer(w, leader, (uint8_t)(next + 1));
+        assert_int_equal(world_other_leader(w, leader), next);
+        world_run(w, 100);
+        assert_int_equal(w->status_replies, age_ms == 0 ? 4 : 3);
+        assert_int_equal(w->status_reply.role, age_ms == 0 ? WIRE_LEADER : WIRE_FOLLOWER);
+        world_close(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(most_failovers_take_one_election_timeout_and_none_takes_three),
+        cmocka_unit_test(new_leader_answers_the_last_recent_request_of_a_client_once_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
