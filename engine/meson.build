@@ -51,6 +51,7 @@ engine = declare_dependency(
 # Only the program needs these: a node as a process.
 node_sources = files(
   'config/host_watch.c', 'node/handshake_thread.c', 'node/key_watch.c',
+  'node/lifeline/lifeline.c', 'node/lifeline/listener.c', 'node/lifeline/connector.c',
   'node/node.c', 'node/node_disk.c', 'node/node_groups.c', 'node/node_port.c', 'node/node_report.c',
   'node/node_stats.c', 'node/node_watch.c',
   'node/peer_hosts.c',

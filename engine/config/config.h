@@ -46,6 +46,7 @@ enum config_key {
     CONFIG_KEY_SMALL_ENTRIES,
     CONFIG_KEY_ELECTION,
     CONFIG_KEY_HEARTBEAT,
+    CONFIG_KEY_LIFELINE,
     CONFIG_KEY_DISK_STALL,
     CONFIG_KEY_CATCHUP,
     CONFIG_KEY_SCRUB,
@@ -80,6 +81,7 @@ struct config {
     bool cache_protected; /* The disks' volatile caches survive a power cut. */
     uint64_t size_bytes;  /* Of one node's log file. */
     uint64_t segment_bytes;
+    bool has_lifeline;
     CONFIG_SETTINGS;
     uint32_t given; /* A set of enum config_key: those outside [node N] that the file has. */
 };

@@ -20,6 +20,7 @@ enum value_kind {
     VALUE_SPEC,
     VALUE_DURABILITY,
     VALUE_PROTECTED,
+    VALUE_LIFELINE,
     VALUE_RANGE,
     VALUE_SIZE,
     VALUE_SIZE_RATE,
@@ -92,6 +93,8 @@ static const struct {
                              .preset = "150ms-300ms"},
     [CONFIG_KEY_HEARTBEAT] = {"heartbeat", CONFIG_SECTION_RAFT, VALUE_DURATION, UNITS_DURATION_FORM,
                               .members = {NUMBER(heartbeat_ns)}, .preset = "15ms"},
+    [CONFIG_KEY_LIFELINE] = {"lifeline", CONFIG_SECTION_RAFT, VALUE_LIFELINE, "on or off",
+                             .preset = "on", .omits_default = true},
     [CONFIG_KEY_DISK_STALL] = {"disk_stall", CONFIG_SECTION_RAFT, VALUE_DURATION,
                                UNITS_DURATION_FORM, .members = {NUMBER(disk_stall_ns)},
                                .preset = "1s"},
@@ -304,6 +307,16 @@ static bool read_protected(const char *value, bool *is_protected)
     return *is_protected;
 }
 
+static bool read_switch(const char *value, bool *is_on)
+{
+    char word[16];
+    if (!fold(value, word, sizeof word)) {
+        return false;
+    }
+    *is_on = strcmp(word, "on") == 0;
+    return *is_on || strcmp(word, "off") == 0;
+}
+
 /* An operator who writes `6m` for six months would lose the history. */
 static bool may_mean_months(const char *value)
 {
@@ -389,6 +402,8 @@ bool config_key_set(struct config *config,
         return read_durability(value, &config->durability);
     case VALUE_PROTECTED:
         return read_protected(value, &config->cache_protected);
+    case VALUE_LIFELINE:
+        return read_switch(value, &config->has_lifeline);
     case VALUE_RANGE:
         return units_parse_range(value, number_in(config, keys[key].members[0]),
                                  number_in(config, keys[key].members[1]));
@@ -486,6 +501,9 @@ const char *config_key_value(const struct config *config,
         break;
     case VALUE_PROTECTED:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", config->cache_protected ? "protected" : "");
+        break;
+    case VALUE_LIFELINE:
+        (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", config->has_lifeline ? "on" : "off");
         break;
     case VALUE_RANGE:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s-%s",

@@ -32,4 +32,10 @@ bool node_mark_exists(enum node_mark mark,
                       const struct config *group,
                       const struct config_node *node);
 
+/* One mark goes the other way: the exporter asks the nodes to release a TCP port, which they can do
+ * without. They look for it once in NODE_MARK_LOOK_NS. Returns like node_mark_open(). */
+#define NODE_MARK_LOOK_NS 1000000000ull
+int node_mark_want_port(uint16_t port);
+bool node_mark_port_is_wanted(uint16_t port);
+
 #endif

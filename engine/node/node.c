@@ -45,6 +45,7 @@ __attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_
     peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
     node_report_changes(node, now_ns);
     node_port_report_arp(node);
+    lifeline_exchange(&node->lifeline, node->replica, now_ns);
 }
 
 static uint32_t task_poll(void *context, uint64_t now_ns)
@@ -54,6 +55,7 @@ static uint32_t task_poll(void *context, uint64_t now_ns)
         replica_add_protection(node->replica, node->keyed.required_protection);
     }
     uint32_t work = replica_poll(node->replica, now_ns);
+    lifeline_poll(&node->lifeline, node->replica, now_ns);
     node_report_poll(node, now_ns, work);
     if (UNLIKELY(now_ns >= node->chores_ns)) {
         do_chores(node, now_ns);
@@ -129,6 +131,7 @@ static void task_close(void *context)
         node_was_opened(node)) { /* A stop is often over before the next chores. */
         node_report_changes(node, node->chores_ns);
     }
+    lifeline_stop(&node->lifeline);
     node_end_overload(node);
     node_disk_close(node);
 }
@@ -201,6 +204,7 @@ static struct replica_host open_stats(struct node *node)
         .loop = &node->loop,
         .disk = node->disk,
         .replica = &node->replica,
+        .lifeline = &node->lifeline.state,
         .begun_count = &node->shared->begun_count,
         .stopped_groups = &node->shared->stopped,
     };
@@ -285,6 +289,18 @@ int node_create(struct node *node,
     return result;
 }
 
+static int start_lifeline(struct node *node)
+{
+    const struct node_config *config = &node->config;
+    const struct lifeline_config lifeline = {
+        .cluster = config->cluster,
+        .self = config->self->id,
+        .address = config_listen_address(config->self, config->spec->kind),
+        .out = node->out,
+    };
+    return lifeline_start(&node->lifeline, &lifeline);
+}
+
 static void open_loop(struct node *node)
 {
     node->opened_disk = node->disk;
@@ -309,6 +325,10 @@ static void open_loop(struct node *node)
     };
     if (node_port_second_fd(node) >= 0) {
         set.fds[set.fd_count++] = node_port_second_fd(node);
+    }
+    int lifeline_fd = start_lifeline(node);
+    if (lifeline_fd >= 0) {
+        set.fds[set.fd_count++] = lifeline_fd;
     }
     /* A memory disk has no descriptor. It completes at the next poll, so no loop waits for it. */
     if (disk_wait_fd(node->disk) >= 0) {
@@ -351,6 +371,7 @@ void node_leave(struct node *node)
 
 void node_close(struct node *node)
 {
+    lifeline_stop(&node->lifeline);
     node_port_close(node);
     if (node_is_opening(node)) {
         return; /* That thread may still use the memory. */

@@ -12,6 +12,7 @@
 #include "engine/node/key_watch.h"
 #include "engine/node/leaders/leader_report.h"
 #include "engine/node/leaders/successors.h"
+#include "engine/node/lifeline/lifeline.h"
 #include "engine/node/node_stats.h"
 #include "engine/node/peer_hosts.h"
 #include "engine/node/poll_loop.h"
@@ -108,6 +109,7 @@ struct node {
     struct refusal_report refusals;
     bool is_stopping;
     uint64_t chores_ns; /* When the loop next does the work that no commit waits for. */
+    struct lifeline lifeline;
     bool has_thread;
     uint32_t log_protection; /* What the log required when the replica opened or refused it. */
     _Atomic bool was_opened; /* The replica has read its log. */

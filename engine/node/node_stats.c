@@ -52,6 +52,8 @@ static uint64_t number_of(void *context, enum report_item item)
         return atomic_load(config->stopped_groups) & UINT32_MAX;
     case REPORT_groups_stopped_high:
         return atomic_load(config->stopped_groups) >> 32;
+    case REPORT_lifeline:
+        return atomic_load(config->lifeline);
     case REPORT_host_clock_ns:
         return time_on(CLOCK_REALTIME);
     case REPORT_program_cpu_ns:
@@ -114,6 +116,7 @@ struct replica_host node_stats_init(struct node_stats *stats,
     report_set(report, REPORT_program_start_ns, time_on(CLOCK_REALTIME));
     /* number_of() supplies these. */
     report_set(report, REPORT_groups_begun, 0);
+    report_set(report, REPORT_lifeline, 0);
     report_set(report, REPORT_host_clock_ns, 0);
     const uint32_t machine_end = REPORT_program_version + REPORT_ROWS(MACHINE_ITEMS);
     for (uint32_t item = REPORT_program_cpu_ns; item < machine_end; item++) {

@@ -7,6 +7,7 @@
 #ifndef ENGINE_NODE_NODE_STATS_H
 #define ENGINE_NODE_NODE_STATS_H
 
+#include "engine/base/report/lifeline_state.h"
 #include "engine/node/poll_loop.h"
 #include "engine/replica/replica.h"
 
@@ -24,6 +25,7 @@ struct node_stats_config {
     struct replica *const *replica;
     const _Atomic uint32_t *begun_count;
     const _Atomic uint64_t *stopped_groups;
+    const _Atomic enum lifeline_state *lifeline;
 };
 
 struct node_stats {

@@ -5,6 +5,8 @@ x-node: &node
   image: thole
   pull_policy: never
   restart: unless-stopped
+  # Frames use UDP. The other nodes also connect over TCP, to notice a crash at once.
+  expose: ["7001/udp", "7001/tcp"]
   read_only: true
   cap_drop: [ALL]
   # The default profile denies io_uring.

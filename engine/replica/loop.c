@@ -303,6 +303,16 @@ void replica_note_unopened(struct replica *r, struct unopened_log log)
     }
 }
 
+void replica_note_gone(struct replica *r, uint8_t node, uint64_t now_ns)
+{
+    ASSERT(now_ns >= r->context.now_ns);
+    if (r->opened && r->failed == 0 && node == r->context.leader) {
+        r->context.now_ns = now_ns;
+        require_full_iteration(r);
+        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_LEADER_GONE});
+    }
+}
+
 bool replica_awaits_disk(const struct replica *r)
 {
     return r->failed == -ETIMEDOUT && r->opened && wal_failed(r->wal) == 0;

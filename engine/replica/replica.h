@@ -241,6 +241,13 @@ uint64_t replica_writing_bytes(const struct replica *replica);
  * shows how the transfer ended. */
 MUST_USE enum raft_transfer replica_transfer(struct replica *replica, uint8_t to);
 
+/* The node that this one follows, itself if it leads, or RAFT_NO_NODE. */
+uint8_t replica_leader(const struct replica *replica);
+
+/* There is evidence that the process of `node` has ended. If the replica follows that node, the
+ * next iteration begins an election. Wrong evidence costs at most that election. */
+void replica_note_gone(struct replica *replica, uint8_t node, uint64_t now_ns);
+
 /* Stop cleanly: accept nothing new, and transfer leadership first, which takes at most one election
  * timeout. Poll until replica_is_stopped(). */
 void replica_stop(struct replica *replica);

@@ -31,6 +31,7 @@ python_tests += {
   'cluster_disk': ['storage/test_disk.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
   'cluster_ethernet': ['net/test_ethernet.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_facts': ['health/test_facts.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_failover': ['replication/test_failover.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
   'cluster_faults': ['replication/test_faults.py', ['ci', 'asan'], {'priority': 20}],
   'cluster_frame_sizes': ['net/test_frame_sizes.py', ['default', 'asan'], {'priority': 10}],
   'cluster_full': ['storage/test_full.py', ['ci', 'asan'], {'priority': 10}],

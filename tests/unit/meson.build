@@ -123,6 +123,9 @@ unit_tests = {
     'cpu_sharing': [engine],
     'idle': [engine, waits_known],
     'leader_report': [engine],
+    'lifeline': [engine, declare_dependency(sources: files(
+      '../../engine/node/lifeline/connector.c', '../../engine/node/lifeline/listener.c',
+    ))],
     'poll_loop': [engine],
     'polling_thread': [engine, cpus_known],
     'refusal_report': [engine],
@@ -214,6 +217,7 @@ unit_tests = {
     'doctor': [engine, net, declare_dependency(sources: doctor_sources)],
     'health': [health, engine, health_fixture],
     'health_addresses': [health, engine, health_fixture],
+    'health_elections': [health, engine, health_fixture],
     'health_members': [health, engine],
     'health_retention': [health, engine],
     'lag_trend': [base, declare_dependency(sources: files('../../engine/tools/health/lag_trend.c'))],

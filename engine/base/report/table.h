@@ -112,6 +112,12 @@
     X(lag, by_leader, NODES, \
       "On a leader: members whose entries mostly wait for the leader's disk, port or CPU.") \
     X(lag, by_path, NODES, "On a leader: members whose entries mostly wait for the network.") \
+    X(election, write_ns, NUMBER, \
+      "How long the disk took to save the latest term or vote, or has been saving it.") \
+    WORD(lifeline, NUMBER, \
+      "The TCP connections that show the end of a leader's process. 0: no fault is known; 1: " \
+      "they are off; 2: the kernel lacks the node's address; 3: the node cannot listen; 4: it " \
+      "cannot connect to its leader.", .absent = 1) \
     X(program, start_ns, NUMBER, "When the node started, since 1970.", \
       .metric = "node_start_time_seconds") \
     WORD(lists, NUMBER, "The node's further lists of items; bit N is list 128 + N.")

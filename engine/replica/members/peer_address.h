@@ -15,6 +15,9 @@ enum replica_reach {
 };
 enum replica_reach replica_reach(const struct replica *replica, uint8_t peer);
 
+/* Where the replica sends the frames for a node. Port 0: it knows no address. */
+struct nic_address replica_peer_address(const struct replica *replica, uint8_t peer);
+
 /* The host that the configuration file names for a peer has a new address: send there from now on.
  */
 void replica_move_peer(struct replica *replica, uint8_t peer, struct nic_address address);

@@ -403,3 +403,8 @@ void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_ad
         use_address(replica, node, address);
     }
 }
+
+struct nic_address replica_peer_address(const struct replica *r, uint8_t peer)
+{
+    return replica_address_of(r, peer);
+}

@@ -46,6 +46,8 @@ static void add_state(struct replica *r, struct report *report)
     replica_watch_overload(r); /* An idle loop may have slept for many intervals. */
     report_set(report, REPORT_overloaded, replica_is_overloaded(r));
     report_set(report, REPORT_commit_stalled_ns, replica_commit_stalled_ns(r));
+    report_set(report, REPORT_election_write_ns,
+               r->opened ? raft_state_write_ns(r->raft, r->context.now_ns) : 0);
     if (r->status->has_found_damage) {
         report_set(report, REPORT_damage_age_ns, r->context.now_ns - r->status->damage_ns);
     }

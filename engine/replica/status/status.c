@@ -105,3 +105,8 @@ uint32_t replica_sessions_encode(const struct replica *r, uint8_t *bytes)
     _Static_assert(SESSIONS_BYTES_MAX == REPLICA_SESSIONS_BYTES_MAX, "the table fits");
     return sessions_encode(&r->replicated.sessions, bytes);
 }
+
+uint8_t replica_leader(const struct replica *r)
+{
+    return r->context.leader;
+}

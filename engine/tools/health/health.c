@@ -366,7 +366,7 @@ static bool note_none_can_lead(struct health *health, const struct health_nodes 
     return true;
 }
 
-static void note_no_leader(struct health *health)
+static void note_no_leader(struct health *health, const struct health_nodes *nodes)
 {
     if (health->unknown_leader != 0) {
         health_add(health, FINDING_leader_silent,
@@ -379,6 +379,9 @@ static void note_no_leader(struct health *health)
                    health->silent_leader, health_name_nodes(health->naming, names));
         health->implied_count += 2 * health->reachable_count <= health->node_count;
     } else if (2 * health->reachable_count > health->node_count) {
+        if (health_note_slow_votes(health, nodes)) {
+            return;
+        }
         health_add(health, FINDING_no_leader,
                    "no leader: an election is in progress, or the nodes that answer do not "
                    "reach each other, as behind a firewall that drops UDP");
@@ -495,7 +498,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
         answers_find(voters->config, voters->answers, health->silent_leader);
     if (silent != NULL && silent->probe != ANSWER_PROBE_REFUSED && !silent->stopped &&
         !silent->refuses_key && !silent->has_bypass_mark) {
-        note_no_leader(health);
+        note_no_leader(health, voters);
         explained = true;
     }
     if ((voters->reachable | voters->strays) == 0) {
@@ -506,7 +509,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
     if (leader != NULL) {
         note_leader(health, voters);
     } else if (!explained && !note_none_can_lead(health, voters)) {
-        note_no_leader(health);
+        note_no_leader(health, voters);
     }
     note_rolled_back(health, voters);
     health->diverged |= find_diverged(health, voters);
@@ -560,6 +563,7 @@ void health_judge(struct health *health,
     note_stall(health, &nodes);
     health_warn_keys(health, &nodes);
     health_warn_time(health, &nodes);
+    health_warn_lifelines(health, &voters);
     health->healthy = health->available && health->note_count == 0;
 }
 
@@ -591,6 +595,11 @@ const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES
         }
         at +=
             snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, "; %s", health->warnings[i].text);
+    }
+    if (health->healthy && health->no_lifelines != NULL) {
+        at += snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at,
+                       "; no TCP lifelines (%s), so a crash costs an election timeout",
+                       health->no_lifelines);
     }
     if (health->note_count > health->implied_count + 1) {
         (void)snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, " (%u more: `thole status`)",

@@ -78,6 +78,15 @@ health_rule health_note_moved_member;
 /* Note paths that lose full frames, and members that do not reach each other. */
 health_rule health_note_paths;
 
+/* ---- health_elections.c ---- */
+
+/* Without a leader: note the voters whose disks delay the election. Returns whether there are any.
+ */
+bool health_note_slow_votes(struct health *health, const struct health_nodes *nodes);
+
+/* Warn about voters that would not notice the end of a leader's process, or not show their own. */
+health_rule health_warn_lifelines;
+
 /* ---- health_keys.c ---- */
 
 /* Warn if the nodes differ in keys or modes, refuse their key file, or accept plain frames. */

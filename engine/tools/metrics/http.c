@@ -2,7 +2,9 @@
 #define _GNU_SOURCE /* NI_MAXHOST */
 #include "engine/tools/metrics/http.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/text/units.h"
+#include "engine/identity/node_mark.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -16,6 +18,8 @@
 #define LIBRARY         "libmicrohttpd.so.12"
 #define CONNECTIONS_MAX 256u
 #define IDLE_S          20u /* Then a connection is closed. A scraper opens another one. */
+#define BIND_AGAIN_NS   50000000u
+#define BIND_ATTEMPTS   (3 * NODE_MARK_LOOK_NS / BIND_AGAIN_NS)
 #define PORT_BYTES      sizeof "65535"
 
 /* The compiler checks each pointer against the declaration in microhttpd.h. */
@@ -100,6 +104,22 @@ static int listen_at(const struct addrinfo *at)
     return fd;
 }
 
+/* The same, but ask for a port that is in use: it may be that of a node's lifeline. */
+static int claim_and_listen(const struct addrinfo *at, uint16_t port)
+{
+    int fd = listen_at(at);
+    int mark = fd == -EADDRINUSE ? node_mark_want_port(port) : -1;
+    if (mark < 0) {
+        return fd;
+    }
+    for (uint32_t i = 0; i < BIND_ATTEMPTS && fd == -EADDRINUSE; i++) {
+        clock_sleep_ns(BIND_AGAIN_NS);
+        fd = listen_at(at);
+    }
+    (void)close(mark);
+    return fd;
+}
+
 /* Returns the socket; -errno; or -EAFNOSUPPORT if the host or the machine lacks this family. */
 static int listen_in(const struct http_address *address, int family)
 {
@@ -111,7 +131,7 @@ static int listen_in(const struct http_address *address, int family)
     if (getaddrinfo(address->host[0] == '\0' ? NULL : address->host, port, &hints, &found) != 0) {
         return -EAFNOSUPPORT;
     }
-    int fd = listen_at(found);
+    int fd = claim_and_listen(found, address->port);
     freeaddrinfo(found);
     return fd;
 }

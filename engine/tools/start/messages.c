@@ -8,6 +8,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
+#include "engine/os/fatal_signals.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -143,13 +144,6 @@ void messages_end(void)
     wait_until_written();
 }
 
-/* The queue holds the message of the failed assertion. abort() continues when this returns. */
-static void at_abort(int number)
-{
-    (void)number;
-    wait_until_written();
-}
-
 /* Start the thread with all signals blocked, so that other threads get them. */
 static bool thread_start(void)
 {
@@ -186,8 +180,7 @@ void messages_begin(void)
     (void)fflush(stderr);
     stderr = stream;
     (void)atexit(messages_end);
-    const struct sigaction abort_action = {.sa_handler = at_abort, .sa_flags = (int)SA_RESETHAND};
-    (void)sigaction(SIGABRT, &abort_action, NULL);
+    fatal_signals_add(wait_until_written); /* The queue may hold the message of an assertion. */
 }
 
 /* ---- The stream of a group. ---- */

@@ -6,6 +6,7 @@
 #include "engine/tools/start/start.h"
 
 #include "engine/node/node_groups.h"
+#include "engine/os/fatal_signals.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/start/messages.h"
 #include "engine/tools/start/notify.h"
@@ -254,6 +255,16 @@ find_faults(const struct node_groups *groups, const struct progress *progress, s
     }
 }
 
+static const struct node_groups *served;
+
+/* The kernel would close the sockets only after the core dump. */
+static void cut_lifelines(void)
+{
+    for (uint32_t i = 0; i < served->count; i++) {
+        lifeline_cut(&served->nodes[i].lifeline);
+    }
+}
+
 int start_serve(struct node_config *configs, uint32_t count, struct fault *fault)
 {
     static struct node_groups groups; /* Large. */
@@ -263,6 +274,8 @@ int start_serve(struct node_config *configs, uint32_t count, struct fault *fault
         configs[i].commit = build_commit;
         configs[i].look = wake_main;
     }
+    served = &groups;
+    fatal_signals_add(cut_lifelines);
     const sigset_t signals = block_signals();
     fprintf(stderr, "thole %s (%s) starts node %u\n", build_version, build_commit,
             configs->self->id);

@@ -16,16 +16,16 @@ from harness.network import Network
 from harness.platforms import debian_root
 from harness.platforms.debian_root import APART, run
 
-SETTINGS = {"USER", "WORKDIR", "ENV", "ENTRYPOINT"}
+SETTINGS = {"USER", "WORKDIR", "ENV", "EXPOSE", "ENTRYPOINT"}
 APPLIED = {"command", "healthcheck", "volumes", "read_only", "cap_drop", "security_opt"}
 # `ulimits` is not allowed, because an engine may lack the right to raise a limit.
-ONLY_FOR_ENGINES = {"image", "pull_policy", "restart", "profiles"}
+ONLY_FOR_ENGINES = {"image", "pull_policy", "restart", "profiles", "expose"}
 
 
 @dataclasses.dataclass
 class Image:
     root: str
-    settings: dict[str, str]  # USER, WORKDIR, ENV and ENTRYPOINT.
+    settings: dict[str, str]  # Those of SETTINGS.
 
 
 def build(containerfile: str, context: str, base: str) -> dict[str, Image]:

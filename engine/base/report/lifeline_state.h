@@ -1,0 +1,15 @@
+/* lifeline_state.h: the values of the item `lifeline`, which says why a node lacks the evidence of
+ * engine/node/lifeline/lifeline.h. They are a part of the protocol. */
+#ifndef ENGINE_BASE_REPORT_LIFELINE_STATE_H
+#define ENGINE_BASE_REPORT_LIFELINE_STATE_H
+
+enum lifeline_state {
+    LIFELINE_WORKS,
+    LIFELINE_OFF,         /* By the setting, or in a version before 0.7.0. */
+    LIFELINE_OWN_ADDRESS, /* Of a DPDK port, so the kernel cannot answer for the node. */
+    LIFELINE_NO_LISTENER,
+    LIFELINE_NO_CONNECTION, /* To the leader. */
+    LIFELINE_STATES
+};
+
+#endif

@@ -1,0 +1,191 @@
+/* lifeline.c: see lifeline.h. */
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "engine/node/lifeline/lifeline.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/min_max.h"
+#include "engine/base/siphash.h"
+#include "engine/identity/node_mark.h"
+#include "engine/node/lifeline/tcp.h"
+#include "engine/replica/members/peer_address.h"
+
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+
+enum { FD_WAKE, FD_CONNECTOR, FD_LISTENER, FD_COUNT = FD_LISTENER + LISTENER_FDS };
+
+/* Also the loop's descriptor, and a connection that has no slot yet. */
+#define DESCRIPTORS_MAX (FD_COUNT + 2)
+
+union target {
+    struct {
+        uint32_t ipv4;
+        uint16_t port;
+        uint16_t node;
+    };
+    uint64_t word;
+};
+
+/* It tells the node from any other program on its port, and does not reveal the cluster id. */
+static uint64_t greeting_of(const struct lifeline *line, uint8_t node)
+{
+    return siphash((struct siphash_key){{line->config.cluster->cluster}}, &node, sizeof node);
+}
+
+/* `error` is the negative errno for which the node does not listen, or 0. */
+static void report(struct lifeline *line, int error)
+{
+    line->state = error != 0                   ? LIFELINE_NO_LISTENER
+                  : line->connector.has_failed ? LIFELINE_NO_CONNECTION
+                                               : LIFELINE_WORKS;
+    if (error != line->printed_error && error != 0) {
+        fprintf(line->config.out,
+                "node %u does not listen on TCP port %u: %s. If it crashes as the leader, the "
+                "others wait for the election timeout\n",
+                line->config.self, line->config.address.port, strerror(-error));
+    } else if (error != line->printed_error) {
+        fprintf(line->config.out, "node %u now listens on TCP port %u\n", line->config.self,
+                line->config.address.port);
+    }
+    line->printed_error = error;
+}
+
+/* ---- The thread. ---- */
+
+static void await_work(const struct lifeline *line, struct pollfd fds[FD_COUNT], uint64_t until_ns)
+{
+    uint64_t wait_ns = until_ns - min_u64(clock_now_ns(), until_ns);
+    fds[FD_WAKE] = (struct pollfd){.fd = line->thread_fd, .events = POLLIN};
+    fds[FD_CONNECTOR] = (struct pollfd){.fd = line->connector.fd, .events = POLLIN};
+    listener_fill(&line->listener, &fds[FD_LISTENER]);
+    (void)poll(fds, FD_COUNT, (int)((wait_ns + NS_PER_MS - 1) / NS_PER_MS));
+}
+
+static void *run(void *context)
+{
+    struct lifeline *line = context;
+    uint8_t watched = RAFT_NO_NODE;
+    uint64_t renew_ns = clock_now_ns() + NODE_MARK_LOOK_NS;
+    while (line->runs) {
+        struct pollfd fds[FD_COUNT];
+        report(line, line->listener.fd < 0 ? line->listener.fd : 0);
+        await_work(line, fds, min_u64(renew_ns, line->connector.due_ns));
+        uint64_t now_ns = clock_now_ns();
+        if (fds[FD_WAKE].revents != 0) {
+            (void)eventfd_read(line->thread_fd, &(eventfd_t){0});
+            const union target target = {.word = line->target};
+            watched = (uint8_t)target.node;
+            connector_follow(&line->connector, (struct nic_address){target.ipv4, target.port},
+                             greeting_of(line, watched));
+        }
+        /* The loop reads its descriptor once for each evidence that it finds. */
+        if (connector_step(&line->connector, now_ns) &&
+            atomic_exchange(&line->gone, watched) == RAFT_NO_NODE) {
+            (void)eventfd_write(line->loop_fd, 1);
+        }
+        listener_step(&line->listener, &fds[FD_LISTENER]);
+        if (now_ns >= renew_ns) {
+            renew_ns = now_ns + NODE_MARK_LOOK_NS;
+            listener_renew(&line->listener);
+        }
+    }
+    return NULL;
+}
+
+/* ---- The poll loop. ---- */
+
+void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t now_ns)
+{
+    uint8_t before = line->leader;
+    line->leader = replica_leader(replica);
+    if (!line->runs) {
+        return;
+    }
+    if (line->gone != RAFT_NO_NODE && eventfd_read(line->loop_fd, &(eventfd_t){0}) == 0) {
+        replica_note_gone(replica, atomic_exchange(&line->gone, RAFT_NO_NODE), now_ns);
+    }
+    if (line->leader == RAFT_NO_NODE) {
+        return; /* The connection stays, because the same leader may be heard again. */
+    }
+    union target target = {.word = 0};
+    if (line->leader != line->config.self) {
+        const struct nic_address address = replica_peer_address(replica, line->leader);
+        target = (union target){{address.ipv4, address.port, line->leader}};
+    }
+    const struct raft_configuration *members = raft_configuration(replica_raft(replica));
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        bool is_peer = i < members->member_count && members->members[i].id != line->config.self;
+        uint32_t ipv4 = is_peer ? replica_peer_address(replica, members->members[i].id).ipv4 : 0;
+        atomic_store_explicit(&line->listener.members[i], ipv4, memory_order_relaxed);
+    }
+    if (target.word != line->target || line->leader != before) {
+        line->target = target.word;
+        (void)eventfd_write(line->thread_fd, 1);
+    }
+}
+
+/* ---- Start and stop. ---- */
+
+/* Connections must not use up the descriptors that the node needs for other work. */
+static void raise_descriptor_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = min_u64(limit.rlim_cur + DESCRIPTORS_MAX, limit.rlim_max);
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+static void close_descriptors(struct lifeline *line)
+{
+    listener_close(&line->listener);
+    tcp_close(line->connector.fd);
+    tcp_close(line->thread_fd);
+    tcp_close(line->loop_fd);
+}
+
+int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
+{
+    line->config = *config;
+    if (!config->cluster->has_lifeline) {
+        line->state = LIFELINE_OFF;
+        return -1;
+    }
+    raise_descriptor_limit();
+    connector_init(&line->connector, config->address.ipv4);
+    listener_open(&line->listener, config->address, greeting_of(line, config->self));
+    if (line->listener.fd == -EADDRNOTAVAIL) {
+        line->state = LIFELINE_OWN_ADDRESS;
+        return -1;
+    }
+    line->thread_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    line->loop_fd = line->thread_fd < 0 ? -1 : eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    line->runs = true;
+    int error = line->loop_fd < 0 ? errno : pthread_create(&line->thread, NULL, run, line);
+    if (error != 0) {
+        line->runs = false;
+        close_descriptors(line);
+        report(line, -error);
+        return -1;
+    }
+    (void)pthread_setname_np(line->thread, "thole-lifeline");
+    return line->loop_fd;
+}
+
+void lifeline_stop(struct lifeline *line)
+{
+    if (atomic_exchange(&line->runs, false)) {
+        (void)eventfd_write(line->thread_fd, 1);
+        int result = pthread_join(line->thread, NULL);
+        ASSERT(result == 0);
+        close_descriptors(line);
+    }
+}
+
+void lifeline_cut(const struct lifeline *line)
+{
+    if (line->runs) {
+        listener_cut(&line->listener);
+    }
+}

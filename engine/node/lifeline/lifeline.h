@@ -1,0 +1,68 @@
+/* lifeline.h: tells a follower at once that the process of its leader has ended.
+ *
+ * A *lifeline* is an idle TCP connection to the leader, whose kernel closes it with the process.
+ * Each group listens on the TCP port with the number of its UDP port (listener.h), and connects to
+ * that of its leader (connector.h). A thread of its own does both, so the poll loop only compares
+ * two bytes in an iteration.
+ *
+ * The evidence is only a hint (rule B13). So no failure here stops a node: it reports the failure,
+ * and the election timeout applies.
+ */
+#ifndef ENGINE_NODE_LIFELINE_LIFELINE_H
+#define ENGINE_NODE_LIFELINE_LIFELINE_H
+
+#include "engine/base/report/lifeline_state.h"
+#include "engine/config/config.h"
+#include "engine/node/lifeline/connector.h"
+#include "engine/node/lifeline/listener.h"
+#include "engine/replica/replica.h"
+
+#include <pthread.h>
+#include <stdio.h>
+
+struct lifeline_config {
+    const struct config *cluster; /* Of the group. */
+    uint8_t self;
+    struct nic_address address; /* To listen at. */
+    FILE *out;
+};
+
+/* It begins as zeros. */
+struct lifeline {
+    uint8_t leader;       /* When the poll loop last looked. */
+    _Atomic uint8_t gone; /* Evidence that waits for the loop; RAFT_NO_NODE: none. */
+    _Atomic bool runs;    /* The thread and the descriptors exist. */
+    _Atomic enum lifeline_state state;
+    _Atomic uint64_t target; /* The node to watch, with its address. */
+    struct lifeline_config config;
+    pthread_t thread;
+    int thread_fd; /* Wakes the thread. */
+    int loop_fd;   /* Wakes the poll loop. */
+    int printed_error;
+    struct lifeline_listener listener;
+    struct lifeline_connector connector;
+};
+
+/* Returns a descriptor that the poll loop must wait for, or -1. */
+int lifeline_start(struct lifeline *line, const struct lifeline_config *config);
+
+/* The followers of this node get their evidence now. Further calls do nothing. */
+void lifeline_stop(struct lifeline *line);
+
+/* The same for a process that is about to die. Async-signal-safe. */
+void lifeline_cut(const struct lifeline *line);
+
+/* On the loop's thread: pass evidence to the replica, and its leader and the members' addresses to
+ * the thread. Call it now and then, because addresses change. */
+void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t now_ns);
+
+/* Call this after each poll of the replica. */
+static inline void lifeline_poll(struct lifeline *line, struct replica *replica, uint64_t now_ns)
+{
+    if (UNLIKELY(replica_leader(replica) != line->leader ||
+                 atomic_load_explicit(&line->gone, memory_order_relaxed) != RAFT_NO_NODE)) {
+        lifeline_exchange(line, replica, now_ns);
+    }
+}
+
+#endif

@@ -1,0 +1,52 @@
+/* listener.h: the leader's end of the lifelines: accepts connections, greets them, and holds them.
+ *
+ * It reads no input. It accepts any host, because a NAT may hide a member's address. But when it is
+ * full, a host that is no member loses a connection first. It must not know threads or Raft.
+ */
+#ifndef ENGINE_NODE_LIFELINE_LISTENER_H
+#define ENGINE_NODE_LIFELINE_LISTENER_H
+
+#include "engine/base/limits.h"
+#include "net/nic.h"
+
+#include <poll.h>
+#include <stdatomic.h>
+
+/* One more than all other members need, so there is always a surplus one to close. */
+#define LISTENER_CONNECTIONS_MAX NODES_MAX
+#define LISTENER_FDS             (1 + LISTENER_CONNECTIONS_MAX)
+
+struct listener_connection {
+    _Atomic int fd; /* -1: the slot is free. */
+    uint32_t ipv4;
+    uint64_t number; /* In the order of acceptance. */
+};
+
+struct lifeline_listener {
+    struct nic_address address;
+    uint64_t greeting;
+    _Atomic int fd; /* Or the negative errno for which it does not listen. */
+    bool rests;     /* accept() lacks resources, and waits for listener_renew(). */
+    uint64_t accepted_count;
+    struct listener_connection connections[LISTENER_CONNECTIONS_MAX];
+    _Atomic uint32_t members[NODES_MAX]; /* Their addresses; any thread may set them. */
+};
+
+/* Begin to listen, if that is possible. */
+void listener_open(struct lifeline_listener *listener,
+                   struct nic_address address,
+                   uint64_t greeting);
+void listener_close(struct lifeline_listener *listener);
+
+/* Call this once in NODE_MARK_LOOK_NS. It takes a port that has become free, or releases one that
+ * the exporter wants. The connections stay, so that is no evidence. */
+void listener_renew(struct lifeline_listener *listener);
+
+/* What to wait for, and then what poll() has found. */
+void listener_fill(const struct lifeline_listener *listener, struct pollfd fds[LISTENER_FDS]);
+void listener_step(struct lifeline_listener *listener, const struct pollfd fds[LISTENER_FDS]);
+
+/* Refuse new connections, and then end the others. Async-signal-safe, on any thread. */
+void listener_cut(const struct lifeline_listener *listener);
+
+#endif

@@ -1,0 +1,79 @@
+/* health_elections.c: what delays an election: slow disks, and missing lifelines. See
+ * health_rules.h. */
+#include "engine/tools/health/health_rules.h"
+
+#include "engine/base/report/lifeline_state.h"
+#include "engine/base/text/units.h"
+
+#include <stdio.h>
+
+/* The candidate saves its vote first, and the voters then save theirs. */
+bool health_note_slow_votes(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    char duration[UNITS_TEXT_BYTES];
+    raft_set slow = 0;
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct node_answer *answer = &nodes->answers[i];
+        if (answer->reachable &&
+            answer_exceeds(answer, REPORT_election_write_ns, nodes->config->election_min_ns / 2)) {
+            slow |= set_of(nodes->ids[i]);
+            longest_ns = max_u64(answer_number(answer, REPORT_election_write_ns), longest_ns);
+        }
+    }
+    if (slow != 0) {
+        health_add(health, FINDING_no_leader,
+                   "no leader: the election waits for the disk of %s, where saving a vote takes up "
+                   "to %s. Check that disk",
+                   health_name_nodes(slow, names), units_format_duration(longest_ns, duration));
+    }
+    return slow != 0;
+}
+
+void health_warn_lifelines(struct health *health, const struct health_nodes *nodes)
+{
+    static const char *const causes[LIFELINE_STATES] = {
+        [LIFELINE_OFF] = "`lifeline = off`, or a version before 0.7.0",
+        [LIFELINE_OWN_ADDRESS] = "the DPDK port has its own address",
+        [LIFELINE_NO_LISTENER] = "cannot listen: see the node's messages",
+        [LIFELINE_NO_CONNECTION] = "no connection to the leader: let firewalls and NATs pass TCP",
+    };
+    if (nodes->leader == NULL || nodes->count < 3) {
+        return; /* The last of two voters cannot be elected anyway. */
+    }
+    raft_set in[LIFELINE_STATES] = {0};
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct node_answer *answer = &nodes->answers[i];
+        if (answer->reachable && answer->report.is_complete &&
+            answer->status.leader == health->leader &&
+            answer_number(answer, REPORT_lifeline) < LIFELINE_STATES) {
+            in[answer_number(answer, REPORT_lifeline)] |= set_of(nodes->ids[i]);
+        }
+    }
+    /* If no node can have a lifeline, the operator has chosen that and needs no warning. */
+    if ((in[LIFELINE_WORKS] | in[LIFELINE_NO_LISTENER] | in[LIFELINE_NO_CONNECTION]) == 0) {
+        bool is_off = in[LIFELINE_OFF] != 0 && answer_has(nodes->leader, REPORT_lifeline);
+        health->no_lifelines = in[LIFELINE_OWN_ADDRESS] != 0
+                                   ? "the DPDK ports have their own addresses"
+                               : is_off ? "`lifeline = off`"
+                                        : NULL;
+        return;
+    }
+    if (!set_has(in[LIFELINE_WORKS], health->leader)) {
+        in[LIFELINE_NO_CONNECTION] = 0; /* The leader's own cause explains it. */
+    }
+    char text[LIFELINE_STATES * HEALTH_NOTE_BYTES];
+    size_t at = 0;
+    for (uint32_t state = LIFELINE_OFF; state < LIFELINE_STATES; state++) {
+        char names[HEALTH_NAMES_BYTES];
+        if (in[state] != 0) {
+            at += (size_t)snprintf(text + at, sizeof text - at, "%s%s (%s)", at > 0 ? ", " : "",
+                                   health_name_nodes(in[state], names), causes[state]);
+        }
+    }
+    if (at > 0) {
+        health_add(health, FINDING_lifeline_missing,
+                   "a leader's crash may cost an election timeout: no TCP lifeline on %s", text);
+    }
+}

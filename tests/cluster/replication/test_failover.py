@@ -1,0 +1,111 @@
+#!/usr/bin/env python3
+"""Lifelines between real processes, and elections on slow disks and beside repairs. The simulator
+measures the times (tests/sim/latency/of_failovers.c)."""
+import json
+import pathlib
+import resource
+import signal
+import socket
+
+import harness
+from harness import cluster, metrics, thole
+from harness.disks.logfile import LogFile, dump
+
+ESTABLISHED, LISTENING = "01", "0A"
+ELECTION_S = 4
+PATIENT = f"election = {ELECTION_S}s-4100ms\nheartbeat = 100ms\n"
+
+
+def port_of(address):
+    return int(address.rsplit(":", 1)[1])
+
+
+def count_sockets(address, state):
+    """The TCP sockets at this address that a process holds."""
+    rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text("ascii").splitlines())
+    local = f"0100007F:{port_of(address):04X}"
+    return sum(row[1] == local and row[3] == state and row[9] != "0" for row in rows)
+
+
+def misses_lifeline(status):
+    return "lifeline_missing" in [one["name"] for one in status["findings"]]
+
+
+class Lifelines(cluster.Light):
+    def watched_leader(self, made):
+        """The leader, once it has accepted both followers."""
+        leader = made[made.wait_healthy()["leader"]]
+        made.wait(lambda: count_sockets(made.watched.address(leader.address), ESTABLISHED) == 2,
+                  "the followers are connected")
+        return leader
+
+    def test_the_end_of_the_leader_needs_no_timeout(self):
+        made, _ = self.healthy(raft=PATIENT, groups=2)
+        for number in (signal.SIGKILL, signal.SIGABRT):
+            leader = self.watched_leader(made)
+            resource.prlimit(leader.process.pid, resource.RLIMIT_CORE, (0, 0))
+            leader.process.send_signal(number)
+            made.watched.append([b"soon"], "--timeout", f"{ELECTION_S - 0.5}s")
+            self.assertEqual(leader.wait_end(), -number)
+            leader.start()
+        self.assertFalse(misses_lifeline(made.wait_healthy()))
+
+    def test_a_node_starts_without_its_port_and_takes_it_when_it_is_free(self):
+        made = self.cluster(groups=1)
+        made.format()
+        with socket.create_server(("127.0.0.1", port_of(made[1].address))):
+            made.start()
+            made.wait_status(lambda found: found["healthy"] and misses_lifeline(found), "a warning")
+            done = thole("check", "-c", made.path)
+            self.assert_exit(done, 0)
+            self.assertRegex(done.stdout, "TCP.* node 1 ")
+            self.assertIn(f"TCP port {port_of(made[1].address)}", made[1].said())
+        made.wait_status(lambda found: found["healthy"] and not misses_lifeline(found), "its end")
+
+    def test_the_exporter_gets_the_port_of_a_leader_without_an_election(self):
+        made, before = self.healthy(groups=1)
+        leader = self.watched_leader(made)
+        exporter = self.background("metrics", "-c", made.path, "--listen", leader.address)
+        self.assertIn("serving", exporter.stderr.readline())
+        samples = metrics.Samples(metrics.get(f"http://{leader.address}/metrics")[2])
+        self.assertEqual(samples.one("finding", finding="lifeline_missing"), 1)
+        self.assertEqual(made.status()["nodes"][0]["term"], before["nodes"][0]["term"])
+
+    def test_the_setting_turns_the_listener_off(self):
+        made, _ = self.healthy(count=1, groups=1, raft=cluster.HASTY, extra="lifeline = Off\n")
+        self.assertEqual(count_sockets(made[1].address, LISTENING), 0)
+        done = thole("net", "stat", "-c", made.path, "--json")
+        self.assertEqual(json.loads(done.stdout)["nodes"][0]["facts"]["lifeline"], 1)
+
+    def test_a_survivor_with_evidence_gets_a_leader_after_two_voters_were_under_repair(self):
+        made, _ = self.healthy(groups=1, raft=cluster.HASTY)
+        records = []
+        # Damage in the middle of a log is repaired. At its end it may be an unfinished write.
+        for places in ((-3, -3), (-3, -2), (-2, -1), (-1, -1)):
+            for _ in range(3):
+                records.append(b"%d" % len(records) * 300)
+                made.append(records[-1:])
+            leader = self.watched_leader(made)
+            follower = made[leader.number % 3 + 1]
+            follower.kill()
+            leader.kill()
+            for node, place in zip((leader, follower), places):
+                LogFile(node.data).flip(dump(node.data)[0][place]["position"] + 20)
+            for node in (leader, follower):
+                node.start(waits=False)
+            made.wait_healthy()
+        self.assertEqual(made.read("--linearizable"), records)
+
+
+class SlowDisks(cluster.Light):
+    def test_a_new_cluster_elects_although_one_vote_takes_longer_than_the_timeout(self):
+        made = self.cluster(groups=1, raft=cluster.HASTY, extra="disk_stall = 5s\n")
+        made.format()
+        for node in made.nodes:
+            node.flags += ["--slow-disk", "160ms"]
+        made.start()
+        self.assertEqual(made.append([b"slowly"]), [0])
+
+
+if __name__ == "__main__":
+    harness.main()

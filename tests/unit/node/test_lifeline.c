@@ -1,0 +1,212 @@
+/* test_lifeline.c: both ends of a lifeline over loopback, in one thread and in virtual time. */
+#include "engine/identity/node_mark.h"
+#include "engine/node/lifeline/connector.h"
+#include "engine/node/lifeline/listener.h"
+#include "engine/node/lifeline/tcp.h"
+#include "tests/support/cmocka.h"
+
+#define GREETING    77u
+#define MEMBER_IPV4 (INADDR_LOOPBACK + 1)
+#define PATIENCE_MS 60000
+#define CROWD       (3 * LISTENER_CONNECTIONS_MAX)
+
+static struct lifeline_listener listener;
+static struct lifeline_connector follower;
+static uint64_t now_ns = CONNECTOR_RETRY_NS;
+
+static void step_listener(void)
+{
+    struct pollfd fds[LISTENER_FDS];
+    listener_fill(&listener, fds);
+    assert_true(poll(fds, LISTENER_FDS, PATIENCE_MS) > 0);
+    listener_step(&listener, fds);
+}
+
+/* Make the attempt that is due, or wait for what the connection brings. */
+static bool step(struct lifeline_connector *connector)
+{
+    if (connector->fd >= 0) {
+        assert_int_equal(poll(&(struct pollfd){connector->fd, POLLIN, 0}, 1, PATIENCE_MS), 1);
+    }
+    return connector_step(connector, now_ns);
+}
+
+/* Nothing listens any more. Returns whether the follower takes that for evidence. */
+static bool finds_evidence(void)
+{
+    bool found = false;
+    while (follower.fd >= 0 || follower.due_ns <= now_ns) {
+        found |= step(&follower);
+    }
+    return found;
+}
+
+static void attempt(struct lifeline_connector *connector)
+{
+    assert_false(step(connector));
+    for (uint64_t before = listener.accepted_count; listener.accepted_count == before;) {
+        step_listener();
+    }
+    assert_false(step(connector));
+}
+
+static void connect_from(struct lifeline_connector *connector, uint32_t ipv4)
+{
+    connector_init(connector, ipv4);
+    connector_follow(connector, listener.address, GREETING);
+    attempt(connector);
+    assert_true(connector->is_greeted);
+}
+
+/* The address keeps other programs from the port while the listener is closed. */
+static int open_both(void **state)
+{
+    (void)state;
+    struct sockaddr_in bound = {0};
+    listener_open(&listener, (struct nic_address){.ipv4 = INADDR_LOOPBACK + 200}, GREETING);
+    assert_int_equal(
+        getsockname(listener.fd, (struct sockaddr *)&bound, &(socklen_t){sizeof bound}), 0);
+    listener.address.port = ntohs(bound.sin_port);
+    listener.members[0] = MEMBER_IPV4;
+    connect_from(&follower, MEMBER_IPV4);
+    return 0;
+}
+
+static int close_both(void **state)
+{
+    (void)state;
+    listener_close(&listener);
+    tcp_close(follower.fd);
+    return 0;
+}
+
+static void close_and_refusal_are_evidence_once(void **state)
+{
+    (void)state;
+    listener_close(&listener);
+    assert_true(finds_evidence());
+    now_ns += CONNECTOR_RETRY_NS;
+    assert_false(finds_evidence());
+    assert_true(follower.has_failed);
+}
+
+static void cut_is_evidence_while_the_descriptors_are_open(void **state)
+{
+    (void)state;
+    listener_cut(&listener);
+    assert_true(finds_evidence());
+}
+
+static void evidence_survives_a_listener_that_closes_last(void **state)
+{
+    (void)state;
+    tcp_close(atomic_exchange(&listener.connections[0].fd, -1));
+    assert_false(step(&follower));
+    assert_false(step(&follower));
+    assert_int_equal(poll(&(struct pollfd){listener.fd, POLLIN, 0}, 1, PATIENCE_MS), 1);
+    listener_close(&listener);
+    assert_true(finds_evidence());
+}
+
+static void reset_and_refusal_as_from_a_firewall_are_no_evidence(void **state)
+{
+    (void)state;
+    const struct linger resets = {.l_onoff = 1};
+    assert_int_equal(
+        setsockopt(listener.connections[0].fd, SOL_SOCKET, SO_LINGER, &resets, sizeof resets), 0);
+    listener_close(&listener);
+    assert_false(finds_evidence());
+}
+
+static void end_of_another_program_on_the_port_is_no_evidence(void **state)
+{
+    (void)state;
+    connector_follow(&follower, listener.address, GREETING + 1);
+    attempt(&follower);
+    assert_true(follower.has_failed);
+    listener_close(&listener);
+    now_ns += CONNECTOR_RETRY_NS;
+    assert_false(finds_evidence());
+}
+
+static void follower_connects_again_at_once_but_not_without_end(void **state)
+{
+    (void)state;
+    while (!follower.has_failed) {
+        assert_in_range(listener.accepted_count, 1, 100);
+        tcp_close(atomic_exchange(&listener.connections[0].fd, -1));
+        assert_false(step(&follower));
+        if (follower.due_ns <= now_ns) {
+            attempt(&follower);
+        }
+    }
+    assert_true(listener.accepted_count > 2);
+    now_ns += CONNECTOR_RETRY_NS;
+    attempt(&follower);
+    assert_false(follower.has_failed);
+}
+
+static void other_hosts_neither_displace_a_member_nor_keep_it_out(void **state)
+{
+    (void)state;
+    struct lifeline_connector crowd[CROWD];
+    const uint32_t late_member = 2 * LISTENER_CONNECTIONS_MAX - 4;
+    listener.members[1] = MEMBER_IPV4 + 1 + late_member;
+    for (uint32_t i = 0; i < CROWD; i++) {
+        connect_from(&crowd[i], MEMBER_IPV4 + 1 + i);
+    }
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < LISTENER_CONNECTIONS_MAX; i++) {
+        uint32_t ipv4 = listener.connections[i].ipv4;
+        members += ipv4 == listener.members[0] || ipv4 == listener.members[1];
+    }
+    assert_int_equal(members, 2);
+    assert_false(step(&crowd[0]));
+    assert_false(crowd[0].is_greeted);
+    for (uint32_t i = 0; i < CROWD; i++) {
+        tcp_close(crowd[i].fd);
+    }
+}
+
+static void input_ends_its_connection(void **state)
+{
+    (void)state;
+    assert_int_equal(send(follower.fd, "GET", 3, 0), 3);
+    step_listener();
+    assert_true(listener.connections[0].fd < 0);
+}
+
+static void listener_releases_a_wanted_port_and_keeps_its_connections(void **state)
+{
+    (void)state;
+    int mark = node_mark_want_port(listener.address.port);
+    listener_renew(&listener);
+    assert_int_equal(listener.fd, -EADDRINUSE);
+    assert_true(listener.connections[0].fd >= 0);
+    assert_int_equal(close(mark), 0);
+    listener_renew(&listener);
+    assert_true(listener.fd >= 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(close_and_refusal_are_evidence_once, open_both, close_both),
+        cmocka_unit_test_setup_teardown(cut_is_evidence_while_the_descriptors_are_open, open_both,
+                                        close_both),
+        cmocka_unit_test_setup_teardown(evidence_survives_a_listener_that_closes_last, open_both,
+                                        close_both),
+        cmocka_unit_test_setup_teardown(reset_and_refusal_as_from_a_firewall_are_no_evidence,
+                                        open_both, close_both),
+        cmocka_unit_test_setup_teardown(end_of_another_program_on_the_port_is_no_evidence,
+                                        open_both, close_both),
+        cmocka_unit_test_setup_teardown(follower_connects_again_at_once_but_not_without_end,
+                                        open_both, close_both),
+        cmocka_unit_test_setup_teardown(other_hosts_neither_displace_a_member_nor_keep_it_out,
+                                        open_both, close_both),
+        cmocka_unit_test_setup_teardown(input_ends_its_connection, open_both, close_both),
+        cmocka_unit_test_setup_teardown(listener_releases_a_wanted_port_and_keeps_its_connections,
+                                        open_both, close_both),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,72 @@
+/* test_health_elections.c: what `thole check` says about slow votes and missing lifelines. */
+#include "engine/base/report/lifeline_state.h"
+#include "tests/support/answers.h"
+#include "tests/support/cmocka.h"
+#include "tests/unit/tools/health_fixture.h"
+
+#include <string.h>
+
+#define RELEASED LIFELINE_STATES /* The node's report lacks the item. */
+
+static void election_that_waits_for_a_disk_names_it_and_no_firewall(void **state)
+{
+    (void)state;
+    struct world w = sound();
+    w.config.election_min_ns = 150000000;
+    for (uint32_t i = 0; i < NODES; i++) {
+        w.answers[i].status.role = WIRE_CANDIDATE;
+        w.answers[i].status.leader = 0;
+        set_fact(&w.answers[i], REPORT_election_write_ns, 1000000);
+    }
+    judge(&w);
+    assert_true(has_note(&w, "firewall"));
+    set_fact(&w.answers[2], REPORT_election_write_ns, 200000000);
+    judge(&w);
+    assert_true(has_note(&w, "disk of node 3"));
+    assert_false(has_note(&w, "firewall"));
+}
+
+/* Node 2 leads. */
+static void missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy(void **state)
+{
+    (void)state;
+    static const struct {
+        enum lifeline_state states[NODES];
+        bool warns;
+        const char *words; /* NULL: the line does not mention lifelines. */
+    } rows[] = {
+        {{LIFELINE_WORKS, LIFELINE_WORKS, LIFELINE_WORKS}, false, NULL},
+        {{RELEASED, RELEASED, RELEASED}, false, NULL},
+        {{LIFELINE_OFF, LIFELINE_OFF, LIFELINE_OFF}, false, "lifeline = off"},
+        {{LIFELINE_OWN_ADDRESS, LIFELINE_OWN_ADDRESS, LIFELINE_OWN_ADDRESS}, false, "DPDK"},
+        {{LIFELINE_WORKS, LIFELINE_WORKS, LIFELINE_OWN_ADDRESS}, true, "node 3 (the DPDK"},
+        {{LIFELINE_NO_CONNECTION, RELEASED, LIFELINE_NO_CONNECTION}, true, "on node 2 ("},
+        {{LIFELINE_NO_LISTENER, LIFELINE_WORKS, LIFELINE_WORKS}, true, "node 1 (cannot listen"},
+        {{LIFELINE_NO_CONNECTION, LIFELINE_WORKS, LIFELINE_NO_CONNECTION}, true, "nodes 1, 3 (no"},
+    };
+    for (uint32_t row = 0; row < sizeof rows / sizeof rows[0]; row++) {
+        char line[HEALTH_LINE_BYTES];
+        struct world w = sound();
+        for (uint32_t i = 0; i < NODES; i++) {
+            set_fact(&w.answers[i], REPORT_lifeline, rows[row].states[i]);
+            w.answers[i].report.is_present[REPORT_lifeline] = rows[row].states[i] != RELEASED;
+        }
+        judge(&w);
+        (void)health_line(&w.health, line);
+        assert_true(w.health.healthy);
+        assert_int_equal(w.health.found[FINDING_lifeline_missing], rows[row].warns);
+        assert_int_equal(strstr(line, "TCP") != NULL, rows[row].words != NULL);
+        assert_true(rows[row].words == NULL || strstr(line, rows[row].words) != NULL);
+        assert_true(rows[row].states[1] == LIFELINE_WORKS || strstr(line, "firewall") == NULL);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(election_that_waits_for_a_disk_names_it_and_no_firewall),
+        cmocka_unit_test(
+            missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
