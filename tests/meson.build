@@ -83,6 +83,7 @@ sim = executable(
   'sim/faults/histories.c', 'sim/faults/large.c', 'sim/checks/pieces.c', 'sim/latency/of_large.c',
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c', 'sim/faults/hang.c',
+  'sim/faults/evidence.c', 'sim/latency/of_failovers.c',
   'sim/faults/real_sizes.c',
   'sim/time/clocks.c', 'sim/time/time_check.c',
   view_sources,

@@ -322,6 +322,9 @@ static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
         sim->totals->faults.disk_slow++;
         latency_ns += prng_below(&sim->random_disk, swarm->disk_slow_max_ns);
     }
+    if (!sim->calm && sim->now_ns < disk->slow_until_ns && io->op == DISK_WRITE) {
+        latency_ns += disk->slow_ns;
+    }
     return from_ns + latency_ns;
 }
 
@@ -421,6 +424,7 @@ void sim_disk_reset(struct sim_disk *disk)
     memset(&disk->superblock, 0, sizeof disk->superblock);
     memset(&disk->geometry, 0, sizeof disk->geometry);
     disk->stalled_until_ns = 0;
+    disk->slow_until_ns = 0;
     disk->free_ns = 0;
     disk->order = 0;
 }

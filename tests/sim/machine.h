@@ -78,6 +78,8 @@ struct sim_disk {
     int64_t writes_left; /* While blocking: power fails during the last of these writes. Negative:
                             it does not. */
     uint64_t stalled_until_ns;
+    uint64_t slow_until_ns; /* Until then each write takes slow_ns longer. */
+    uint64_t slow_ns;
     uint64_t free_ns; /* When it has transferred the bytes of all requests, if it has a rate. */
     uint64_t order;
     uint32_t done_count;
@@ -114,12 +116,14 @@ struct sim_node {
     uint64_t wake_ns;
     bool wake_is_timer;
     bool crash_now;
-    bool stops;        /* An operator stops it cleanly. */
-    bool write_failed; /* A write error was injected since the start. */
-    bool discards;     /* Its next start has --discard-damaged. */
-    bool damaged;      /* Its log was corrupted or torn at some time. */
-    bool decayed;      /* decay.c damaged it: it may never start again. */
-    bool rotted;       /* rot.c damaged it: other nodes can repair it. */
+    bool stops;           /* An operator stops it cleanly. */
+    bool write_failed;    /* A write error was injected since the start. */
+    bool discards;        /* Its next start has --discard-damaged. */
+    bool damaged;         /* Its log was corrupted or torn at some time. */
+    bool decayed;         /* decay.c damaged it: it may never start again. */
+    bool rotted;          /* rot.c damaged it: other nodes can repair it. */
+    uint64_t evidence_ns; /* When it gets evidence that its leader has ended, ... */
+    uint8_t gone;         /* ... and the id of that node; 0: there is no evidence. */
     uint64_t frozen_until_ns;
     int64_t drift_ppm;
     int64_t usual_drift_ppm; /* Unless slow_clock.c slows its clock. */

@@ -34,6 +34,7 @@ const struct sim_fault *const sim_faults[FAULT_KINDS] = {
     [FAULT_LARGE] = &large_fault,
     [FAULT_HANG] = &hang_fault,
     [FAULT_REAL_SIZES] = &real_sizes_fault,
+    [FAULT_EVIDENCE] = &evidence_fault,
 };
 
 /* A fault of the running seed. */

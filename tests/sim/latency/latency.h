@@ -6,6 +6,7 @@
  *
  *     events.c       the list, and the hardware        layers.c       the keys of the hosts
  *     of_nodes.c     events that happen to nodes       of_clients.c   events that clients cause
+ *     of_failovers.c the loss of a leader, again and again
  *     of_crowds.c    thousands of writers              of_pipeline.c  zones and bulk writers
  *     application.c  writers, readers and locks        measure.c      what the events share
  *     of_large.c     records and batches of 1 MiB      of_paths.c     loss, distance and pauses
@@ -30,6 +31,7 @@ struct latency_event {
 
 /* Each list ends with an event without a name. */
 extern const struct latency_event latency_events_of_nodes[];
+extern const struct latency_event latency_events_of_failovers[];
 extern const struct latency_event latency_events_of_clients[];
 extern const struct latency_event latency_events_of_crowds[];
 extern const struct latency_event latency_events_of_pipeline[];
