@@ -29,7 +29,7 @@ bench_sources = files(
   'sweep/answer.c', 'sweep/cmd_sweep.c', 'sweep/measurement.c', 'sweep/objective.c', 'sweep/plan.c',
   'sweep/progress.c', 'sweep/runner.c', 'sweep/search.c', 'sweep/summary.c', 'sweep/sweep.c', 'sweep/table.c',
   'failover/appender.c', 'failover/cmd_failover.c', 'failover/failover.c', 'failover/ledger.c', 'failover/outage.c',
-  'failover/partition.c', 'failover/summary.c', 'failover/user_cluster.c',
+  'failover/partition.c', 'failover/summary.c', 'failover/tail.c', 'failover/user_cluster.c',
   'commands/cmd_bench.c', 'commands/cmd_floor.c', 'commands/cmd_floor_serve.c', 'commands/floor_port.c',
   'commands/floor_report.c', 'commands/floor_writes.c', 'commands/echo.c',
 )

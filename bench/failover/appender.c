@@ -62,6 +62,9 @@ static void complete(void *context, const struct thole_completion *completion)
                   "no memory for the acknowledgements: give a lower --rate or --at");
     } else {
         load_answered(&appender->load, completion->tag, 1, WIRE_OK, now_ns);
+        if (completion->offset != THOLE_NO_OFFSET) {
+            appender->acked_offset = completion->offset;
+        }
     }
 }
 
@@ -79,16 +82,21 @@ static int check(struct appender *appender, struct fault *fault)
 /* Sleep until a reply arrives, a record is due, or a timer of the library ends. */
 static void wait_for_work(const struct appender *appender, uint64_t until_ns)
 {
-    int library_ms = thole_timeout_ms(appender->client);
-    uint64_t wait_ms =
-        library_ms >= 0 && library_ms < WAIT_MAX_MS ? (uint64_t)library_ms : WAIT_MAX_MS;
+    struct thole *clients[] = {appender->client, appender->tail.client};
+    struct pollfd sockets[2];
+    const uint32_t count = appender->tail.reader != NULL ? 2 : 1;
+    uint64_t wait_ms = WAIT_MAX_MS;
+    for (uint32_t i = 0; i < count; i++) {
+        int library_ms = thole_timeout_ms(clients[i]);
+        wait_ms = library_ms >= 0 ? min_u64((uint64_t)library_ms, wait_ms) : wait_ms;
+        sockets[i] = (struct pollfd){.fd = thole_fd(clients[i]), .events = POLLIN};
+    }
     uint64_t due_ns = load_deadline_ns(&appender->load);
     uint64_t end_ns = min_u64(due_ns, until_ns);
     uint64_t now_ns = clock_now_ns();
     uint64_t left_ns = end_ns > now_ns ? end_ns - now_ns : 0;
     struct timespec wait = {.tv_nsec = (long)min_u64(left_ns, wait_ms * NS_PER_MS)};
-    struct pollfd socket = {.fd = thole_fd(appender->client), .events = POLLIN};
-    (void)ppoll(&socket, 1, &wait, NULL);
+    (void)ppoll(sockets, count, &wait, NULL);
 }
 
 static int step(struct appender *appender, uint64_t until_ns, struct fault *fault)
@@ -96,6 +104,9 @@ static int step(struct appender *appender, uint64_t until_ns, struct fault *faul
     wait_for_work(appender, until_ns);
     (void)load_step(&appender->load, clock_now_ns(), append, appender);
     (void)thole_poll(appender->client, 0);
+    if (appender->tail.reader != NULL) {
+        tail_poll(&appender->tail, &appender->failure);
+    }
     return check(appender, fault);
 }
 
@@ -121,6 +132,16 @@ int appender_run_until(struct appender *appender, uint64_t number, struct fault 
 {
     int result = 0; /* The library's time limit bounds the loop. */
     while (result == 0 && appender->ledger.first_number + appender->ledger.count <= number) {
+        result = step(appender, UINT64_MAX, fault);
+    }
+    return result;
+}
+
+int appender_await_tail(struct appender *appender, struct fault *fault)
+{
+    const uint64_t offset = appender->acked_offset;
+    int result = 0; /* The reader's time limit bounds the loop. */
+    while (result == 0 && appender->tail.next_offset <= offset) {
         result = step(appender, UINT64_MAX, fault);
     }
     return result;
@@ -225,6 +246,14 @@ int appender_open(struct appender *appender,
     if (appender->client == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
     }
+    /* If no leader comes, the writer is the first to report it. */
+    const struct thole_settings of_tail = {.size = sizeof of_tail,
+                                           .config_path = config->path,
+                                           .group = config->group,
+                                           .timeout_ns = 2 * config->timeout_ns};
+    if (tail_open(&appender->tail, &of_tail, fault) != 0) {
+        return fault_errno(fault);
+    }
     int result = thole_connect(appender->client, (int)(config->timeout_ns / NS_PER_MS));
     if (check(appender, fault) == 0 && result != 0) {
         fault_set(fault, FAULT_UNAVAILABLE, "%s", thole_error_text(appender->client));
@@ -234,6 +263,7 @@ int appender_open(struct appender *appender,
 
 void appender_close(struct appender *appender)
 {
+    tail_close(&appender->tail);
     thole_close(appender->client);
     appender->client = NULL;
     mem_close(&appender->mem);

@@ -7,6 +7,7 @@
 #define BENCH_FAILOVER_APPENDER_H
 
 #include "bench/failover/ledger.h"
+#include "bench/failover/tail.h"
 #include "bench/load/load.h"
 #include "engine/base/fault.h"
 #include "engine/raft/quorum.h"
@@ -29,12 +30,14 @@ struct appender_config {
 struct appender {
     struct appender_config config;
     struct thole *client;
+    struct tail tail; /* It is polled together with the load. */
     struct mem mem;
     struct load load;
     struct ledger ledger;
     struct verify logs[VOTERS_MAX]; /* Of `nodes`, by ascending id. */
     struct verify *reading;
     uint8_t payload[RECORD_BYTES_MAX];
+    uint64_t acked_offset;  /* The highest one that an acknowledgement has named. */
     uint64_t unread_offset; /* Where the records of this repetition begin. */
     uint64_t read_end;      /* The offset behind the last record that was read. */
     struct fault failure;   /* Of a callback. */
@@ -55,6 +58,9 @@ MUST_USE int appender_run_for(struct appender *appender, uint64_t length_ns, str
 
 /* The same until the record with this number is acknowledged. */
 MUST_USE int appender_run_until(struct appender *appender, uint64_t number, struct fault *fault);
+
+/* The same until the tail has all records that are acknowledged now, and at least one. */
+MUST_USE int appender_await_tail(struct appender *appender, struct fault *fault);
 
 /* Wait until all appended records are acknowledged. A caller that is about to block does so first,
  * or its own delay would look like an outage. */

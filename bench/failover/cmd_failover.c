@@ -41,7 +41,8 @@ read_election(const struct option_row *row, const char *text, void *member, stru
 
 static const struct option_row failover_options[] = {
     {"fault", "KIND",
-     "kill: SIGKILL; pause: SIGSTOP; cut: the leader runs, and its datagrams are dropped (kill)",
+     "kill: SIGKILL; pause: SIGSTOP; cut: the leader runs, and its datagrams are dropped; restart: "
+     "SIGTERM, as in an upgrade (kill)",
      OPTION_CHOICE(struct failover_arguments, config.kind, failover_kind_names), OF_NEW_NODES},
     {"at", "TIME", "How long the load runs before each fault (1s)",
      OPTION_DURATION(struct failover_arguments, config.at_ns, 0, AT_MAX_NS)},
@@ -206,8 +207,9 @@ const struct command command_bench_failover = {
     .name = "bench failover",
     .summary = "Time without commits when the leader fails",
     .help = "Start a cluster of processes on this machine, and let its leader fail under load. "
-            "Print the time without commits that a client sees, and verify that no log has lost, "
-            "duplicated or reordered an acknowledged record. With -c the cluster is a running one, "
+            "Print the time without commits that a writer sees, and the time without records for a "
+            "tailing reader. Verify that no log has lost, duplicated or reordered an acknowledged "
+            "record. With -c the cluster is a running one, "
             "and your commands cause and heal the fault.\n\n"
             "The exit code is 1 if a log has. The report also says whether the median is at most "
             "three times the longest election timeout."

@@ -14,7 +14,7 @@
 #define STOP_AGAIN_NS     100000u
 #define AFTERMATH_MIN_NS  100000000u
 
-const char *const failover_kind_names[] = {"kill", "pause", "cut", NULL};
+const char *const failover_kind_names[] = {"kill", "pause", "cut", "restart", NULL};
 
 static bool is_users(const struct failover *run)
 {
@@ -64,6 +64,21 @@ static int pause_node(struct failover *run, struct child *child, struct fault *f
     return 0;
 }
 
+/* The leader hands over before it ends. */
+static int end_node(struct failover *run, struct child *child, struct fault *fault)
+{
+    uint64_t end_ns = clock_now_ns() + run->appender.config.timeout_ns;
+    child_signal(child, SIGTERM);
+    while (!child_has_ended(child) && clock_now_ns() < end_ns) {
+        if (appender_run_for(&run->appender, STATUS_AGAIN_NS, fault) != 0) {
+            return fault_errno(fault);
+        }
+    }
+    return child_has_succeeded(child)
+               ? 0
+               : child_fault(child, "the leader that got SIGTERM", FAULT_FAILED, fault);
+}
+
 /* When this returns, the node can commit no further record. */
 static int stop_node(struct failover *run, uint8_t node, struct fault *fault)
 {
@@ -71,6 +86,8 @@ static int stop_node(struct failover *run, uint8_t node, struct fault *fault)
     case FAILOVER_KILL:
         child_signal(&run->nodes.children[node - 1], SIGKILL);
         break;
+    case FAILOVER_RESTART:
+        return end_node(run, &run->nodes.children[node - 1], fault);
     case FAILOVER_PAUSE:
         return pause_node(run, &run->nodes.children[node - 1], fault);
     case FAILOVER_CUT:
@@ -87,6 +104,7 @@ return_node(struct failover *run, struct failover_repetition *result, struct fau
 {
     switch (run->config.kind) {
     case FAILOVER_KILL:
+    case FAILOVER_RESTART:
         return node_processes_start(&run->nodes, result->old_leader, fault);
     case FAILOVER_PAUSE:
         child_signal(&run->nodes.children[result->old_leader - 1], SIGCONT);
@@ -127,11 +145,15 @@ static int run_to_fault(struct failover *run,
 {
     struct appender *appender = &run->appender;
     appender_begin(appender);
-    if (appender_run_for(appender, run->config.at_ns, fault) != 0 ||
+    if (tail_begin(&appender->tail, fault) != 0 ||
+        appender_run_for(appender, run->config.at_ns, fault) != 0 ||
         appender_run_until(appender, appender->ledger.first_number, fault) != 0 ||
-        find_leader(run, result, fault) != 0) {
+        find_leader(run, result, fault) != 0 ||
+        appender_run_until(appender, appender->load.next_sequence, fault) != 0 ||
+        appender_await_tail(appender, fault) != 0) {
         return fault_errno(fault);
     }
+    appender->tail.longest_gap_ns = 0;
     cause->at_ns = clock_now_ns();
     int error = stop_node(run, result->old_leader, fault);
     if (error == 0 && is_users(run)) { /* A command may end just before its signal arrives. */
@@ -139,6 +161,22 @@ static int run_to_fault(struct failover *run,
     }
     cause->next_number = appender->load.next_sequence;
     return error;
+}
+
+/* Run the load until the writer and the tail have a record that was appended after the fault. */
+static int run_to_recovery(struct failover *run,
+                           struct failover_repetition *result,
+                           const struct outage_cause *cause,
+                           struct fault *fault)
+{
+    struct appender *appender = &run->appender;
+    if (appender_run_until(appender, cause->next_number, fault) != 0 ||
+        appender_await_tail(appender, fault) != 0) {
+        return fault_errno(fault);
+    }
+    result->tail_ns = appender->tail.longest_gap_ns;
+    tail_end(&appender->tail);
+    return 0;
 }
 
 static int
@@ -158,7 +196,7 @@ int failover_repeat(struct failover *run, struct failover_repetition *result, st
     struct outage_cause cause = {0};
     *result = (struct failover_repetition){0};
     if (run_to_fault(run, result, &cause, fault) != 0 ||
-        appender_run_until(appender, cause.next_number, fault) != 0 ||
+        run_to_recovery(run, result, &cause, fault) != 0 ||
         appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
         appender_settle(appender, fault) != 0 || return_node(run, result, fault) != 0 ||
         await_node(run, result->old_leader, fault) != 0 ||
@@ -197,7 +235,8 @@ int failover_open(struct failover *run, const struct failover_config *config, st
         return fault_errno(fault);
     }
     if (config->kind == FAILOVER_CUT) {
-        return partition_open(&run->partition, &run->nodes, thole_fd(run->appender.client), fault);
+        const int sockets[] = {thole_fd(run->appender.client), thole_fd(run->appender.tail.client)};
+        return partition_open(&run->partition, &run->nodes, sockets, fault);
     }
     return 0;
 }

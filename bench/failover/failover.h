@@ -14,7 +14,13 @@
 
 #define FAILOVER_REPETITIONS_MAX 1000u
 
-enum failover_kind { FAILOVER_KILL, FAILOVER_PAUSE, FAILOVER_CUT, FAILOVER_COMMAND };
+enum failover_kind {
+    FAILOVER_KILL,
+    FAILOVER_PAUSE,
+    FAILOVER_CUT,
+    FAILOVER_RESTART,
+    FAILOVER_COMMAND
+};
 
 /* The values of --fault. A user's command is none of them. */
 extern const char *const failover_kind_names[];
@@ -39,6 +45,7 @@ struct failover_repetition {
     uint64_t acked;
     uint64_t dropped;     /* Datagrams, by a cut. */
     uint64_t failover_ns; /* The outage that the fault itself caused. */
+    uint64_t tail_ns;     /* The same for a reader that follows the log. */
     struct outage outage; /* The longest. */
     struct outage_timeline timeline;
     struct verify_result errors; /* The sum over the logs of all nodes. */

@@ -29,7 +29,10 @@ static bool is_bound_to(int descriptor, uint16_t port)
 {
     struct sockaddr_in address = {0};
     socklen_t bytes = sizeof address;
-    return getsockname(descriptor, (struct sockaddr *)&address, &bytes) == 0 &&
+    int type = 0; /* The sockets of the lifelines have the same number. */
+    return getsockopt(descriptor, SOL_SOCKET, SO_TYPE, &type, &(socklen_t){sizeof type}) == 0 &&
+           type == SOCK_DGRAM &&
+           getsockname(descriptor, (struct sockaddr *)&address, &bytes) == 0 &&
            address.sin_family == AF_INET && ntohs(address.sin_port) == port;
 }
 
@@ -72,7 +75,7 @@ static int add_socket(struct partition *partition, int descriptor, struct fault 
 
 int partition_open(struct partition *partition,
                    const struct node_processes *nodes,
-                   int client_socket,
+                   const int client_sockets[PARTITION_CLIENTS],
                    struct fault *fault)
 {
     partition->socket_count = 0;
@@ -85,8 +88,12 @@ int partition_open(struct partition *partition,
             return fault_errno(fault);
         }
     }
-    int copy = fcntl(client_socket, F_DUPFD_CLOEXEC, 0);
-    return copy < 0 ? fail("fcntl", errno, fault) : add_socket(partition, copy, fault);
+    int result = 0;
+    for (uint32_t i = 0; i < PARTITION_CLIENTS && result == 0; i++) {
+        int copy = fcntl(client_sockets[i], F_DUPFD_CLOEXEC, 0);
+        result = copy < 0 ? fail("fcntl", errno, fault) : add_socket(partition, copy, fault);
+    }
+    return result;
 }
 
 static int count_drops(int descriptor, uint32_t *drops, struct fault *fault)

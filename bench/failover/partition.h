@@ -1,4 +1,4 @@
-/* partition.h: cuts a running node off from the other nodes and from the client.
+/* partition.h: cuts a running node off from the other nodes and from the clients.
  *
  * The kernel drops every datagram from or to the node's port at the socket that would receive it,
  * so a sender gets no error. For that, a rule is put in front of the filter of each socket
@@ -11,6 +11,8 @@
 #include "bench/processes/node_processes.h"
 #include "net/kernel/filter.h"
 
+#define PARTITION_CLIENTS 2u
+
 struct partition_socket {
     int descriptor;       /* A copy, which the partition owns. */
     struct filter filter; /* Without the cut. */
@@ -19,16 +21,16 @@ struct partition_socket {
 
 struct partition {
     uint32_t socket_count;
-    struct partition_socket sockets[VOTERS_MAX + 1];
+    struct partition_socket sockets[VOTERS_MAX + PARTITION_CLIENTS];
 };
 
 /* The functions return 0, or -errno with `fault` set. */
 
-/* Copy the sockets of the nodes, which serve, and that of the client. Call partition_close() also
+/* Copy the sockets of the nodes, which serve, and those of the clients. Call partition_close() also
  * after a failure. */
 MUST_USE int partition_open(struct partition *partition,
                             const struct node_processes *nodes,
-                            int client_socket,
+                            const int client_sockets[PARTITION_CLIENTS],
                             struct fault *fault);
 
 /* Drop all datagrams from and to this port. */

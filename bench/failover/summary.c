@@ -18,6 +18,7 @@ struct totals {
     uint64_t best_ns;
     uint64_t median_ns;
     uint64_t worst_ns;
+    struct spread tail_ns;
     uint64_t bound_ns;
     uint64_t acked;
     struct verify_result errors;
@@ -30,15 +31,18 @@ static struct totals totals_of(const struct summary *summary)
 {
     struct totals totals = {.bound_ns = OUTAGE_BOUND * summary->config->nodes.election_max_ns};
     double lengths_ns[FAILOVER_REPETITIONS_MAX];
+    double tails_ns[FAILOVER_REPETITIONS_MAX];
     uint32_t count = summary->count;
     for (uint32_t i = 0; i < count; i++) {
         const struct failover_repetition *repetition = &summary->repetitions[i];
         lengths_ns[i] = (double)repetition->outage.length_ns;
+        tails_ns[i] = (double)repetition->tail_ns;
         totals.acked += repetition->acked;
         ledger_errors_add(&totals.errors, &repetition->errors);
     }
     if (count > 0) {
         struct spread spread = spread_of(lengths_ns, count);
+        totals.tail_ns = spread_of(tails_ns, count);
         totals.best_ns = (uint64_t)spread.min;
         totals.median_ns = (uint64_t)spread.median;
         totals.worst_ns = (uint64_t)spread.max;
@@ -78,7 +82,8 @@ static const char *errors_text(const struct verify_result *errors, char text[ERR
 
 void summary_print_head(const struct summary *summary, FILE *out)
 {
-    static const char *const faults[] = {"killed", "paused", "cut off", "hit by --fault-command"};
+    static const char *const faults[] = {"killed", "paused", "cut off", "restarted",
+                                         "hit by --fault-command"};
     const struct failover_config *config = summary->config;
     char text[3][UNITS_TEXT_BYTES];
     if (config->kind == FAILOVER_COMMAND) {
@@ -95,8 +100,8 @@ void summary_print_head(const struct summary *summary, FILE *out)
     fprintf(out, "%" PRIu64 " records/s of %u bytes; the leader is %s after %s\n\n",
             config->load.rate_per_s, config->load.record_bytes, faults[config->kind],
             units_exact_duration(config->at_ns, text[0]));
-    fprintf(out, "%-10s  %15s  %8s  %6s  %5s  %9s  %s\n", "repetition", "without commits",
-            "timeouts", "leader", "terms", "records", "logs");
+    fprintf(out, "%-10s  %15s  %8s  %11s  %6s  %5s  %9s  %s\n", "repetition", "without commits",
+            "timeouts", "tail waits", "leader", "terms", "records", "logs");
     (void)fflush(out);
 }
 
@@ -106,6 +111,11 @@ static void print_time(const struct summary *summary, const char *name, uint64_t
             in_timeouts(summary, time_ns));
 }
 
+static void print_tail(double time_ns, FILE *out)
+{
+    fprintf(out, "  %8.1f ms", time_ns / NS_PER_MS);
+}
+
 void summary_print_last_row(const struct summary *summary, FILE *out)
 {
     ASSERT(summary->count > 0);
@@ -113,6 +123,7 @@ void summary_print_last_row(const struct summary *summary, FILE *out)
     char text[ERRORS_TEXT_BYTES];
     (void)snprintf(text, sizeof text, "%u", summary->count);
     print_time(summary, text, last->outage.length_ns, out);
+    print_tail((double)last->tail_ns, out);
     fprintf(out, "  %u -> %u  %5" PRIu64 "  %9" PRIu64 "  %s\n", last->old_leader, last->new_leader,
             last->new_term - last->old_term, last->acked,
             verify_has_bad_records(&last->errors) ? errors_text(&last->errors, text) : "correct");
@@ -134,8 +145,10 @@ void summary_print_end(const struct summary *summary, FILE *out)
     }
     if (summary->count > 0) {
         print_time(summary, "median", totals.median_ns, out);
+        print_tail(totals.tail_ns.median, out);
         fputc('\n', out);
         print_time(summary, "worst", totals.worst_ns, out);
+        print_tail(totals.tail_ns.max, out);
         bool met = totals.is_bound_met;
         fprintf(out, "\n\n%" PRIu64 " acknowledged records, read back from each of %u nodes:\n",
                 totals.acked, summary->config->nodes.node_count);
@@ -212,6 +225,7 @@ static json_t *repetition_json(const struct failover_repetition *repetition, boo
         {"outage_ns", output_number(repetition->outage.length_ns)},
         {"outage_start_ns", json_integer(repetition->outage.start_ns)},
         {"failover_ns", output_number(repetition->failover_ns)},
+        {"tail_outage_ns", output_number(repetition->tail_ns)},
         {"old_leader", output_number(repetition->old_leader)},
         {"new_leader", output_number(repetition->new_leader)},
         {"old_term", output_number(repetition->old_term)},
@@ -257,6 +271,12 @@ json_t *summary_json(const struct summary *summary, bool with_timelines)
                   "bound_met", "verify", verify_json(totals.acked, &totals.errors), "repetitions",
                   repetitions, "env", result_env_json(&summary->machine));
     ASSERT(object != NULL);
+    json_object_set_new(object, "tail_outage_ns",
+                        summary->count == 0
+                            ? json_null()
+                            : json_pack("{s:I, s:I, s:I}", "best", (json_int_t)totals.tail_ns.min,
+                                        "median", (json_int_t)totals.tail_ns.median, "worst",
+                                        (json_int_t)totals.tail_ns.max));
     if (totals.unfinished != NULL) {
         json_object_set_new(object, "unfinished",
                             json_pack("{s:I, s:I}", "outage_ns",

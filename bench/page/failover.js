@@ -2,7 +2,7 @@
 "use strict";
 
 /** @type {Record<string, string>} */
-const FAULTS = {kill: "killed", pause: "paused", cut: "cut off"};
+const FAULTS = {kill: "killed", pause: "paused", cut: "cut off", restart: "restarted"};
 
 /**
  * The acknowledgements around the fault, in the median and in the worst repetition.

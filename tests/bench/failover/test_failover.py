@@ -53,6 +53,19 @@ class Failover(NodesCase):
         one, = result["repetitions"]
         self.assertGreater(one["datagrams_dropped"], 0)
         self.assertGreater(one["new_term"], one["old_term"])
+        self.assertGreater(one["tail_outage_ns"], 0)
+
+    @harness.part("ci")
+    def test_a_restart_lets_the_leader_hand_over_and_measures_the_tail(self):
+        process = thole(*RUN, "--repeat", "3", "--fault", "restart", "--json", cwd=self.folder)
+        self.assert_exit(process, 0)
+        result = self.object_of(process)
+        self.assert_correct_logs(result)
+        self.assertEqual(result["config"]["fault"], "restart")
+        self.assertTrue(all(one["new_term"] > one["old_term"] for one in result["repetitions"]))
+        best, median, worst = sorted(one["tail_outage_ns"] for one in result["repetitions"])
+        self.assertGreater(best, 0)
+        self.assertEqual(result["tail_outage_ns"], {"best": best, "median": median, "worst": worst})
 
     def test_a_record_that_the_client_never_sent_makes_the_run_invalid(self):
         harness.need_io_uring()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`thole bench failover`: further faults cause an election, and lose no record.
-tests/unit/replica/test_replica_failover.c bounds the outage in virtual time."""
+tests/sim/latency/of_failovers.c bounds the outage in virtual time."""
 import harness
 from harness import thole
 from runs import NodesCase
