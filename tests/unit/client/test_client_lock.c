@@ -118,11 +118,11 @@ static void wait_does_not_count_for_another_name(void **state)
 static void wait_does_not_count_for_a_new_holder_of_the_same_epochs(void **state)
 {
     (void)state;
-    for (uint64_t lease_ns = LEASE_NS; lease_ns <= 2 * LEASE_NS; lease_ns += LEASE_NS) {
+    for (uint32_t i = 0; i < 3; i++) { /* The same lease, a longer one, and a shorter one. */
         session_model_expire(f->model, locks[HOLDER].acquisition.reply.session);
         session_model_expire(f->model, locks[STANDBY].lease_session);
         f->now_ns += 10 * LEASE_NS;
-        hold("job", lease_ns);
+        hold("job", i == 1 ? 2 * LEASE_NS : LEASE_NS);
         assert_int_equal(locks[HOLDER].lease_epoch, locks[STANDBY].lease_epoch);
         assert_false(attempt(STANDBY, "job", LEASE_NS));
     }
