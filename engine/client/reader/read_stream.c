@@ -86,7 +86,10 @@ static void send_credit(struct read_stream *stream, bool asks, uint64_t now_ns)
     uint32_t more = numbers_after(stream->received + credit_of(stream), stream->granted);
     more = more > 0 ? min_u32(more, window_burst(window, stream->frame_bytes, now_ns)) : 0;
     if (more > 0) {
-        if (stream->timed_ns == 0 && !stream->is_at_log_end) {
+        /* At the end of the log the node waits for records, unless the pace leaves it no credit. */
+        bool is_awaited = !stream->is_at_log_end ||
+                          (window_is_paced(window) && stream->granted == stream->received);
+        if (stream->timed_ns == 0 && is_awaited) {
             stream->timed_ns = now_ns;
             stream->timed_after = stream->granted;
         }
@@ -167,6 +170,22 @@ static void note_lost(struct read_stream *stream,
     }
 }
 
+/* The node has used the timed credit. At the end of the log it may have waited for a record first,
+ * so that time counts as at most a round trip. */
+static void measure(struct read_stream *stream, uint64_t now_ns)
+{
+    struct send_control *control = &stream->control;
+    uint64_t trip_ns = now_ns - stream->timed_ns;
+    if (stream->is_at_log_end) {
+        trip_ns = min_u64(trip_ns, control->trip.smoothed_ns);
+    } else {
+        round_trip_add(&control->trip, trip_ns);
+    }
+    window_note_limited(&control->window);
+    window_answered(&control->window, now_ns - trip_ns, now_ns);
+    stream->timed_ns = 0;
+}
+
 /* Count a frame of the main stream. Returns the hole before it. */
 static struct read_hole count_frame(struct read_stream *stream,
                                     const struct client_read_result *result,
@@ -189,6 +208,9 @@ static struct read_hole count_frame(struct read_stream *stream,
         round_trip_add(&stream->control.trip, result->now_ns - stream->asked_ns);
     }
     stream->asks = 0;
+    if (stream->timed_ns != 0 && numbers_after(stream->received, stream->timed_after) > 0) {
+        measure(stream, result->now_ns);
+    }
     if (!read_point_is_before(frame->end, stream->sent)) {
         stream->sent = frame->end;
         stream->log_end = result->reply.committed_offset;
@@ -203,12 +225,6 @@ static struct read_hole count_frame(struct read_stream *stream,
     if (step > 0 || stream->is_at_log_end) {
         stream->timeouts = 0;
         backoff_end(&stream->control.backoff);
-    }
-    if (stream->timed_ns != 0 && numbers_after(stream->received, stream->timed_after) > 0) {
-        round_trip_add(&stream->control.trip, result->now_ns - stream->timed_ns);
-        window_note_limited(&stream->control.window);
-        window_answered(&stream->control.window, stream->timed_ns, result->now_ns);
-        stream->timed_ns = 0;
     }
     if (stream->is_at_log_end) {
         stream->timed_ns = 0; /* The node now waits for records, and not for credit. */

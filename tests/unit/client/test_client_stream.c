@@ -12,7 +12,8 @@ struct reading {
     struct client_world *c;
     struct fetch fetch;
     uint64_t next_offset;
-    uint32_t pause_every; /* Records; 0: the fetch never pauses. */
+    uint32_t record_bytes; /* As for client_world_offer(). */
+    uint32_t pause_every;  /* Records; 0: the fetch never pauses. */
 };
 
 static void check_record(void *context, const struct fetch_record *record)
@@ -20,7 +21,7 @@ static void check_record(void *context, const struct fetch_record *record)
     static uint8_t payload[RECORD_BYTES_MAX];
     struct reading *r = context;
     assert_int_equal(record->offset, r->next_offset++);
-    assert_int_equal(record->bytes, client_world_payload(record->offset, 0, payload));
+    assert_int_equal(record->bytes, client_world_payload(record->offset, r->record_bytes, payload));
     assert_memory_equal(record->payload, payload, record->bytes);
     if (r->pause_every != 0 && r->next_offset % r->pause_every == 0) {
         fetch_stop(&r->fetch);
@@ -248,6 +249,32 @@ static void reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones(vo
     client_world_close(r.c);
 }
 
+/* The records are so small that each frame reaches the end of the log. */
+static void tailing_fetch_ends_its_slow_pace_after_heavy_loss(void **state)
+{
+    (void)state;
+    struct reading r;
+    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 0, 100);
+    fetch_range(&r.fetch, 0, FETCH_NO_END);
+    while (r.next_offset < 100) {
+        step(&r);
+    }
+    struct window *window = &r.fetch.stream.control.window;
+    for (uint32_t i = 0; i < 10; i++) {
+        assert_true(window_lost(window, 100, r.c->w->now_ns, r.c->w->now_ns));
+    }
+    assert_int_equal(window->state, WINDOW_THROTTLED);
+    r.record_bytes = 10;
+    for (uint32_t count = 101; count < 400; count++) {
+        client_world_offer(r.c, count, r.record_bytes);
+        for (uint32_t i = 0; i < WORLD_MS / WORLD_STEP_NS; i++) {
+            step(&r);
+        }
+        assert_true(count < 300 || r.next_offset == count);
+    }
+    client_world_close(r.c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +287,7 @@ int main(void)
         cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
         cmocka_unit_test(frames_that_overtake_their_neighbors_do_not_shrink_the_window),
         cmocka_unit_test(reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones),
+        cmocka_unit_test(tailing_fetch_ends_its_slow_pace_after_heavy_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
