@@ -93,6 +93,43 @@ static void loss_in_order_teaches_no_patience(void **state)
     assert_int_equal(writer->control.reordering.peak_ns, 0);
 }
 
+static void run(uint64_t duration_ns)
+{
+    for (uint64_t i = 0; i < duration_ns / WORLD_STEP_NS; i++) {
+        client_world_step(c);
+    }
+}
+
+/* A probe crosses a receipt, so two receipts call for the same repair. The second repair brings
+ * what the first has lost, in a frame that does not ask. */
+static void second_repair_does_not_pass_for_a_late_frame(void **state)
+{
+    (void)state;
+    struct writer *sender = c->clients[0].writer;
+    client_world_offer(c, 2, 5000);
+    (void)client_world_lose_next(c, WIRE_REQUEST);
+    c->clients[0].out.head++;
+    writer_send_probe(sender, writer_request_at(sender, sender->request_head));
+    client_flush(sender->client);
+    run(DELAY_NS + DELAY_NS / 2);
+    (void)client_world_lose_next(c, WIRE_REQUEST);
+    client_world_append(c, 2, 5000);
+    assert_true(writer->counters.frames_repeated >= 4);
+    assert_int_equal(writer->control.reordering.peak_ns, 0);
+}
+
+/* A later request has overtaken the lost one, so the leader confirms the repair with a receipt. */
+static void confirmed_repair_corrects_a_round_trip_that_losses_have_raised(void **state)
+{
+    (void)state;
+    client_world_offer(c, 4, 6000);
+    (void)client_world_lose_next(c, WIRE_REQUEST);
+    assert_true(writer->request_tail - writer->request_head > 1);
+    c->clients[0].writer->control.trip.smoothed_ns = 100 * WORLD_MS;
+    client_world_append(c, 4, 6000);
+    assert_in_range(writer->control.trip.smoothed_ns, 2 * DELAY_NS, 20 * DELAY_NS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -104,6 +141,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(writer_repeats_only_the_lost_frames_among_late_ones, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(loss_in_order_teaches_no_patience, setup, teardown),
+        cmocka_unit_test_setup_teardown(second_repair_does_not_pass_for_a_late_frame, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            confirmed_repair_corrects_a_round_trip_that_losses_have_raised, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
