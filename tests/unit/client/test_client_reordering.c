@@ -1,4 +1,5 @@
-/* test_client_reordering.c: writers on a path that reorders frames, against real replicas. */
+/* test_client_reordering.c: clients on a path that reorders frames, against real replicas. */
+#include "engine/client/reader/fetch.h"
 #include "engine/client/writer/writer_internal.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
@@ -130,6 +131,73 @@ static void confirmed_repair_corrects_a_round_trip_that_losses_have_raised(void 
     assert_in_range(writer->control.trip.smoothed_ns, 2 * DELAY_NS, 20 * DELAY_NS);
 }
 
+/* ---- A reader, to which the test hands each frame. ---- */
+
+static struct fetch fetch;
+
+static void ignore_record(void *context, const struct fetch_record *record)
+{
+    (void)context;
+    (void)record;
+}
+
+static struct read_stream *open_stream(void)
+{
+    fetch_init(&fetch, &c->clients[0].mem, c->clients[0].client,
+               &(struct fetch_config){.receive = ignore_record}, c->w->now_ns);
+    fetch.stream.control.window.bytes = 100 * FRAME_BYTES_USUAL;
+    read_stream_open(&fetch.stream, 1, (struct read_point){0}, 1000, c->w->now_ns);
+    return &fetch.stream;
+}
+
+/* A frame with one record arrives, or one without that shows how far the node has sent. */
+static void receive(uint32_t number, uint16_t record_count)
+{
+    const struct client_read_result result = {.token = fetch.stream.token,
+                                              .now_ns = c->w->now_ns,
+                                              .reply = {.number = number,
+                                                        .offset = number - record_count,
+                                                        .record_count = record_count,
+                                                        .committed_offset = 1000}};
+    read_stream_put(&fetch.stream, &result, (struct read_point){0});
+    (void)read_stream_poll(&fetch.stream, (struct read_point){0}, c->w->now_ns);
+}
+
+static void reader_takes_a_heavy_loss_back(void **state)
+{
+    (void)state;
+    const struct window *window = &open_stream()->control.window;
+    receive(8, 0);
+    assert_true(window_is_paced(window));
+    receive(8, 1);
+    assert_false(window_is_paced(window));
+}
+
+static void reader_shrinks_once_for_the_frames_of_one_credit(void **state)
+{
+    (void)state;
+    const struct window *window = &open_stream()->control.window;
+    receive(20, 1);
+    assert_true(window_is_paced(window));
+    const uint32_t bytes = window->bytes;
+    receive(40, 1);
+    assert_int_equal(window->bytes, bytes);
+}
+
+static void reader_learns_from_a_frame_that_comes_after_its_request(void **state)
+{
+    (void)state;
+    struct read_stream *stream = open_stream();
+    stream->control.reordering = (struct reordering){DELAY_NS, c->w->now_ns};
+    receive(2, 1);
+    c->w->now_ns += DELAY_NS;
+    receive(3, 1);
+    assert_int_equal(stream->repair_frames, 1);
+    receive(1, 1);
+    assert_int_equal(stream->repair_frames, 0);
+    assert_int_equal(stream->control.reordering.peak_ns, 2 * DELAY_NS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +213,11 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(
             confirmed_repair_corrects_a_round_trip_that_losses_have_raised, setup, teardown),
+        cmocka_unit_test_setup_teardown(reader_takes_a_heavy_loss_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(reader_shrinks_once_for_the_frames_of_one_credit, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(reader_learns_from_a_frame_that_comes_after_its_request,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -137,6 +137,55 @@ static void follower_waits_as_long_as_frames_were_late(void **state)
     pair_assert_same(&pair);
 }
 
+/* Append an entry of a few frames. The path loses all that the leader sends before its last. */
+static void send_only_the_last_frame(void)
+{
+    pair_propose(&pair, 2 * FRAME_BYTES_USUAL);
+    pair.net.ports[1].tail += pair_send(&pair) - 1;
+    pair_receive(&pair);
+}
+
+static void second_gap_is_reported_while_the_first_is_open(void **state)
+{
+    (void)state;
+    begin(0, 0);
+    for (uint32_t i = 0; i < 2; i++) {
+        send_only_the_last_frame();
+        pair.now_ns += STREAM_GAP_NS;
+        assert_int_equal(stream_in_deadline_ns(&pair.in), pair.now_ns);
+        pair_ack(&pair);
+        assert_int_equal(stream_in_deadline_ns(&pair.in), UINT64_MAX);
+    }
+}
+
+static void frames_that_share_a_number_can_be_late(void **state)
+{
+    (void)state;
+    begin(1, RECORD_BYTES_MAX);
+    (void)pair_send(&pair);
+    held[0] = *pair_frame(&pair, 0);
+    *pair_frame(&pair, 0) = *pair_frame(&pair, 1);
+    *pair_frame(&pair, 1) = held[0];
+    pair_receive(&pair);
+    assert_int_equal(reordering_window_ns(&pair.in.reordering, pair.now_ns), REORDERING_MIN_NS);
+}
+
+static void repaired_loss_is_not_taken_back(void **state)
+{
+    (void)state;
+    begin(0, 0);
+    pair.follower.disk_held = true;
+    send_and_hold();
+    pair_run(&pair, 1, STREAM_GAP_NS);
+    while (pair.leader.counters.fragments_repaired < HELD_FRAMES) {
+        pair.now_ns += NS_PER_US;
+        assert_true(pair_send(&pair) > 0);
+    }
+    pair_receive(&pair);
+    pair_ack(&pair);
+    assert_true(window_is_paced(&pair.out.flight.window));
+}
+
 static void polls_end_a_patience_that_exceeds_the_round_trip(void **state)
 {
     (void)state;
@@ -145,6 +194,9 @@ static void polls_end_a_patience_that_exceeds_the_round_trip(void **state)
     send_and_hold();
     pair_run(&pair, 50, 100 * NS_PER_US);
     pair_assert_same(&pair);
+    send_only_the_last_frame(); /* Those polls do not count for the next gap. */
+    pair_ack(&pair);
+    assert_int_equal(stream_in_deadline_ns(&pair.in), pair.now_ns + 20 * NS_PER_MS);
 }
 
 static void repairs_do_not_pass_for_late_frames(void **state)
@@ -166,6 +218,7 @@ static void repair_beside(struct pair_side *released)
     pair_run(&pair, 20, 100 * NS_PER_US);
     pair_assert_same(&pair);
     assert_false(pair.out.flight.has_echo);
+    assert_int_equal(pair.in.reordering.peak_ns, 0);
     assert_int_equal(pair.leader.counters.fragments_repaired, lost);
     assert_int_equal(pair.out.flight.window.bytes, STREAM_WINDOW_FIRST_BYTES);
 }
@@ -253,6 +306,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(narrow_path_does_not_pass_for_congestion, setup, teardown),
         cmocka_unit_test_setup_teardown(leader_names_what_holds_a_stream_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(second_gap_is_reported_while_the_first_is_open, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(frames_that_share_a_number_can_be_late, setup, teardown),
+        cmocka_unit_test_setup_teardown(repaired_loss_is_not_taken_back, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
