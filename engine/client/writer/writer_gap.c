@@ -28,7 +28,7 @@ bool writer_open_gap(struct writer *writer, struct writer_request *request)
     return request->gap.due_ns != 0;
 }
 
-bool writer_count_lost(struct writer *writer,
+void writer_count_lost(struct writer *writer,
                        struct writer_request *request,
                        uint32_t frames,
                        uint64_t sent_ns)
@@ -36,8 +36,9 @@ bool writer_count_lost(struct writer *writer,
     window_bound_rtt(&writer->control.window,
                      min_u64(writer->now_ns - request->begun_ns, writer->control.shortest_ns));
     request->gap.lost_frames += frames;
-    return request->gap.due_ns == 0 &&
-           window_lost(&writer->control.window, frames, sent_ns, writer->now_ns);
+    if (request->gap.due_ns == 0) {
+        (void)window_lost(&writer->control.window, frames, sent_ns, writer->now_ns);
+    }
 }
 
 void writer_close_gap(struct writer *writer, struct writer_request *request, bool is_late)

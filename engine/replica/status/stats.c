@@ -140,8 +140,8 @@ uint32_t stats_write_followers(const struct follower_facts *facts,
                                struct wire_stats_reply *reply)
 {
     struct page page = {.out = out, .reply.first = request.first};
-    if (page_wants_next(
-            &page)) { /* A list is never empty, even if the leadership has just ended. */
+    /* A list is never empty, even if the leadership has just ended. */
+    if (page_wants_next(&page)) {
         page_add(&page, (struct wire_item){.name = "followers", .value = facts->count});
     }
     for (uint32_t i = 0; i < facts->count; i++) {
