@@ -41,7 +41,7 @@ else
 endif
 net_lib = static_library(
   'net',
-  'dpdk/client/endpoint.c', 'dpdk/client/shared_port.c', 'dpdk/memif/guard.c',
+  'dpdk/client/endpoint.c', 'dpdk/client/shared_port.c', 'dpdk/client/shared_queue.c', 'dpdk/memif/guard.c',
   'dpdk/inbox.c', 'dpdk/nic_dpdk_ring.c', 'dpdk/nic_dpdk_capture.c', 'dpdk/nic_dpdk_device.c',
   'dpdk/nic_dpdk_drivers.c', 'dpdk/nic_dpdk_eal.c', 'dpdk/nic_dpdk_hand_over.c',
   'dpdk/nic_dpdk_open.c', 'dpdk/nic_dpdk_pool.c', 'dpdk/nic_dpdk_port.c', 'dpdk/nic_dpdk_steering.c',

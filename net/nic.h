@@ -76,7 +76,10 @@ struct nic_ops {
     uint32_t (*tx_burst)(struct nic *nic, const struct nic_send *sends, uint32_t count);
     int (*wait_fd)(const struct nic *nic);
     void (*close)(struct nic *nic);
-    bool (*has_frame)(struct nic *nic); /* NULL, unless the port signals late. */
+    /* Only a port that clients share has these. */
+    bool (*has_frame)(struct nic *nic);
+    int (*begin_sleep)(struct nic *nic);
+    void (*end_sleep)(struct nic *nic);
 };
 
 /* First member of every implementation. */
@@ -92,10 +95,11 @@ struct nic {
     /* The port holds received frames that its descriptor does not signal: receive again before
      * waiting for it. Only a full burst leaves it set. */
     bool has_more_frames;
-    bool was_drained;        /* The last system call left no frame. Only sockets set it. */
+    bool was_drained;        /* The last burst left no frame. A port need not set it. */
     bool was_cut_short;      /* The last burst may have left frames, even if it returned none. */
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     bool shares_device;      /* It is one of several queues of a port. */
+    bool signals_late;       /* See nic_signals_late(). */
     struct capture *capture; /* NULL: no capture. */
     struct nic *inner;       /* The port that this layer wraps; NULL: it is no layer. */
 };
@@ -156,7 +160,8 @@ static inline void nic_take_back(struct nic *nic, uint32_t count)
     device->counters.tx_no_buffer -= device->refuses_for_buffers ? count : 0;
 }
 
-/* A descriptor that becomes readable when a frame may have arrived, or -1 if the port has none. */
+/* A descriptor that becomes readable when a frame may have arrived, or -1 if the port has none.
+ * From the first call on, a shared port makes system calls to signal the frames. */
 static inline int nic_wait_fd(const struct nic *nic)
 {
     return nic->ops->wait_fd(nic);
@@ -166,6 +171,13 @@ static inline int nic_wait_fd(const struct nic *nic)
  * a thread polls it in the caller's place. */
 static inline bool nic_signals_late(struct nic *nic)
 {
+    return nic_device(nic)->signals_late;
+}
+
+/* Whether the port is a client's part of a device. Its user avoids nic_wait_fd() with the next
+ * three functions. */
+static inline bool nic_is_shared(struct nic *nic)
+{
     return nic_device(nic)->ops->has_frame != NULL;
 }
 
@@ -173,6 +185,21 @@ static inline bool nic_signals_late(struct nic *nic)
 static inline bool nic_has_frame(struct nic *nic)
 {
     return nic_device(nic)->ops->has_frame(nic_device(nic));
+}
+
+/* Returns a descriptor like that of nic_wait_fd(), which signals only until nic_end_sleep(). */
+static inline int nic_begin_sleep(struct nic *nic)
+{
+    struct nic *device = nic_device(nic);
+    return device->ops->begin_sleep != NULL ? device->ops->begin_sleep(device) : nic_wait_fd(nic);
+}
+
+static inline void nic_end_sleep(struct nic *nic)
+{
+    struct nic *device = nic_device(nic);
+    if (device->ops->end_sleep != NULL) {
+        device->ops->end_sleep(device);
+    }
 }
 
 /* The descriptor for a loop that would rather poll the port than learn of a frame late. */

@@ -23,6 +23,8 @@
 
 /* What ends one wait. */
 struct wait {
+    struct nic *nic;
+    /* The first is the port's. A shared port has one only during a sleep. */
     struct pollfd wanted[2 + THOLE_WAIT_OTHERS_MAX];
     uint32_t count; /* Without the eventfd, which only a sleep needs. */
     struct wakeup *wakeup;
@@ -42,7 +44,7 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
 }
 
 /* This function and the others that take a `wait` return like ppoll(2). */
-static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
+static int sleep_on_descriptors(struct wait *wait, uint64_t now_ns)
 {
     uint64_t left_ns = wait->until_ns > now_ns ? wait->until_ns - now_ns : 0;
     struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_SEC),
@@ -57,6 +59,14 @@ static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
                     ? ppoll(wait->wanted, wait->count + 1, timeout, wait->blocked)
                     : 1;
     wakeup_end_sleep(wait->wakeup, event->revents != 0);
+    return ready;
+}
+
+static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
+{
+    wait->wanted[0].fd = nic_begin_sleep(wait->nic);
+    int ready = sleep_on_descriptors(wait, now_ns);
+    nic_end_sleep(wait->nic);
     return ready;
 }
 
@@ -80,6 +90,7 @@ static int poll_until_ready(struct wait *wait, uint64_t end_ns, enum busy_poll_r
     int ready = 0;
     while (ready == 0 && clock_now_ns() < end_ns) {
         ready = poll_once(wait);
+        ready = ready != 0 ? ready : nic_is_shared(wait->nic) && nic_has_frame(wait->nic);
     }
     *result = ready > 0 ? BUSY_POLL_HIT : BUSY_POLL_MISS;
     return ready;
@@ -171,11 +182,14 @@ int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count
     ASSERT(count <= THOLE_WAIT_OTHERS_MAX);
     uint64_t due_ns = thole_deadline_ns(client);
     uint64_t now_ns = clock_now_ns();
-    struct wait wait = {.wanted = {{.fd = nic_wait_fd(client->nic), .events = POLLIN}},
-                        .count = 1 + count,
-                        .wakeup = &client->wakeup,
-                        .until_ns = min_u64(due_ns, until_ns)};
-    if (wait.wanted[0].fd < 0 || wait.until_ns <= now_ns) {
+    bool is_shared = nic_is_shared(client->nic);
+    struct wait wait = {
+        .nic = client->nic,
+        .wanted = {{.fd = is_shared ? -1 : nic_wait_fd(client->nic), .events = POLLIN}},
+        .count = 1 + count,
+        .wakeup = &client->wakeup,
+        .until_ns = min_u64(due_ns, until_ns)};
+    if ((!is_shared && wait.wanted[0].fd < 0) || wait.until_ns <= now_ns) {
         return 0;
     }
     for (uint32_t i = 0; i < count; i++) {

@@ -45,6 +45,19 @@ foreach name, parts : device_tests
   )
 endforeach
 
+test(
+  'shared_port',
+  executable(
+    'test_shared_port', 'test_shared_port.c', include_directories: root, dependencies: [engine, net, threads, cmocka],
+    link_with: thole_objects, override_options: gnu11 + unoptimized,
+    link_args: [
+      '-Wl,--wrap=nic_dpdk_port_open,--wrap=nic_dpdk_port_facts,--wrap=nic_dpdk_port_failure',
+      '-Wl,--wrap=nic_dpdk_port_destination,--wrap=nic_dpdk_port_set_source,--wrap=eventfd_write,--wrap=poll',
+    ],
+  ),
+  suite: ['ci', 'asan', 'tsan'], timeout: 120,
+)
+
 # These need root. Each replaces one function of a library.
 foreach name, wrapped : {'nic_hosts': 'rte_hypervisor_get', 'xdp_program': 'bpf_prog_load'}
   test(

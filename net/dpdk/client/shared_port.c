@@ -11,12 +11,13 @@
 #include "net/kernel/link_socket.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
-#define PORTS_MAX 4u       /* Open at the same time. EAL reserves addresses for all at its start. */
-#define POLL_NS   1000000u /* Between the thread's polls of a device without a descriptor. */
+#define PORTS_MAX 4u /* Open at the same time. EAL reserves addresses for all at its start. */
 
 #define TURN_NS     1500000000u /* Open vSwitch tries to connect once a second. */
 #define XDP_RETRIES 20u
@@ -29,8 +30,9 @@ struct shared_port {
     struct nic_port_facts facts; /* Of its first open. */
     pthread_t thread;
     sem_t done; /* With the first open. */
-    sem_t stop;
-    int result; /* Of the first open, like `fault`. */
+    _Atomic bool must_stop;
+    int event_fd; /* Ends the thread's wait. */
+    int result;   /* Of the first open, like `fault`. */
     struct fault fault;
     uint32_t queue_count;
     struct shared_queue queues[];
@@ -64,7 +66,7 @@ static bool is_patient(void *context, uint64_t waited_ns)
     if (port->facts.mtu == 0) { /* The first open. */
         return waited_ns < PORT_LINK_WAIT_NS;
     }
-    return (waited_ns < TURN_NS || devices_waiting == 0) && !port_thread_is_posted(&port->stop);
+    return (waited_ns < TURN_NS || devices_waiting == 0) && !port->must_stop;
 }
 
 static int device_open(struct shared_port *port, struct fault *fault)
@@ -124,15 +126,43 @@ static void device_close(struct shared_port *port)
     (void)pthread_mutex_unlock(&devices_mutex);
 }
 
-/* Returns false if the thread must end. Clients wait for the descriptor of a device themselves, so
- * there the thread only has to answer ARP. */
-static bool wait_for_turn(struct shared_port *port)
+/* Wait for `event_fd` and the first `count` of `wanted`, which has room for one more. */
+static void
+wait_for_turn(struct shared_port *port, struct pollfd *wanted, uint32_t count, uint64_t timeout_ns)
 {
-    const struct nic *device = port->queues[0].device;
-    if (device == NULL) {
-        return !port_thread_wait(&port->stop, PORT_CHECK_NS);
+    wanted[count] = (struct pollfd){.fd = port->event_fd, .events = POLLIN};
+    bool has_error = poll(wanted, count + 1, (int)(timeout_ns / NS_PER_MS)) < 0;
+    if (wanted[count].revents != 0) {
+        (void)eventfd_read(port->event_fd, &(eventfd_t){0});
     }
-    return !port_thread_wait(&port->stop, nic_wait_fd(device) < 0 ? POLL_NS : PORT_ABSENT_NS);
+    for (uint32_t i = 0; i < count; i++) {
+        has_error |= (wanted[i].revents & ~POLLIN) != 0;
+    }
+    if (has_error) { /* A socket keeps reporting that its interface went down. */
+        clock_sleep_ns(STAND_IN_PERIOD_NS);
+    }
+}
+
+static void stand_in(struct shared_port *port)
+{
+    struct pollfd wanted[PORT_QUEUES_MAX + 1];
+    uint32_t count = 0;
+    uint64_t timeout_ns = PORT_ABSENT_NS;
+    uint64_t now_ns = clock_now_ns();
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        struct shared_queue *queue = &port->queues[i];
+        switch (shared_queue_stand_in(queue, now_ns)) {
+        case STAND_IN_RESTS:
+            break;
+        case STAND_IN_POLLS:
+            timeout_ns = STAND_IN_PERIOD_NS;
+            break;
+        case STAND_IN_WATCHES:
+            wanted[count++] = (struct pollfd){.fd = nic_wait_fd(queue->device), .events = POLLIN};
+            break;
+        }
+    }
+    wait_for_turn(port, wanted, count, timeout_ns);
 }
 
 static void take_turn(struct shared_port *port)
@@ -140,13 +170,14 @@ static void take_turn(struct shared_port *port)
     const struct nic *device = port->queues[0].device;
     if (device == NULL) {
         struct fault ignored; /* The endpoints report that the link is down. */
-        (void)device_open(port, &ignored);
+        wait_for_turn(port, &(struct pollfd){0}, 0, PORT_CHECK_NS);
+        if (!port->must_stop) {
+            (void)device_open(port, &ignored);
+        }
     } else if (nic_dpdk_port_failure(device) != NIC_PORT_WORKS && !is_pci(port)) {
         device_close(port);
     } else {
-        for (uint32_t i = 0; i < port->queue_count; i++) {
-            shared_queue_stand_in(&port->queues[i]);
-        }
+        stand_in(port);
     }
 }
 
@@ -165,7 +196,7 @@ static void *port_run(void *context)
         port->facts = nic_dpdk_port_facts(port->queues[0].device);
     }
     (void)sem_post(&port->done);
-    while (port->result == 0 && wait_for_turn(port)) {
+    while (port->result == 0 && !port->must_stop) {
         take_turn(port);
     }
     if (port->queues[0].device != NULL) {
@@ -178,10 +209,12 @@ static void *port_run(void *context)
 
 static void port_free(struct shared_port *port)
 {
-    (void)sem_post(&port->stop);
+    port->must_stop = true;
+    (void)eventfd_write(port->event_fd, 1);
     int result = pthread_join(port->thread, NULL);
     ASSERT(result == 0);
     table[port->number] = NULL;
+    (void)close(port->event_fd);
     free(port);
 }
 
@@ -198,15 +231,23 @@ static int port_create(uint32_t number,
     }
     *port = (struct shared_port){.config = *config, .number = number, .queue_count = count};
     port->link = *link;
+    port->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (port->event_fd < 0) {
+        int error = errno;
+        fault_set(fault, FAULT_ENVIRONMENT, "no descriptor for a port: %s. See `ulimit -n`",
+                  strerror(error));
+        free(port);
+        return -error;
+    }
     for (uint32_t i = 0; i < count; i++) {
-        shared_queue_init(&port->queues[i], config, i);
+        shared_queue_init(&port->queues[i], config, i, port->event_fd);
     }
     (void)sem_init(&port->done, 0, 0);
-    (void)sem_init(&port->stop, 0, 0);
     int result = port_thread_start(&port->thread, port_run, port);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread of a port: %s",
                   strerror(-result));
+        (void)close(port->event_fd);
         free(port);
         return result;
     }
@@ -324,6 +365,16 @@ int shared_port_open(struct nic **nic, const struct client_port_config *config, 
     }
     (void)pthread_mutex_unlock(&table_mutex);
     return result;
+}
+
+int shared_port_open_beside(struct nic **nic, const struct nic *other, struct fault *fault)
+{
+    ASSERT(other->ops->close == close_endpoint);
+    const struct shared_port *port = endpoint_context(other);
+    struct client_port_config config = port->config;
+    config.queue = endpoint_queue_number(other);
+    config.owns_queue = false;
+    return shared_port_open(nic, &config, fault);
 }
 
 struct shared_port_facts shared_port_facts(const struct nic *nic)

@@ -19,6 +19,10 @@
 MUST_USE int
 shared_port_open(struct nic **nic, const struct client_port_config *config, struct fault *fault);
 
+/* Likewise, on the queue of the endpoint `other`. */
+MUST_USE int
+shared_port_open_beside(struct nic **nic, const struct nic *other, struct fault *fault);
+
 /* Of the port behind such an endpoint. */
 struct shared_port_facts {
     struct nic_spec spec;

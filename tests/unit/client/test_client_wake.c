@@ -123,6 +123,7 @@ static void a_sleeping_owner_costs_one_write_on_both_kinds_of_port(void **state)
     (void)state;
     assert_woken(thole_serve);
     f.ops.has_frame = has_no_frame;
+    f.net.ports[0].nic.signals_late = true;
     assert_woken(thole_serve);
     assert_int_equal(f.writes, 2);
     assert_int_equal(f.opens, 1);
