@@ -1,13 +1,16 @@
 /* commit_cost.c: the load whose instructions bench/cost counts.
  *
  *     commit-cost BYTES OUTSTANDING RECORDS plain|keys [time]
+ *     commit-cost BYTES OUTSTANDING RECORDS sessions
  *
  * One thread steps a client of thole.h and three replicas over DPDK's ring, with frames for an MTU
  * of 1500. The clock is virtual, so the work does not depend on the machine's speed. With
  * OUTSTANDING 0 each role polls RECORDS times and finds nothing. The program prints the number of
  * records or polls since begin_counting().
  *
- * bench/cost names that function and cost_*() to callgrind.
+ * With `sessions` each outstanding record has a client of its own.
+ *
+ * bench/cost names begin_counting() and cost_*() to callgrind.
  *
  * With `time` and OUTSTANDING 1, each line of the input starts RECORDS commits. The program answers
  * with their median nanoseconds in the client, in the leader, in one follower, and on the path that
@@ -19,6 +22,7 @@
 #include "engine/client/thole_embed.h"
 #include "engine/keys/port_keys.h"
 #include "engine/replica/replica.h"
+#include "engine/wire/layout.h"
 #include "net/dpdk/nic_dpdk_ring.h"
 #include "storage/disks/disk_memory.h"
 #include "storage/layout/format.h"
@@ -38,6 +42,7 @@
 #define EMPTY_ROUND_NS   100u
 #define WARMUP_ROUNDS    100u /* In which the writer's window grows. */
 #define ROUNDS_MAX       10000000u
+#define CLIENTS_MAX      64u
 #define OUTCOMES_MAX     256u
 
 /* The compiler neither inlines nor renames such a function. meson.build forbids copies of it. */
@@ -62,11 +67,21 @@ static const struct step commit_steps[] = {
 };
 #define STEP_COUNT (sizeof commit_steps / sizeof commit_steps[0])
 
+/* The ring has few ports, so sessions share one. The rig hands each frame to its client. */
+struct session_port {
+    struct nic nic;
+    struct nic *ring;
+    const struct nic_frame *frame; /* For the client that polls next, or NULL. */
+};
+
 struct rig {
     struct nic *nics[NODE_COUNT + 1]; /* The last one is the client's. */
     struct mem mems[NODE_COUNT];
     struct replica *replicas[NODE_COUNT]; /* After the election the first one leads. */
     struct thole *client;
+    struct thole *sessions[CLIENTS_MAX];
+    uint32_t session_count;
+    struct session_port session_port;
     struct fault fault;
     uint64_t record_bytes;
     uint64_t outstanding_max;
@@ -121,11 +136,11 @@ NAMED static void cost_client(struct rig *rig, uint64_t outstanding_max)
         struct thole_completion outcomes[OUTCOMES_MAX];
         uint32_t count = thole_next(rig->client, outcomes, OUTCOMES_MAX);
         require(count > 0, "an event was no outcome");
-        /* The only writer of a log has committed all earlier records if this offset is right. */
+        /* All earlier records are committed if this offset is right. */
         const struct thole_completion *last = &outcomes[count - 1];
         rig->committed_count += count;
-        require(last->outcome == THOLE_COMMITTED && last->offset == last->tag &&
-                    last->tag + 1 == rig->committed_count,
+        require(last->outcome == THOLE_COMMITTED && last->offset + 1 == rig->committed_count &&
+                    (last->offset == last->tag || rig->session_count > 0),
                 "a record was not committed at its offset");
         waiting -= (int)count;
     }
@@ -145,6 +160,62 @@ NAMED static uint32_t cost_follower(struct rig *rig, uint32_t number)
 NAMED static uint32_t cost_disk(struct disk *disk, const struct disk_io *ios, uint32_t count)
 {
     return memory_ops->submit(disk, ios, count);
+}
+
+/* ---- Sessions. ---- */
+
+static uint32_t session_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
+{
+    (void)frames_max;
+    const struct session_port *port = (void *)nic;
+    if (port->frame != NULL) {
+        frames[0] = *port->frame;
+    }
+    return port->frame != NULL;
+}
+
+static void session_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
+{
+    (void)frames, (void)count;
+    ((struct session_port *)(void *)nic)->frame = NULL;
+}
+
+static uint32_t session_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
+{
+    return nic_tx_burst(((struct session_port *)(void *)nic)->ring, sends, count);
+}
+
+static struct thole *receiver_of(const struct rig *rig, const struct nic_frame *frame)
+{
+    struct header_layout header;
+    memcpy(&header, frame->data, sizeof header);
+    uint32_t i = 0;
+    while (client_id(thole_core(rig->sessions[i])) != header.to_incarnation) {
+        require(++i < rig->session_count, "a frame is for no session");
+    }
+    return rig->sessions[i];
+}
+
+/* A client polls only for a frame, a record or a timer, as in an event loop. */
+static void step_sessions(struct rig *rig, bool appends)
+{
+    struct session_port *port = &rig->session_port;
+    struct nic_frame frame;
+    while (nic_rx_burst(port->ring, &frame, 1) == 1) {
+        rig->client = receiver_of(rig, &frame);
+        for (port->frame = &frame; port->frame != NULL;) {
+            cost_client(rig, 0);
+        }
+        nic_rx_release(port->ring, &frame, 1);
+    }
+    for (uint32_t i = 0; i < rig->session_count; i++) {
+        rig->client = rig->sessions[i];
+        if (appends && thole_pending(rig->client) == 0) {
+            cost_client(rig, rig->appended_count - rig->committed_count + 1);
+        } else if (thole_deadline_ns(rig->client) <= virtual_ns) {
+            cost_client(rig, 0);
+        }
+    }
 }
 
 /* ---- Rounds. ---- */
@@ -167,7 +238,11 @@ static void run_round(struct rig *rig, uint64_t outstanding_max)
         }
         return;
     }
-    cost_client(rig, outstanding_max);
+    if (rig->session_count > 0) {
+        step_sessions(rig, outstanding_max > 0);
+    } else {
+        cost_client(rig, outstanding_max);
+    }
     (void)cost_leader(rig);
     for (uint32_t i = 1; i < NODE_COUNT; i++) {
         while (cost_follower(rig, i) >= RX_BURST_MAX) {
@@ -353,24 +428,43 @@ static void elect_leader(struct rig *rig)
     }
 }
 
-static void open_client(struct rig *rig)
+static void open_client(struct rig *rig, struct nic *nic)
 {
-    struct thole_port port = {
-        .nic = rig->nics[NODE_COUNT], .cluster = CLUSTER, .node_count = NODE_COUNT};
+    struct thole_port port = {.nic = nic, .cluster = CLUSTER, .node_count = NODE_COUNT};
     for (uint8_t i = 0; i < NODE_COUNT; i++) {
         port.nodes[i] = (struct client_node){(uint8_t)(i + 1), addresses[i]};
     }
-    const struct thole_setup setup = {.port = &port, .seed = 1};
-    int result = thole_open_with(&(struct thole_settings){0}, &setup, &rig->client, &rig->fault);
+    const struct thole_setup setup = {.port = &port, .seed = 1 + rig->session_count};
+    const struct thole_settings usual = {0};
+    const struct thole_settings small = {.memory_bytes = 2u << 20, .records_max = 64};
+    int result = thole_open_with(nic == &rig->session_port.nic ? &small : &usual, &setup,
+                                 &rig->client, &rig->fault);
     require(result == 0, rig->fault.text);
+}
+
+static void open_sessions(struct rig *rig)
+{
+    static const struct nic_ops ops = {.rx_burst = session_rx_burst,
+                                       .rx_release = session_rx_release,
+                                       .tx_burst = session_tx_burst};
+    require(rig->outstanding_max > 1 && rig->outstanding_max <= CLIENTS_MAX,
+            "give 2 to 64 sessions");
+    struct nic *ring = rig->nics[NODE_COUNT];
+    rig->session_port = (struct session_port){.nic = *ring, .ring = ring};
+    rig->session_port.nic.ops = &ops;
+    while (rig->session_count < rig->outstanding_max) {
+        open_client(rig, &rig->session_port.nic);
+        rig->sessions[rig->session_count++] = rig->client;
+    }
 }
 
 int main(int argc, char **argv)
 {
     static struct rig rig;
     is_timed = argc == 6 && strcmp(argv[5], "time") == 0 && strcmp(argv[2], "1") == 0;
-    require(argc == 5 || is_timed, "usage: commit-cost BYTES OUTSTANDING RECORDS plain|keys, or "
-                                   "BYTES 1 RECORDS plain|keys time");
+    require(argc == 5 || is_timed,
+            "usage: commit-cost BYTES OUTSTANDING RECORDS plain|keys|sessions, or "
+            "BYTES 1 RECORDS plain|keys time");
     rig.record_bytes = strtoull(argv[1], NULL, 10);
     rig.outstanding_max = strtoull(argv[2], NULL, 10);
     open_ports(&rig, strcmp(argv[4], "keys") == 0);
@@ -378,7 +472,11 @@ int main(int argc, char **argv)
         open_replica(&rig, i);
     }
     elect_leader(&rig);
-    open_client(&rig);
+    if (strcmp(argv[4], "sessions") == 0) {
+        open_sessions(&rig);
+    } else {
+        open_client(&rig, rig.nics[NODE_COUNT]);
+    }
     uint64_t count = run_load(&rig, strtoull(argv[3], NULL, 10));
     for (char line[64]; is_timed && fgets(line, sizeof line, stdin) != NULL;) {
         time_commits(&rig, count);
