@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 
 from . import network
-from .built import LOAD, XDP_SOCKETS
+from .built import LOAD, MANY_CLIENTS, XDP_SOCKETS
 from .processes import PATIENCE_S, Failed, call, call_json, running
 from .switch import Switch
 
@@ -34,6 +34,7 @@ class Row:
     xdp_mode: str | None = None  # As the kernel reports it.
     baseline: str = "udp-polling"  # For the ratio of p50.
     is_goal_of: str = ""  # The row on AF_XDP whose rate is compared with this one.
+    clients_baseline: str = ""  # For the ratio of the rates with many clients.
     left_out: str | None = None
     failure: str | None = None
     figures: dict[str, list[float]] = dataclasses.field(default_factory=dict)
@@ -41,6 +42,11 @@ class Row:
     @property
     def has_switch(self) -> bool:
         return self.node_net.startswith("virtio")
+
+    @property
+    def has_many_clients(self) -> bool:
+        """Such a program always polls, and sends no runs. So some rows would repeat others."""
+        return self.nodes > 0 and not self.splits_runs and (self.polls or self.node_net != "udp")
 
     @property
     def interfaces(self) -> list[str]:
@@ -79,13 +85,20 @@ ROWS = [
     *cluster_rows("memory", ""),
     *cluster_rows("dsync", "-durable"),
 ]
+ROWS += [dataclasses.replace(row, name=f"{row.name}-durable", durability="dsync", is_goal_of="",
+                             baseline="udp-veth-durable", figures={})
+         for row in ROWS if row.name in ("udp-veth", "af_xdp", "vhost")]
 
 
 def choose_baselines(rows: list[Row]) -> None:
-    """AF_XDP is compared with UDP on the same interfaces, if that is among the rows."""
+    """AF_XDP is compared with UDP on the same interfaces, if that is among the rows. With many
+    clients every port is."""
     on_veth = {row.is_goal_of: row.name for row in rows if row.on_veth}
     for row in rows:
         row.baseline = on_veth.get(row.name, row.baseline)
+        row.clients_baseline = next(
+            (other.name for other in rows if other.on_veth and
+             (other.nodes, other.durability) == (row.nodes, row.durability)), row.baseline)
 
 
 def make_links() -> None:
@@ -180,6 +193,10 @@ def run_loads(row: Row, options: argparse.Namespace) -> str:
                       int(options.seconds * 1000),
                       "wait" if not row.polls else "yield" if is_crowded else "poll",
                       ",".join(map(str, pids)), *(size for load in LOADS.values() for size in load))
+        if options.clients and row.has_many_clients:
+            output += call(*client, "taskset", "-c", cpus[-1], options.build / MANY_CLIENTS,
+                           "cluster.ini", int(options.seconds * 1000),
+                           "yield" if is_crowded else "poll", *options.clients)
     return output
 
 
@@ -196,8 +213,11 @@ def measure(row: Row, options: argparse.Namespace) -> dict[str, float]:
     if row.nodes == 0:
         return measure_sockets(row, options)
     figures = {}
-    for name, line in zip(LOADS, run_loads(row, options).splitlines(), strict=True):
-        found = json.loads(line)
+    results = [json.loads(line) for line in run_loads(row, options).splitlines()]
+    for found in results[len(LOADS):]:
+        for key in "per_s", "p50_ns", "p99_ns", "busy_share":
+            figures[f"clients_{found['clients']}_{key}"] = found[key]
+    for name, found in zip(LOADS, results[:len(LOADS)], strict=True):
         found["cpu_ns"] = found["client_cpu_ns"] + found["node_cpu_ns"]
         figures[f"{name}_per_s"] = found["records"] * 1e9 / found["ns"]
         for key in "cpu_ns", "client_cpu_ns", "node_cpu_ns":

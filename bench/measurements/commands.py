@@ -13,6 +13,10 @@ from .table import Figure, Goal, Table, numbers, ratios
 P50_GOALS = {"memif": Goal(high=0.5), "3-af_xdp": Goal(high=0.8)}
 XDP_GOALS = {"udp-veth": Goal(low=0.7), "xdp-sockets": Goal(low=0.7), "3-udp-veth": Goal(low=0.9),
              "3-udp-veth-durable": Goal(low=0.7)}
+CLIENT_ROWS = ["udp-veth", "af_xdp", "vhost", "memif", "udp-veth-durable", "af_xdp-durable",
+               "vhost-durable", "3-udp-veth", "3-af_xdp", "3-udp-veth-durable", "3-af_xdp-durable"]
+CLIENT_GOALS = {("3-af_xdp", 64): Goal(low=1.25), ("vhost", 64): Goal(low=4),
+                ("vhost-durable", 1000): Goal(low=3)}
 
 
 def result_of(command: str, *words: object) -> Any:
@@ -23,8 +27,8 @@ def measure_bypass(setup: Setup) -> Table:
     table = Table(["row", "a commit, p50", "ratio to `udp`", "records of 1 KiB",
                    "ratio to `udp`", "AF_XDP's rate / this rate"])
     result = result_of("bypass", "--build", setup.build, "--seconds", 0.1, "--rounds",
-                       setup.rounds(7))
-    rows = result["rows"] + result["floor_rows"] + result["cluster_rows"]
+                       setup.rounds(7), "--clients", 0)
+    rows = result["rows"] + result["floor_rows"] + result["cluster_rows"] + result["durable_rows"]
     rates = {row["name"]: row["figures"]["large_per_s"] for row in rows
              if not row["failure"] and not row["left_out"]}
     bases = {row["name"]: rates[row["baseline"]] for row in rows if row["baseline"] in rates}
@@ -44,6 +48,30 @@ def measure_bypass(setup: Setup) -> Table:
                       Figure(ratios(rates[name], bases[name])) if name in bases else "",
                       Figure(found["xdp_ratio"], goal=XDP_GOALS.get(name))
                       if "xdp_ratio" in found else "")
+    return table
+
+
+def measure_many_clients(setup: Setup) -> Table:
+    table = Table(["row", "clients", "thousand records/s", "ratio to `udp`", "p50", "p99",
+                   "the program is busy"])
+    counts = [8] if setup.is_quick else [64, 1000]
+    if not setup.is_root:
+        setup.left_out.append("the rows on veth need root")
+    result = result_of("bypass", "--build", setup.build, "--seconds", setup.seconds(0.5),
+                       "--rounds", setup.rounds(), "--clients", ",".join(map(str, counts)),
+                       *(CLIENT_ROWS if setup.is_root else ["udp-polling", "vhost", "memif"]))
+    for row in result["rows"] + result["durable_rows"] + result["cluster_rows"]:
+        if row["failure"]:
+            setup.failures.append(f"{row['name']}: {row['failure']}")
+            continue
+        for count in counts:
+            rates, gains, p50_us, p99_us, busy = (
+                [value / unit for value in row["figures"].get(f"clients_{count}_{key}", [])]
+                for key, unit in [("per_s", 1e3), ("ratio", 1), ("p50_ns", 1e3), ("p99_ns", 1e3),
+                                  ("busy_share", 0.01)])
+            table.add(f"`{row['name']}`", f"{count:,}", Figure(rates),
+                      Figure(gains, goal=CLIENT_GOALS.get((row["name"], count))),
+                      Figure(p50_us, "us"), Figure(p99_us, "us"), Figure(busy, "%"))
     return table
 
 

@@ -5,6 +5,10 @@ speed_programs = [
     dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
   ),
   executable(
+    'many-clients', 'many_clients.c', '../../engine/node/polling_thread.c', include_directories: root,
+    dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
+  ),
+  executable(
     'library-driver', '../targets/library_driver.c', '../targets/line_driver.c', include_directories: root,
     dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
   ),

@@ -12,7 +12,7 @@ import harness
 from harness import network
 
 SCRIPT = os.path.join(harness.REPOSITORY, "bench", "bypass")
-SHORT = ["--rounds", "1", "--seconds", "0.02"]
+SHORT = ["--rounds", "1", "--seconds", "0.02", "--clients", "3"]
 
 
 class Bypass(harness.Case):
@@ -23,8 +23,8 @@ class Bypass(harness.Case):
         self.assert_exit(done, code)
         self.assertEqual(os.listdir(self.folder), [])
         found = self.object_of(done)
-        return {row["name"]: row
-                for row in found["rows"] + found["floor_rows"] + found["cluster_rows"]}
+        return {row["name"]: row for key in ("rows", "floor_rows", "cluster_rows", "durable_rows")
+                for row in found[key]}
 
     def test_every_row_has_latency_rate_and_cpu_time(self):
         network.need()
@@ -50,6 +50,16 @@ class Bypass(harness.Case):
             self.assertEqual([rows[udp]["xdp_mode"], rows[xdp]["xdp_mode"]], [None, mode])
             udp_ns, xdp_ns = (row["figures"]["commit_p50_ns"][0] for row in rows.values())
             self.assertEqual(rows[xdp]["figures"]["commit_p50_ratio"], [xdp_ns / udp_ns])
+
+    def test_many_clients_are_compared_with_udp_on_veth_at_the_same_durability(self):
+        network.need()
+        rows = self.measure("udp-veth", "vhost", "udp-veth-durable", "vhost-durable")
+        for suffix in "", "-durable":
+            udp, vhost = (rows[name + suffix]["figures"] for name in ("udp-veth", "vhost"))
+            self.assertEqual(vhost["clients_3_ratio"],
+                             [vhost["clients_3_per_s"][0] / udp["clients_3_per_s"][0]])
+            self.assertTrue(0 < vhost["clients_3_p50_ns"][0] <= vhost["clients_3_p99_ns"][0])
+            self.assertTrue(0 < vhost["clients_3_busy_share"][0] <= 1)
 
     def test_nodes_and_program_take_equal_turns_and_the_bridge_has_no_firewall(self):
         network.need()
@@ -100,7 +110,8 @@ class Bypass(harness.Case):
             shutil.copy(Path(harness.BUILD, name), build / name)
         (build / library).with_name("libthole-dpdk.so.0").symlink_to(library.name)  # Without ports.
         process = self.background("--build", build, *SHORT, "--json", "udp-waiting", "memif",
-                                  program=SCRIPT, env={**os.environ, "LD_LIBRARY_PATH": ""})
+                                  "--clients", "0", program=SCRIPT,
+                                  env={**os.environ, "LD_LIBRARY_PATH": ""})
         rows = self.rows_of(self.finished(process), 1)
         self.assertIn("libthole-dpdk0", rows["memif"]["failure"])
         self.assertEqual((rows["memif"]["figures"], rows["udp-waiting"]["failure"]), ({}, None))
@@ -131,7 +142,7 @@ class Bypass(harness.Case):
             rows = self.rows_of(self.finished(self.background(
                 "-f", "--seccomp-bpf", "-o", path, "-e", "trace=/^send,write", SCRIPT, row,
                 "--build", harness.BUILD, "--rounds", "1", "--seconds", str(seconds), "--json",
-                program="strace")))
+                "--clients", "0", program="strace")))
             commits = rows[row]["figures"]["commit_per_s"][0] * seconds
             if commits >= 100:
                 return len(re.findall(r"(?m)^\d+ +\w+\(", Path(path).read_text("ascii"))) / commits

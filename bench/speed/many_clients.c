@@ -1,0 +1,164 @@
+/* many_clients.c: the load of bench/bypass in which each client has one record in flight.
+ *
+ *     many-clients CLUSTER.INI MILLISECONDS poll|yield CLIENTS...
+ *
+ * One thread polls clients of thole.h in turn. With `yield` it shares its CPU with a node. The
+ * numbers of clients ascend, and the program prints one JSON object for each.
+ */
+#include "engine/base/clock.h"
+#include "engine/base/histogram.h"
+#include "engine/client/thole.h"
+#include "engine/node/polling_thread.h"
+
+#include <inttypes.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#define CLIENTS_MAX   1000u
+#define RECORD_BYTES  256u
+#define MEMORY_BYTES  (2u << 20)
+#define RECORDS_MAX   64u
+#define WARM_UP_SHARE 4u /* The warm-up takes this part of a load's length. */
+
+/* A poller that never yields can keep the kernel from completing a write for milliseconds. */
+#define EMPTY_POLLS_PER_YIELD   64u
+#define EMPTY_POLLS_BESIDE_NODE 8u
+
+struct writer {
+    struct thole *client;
+    uint64_t sent_ns; /* 0: it has no record in flight. */
+};
+
+struct load {
+    struct writer writers[CLIENTS_MAX];
+    uint32_t writer_count;
+    uint32_t polls_per_yield;
+    struct histogram latency;
+    uint64_t busy_ns; /* In polls that had an outcome, and in the appends after them. */
+};
+
+static void require(bool holds, const char *failure)
+{
+    if (!holds) {
+        fprintf(stderr, "many-clients: %s\n", failure);
+        exit(1);
+    }
+}
+
+static void add_writer(struct load *load, const char *path)
+{
+    const struct thole_settings settings = {.size = sizeof settings,
+                                            .config_path = path,
+                                            .memory_bytes = MEMORY_BYTES,
+                                            .records_max = RECORDS_MAX};
+    struct thole_error error;
+    struct thole *client = thole_client_open(&settings, &error);
+    require(client != NULL, error.text);
+    load->writers[load->writer_count++].client = client;
+}
+
+static void send_record(struct writer *writer, uint64_t now_ns)
+{
+    static const uint8_t payload[RECORD_BYTES];
+    writer->sent_ns = now_ns;
+    require(thole_append(writer->client, payload, sizeof payload, 0) == 0 &&
+                thole_poll(writer->client, 0) >= 0,
+            thole_error_text(writer->client));
+}
+
+static bool has_committed(const struct writer *writer)
+{
+    struct thole_completion outcome;
+    if (writer->sent_ns == 0 || thole_poll(writer->client, 0) == 0) {
+        return false;
+    }
+    require(thole_next(writer->client, &outcome, 1) == 1 && outcome.outcome == THOLE_COMMITTED,
+            thole_error_text(writer->client));
+    return true;
+}
+
+/* Returns the time until the last record was committed. A latency lasts from the start of the turn
+ * that sends a record to the start of the turn that gets its outcome. */
+static uint64_t run_load(struct load *load, uint64_t length_ns)
+{
+    histogram_reset(&load->latency);
+    const uint64_t begin_ns = clock_now_ns();
+    for (uint32_t i = 0; i < load->writer_count; i++) {
+        send_record(&load->writers[i], clock_now_ns());
+    }
+    uint64_t now_ns = clock_now_ns();
+    load->busy_ns = now_ns - begin_ns;
+    uint32_t pending = load->writer_count;
+    for (uint32_t i = 0, empty_polls = 0; pending > 0; i = (i + 1) % load->writer_count) {
+        struct writer *writer = &load->writers[i];
+        const uint64_t turn_ns = now_ns;
+        if (!has_committed(writer)) {
+            if (++empty_polls % load->polls_per_yield == 0) {
+                (void)sched_yield();
+            }
+            now_ns = clock_now_ns();
+            continue;
+        }
+        histogram_record(&load->latency, turn_ns - writer->sent_ns);
+        if (turn_ns - begin_ns < length_ns) {
+            send_record(writer, turn_ns);
+        } else {
+            writer->sent_ns = 0;
+            pending--;
+        }
+        empty_polls = 0;
+        now_ns = clock_now_ns();
+        load->busy_ns += now_ns - turn_ns;
+    }
+    return now_ns - begin_ns;
+}
+
+static void measure(struct load *load, uint64_t length_ns)
+{
+    (void)run_load(load, 0); /* It opens the sessions. */
+    (void)run_load(load, length_ns / WARM_UP_SHARE);
+    double elapsed_ns = (double)run_load(load, length_ns);
+    printf("{\"clients\": %u, \"per_s\": %.1f, \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64
+           ", \"busy_share\": %g}\n",
+           load->writer_count, (double)load->latency.count * 1e9 / elapsed_ns,
+           histogram_percentile(&load->latency, 50), histogram_percentile(&load->latency, 99),
+           (double)load->busy_ns / elapsed_ns);
+}
+
+/* If the hard limit is too low as well, opening a client says so. */
+static void raise_descriptor_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    static struct load load; /* Large. */
+    require(argc >= 5, "usage: many-clients CLUSTER.INI MILLISECONDS poll|yield CLIENTS...");
+    load.polls_per_yield = EMPTY_POLLS_PER_YIELD;
+    if (strcmp(argv[3], "yield") == 0) {
+        load.polls_per_yield = EMPTY_POLLS_BESIDE_NODE;
+        polling_thread_init(); /* With longer time slices than the nodes, each yield loses turns. */
+    }
+    raise_descriptor_limit();
+    for (int i = 4; i < argc; i++) {
+        uint64_t count = strtoull(argv[i], NULL, 10);
+        require(count > load.writer_count && count <= CLIENTS_MAX,
+                "CLIENTS must ascend from 1 to 1000");
+        while (load.writer_count < count) {
+            add_writer(&load, argv[1]);
+        }
+        measure(&load, strtoull(argv[2], NULL, 10) * NS_PER_MS);
+    }
+    for (uint32_t i = 0; i < load.writer_count; i++) {
+        thole_close(load.writers[i].client);
+    }
+    return 0;
+}
