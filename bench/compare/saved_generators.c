@@ -85,6 +85,7 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
         (uint64_t)fmin(fmax(input_number(file->object, "elections"), 0), UINT32_MAX);
     part->result.ended_early = json_is_true(input_at(file->object, "ended_early"));
     part->result.config.rate_max = json_is_true(input_at(file->object, "config.rate_max"));
+    part->result.generator_was_busy = json_is_true(input_at(file->object, "generator_saturated"));
     part->result.window_was_full = json_is_true(input_at(file->object, "generator_limited"));
     part->result.config.closed = input_at(file->object, "offered_per_s") == NULL;
     return result;
@@ -183,6 +184,7 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
         "elections",
         "ended_early",
         "generator_limited",
+        "generator_saturated",
     };
     static const char *const verify_keys[] = {"acked",        "lost",    "duplicated",
                                               "out_of_order", "damaged", "unread"};

@@ -125,7 +125,7 @@ struct poll_loop_task floor_task(struct floor_node *node);
 /* The client's side: it sends the records of a load, and questions, one at a time. The records
  * leave from all ports in turn, in requests no larger than those of the run's writers. */
 struct floor_client {
-    const struct port_set *ports;
+    struct port_set *ports;
     uint32_t next_port;
     uint64_t cluster;
     struct nic_address leader;

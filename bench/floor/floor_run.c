@@ -71,7 +71,7 @@ void floor_run_init(struct floor_run *floor,
                     struct mem *mem,
                     const struct load_config *load,
                     uint32_t record_bytes,
-                    const struct port_set *ports)
+                    struct port_set *ports)
 {
     struct load_config config = without_intervals(load);
     uint64_t bytes = (uint64_t)config.outstanding_max * record_body_bytes(record_bytes);

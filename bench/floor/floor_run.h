@@ -54,7 +54,7 @@ void floor_run_init(struct floor_run *floor,
                     struct mem *mem,
                     const struct load_config *load,
                     uint32_t record_bytes,
-                    const struct port_set *ports);
+                    struct port_set *ports);
 
 /* Measure the parts of the floor, and then whole rounds for `length_ns`, if there is a floor. The
  * figures add to those of earlier calls. A cluster in this process is paused afterwards. */

@@ -26,8 +26,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LOAD_RATE_MAX 100000000u /* Records a second. */
-#define LOAD_ENDLESS  UINT64_MAX /* As a length: until load_stop(). */
+#define LOAD_RATE_MAX   100000000u /* Records a second. */
+#define LOAD_ENDLESS    UINT64_MAX /* As a length: until load_stop(). */
+#define LOAD_BUSY_SHARE 0.9        /* A generator with work for more of the time is saturated. */
 
 struct load_config {
     bool closed;
@@ -66,6 +67,7 @@ struct load {
     uint64_t left;         /* Records of the schedule that are not sent yet. */
     uint64_t unblocked_ns; /* When there was room for another record again. */
     bool blocked;          /* A lack of room delays records. */
+    uint64_t busy_ns;      /* The part of the schedule in which the loop had work. */
     struct load_counts counts;
     struct backlog backlog;
     struct intervals intervals;

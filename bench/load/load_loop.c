@@ -25,6 +25,7 @@ int load_loop_run(const struct load_plan *plan,
     const struct sender *sender = &plan->sender;
     struct load *load = plan->load;
     load_begin(load, *now_ns, plan->length_ns);
+    load->busy_ns = 0;
     uint64_t give_up_ns = UINT64_MAX;
     while (*now_ns < give_up_ns) {
         if (*host->interrupted != 0 && give_up_ns == UINT64_MAX) {
@@ -46,8 +47,12 @@ int load_loop_run(const struct load_plan *plan,
             load_finish(load, *now_ns);
             return fault_errno(fault);
         }
-        *now_ns = host->wait(host->context, *now_ns, sent + (uint32_t)polled,
-                             deadline_ns(plan, sends, *now_ns));
+        uint32_t work = sent + (uint32_t)polled;
+        uint64_t before_ns = *now_ns;
+        *now_ns = host->wait(host->context, before_ns, work, deadline_ns(plan, sends, before_ns));
+        if (work > 0 && !has_ended) {
+            load->busy_ns += min_u64(*now_ns, load->end_ns) - before_ns;
+        }
     }
     load_finish(load, *now_ns);
     return 0;

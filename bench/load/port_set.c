@@ -3,6 +3,8 @@
 
 #include "engine/keys/port_keys.h"
 #include "engine/wire/wire.h"
+#include "net/dpdk/client/endpoint.h"
+#include "net/dpdk/client/shared_port.h"
 #include "net/udp/nic_socket.h"
 
 #include <errno.h>
@@ -30,7 +32,7 @@ static uint64_t socket_bytes(void)
     return (nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) / PAGE_BYTES + 1) * PAGE_BYTES;
 }
 
-static int add_socket(struct port_set *set, const struct config *cluster, struct fault *fault)
+static int open_socket(struct port_set *set, const struct config *cluster, struct fault *fault)
 {
     struct nic_address peers[NODES_MAX];
     for (uint32_t i = 0; i < cluster->node_count; i++) {
@@ -42,10 +44,16 @@ static int add_socket(struct port_set *set, const struct config *cluster, struct
         .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
         .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
     };
-    struct nic **nic = &set->nics[set->count];
     struct mem part; /* One region lists too few allocations for all sockets. */
     mem_init(&part, set->mem.base + (set->count - 1) * socket_bytes(), socket_bytes());
-    if (nic_socket_open(nic, &part, &config, fault) != 0) {
+    return nic_socket_open(&set->nics[set->count], &part, &config, fault);
+}
+
+static int add_port(struct port_set *set, const struct config *cluster, struct fault *fault)
+{
+    struct nic **nic = &set->nics[set->count];
+    if ((nic_is_shared(set->nics[0]) ? shared_port_open_beside(nic, nic_device(set->nics[0]), fault)
+                                     : open_socket(set, cluster, fault)) != 0) {
         return fault_errno(fault);
     }
     set->count++;
@@ -55,12 +63,29 @@ static int add_socket(struct port_set *set, const struct config *cluster, struct
 
 static int fail_to_watch(struct fault *fault)
 {
-    return fault_set(fault, FAULT_ENVIRONMENT, "cannot wait for the writers' sockets: epoll: %s",
+    return fault_set(fault, FAULT_ENVIRONMENT, "cannot wait for the writers' ports: epoll: %s",
                      strerror(errno));
+}
+
+static int watch_descriptors(struct port_set *set, struct fault *fault)
+{
+    set->epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (set->epoll < 0) {
+        return fail_to_watch(fault);
+    }
+    set->has_epoll = true;
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
+        if (epoll_ctl(set->epoll, EPOLL_CTL_ADD, nic_wait_fd(set->nics[i]), &event) != 0) {
+            return fail_to_watch(fault);
+        }
+    }
+    return 0;
 }
 
 int port_set_grow(struct port_set *set,
                   uint32_t count,
+                  bool blocks,
                   const struct config *cluster,
                   struct fault *fault)
 {
@@ -70,31 +95,48 @@ int port_set_grow(struct port_set *set,
         return 0;
     }
     port_set_raise_descriptor_limit();
-    if (mem_open(&set->mem, (count - 1) * socket_bytes()) != 0) {
+    bool has_sockets = !nic_is_shared(set->nics[0]);
+    if (has_sockets && mem_open(&set->mem, (count - 1) * socket_bytes()) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for %u sockets: lower --writers",
                          count);
     }
-    set->epoll = epoll_create1(EPOLL_CLOEXEC);
-    if (set->epoll < 0) {
-        return fail_to_watch(fault);
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        if (i > 0 && add_socket(set, cluster, fault) != 0) {
+    while (set->count < count) {
+        if (add_port(set, cluster, fault) != 0) {
             return fault_errno(fault);
         }
-        struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
-        if (epoll_ctl(set->epoll, EPOLL_CTL_ADD, nic_wait_fd(set->nics[i]), &event) != 0) {
-            return fail_to_watch(fault);
-        }
+    }
+    if (has_sockets || (blocks && !nic_signals_late(set->nics[0]))) {
+        return watch_descriptors(set, fault);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        endpoint_flag_arrivals(nic_device(set->nics[i]), &set->arrivals[i]);
     }
     return 0;
 }
 
-uint32_t port_set_ready(const struct port_set *set, uint32_t ready[PORT_SET_READY_MAX])
+static uint32_t list_arrivals(struct port_set *set, uint32_t ready[PORT_SET_READY_MAX])
+{
+    endpoint_poll_queue(nic_device(set->nics[0]));
+    uint32_t count = 0;
+    uint32_t port = set->cursor;
+    for (uint32_t i = 0; i < set->count && count < PORT_SET_READY_MAX; i++) {
+        if (atomic_load_explicit(&set->arrivals[port], memory_order_relaxed)) {
+            ready[count++] = port;
+        }
+        port = port + 1 < set->count ? port + 1 : 0;
+    }
+    set->cursor = port;
+    return count;
+}
+
+uint32_t port_set_ready(struct port_set *set, uint32_t ready[PORT_SET_READY_MAX])
 {
     if (set->count == 1) { /* Asking would cost as much as receiving. */
         ready[0] = 0;
         return 1;
+    }
+    if (!set->has_epoll) {
+        return list_arrivals(set, ready);
     }
     struct epoll_event events[PORT_SET_READY_MAX];
     int count = epoll_wait(set->epoll, events, PORT_SET_READY_MAX, 0);
@@ -107,7 +149,7 @@ uint32_t port_set_ready(const struct port_set *set, uint32_t ready[PORT_SET_READ
 
 int port_set_descriptor(const struct port_set *set)
 {
-    return set->count == 1 ? nic_prompt_fd(set->nics[0]) : set->epoll;
+    return set->count == 1 ? nic_prompt_fd(set->nics[0]) : set->has_epoll ? set->epoll : -1;
 }
 
 uint64_t port_set_rx_bytes(const struct port_set *set)
@@ -125,8 +167,11 @@ void port_set_close(struct port_set *set)
         nic_close(set->nics[i]);
     }
     set->count = 0;
-    if (set->mem.base != NULL) {
+    if (set->has_epoll) {
         (void)close(set->epoll);
+        set->has_epoll = false;
+    }
+    if (set->mem.base != NULL) {
         mem_close(&set->mem);
     }
 }

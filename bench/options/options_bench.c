@@ -143,11 +143,11 @@ const struct option_row options_system_table[] = {
 
 const struct option_row options_run_table[] = {
     {"clients", "N",
-     "Records in flight in the closed loop. They share the sockets and sessions of the --writers, "
+     "Records in flight in the closed loop. They share the ports and sessions of the --writers, "
      "and a writer packs many into one request (as many as --writers)",
      OPTION_NUMBER(struct options, clients, 1, LOAD_OUTSTANDING_MAX)},
     {"writers", "N",
-     "Divide the load among up to 2048 clients of the library, each with its own socket and "
+     "Divide the load among up to 2048 clients of the library, each with its own UDP port and "
      "session, or connections to another --target; more than one implies --processes without -c "
      "(1)",
      OPTION_NUMBER(struct options, writers, 1, LOAD_WRITERS_MAX)},
@@ -344,11 +344,11 @@ static int check_writers(const struct options *options, struct fault *fault)
     }
     bool is_udp = options->net_given == NULL ||
                   (nic_spec_parse(options->net_given, &spec) && spec.kind == NIC_UDP);
-    if (!is_udp || options->eal.count > 0) {
+    if (options->config_path == NULL && (!is_udp || options->eal.count > 0)) {
         return flags_refuse(
             flags, "writers", "net", fault,
-            "--writers gives each writer a kernel socket: leave out --net and arguments for DPDK. "
-            "The nodes of -c may have any port that sockets reach");
+            "--writers on a DPDK port needs running nodes: start them and give -c, or leave out "
+            "--net and arguments for DPDK");
     }
     return options_check_writer_count(options, options->groups, fault);
 }

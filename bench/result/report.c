@@ -122,7 +122,7 @@ static void print_writers(const struct result_config *config, FILE *out)
 {
     if (config->writers > 1) {
         fprintf(out, "%u writers share the load, each with its own %s\n", config->writers,
-                config->target == NULL ? "socket and session" : "connection");
+                config->target == NULL ? "UDP port and session" : "connection");
     } else if (config->target == NULL && config->closed && config->outstanding > 1) {
         fputs("one writer with one session packs these records into requests; --writers gives "
               "separate clients\n",

@@ -109,7 +109,7 @@ bool result_is_starved(const struct result *result)
 }
 
 /* A system at its capacity has a queue, so most of its records take far longer than the fastest. */
-bool result_is_generator_limited(const struct result *result)
+static bool is_window_limited(const struct result *result)
 {
     const struct result_config *config = &result->config;
     bool is_held_back =
@@ -118,6 +118,19 @@ bool result_is_generator_limited(const struct result *result)
            histogram_supports(result->service, 50) &&
            (double)histogram_percentile(result->service, 0) >
                UNQUEUED_RATIO * (double)histogram_percentile(result->service, 50);
+}
+
+/* A single writer packs more records into a request when it is busy, so it may have room left. */
+bool result_is_generator_saturated(const struct result *result)
+{
+    bool wants_more =
+        result->config.closed || (result->backlog_grows && !result_is_starved(result));
+    return result->config.writers > 1 && result->generator_was_busy && wants_more;
+}
+
+bool result_is_generator_limited(const struct result *result)
+{
+    return result_is_generator_saturated(result) || is_window_limited(result);
 }
 
 static void judge_schedule(struct result *result)
@@ -344,7 +357,10 @@ void result_judge(struct result *result)
     judge_records(result);
     judge_readers(result);
     judge_nodes(result);
-    if (result_is_generator_limited(result)) {
+    if (result_is_generator_saturated(result)) {
+        result_lacks(result, "the system's capacity: the generator was the limit, because its "
+                             "thread hardly ever waited; divide the load with --generator");
+    } else if (is_window_limited(result)) {
         result_lacks(result,
                      "the system's capacity: it had no queue with the generator's %u records under "
                      "way; give a higher --outstanding",

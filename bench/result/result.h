@@ -146,11 +146,12 @@ struct result {
     struct result_machine machine; /* The client's. */
     struct result_nodes nodes;
     struct load_counts counts;
-    double load_s;        /* Length of the measured load's schedule. */
-    bool backlog_grows;   /* An open loop offered more than the system served. */
-    bool window_was_full; /* Records of an open loop waited for room in the generator. */
-    uint64_t elections;   /* Terms that began during the load. */
-    double began_s;       /* In seconds since 1970. */
+    double load_s;           /* Length of the measured load's schedule. */
+    bool backlog_grows;      /* An open loop offered more than the system served. */
+    bool window_was_full;    /* Records of an open loop waited for room in the generator. */
+    bool generator_was_busy; /* Its thread hardly ever waited. */
+    uint64_t elections;      /* Terms that began during the load. */
+    double began_s;          /* In seconds since 1970. */
     const struct intervals *intervals; /* NULL: none were kept. */
     const struct histogram *response;
     const struct histogram *outside; /* Responses without what pauses explain. */
@@ -217,7 +218,10 @@ void result_fail(struct result *result, const struct fault *fault);
 /* Whether the system was faster than the floor by more than the noise. That is then no floor. */
 bool result_beats_floor(const struct result *result);
 
-/* Whether the generator's limit of records in flight bounds the rate, and not the system. */
+/* Whether the thread that drives several writers bounds the rate, and not the system. */
+bool result_is_generator_saturated(const struct result *result);
+
+/* Whether that thread does so, or the generator's limit of records in flight. */
 bool result_is_generator_limited(const struct result *result);
 
 /* Whether the backlog grows, and that explains every reason for which the run is not valid. */

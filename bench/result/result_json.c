@@ -389,6 +389,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "backlog_grows", json_boolean(result->backlog_grows));
     json_object_set_new(object, "overloaded", json_boolean(result_is_overloaded(result)));
     json_object_set_new(object, "starved", json_boolean(result_is_starved(result)));
+    json_object_set_new(object, "generator_saturated",
+                        json_boolean(result_is_generator_saturated(result)));
     json_object_set_new(object, "generator_limited",
                         json_boolean(result_is_generator_limited(result)));
     json_object_set_new(object, "ended_early", json_boolean(result->ended_early));

@@ -256,6 +256,7 @@ void result_sum_add(struct result_sum *sum,
     add_intervals(sum, part->intervals);
     result->elections += sum->part_count > 0 ? part->elections : 0;
     result->ended_early = result->ended_early || part->ended_early;
+    result->generator_was_busy = result->generator_was_busy || part->generator_was_busy;
     result->window_was_full = result->window_was_full || part->window_was_full;
     if (result->floors_why[0] == '\0') {
         memcpy(result->floors_why, part->floors_why, sizeof(result->floors_why));

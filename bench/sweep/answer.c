@@ -18,7 +18,7 @@ static const struct {
     [ANSWER_OBJECTIVE] = {"objective", "missed the objective"},
     [ANSWER_REFUSALS] = {"refusals", "made the system refuse records"},
     [ANSWER_PAUSES] = {"pauses", "failed because the machine paused"},
-    [ANSWER_GENERATOR] = {"generator", "may need a higher --outstanding"},
+    [ANSWER_GENERATOR] = {"generator", "may need a higher --outstanding, or more generators"},
     [ANSWER_WARMUP] = {"warmup", "needs a longer --warmup"},
     [ANSWER_INVALID] = {"invalid", "gave an invalid run"},
     [ANSWER_RANGE] = {"range", "no higher rate was tried"},

@@ -45,7 +45,7 @@ struct measurement {
     bool is_overloaded;           /* The system did not keep up with an open loop. */
     bool is_only_overloaded;      /* That alone makes the run invalid. */
     bool is_starved;              /* Pauses of the machine explain the overload. */
-    bool is_generator_limited;    /* Its own window bounded the rate. */
+    bool is_generator_limited;    /* Its own window or thread bounded the rate. */
     bool was_warming_up;          /* Its latency was still falling. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
 };

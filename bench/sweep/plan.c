@@ -33,7 +33,7 @@ const struct option_row plan_options[] = {
     [AXIS_SIZE] = {"sizes", "LIST", "Sizes of a record, such as 64,1KiB",
                    OPTION_SIZE(struct plan, lists[AXIS_SIZE].item, 0, LARGE_RECORD_BYTES_MAX)},
     [AXIS_WRITERS] = {"writers", "LIST",
-                      "Numbers of writers, each with its own socket and session, such as 1,8,64; "
+                      "Numbers of writers, each with its own port and session, such as 1,8,64; "
                       "implies --processes without -c",
                       OPTION_NUMBER(struct plan, lists[AXIS_WRITERS].item, 1, LOAD_WRITERS_MAX)},
     [AXIS_CLIENTS] =

@@ -237,6 +237,15 @@ static const char *outside_cause(const struct sweep_row *row)
     return NULL;
 }
 
+static bool is_generator_limited(const struct sweep_row *row)
+{
+    bool is_limited = false;
+    for (uint32_t i = 0; i < row->run_count; i++) {
+        is_limited |= row->runs[i]->measurement.is_generator_limited;
+    }
+    return is_limited;
+}
+
 static void print_notes(const struct sweep *sweep)
 {
     const char *gap = "\n";
@@ -245,12 +254,15 @@ static void print_notes(const struct sweep *sweep)
         struct sweep_row row = sweep_row(sweep, i);
         is_untrusted |= row.is_untrusted;
         const char *why = row.invalid != NULL ? row.invalid : outside_cause(&row);
+        struct plan_label label = plan_label(sweep->plan, &row.runs[0]->point, AXIS_COUNT, false);
         if (why != NULL) {
-            struct plan_label label =
-                plan_label(sweep->plan, &row.runs[0]->point, AXIS_COUNT, false);
             printf("%s%s%s%s: ", gap, row.invalid != NULL ? "invalid" : "overloaded",
                    label.text[0] != '\0' ? " at " : "", label.text);
             result_print_text(stdout, "", why, "\n");
+            gap = "";
+        } else if (is_generator_limited(&row)) {
+            printf("%sthe generator was the limit%s%s\n", gap, label.text[0] != '\0' ? " at " : "",
+                   label.text);
             gap = "";
         }
     }

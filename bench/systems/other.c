@@ -206,7 +206,8 @@ static int open_client(struct run *run, struct fault *fault)
     static struct config floor = {.node_count = 1}; /* Where the writers' sockets send to. */
     if (open_floor(run, &floor.nodes[0].address, fault) != 0 ||
         run_open_client(run, own->ports.nics[0], fault) != 0 ||
-        port_set_grow(&run->ports, options->writers, &floor, fault) != 0) {
+        port_set_grow(&run->ports, options->writers, options->idle == IDLE_BLOCK, &floor, fault) !=
+            0) {
         return fault_errno(fault);
     }
     if (options->verbose) {

@@ -300,7 +300,8 @@ static int open_client(struct run *run, struct fault *fault)
     if (open_verifier(run, fault) != 0 || open_readers(run, fault) != 0 ||
         log_client_open_port(&own->ports, &own->cluster, &own->sender.port, fault) != 0 ||
         run_open_client(run, own->ports.nics[0], fault) != 0 ||
-        port_set_grow(&run->ports, options->writers, &own->cluster, fault) != 0 ||
+        port_set_grow(&run->ports, options->writers, options->idle == IDLE_BLOCK, &own->cluster,
+                      fault) != 0 ||
         cost_cluster_open(&own->cost, &own->cluster, &run->ports, fault) != 0 ||
         client_sender_open(&own->sender, run, fault) != 0) {
         return fault_errno(fault);

@@ -87,7 +87,7 @@ class Writers(Case):
 
     def test_a_refusal_names_the_flag_that_does_not_fit(self):
         for flags, named in [(["--local", "3"], "--local"), (["--net", "ring"], "--net"),
-                             (["-c", self.made.path, "--net", "af_xdp:none"], "--net"),
+                             (["--net", "af_xdp:none"], "give -c"),
                              (["--target", "exec:sh -c 'echo ready one; cat >&2'"], "--target"),
                              (["--size", "15"], "--size"),
                              (["--closed", "--clients", "7"], "--clients"),

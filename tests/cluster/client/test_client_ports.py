@@ -30,6 +30,25 @@ class Case(cluster.Light):
     def command(self, made, net, name, *words, **more):
         return thole(name, "-c", made.path, *words, env={**os.environ, "THOLE_NET": net}, **more)
 
+    def assert_writers_are_verified(self, made, net, **more):
+        """A sweep whose generator blocks, and a run whose generator polls."""
+        for command, idle in ("sweep", "block"), ("run", "yield"):
+            for duration in harness.longer_and_longer(300):
+                done = thole("bench", command, "-c", made.path, "--net", net, "--writers", "40",
+                             "--rate", "2k", "--idle", idle, "--warmup", "0s", "--json", *duration,
+                             **more)
+                if not harness.none_was_answered(done):
+                    break
+            self.assertIn(done.returncode, (0, 1), done.stderr)
+            result = self.object_of(done)
+            result = result["points"][0]["runs"][0]["result"] if command == "sweep" else result
+            self.assertIn(net.split(":")[0], result["config"]["client"])
+            self.assertEqual(result["config"]["writers"], 40)
+            self.assertNotEqual(result["config"]["frames"], "plain")
+            self.assertGreaterEqual(result["verify"]["acked"], max(result["counts"]["acked"], 40))
+            for wrong in "lost", "duplicated", "out_of_order", "damaged", "unread":
+                self.assertEqual(result["verify"][wrong], 0, wrong)
+
 
 class Settings(Case):
     def open(self, size, tail=b"", **members):
@@ -210,6 +229,9 @@ class Memif(Case):
         self.assertGreaterEqual(result["verify"]["acked"], result["counts"]["acked"])
         self.assertEqual(result["verify"]["lost"], 0)
 
+    def test_the_writers_of_the_benchmark_share_its_port(self):
+        self.assert_writers_are_verified(self.linked(groups=2), self.net)
+
     def test_a_wrong_socket_is_refused_with_its_cause(self):
         made = self.linked()
         for net, code, word in [(self.net + "2", 4, "no node listens"),
@@ -280,6 +302,9 @@ class AfPacket(Case):
         made = self.on_segment(self.KIND)
         made.place = self.app
         self.assert_exit(self.program(made, "large", self.net), 0)
+
+    def test_the_writers_of_the_benchmark_share_its_port(self):
+        self.assert_writers_are_verified(self.on_segment(self.KIND), self.net, place=self.app)
 
     def test_the_benchmark_needs_no_address_of_the_kernel(self):
         made = self.on_segment(self.KIND)

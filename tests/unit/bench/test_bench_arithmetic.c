@@ -38,6 +38,7 @@ struct system {
     uint32_t lost_percent;
     struct pauses_span stalls[STALLS_MAX]; /* In their order; the unused ones are 0. */
     uint64_t free_ns;
+    uint64_t generator_ns; /* What each send and each answer costs the generator. */
 };
 
 static struct answer serve(struct system *system, uint64_t sequence, uint64_t arrival_ns)
@@ -108,7 +109,7 @@ static uint64_t advance_clock(void *context, uint64_t now_ns, uint32_t work, uin
     (void)context;
     uint64_t answer_ns = world.count > 0 ? world.in_flight[world.count - 1].ns : UINT64_MAX;
     uint64_t next_ns = answer_ns < deadline_ns ? answer_ns : deadline_ns;
-    return work > 0 || next_ns < now_ns ? now_ns : next_ns;
+    return work > 0 || next_ns < now_ns ? now_ns + work * world.system.generator_ns : next_ns;
 }
 
 static int close_load(void **state)
@@ -391,6 +392,22 @@ static void window_of_the_generator_is_not_the_capacity_of_the_system(void **sta
     assert_true(result_code(&result) == 0 && result_is_generator_limited(&result));
 }
 
+static void busy_thread_of_the_generator_is_not_the_capacity_of_the_system(void **state)
+{
+    (void)state;
+    struct load_config config = open_loop(200, 3 * NS_PER_SEC);
+    config.outstanding_max = 40;
+    for (uint32_t i = 0; i < 4; i++) {
+        bool is_slow = i % 2 == 1;
+        config.closed = i >= 2;
+        measure(config, (struct system){.service_ns = 10 * NS_PER_MS,
+                                        .generator_ns = (is_slow ? 20 : 3) * NS_PER_MS});
+        result.config.writers = 40;
+        assert_int_equal(result_is_generator_saturated(&result), is_slow);
+        assert_int_equal(result_is_generator_limited(&result), is_slow);
+    }
+}
+
 static bool search_finds_the_window(struct system system)
 {
     struct search search = {0};
@@ -430,6 +447,7 @@ int main(void)
         cmocka_unit_test(backlog_grows_only_above_the_capacity),
         cmocka_unit_test(search_never_settles_above_the_capacity),
         cmocka_unit_test(window_of_the_generator_is_not_the_capacity_of_the_system),
+        cmocka_unit_test(busy_thread_of_the_generator_is_not_the_capacity_of_the_system),
         cmocka_unit_test(search_finds_the_window_although_service_times_vary),
     };
     return cmocka_run_group_tests(tests, NULL, close_load);
