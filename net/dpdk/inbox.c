@@ -90,6 +90,18 @@ void inbox_pop(struct inbox *inbox)
     inbox->tail++;
 }
 
+void inbox_rewind(struct inbox *inbox)
+{
+    if (atomic_load_explicit(&inbox->head, memory_order_relaxed) != inbox->tail) {
+        return;
+    }
+    for (uint32_t i = 0; i < inbox->tail && i < inbox->slot_count; i++) {
+        atomic_store_explicit(&slot_at(inbox, i)->sequence, i, memory_order_relaxed);
+    }
+    atomic_store_explicit(&inbox->head, 0, memory_order_relaxed);
+    inbox->tail = 0;
+}
+
 /* The two exchanges order the owner against a producer: either the producer finds the flag clear,
  * or the owner finds the packet. A read fails while the producer that set the flag has not written
  * yet, and then the flag stays set. */

@@ -53,6 +53,10 @@ const struct inbox_slot *inbox_peek(struct inbox *inbox);
 const struct inbox_slot *inbox_peek_at(struct inbox *inbox, uint32_t older_count);
 void inbox_pop(struct inbox *inbox);
 
+/* Owner, while no producer runs: let an empty inbox begin at its first slot again. An inbox that
+ * holds few packets at a time then stays in the CPU's cache. */
+void inbox_rewind(struct inbox *inbox);
+
 /* Owner: call this when the inbox is empty. The descriptor then stays quiet until a packet
  * comes. */
 void inbox_rest(struct inbox *inbox);

@@ -81,6 +81,21 @@ static void inbox_counts_what_does_not_fit_and_keeps_the_rest(void **state)
     assert_false(get(&packet));
 }
 
+static void rewind_returns_only_an_empty_inbox_to_its_first_slot(void **state)
+{
+    struct packet packet = {0};
+    for (uint32_t length = 1; length < 3 * SLOTS; length++) {
+        for (uint32_t i = 0; i < length; i++) {
+            assert_true(put((struct packet){.number = i}));
+            assert_int_equal((const void *)inbox_peek(inbox) == inbox + 1, i % SLOTS == 0);
+            inbox_rewind(inbox);
+            assert_true(get(&packet) && packet.number == i && !get(&packet));
+        }
+        inbox_rewind(inbox);
+    }
+    inbox_counts_what_does_not_fit_and_keeps_the_rest(state);
+}
+
 static void descriptor_is_readable_while_a_packet_waits(void **state)
 {
     (void)state;
@@ -132,6 +147,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(inbox_counts_what_does_not_fit_and_keeps_the_rest, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(rewind_returns_only_an_empty_inbox_to_its_first_slot, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(descriptor_is_readable_while_a_packet_waits, setup,
                                         teardown),

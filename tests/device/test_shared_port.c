@@ -287,6 +287,23 @@ static void a_descriptor_signals_a_frame_from_before_its_first_use(void **state)
     assert_true(is_readable(&f.users[0], 0));
 }
 
+static void a_reply_ends_a_poll_unless_a_descriptor_must_be_cleared(void **state)
+{
+    (void)state;
+    open_users(2);
+    struct user *user = &f.users[0];
+    for (uint32_t listens = 0; listens < 2; listens++) {
+        assert_int_equal(nic_tx_burst(user->nic, &(struct nic_send){0}, 1), 1);
+        send_to(user);
+        assert_true(!listens || is_readable(user, -1));
+        struct nic_frame frames[2];
+        while (nic_rx_burst(user->nic, frames, 2) == 0) {
+        }
+        nic_rx_release(user->nic, frames, 1);
+        assert_int_equal(user->nic->was_drained, !listens);
+    }
+}
+
 static void a_busy_client_that_stops_leaves_no_listener_behind(void **state)
 {
     (void)state;
@@ -376,6 +393,8 @@ int main(void)
         cmocka_unit_test_teardown(a_packet_wakes_one_of_many_threads, close_users),
         cmocka_unit_test_teardown(a_packet_makes_one_of_many_descriptors_readable, close_users),
         cmocka_unit_test_teardown(a_descriptor_signals_a_frame_from_before_its_first_use,
+                                  close_users),
+        cmocka_unit_test_teardown(a_reply_ends_a_poll_unless_a_descriptor_must_be_cleared,
                                   close_users),
         cmocka_unit_test_teardown(a_busy_client_that_stops_leaves_no_listener_behind, close_users),
         cmocka_unit_test_teardown(a_listener_outlives_the_device, close_users),

@@ -13,6 +13,7 @@
 struct endpoint {
     struct queue_member member; /* First, for to_endpoint(). */
     struct shared_queue *queue;
+    uint32_t sent_count; /* Frames since the last received one. */
     struct nic_ops ops;
     struct endpoint *self; /* For calls whose argument is const. */
     void *context;
@@ -52,7 +53,8 @@ static void signal_remaining_frames(const struct queue_member *member)
 
 static uint32_t endpoint_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
-    const struct queue_member *member = &to_endpoint(nic)->member;
+    struct endpoint *endpoint = to_endpoint(nic);
+    const struct queue_member *member = &endpoint->member;
     uint32_t count = 0;
     (void)endpoint_has_frame(nic);
     if (member->arrival != NULL && *member->arrival) {
@@ -70,6 +72,11 @@ static uint32_t endpoint_rx_burst(struct nic *nic, struct nic_frame *frames, uin
     } else if (count == 0 && member->state != MEMBER_POLLS) {
         inbox_rest(member->inbox);
     }
+    /* After the one reply to one request, another burst would only poll the device for others. A
+     * listener needs that burst, which clears its descriptor. */
+    nic->was_drained =
+        count == 1 && slot == NULL && endpoint->sent_count == 1 && member->state == MEMBER_POLLS;
+    endpoint->sent_count = count > 0 ? 0 : endpoint->sent_count;
     nic->counters.rx_frames += count;
     nic->counters.rx_no_buffer =
         atomic_load_explicit(&member->inbox->drop_count, memory_order_relaxed);
@@ -86,7 +93,9 @@ static void endpoint_rx_release(struct nic *nic, const struct nic_frame *frames,
 
 static uint32_t endpoint_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
-    return shared_queue_send(to_endpoint(nic)->queue, &to_endpoint(nic)->member, sends, count);
+    struct endpoint *endpoint = to_endpoint(nic);
+    endpoint->sent_count += count;
+    return shared_queue_send(endpoint->queue, &endpoint->member, sends, count);
 }
 
 void endpoint_flag_arrivals(struct nic *nic, _Atomic bool *arrival)

@@ -223,6 +223,7 @@ uint32_t shared_queue_send(struct shared_queue *queue,
     member->has_sent = true;
     lock(queue);
     note_traffic(queue, member);
+    inbox_rewind(member->inbox); /* Its producers need the mutex. */
     if (queue->device != NULL) {
         uint64_t before_bytes = queue->device->counters.tx_bytes;
         nic_dpdk_port_set_source(queue->device, nic->self.port);
