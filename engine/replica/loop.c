@@ -227,15 +227,18 @@ static void step_health(struct replica *r)
 /* On shutdown a leader waits for its successor, at most one election timeout. */
 static void stop_disk(struct replica *r)
 {
-    if (!r->opened) {
+    if (LIKELY(!r->context.stopping) || !r->opened) {
         return; /* A log under repair has no writes of its own. */
     }
     uint8_t leader = raft_leader(r->raft);
     bool has_successor = leader != RAFT_NO_NODE && leader != r->config.self;
-    if (r->context.stopping && !r->loop->disk_stopping &&
-        (has_successor || r->context.now_ns >= r->loop->stop_due_ns)) {
+    if (!r->loop->disk_stopping && (has_successor || r->context.now_ns >= r->loop->stop_due_ns)) {
         r->loop->disk_stopping = true;
         wal_stop_begin(r->wal);
+    }
+    if (r->loop->disk_stopping) {
+        r->in.allowed_index =
+            0; /* Under load, further entries would keep the disk busy for ever. */
     }
 }
 

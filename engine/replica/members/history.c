@@ -79,7 +79,8 @@ void replica_compare_history(struct replica *r)
 {
     struct history *history = &r->members->history;
     uint64_t index = index_to_compare(r);
-    if (index < r->in.allowed_index || (index == history->asked_index && index != 0)) {
+    if (index < r->in.allowed_index || r->context.stopping ||
+        (index == history->asked_index && index != 0)) {
         return;
     }
     const struct log_entry *entry = log_entry(&r->log, index);

@@ -428,6 +428,23 @@ static void follower_stops_at_once(void **state)
     world_close(w);
 }
 
+/* Otherwise a disk that is slower than the gaps between entries would never be idle. */
+static void follower_that_stops_accepts_no_more_entries(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    uint32_t leader = world_wait_leader(w);
+    struct replica *follower = w->replica[(leader + 1) % WORLD_NODES];
+    world_run(w, 5000);
+    uint64_t index = raft_last(replica_raft(follower)).index;
+    replica_stop(follower);
+    world_send_record(w, leader, 0, 100);
+    world_run(w, 5000);
+    assert_int_equal(answered(w, WIRE_OK), 1);
+    assert_int_equal(raft_last(replica_raft(follower)).index, index);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -449,6 +466,7 @@ int main(void)
         cmocka_unit_test(stall_excludes_only_the_time_that_a_request_itself_lost),
         cmocka_unit_test(follower_whose_disk_hangs_fails_with_a_timeout),
         cmocka_unit_test(leader_with_half_its_ring_not_durable_steps_down),
+        cmocka_unit_test(follower_that_stops_accepts_no_more_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
