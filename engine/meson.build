@@ -32,7 +32,7 @@ engine_sources = files(
   'replica/proposals/proposals.c', 'replica/proposals/reader_positions.c', 'replica/proposals/transfer.c',
   'replica/store/background_scrub.c', 'replica/store/checkpoint_restore.c',
   'replica/store/checkpoint_save.c', 'replica/store/disk_poll.c',
-  'replica/store/disk_reads.c', 'replica/store/disk_writes.c', 'replica/store/open_log.c',
+  'replica/store/disk_reads.c', 'replica/store/disk_writes.c', 'replica/store/open_log.c', 'replica/store/read_ahead.c',
   'replica/store/snapshot_in.c', 'replica/store/snapshot_out.c',
   'replica/drain.c', 'replica/loop.c', 'replica/receive.c', 'replica/repair.c', 'replica/replica.c',
   'replica/replica_config.c',

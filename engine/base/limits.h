@@ -419,6 +419,10 @@
 #define READ_BLOCK_HOLD_NS  20000000u
 #define READS_IN_FLIGHT_MAX 4u /* Disk reads for clients. */
 
+/* What a replica reads ahead of its streams and readers (engine/replica/store/read_ahead.h). */
+#define READ_CHUNKS      16u
+#define READ_CHUNK_BYTES (2u * ENTRY_BYTES_MAX)
+
 #define READ_SEARCHES         8u /* Searches for an offset on the disk that are in progress. */
 #define SEARCH_INTERPOLATIONS 3u /* Steps of a search before every other one bisects. */
 

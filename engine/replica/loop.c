@@ -277,7 +277,7 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     work += reader_serve(&r->reader, &r->context);
     (void)outbox_flush(&r->outbox);
     stop_disk(r);
-    replica_start_reads(r);
+    work += replica_start_reads(r);
     work += replica_scrub(r);
     work += replica_write_checkpoint(r);
     work += replica_submit(r); /* A loop must not sleep while a read waits to be submitted. */

@@ -25,7 +25,7 @@ static const char *const common_states[] = {
     "writers_timed_out", "writers_full", "writers_reopened", "fetched", "fetched_in_pieces",
     "fetched_at_tail", "fetched_from_chosen", "fetches_paused", "fetched_in_batch",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_slices", "receipts",
-    "deep_entries",
+    "deep_entries", "reads_ahead",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs", "read_blocks",
     "batches", "batches_unsupported", "clocks_outvoted",
     "times_stood", "sessions_saved_early", "fetched_from_spare", "commits_requested", NULL,

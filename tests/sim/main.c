@@ -58,18 +58,11 @@ static bool number_parse(const char *text, char until, uint64_t *number, const c
     return text[0] >= '0' && text[0] <= '9' && errno == 0 && *end == until;
 }
 
-/* `all` leaves out the events whose bounds the engine does not meet yet. */
-static bool is_chosen(const char *name, const char *word)
-{
-    bool is_pending = strstr(name, "site_") == name || strstr(name, "cloud_") == name;
-    return strcmp(word, "all") == 0 ? !is_pending : strstr(name, word) != NULL;
-}
-
 /* The first chosen event from `number` on; latency_event_count(): there is none. */
 static uint32_t latency_find(const struct options *options, uint32_t number)
 {
-    while (number < latency_event_count() &&
-           !is_chosen(latency_event_name(number), options->latency)) {
+    while (number < latency_event_count() && strcmp(options->latency, "all") != 0 &&
+           strstr(latency_event_name(number), options->latency) == NULL) {
         number++;
     }
     return number;

@@ -22,6 +22,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
 #define SIM_COVERS(X)                                                                              \
     X(elections) X(cuts) X(fragment_repairs) X(crashes_in_flight) X(commits) X(acked)              \
     X(unanswered) X(refused) X(reads) X(restarts) X(trims) X(wraps) X(staged) X(disk_fetches)      \
+    X(reads_ahead)                                                                                 \
     X(promises) X(acks_checked) X(step_downs) X(behind_start) X(liveness_runs)                     \
     X(liveness_skipped) X(disk_stalls) X(large_records) X(bad_pages) X(stale_durable) X(frames)    \
     X(disk_completions) X(client_events) X(timers) X(transfers) X(transfers_aborted)               \

@@ -364,10 +364,12 @@ uint32_t pair_fetch(struct pair *pair)
     uint64_t bytes = durable - fetch->position;
     uint32_t bytes_max = stream_out_fetch_bytes(&pair->out);
     fetch->bytes = bytes < bytes_max ? (uint32_t)bytes : bytes_max;
-    memcpy(fetch->buffer, pair->leader.image + fetch->position, fetch->bytes);
+    memcpy(fetch->buffer + fetch->kept_bytes,
+           pair->leader.image + fetch->position + fetch->kept_bytes,
+           fetch->bytes - fetch->kept_bytes);
     stream_out_fetch_started(&pair->out, &pair->leader.context);
     fetch->state = FETCH_READY;
-    pair->fetched_bytes += fetch->bytes;
+    pair->fetched_bytes += fetch->bytes - fetch->kept_bytes;
     return 1;
 }
 

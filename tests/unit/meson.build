@@ -155,6 +155,7 @@ unit_tests = {
   'repair': {'scrub': [engine]},
   'replica': {
     'replica': [engine],
+    'read_ahead': [engine],
     'replica_addresses': [engine],
     'replica_bootstrap': [engine],
     'replica_checkpoint': [engine, crowd, checkpoint_watched],

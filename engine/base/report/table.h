@@ -231,6 +231,10 @@
     X(replica, polls_sent, COUNTER, "A leader's polls of silent followers.") \
     X(replica, acks_sent, COUNTER, "Acknowledgements sent.") \
     X(replica, disk_fetches, COUNTER, "Reads of the node's own log.") \
+    X(replica, reads_ahead, COUNTER, \
+      "Reads of up to 128 KiB ahead of a lagging follower or a reader.", IN_EXTRA_LIST) \
+    X(replica, catchup_yields, COUNTER, \
+      "Entries sent to a lagging voter while writers gave way to it.", IN_EXTRA_LIST) \
     X(replica, staged, COUNTER, "Entries that waited until a conflicting one was truncated.") \
     X(replica, fetches_failed, DROP, "Failed reads of the node's own log.") \
     X(replica, trims, COUNTER, "Trims of the log's start.") \

@@ -1,17 +1,33 @@
 /* catch_up.c: finds the entries that a follower needs, and paces those that are committed already.
  *
  * A follower that has fallen behind gets as many bytes as the log grows by, and catchup_bytes_per_s
- * more. So commits lose only a known share of the leader's link and disk. If link or disk cannot
- * provide that share, a voter's *deficit* grows, and writers give way. Entries that the leader no
- * longer has in memory are read from its disk, and checked like entries from the network.
+ * more. So commits lose only a known share of the leader's link and disk. That gain falls while it
+ * makes commits queue. If a voter does not gain at all, its *deficit* grows, and writers give way.
+ * Entries that the leader no longer has in memory are read from its disk, and checked like entries
+ * from the network.
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
 #include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
+#include <string.h>
+
 /* The log grows by up to a pipeline at once. */
 #define GROWTH_BYTES_MAX (UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX)
+
+/* A voter gains if it gets the growth of the log, and 1/GAIN_PARTS more. */
+#define GAIN_PARTS 16u
+
+/* A priority ends when the log has grown by this much, and writers have not had to give way. */
+#define PRIORITY_BYTES (4u * CATCHUP_DEFICIT_BYTES)
+
+/* While the stream and commits share a queue, 1/QUEUED_PARTS of the rate applies. A delay below
+ * QUEUE_MIN_NS may come from a scheduler. The path may also have become slower, so base_ns then
+ * doubles in about BASE_RISE_BYTES. */
+#define QUEUED_PARTS    16u
+#define QUEUE_MIN_NS    NS_PER_MS
+#define BASE_RISE_BYTES (64u * 1024u * 1024u)
 
 /* Whether the next entry is exempt from the rate limit. That holds if appends wait for this
  * follower or give way to it. It also holds if the leader has nothing to commit, but only while
@@ -26,12 +42,16 @@ static bool is_unlimited(const struct stream_out *out, const struct replica_cont
            (context->has_spare_disk && in_flight * out->pace.entry_bytes < STREAM_FETCH_BYTES);
 }
 
-/* Whether a voter could accept more: half of its credit is unused, and the leader can read its own
- * log. */
+/* Whether the peer is a voter, and the leader can read its own log. */
+static bool may_have_deficit(const struct stream_out *out, const struct replica_context *context)
+{
+    return !out->is_learner && context->now_ns >= out->fetch.retry_ns;
+}
+
+/* Whether the follower could accept more: half of its credit is unused. */
 static bool is_hungry(const struct stream_out *out, const struct replica_context *context)
 {
-    return !out->is_learner && context->now_ns >= out->fetch.retry_ns &&
-           out->latest.position + context->log->ring_bytes / 2 < out->credit_position;
+    return out->latest.position + context->log->ring_bytes / 2 < out->credit_position;
 }
 
 /* Returns what the log has grown by since the last call. */
@@ -44,18 +64,41 @@ static uint64_t count_growth(struct catch_up_pace *pace, const struct replica_co
     return grown_bytes;
 }
 
-/* While the path is the limit, the deficit falls as fast as it otherwise rises. It must not vanish
- * at once: a stream that reaches the entries in memory fills its window for a moment. If that
- * cleared the deficit, writers would speed up and push those entries out of memory again. */
-static void reduce_deficit(struct catch_up_pace *pace, uint64_t grown_bytes)
+/* Writers that must give way are slow until the catch-up ends. So it should then end soon, and the
+ * stream gets *priority*: it claims twice the growth. */
+static void raise_deficit(struct stream_out *out, uint64_t grown_bytes)
 {
-    pace->deficit_bytes -= min_u64(2 * grown_bytes, pace->deficit_bytes);
+    struct catch_up_pace *pace = &out->pace;
+    if (stream_out_loses_ground(out)) {
+        pace->priority_position = pace->log_position + PRIORITY_BYTES;
+    }
+    uint64_t gain_bytes = stream_out_has_priority(out) ? grown_bytes : grown_bytes / GAIN_PARTS;
+    pace->deficit_bytes = min_u64(pace->deficit_bytes + grown_bytes + gain_bytes,
+                                  CATCHUP_DEFICIT_BYTES + 2 * GROWTH_BYTES_MAX);
+}
+
+/* The log has grown while the stream waited for its path or its follower, so the deficit falls.
+ * But a stream that mostly waits for the leader also fills its window for moments, after each read
+ * and whenever writers give way. If those cleared the deficit, the voter would never gain. */
+static void
+excuse_growth(struct stream_out *out, const struct replica_context *context, uint64_t grown_bytes)
+{
+    const uint64_t *held_ns = out->holds.held_ns;
+    bool lags =
+        out->latest.position < context->log->resident_position || stream_out_has_priority(out);
+    if (lags && may_have_deficit(out, context) &&
+        held_ns[STREAM_LIMIT_LEADER] >
+            held_ns[STREAM_LIMIT_PATH] + held_ns[STREAM_LIMIT_FOLLOWER]) {
+        raise_deficit(out, grown_bytes);
+    } else {
+        out->pace.deficit_bytes -= min_u64(2 * grown_bytes, out->pace.deficit_bytes);
+    }
 }
 
 void catch_up_wait_for_path(struct stream_out *out, const struct replica_context *context)
 {
-    reduce_deficit(&out->pace, count_growth(&out->pace, context));
     stream_hold(out, STREAM_LIMIT_PATH, context->now_ns);
+    excuse_growth(out, context, count_growth(&out->pace, context));
 }
 
 bool catch_up_allows(struct stream_out *out, const struct replica_context *context)
@@ -64,13 +107,12 @@ bool catch_up_allows(struct stream_out *out, const struct replica_context *conte
     uint64_t grown_bytes = count_growth(pace, context);
     bool waits = pace->growth_bytes < pace->entry_bytes && context->now_ns < pace->due_ns &&
                  !is_unlimited(out, context);
-    if (waits || !is_hungry(out, context)) {
+    if (waits || !may_have_deficit(out, context)) {
         pace->deficit_bytes = 0;
-    } else if (out->holds.limit != STREAM_LIMIT_LEADER) {
-        reduce_deficit(pace, grown_bytes);
+    } else if (out->holds.limit != STREAM_LIMIT_LEADER || !is_hungry(out, context)) {
+        excuse_growth(out, context, grown_bytes);
     } else {
-        pace->deficit_bytes = min_u64(pace->deficit_bytes + 2 * grown_bytes,
-                                      CATCHUP_DEFICIT_BYTES + GROWTH_BYTES_MAX);
+        raise_deficit(out, grown_bytes);
     }
     if (waits) {
         out->fetch.has_waited = true;
@@ -81,10 +123,36 @@ bool catch_up_allows(struct stream_out *out, const struct replica_context *conte
     return !waits;
 }
 
+/* The time since an entry was sent; 0 if it was not, or was sent twice. */
+static uint64_t age_ns(struct stream_out *out, uint64_t index, uint64_t now_ns)
+{
+    const struct stream_sent *sent = stream_sent_at(out, index);
+    return index != 0 && sent->index == index && sent->repeated == 0 ? now_ns - sent->sent_ns : 0;
+}
+
+/* Measure the stream's delay, and return how fast the follower may gain. The window alone would
+ * fill the queue of the leader's link, in which commits wait too. */
+static uint64_t choose_rate(struct stream_out *out, const struct replica_context *context)
+{
+    struct catch_up_pace *pace = &out->pace;
+    const uint64_t took_ns = age_ns(out, out->received_index, context->now_ns);
+    if (took_ns != 0 && (pace->base_ns == 0 || took_ns < pace->base_ns)) {
+        pace->base_ns = took_ns;
+    }
+    const uint64_t shared_ns =
+        min_u64(age_ns(out, out->received_index + 1, context->now_ns), context->commit_ns);
+    if (pace->base_ns == 0 || shared_ns <= pace->base_ns + QUEUE_MIN_NS) {
+        return context->catchup_bytes_per_s;
+    }
+    pace->base_ns += pace->base_ns * pace->entry_bytes / BASE_RISE_BYTES;
+    return context->catchup_bytes_per_s / QUEUED_PARTS;
+}
+
 void catch_up_charge(struct stream_out *out, const struct replica_context *context, uint32_t bytes)
 {
     struct catch_up_pace *pace = &out->pace;
     uint64_t grown_bytes = min_u64(bytes, pace->growth_bytes);
+    context->counters->catchup_yields += stream_out_loses_ground(out);
     pace->growth_bytes -= grown_bytes;
     pace->deficit_bytes -= min_u64(bytes, pace->deficit_bytes);
     if (!is_unlimited(out, context)) {
@@ -92,7 +160,7 @@ void catch_up_charge(struct stream_out *out, const struct replica_context *conte
         burst_ns = max_u64(burst_ns, CATCHUP_BURST_NS);
         uint64_t from_ns = context->now_ns > burst_ns ? context->now_ns - burst_ns : 0;
         from_ns = max_u64(pace->due_ns, from_ns);
-        pace->due_ns = from_ns + (bytes - grown_bytes) * NS_PER_SEC / context->catchup_bytes_per_s;
+        pace->due_ns = from_ns + (bytes - grown_bytes) * NS_PER_SEC / choose_rate(out, context);
     }
     pace->entry_bytes = bytes;
 }
@@ -119,15 +187,15 @@ enum stream_limit stream_out_limit(const struct stream_out *out)
     return out->active && out->holds.limit != STREAM_LIMIT_NONE ? longest : STREAM_LIMIT_NONE;
 }
 
-/* The leader's own writes may wait behind a read. So reads are short, unless they are what limits
- * the stream. */
+/* The leader's own writes may wait behind a read. So reads are short, and the replica reads ahead
+ * if they limit the stream. */
 uint32_t stream_out_fetch_bytes(const struct stream_out *out)
 {
     ASSERT(out->fetch.state == FETCH_WANTED);
     if (out->fetch.repair_bytes != 0) {
         return out->fetch.repair_bytes;
     }
-    return out->fetch.has_waited ? STREAM_FETCH_BYTES / 2 : STREAM_FETCH_BYTES;
+    return out->fetch.kept_bytes + READ_CHUNK_BYTES;
 }
 
 void stream_out_fetch_started(struct stream_out *out, const struct replica_context *context)
@@ -206,6 +274,22 @@ bool catch_up_has_next(const struct stream_out *out)
     return position + (uint64_t)header->pages * PAGE_BYTES <= fetch->position + fetch->bytes;
 }
 
+/* One read serves the gap at `index`, and the later gaps that fit the buffer. */
+static uint32_t gaps_bytes(struct stream_out *out, uint64_t index)
+{
+    const uint64_t position = stream_sent_at(out, index)->position;
+    uint32_t bytes = ENTRY_BYTES_MAX;
+    while (++index < out->gap_end_index) {
+        const struct stream_sent *sent = stream_sent_at(out, index);
+        if (sent->position - position > STREAM_FETCH_BYTES - ENTRY_BYTES_MAX) {
+            break;
+        }
+        bytes =
+            sent->missing != 0 ? (uint32_t)(sent->position - position) + ENTRY_BYTES_MAX : bytes;
+    }
+    return bytes;
+}
+
 /* Choose where the read begins. The log's index is coarse, but the stream knows the exact positions
  * of the entries in flight and of the next entry. */
 static void aim_fetch(struct stream_out *out, uint64_t index)
@@ -215,9 +299,23 @@ static void aim_fetch(struct stream_out *out, uint64_t index)
     fetch->repair_bytes = 0;
     if (sent->index == index && sent->position != 0) {
         fetch->position = sent->position;
-        fetch->repair_bytes = index < out->next_index ? ENTRY_BYTES_MAX : 0;
+        fetch->repair_bytes = index < out->next_index ? gaps_bytes(out, index) : 0;
     } else if (out->latest.id.index != 0 && index == out->latest.id.index + 1) {
         fetch->position = latest_end(out);
+    }
+}
+
+/* The buffer may end within the entry that the next read begins with: do not read that part again.
+ */
+static void keep_tail(struct stream_fetch *fetch, const struct stream_fetch *before)
+{
+    const uint64_t offset = fetch->position - before->position;
+    if (before->state == FETCH_READY && offset < before->bytes &&
+        before->bytes - offset < ENTRY_BYTES_MAX) {
+        fetch->kept_bytes = before->bytes - (uint32_t)offset;
+        memmove(fetch->buffer, fetch->buffer + offset, fetch->kept_bytes);
+    } else if (before->state != FETCH_WANTED || offset != 0) {
+        fetch->kept_bytes = 0;
     }
 }
 
@@ -246,6 +344,7 @@ catch_up_entry(struct stream_out *out, const struct replica_context *context, ui
     if (fetch->state == FETCH_READY && !begins_with_entry(fetch, context)) {
         return fail_fetch(fetch, context, 0);
     }
+    const struct stream_fetch before = *fetch;
     /* If the buffer begins at or before the entry, find_fetched() searches from there on. If a read
      * for the entry is wanted already, its position stays. Otherwise look up where to read. */
     bool can_continue =
@@ -258,6 +357,7 @@ catch_up_entry(struct stream_out *out, const struct replica_context *context, ui
     bytes = fetch->state == FETCH_READY ? find_fetched(fetch, context) : NULL;
     if (fetch->state == FETCH_WANTED) {
         aim_fetch(out, index);
+        keep_tail(fetch, &before);
     }
     return bytes;
 }

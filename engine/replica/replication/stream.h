@@ -36,7 +36,8 @@ struct stream_fetch {
     uint64_t want_index;
     uint64_t position; /* The log position of the buffer's first byte. */
     uint32_t bytes;
-    uint32_t repair_bytes; /* The pages of the wanted entry, if only that one is needed; else 0. */
+    uint32_t kept_bytes;   /* The first ones of these remain from the previous read. */
+    uint32_t repair_bytes; /* What to read, if the read is for a retransmission; else 0. */
     bool has_waited;       /* The pace has held the stream back since the last read. */
     uint64_t retry_ns;     /* When to try again after a failed fetch. */
     uint8_t *buffer;       /* STREAM_FETCH_BYTES. */
@@ -44,13 +45,15 @@ struct stream_fetch {
 
 /* How fast the leader may send committed entries (catch_up.c). */
 struct catch_up_pace {
-    uint64_t log_position; /* The end of the log, as far as `growth_bytes` has counted it. */
-    uint64_t growth_bytes; /* What the log has grown by, and the stream has not sent yet. */
-    uint64_t due_ns;       /* When the rate allows more than that. */
-    uint32_t entry_bytes;  /* The size of the last entry, and the estimate for the next one. */
-    /* Twice the growth of the log, minus the bytes sent. It accumulates only while the leader
-     * itself limits the stream, and falls while the path does. */
+    uint64_t log_position;      /* The end of the log, as far as `growth_bytes` has counted it. */
+    uint64_t growth_bytes;      /* What the log has grown by, and the stream has not sent yet. */
+    uint64_t due_ns;            /* When the rate allows more than that. */
+    uint32_t entry_bytes;       /* The size of the last entry, and the estimate for the next one. */
+    uint64_t priority_position; /* The stream has priority until the log ends here. */
+    /* What the stream should have sent for the growth of the log, minus the bytes sent. It
+     * accumulates only while the leader itself limits the stream, and falls while the path does. */
     uint64_t deficit_bytes;
+    uint64_t base_ns; /* From sending an entry until its ACK, without a queue; 0: not known. */
 };
 
 enum stream_limit {
@@ -241,11 +244,17 @@ static inline bool stream_out_loses_ground(const struct stream_out *out)
     return out->pace.deficit_bytes > CATCHUP_DEFICIT_BYTES;
 }
 
+/* Leader: whether it has needed that recently. */
+static inline bool stream_out_has_priority(const struct stream_out *out)
+{
+    return out->active && out->pace.log_position < out->pace.priority_position;
+}
+
 /* Leader: the limit that has recently held the stream back the longest. STREAM_LIMIT_NONE if
  * nothing holds the stream back now. */
 enum stream_limit stream_out_limit(const struct stream_out *out);
 
-/* Leader: how much to read from disk for the stream. fetch.state must be FETCH_WANTED. */
+/* Leader: how much the buffer should hold after the read. fetch.state must be FETCH_WANTED. */
 uint32_t stream_out_fetch_bytes(const struct stream_out *out);
 
 /* Leader: the caller has started to read fetch.bytes from fetch.position on into fetch.buffer. It

@@ -229,7 +229,8 @@ static uint32_t retransmit(struct stream_out *out,
 static uint32_t send_new(struct stream_out *out,
                          const struct replica_context *context,
                          const uint8_t *entry,
-                         uint32_t frames_max)
+                         uint32_t frames_max,
+                         bool asks)
 {
     struct stream_sent *sent = stream_sent_at(out, out->next_index);
     if (out->next_offset == 0) {
@@ -254,7 +255,7 @@ static uint32_t send_new(struct stream_out *out,
     for (uint32_t left = count; left > 0; left -= 1 + frame.successor_count) {
         uint32_t end = reassembly_fragment(&frame, entry, out->next_offset);
         frame.successor_count = left > 2 ? min_u32(successors_max(&frame), left - 2) : 0;
-        send_fragments(out, context, &frame, left == 1 && flight_wants_ack(out, 1));
+        send_fragments(out, context, &frame, left == 1 && (asks || flight_wants_ack(out, 1)));
         out->next_offset = end + frame.successor_count * frame.payload_bytes;
     }
     if (out->next_offset >= fragmented_bytes) {
@@ -291,7 +292,8 @@ send_next(struct stream_out *out, const struct replica_context *context, uint32_
         wait_for_room(out, context);
         return 0;
     }
-    bool catches_up = out->next_index <= raft_commit_index(context->raft) && out->next_offset == 0;
+    const uint64_t commit_index = raft_commit_index(context->raft);
+    bool catches_up = out->next_index <= commit_index && out->next_offset == 0;
     if (UNLIKELY(catches_up) && !catch_up_allows(out, context)) {
         return 0;
     }
@@ -314,7 +316,8 @@ send_next(struct stream_out *out, const struct replica_context *context, uint32_
     if (UNLIKELY(catches_up)) {
         catch_up_charge(out, context, entry_bytes);
     }
-    return send_new(out, context, entry, frames_max);
+    /* A catch-up measures the path, so its ACKs must not wait for the disk. */
+    return send_new(out, context, entry, frames_max, out->next_index < commit_index);
 }
 
 /* Like send_next(), but retransmit the first gap if there is one. */

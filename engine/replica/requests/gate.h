@@ -66,6 +66,12 @@ static inline uint32_t uncommitted_client_max(uint32_t level)
     return level >= LEVEL_PIPELINE ? UNCOMMITTED_CLIENT_MAX : UNCOMMITTED_CLIENT_FIRST_MAX;
 }
 
+/* Whether the latest commit took half as long again as one without a queue. */
+static inline bool gate_meets_queue(const struct gate *gate)
+{
+    return 2 * gate->commit_ns > 3 * gate->base_ns;
+}
+
 /* Forget all entries and measurements. */
 void gate_reset(struct gate *gate);
 

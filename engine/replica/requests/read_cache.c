@@ -241,7 +241,10 @@ struct read_block *read_cache_load(struct read_cache *cache,
         memmove(block->buffer, before->buffer + at, kept_bytes);
     }
     *block = (struct read_block){
-        .io = {.buffer = block->buffer + kept_bytes, .number = block->io.number},
+        .io = {.buffer = block->buffer + kept_bytes,
+               .number = block->io.number,
+               .is_sequential = bytes == READ_BLOCK_BYTES,
+               .is_urgent = before != NULL && before->was_awaited},
         .begin = load->begin,
         .end = load->begin,
         .bytes = bytes,
@@ -366,6 +369,7 @@ uint32_t read_cache_poll(struct read_cache *cache, const struct replica_context 
         block->io.state = block->io.bytes == 0 ? READ_IO_FREE : READ_IO_READY;
         if (block->io.state == READ_IO_READY) {
             context->counters->read_blocks++;
+            block->was_awaited = block->io.waiter_count > 0;
             block->loaded_ns = context->now_ns;
             block->used_ns = context->now_ns;
             find_entries(block, context);

@@ -37,7 +37,9 @@ struct read_io {
     uint8_t *buffer;
     uint64_t ticket; /* Reads start in the order of their tickets. */
     uint32_t waiter_count;
-    uint32_t number; /* Below READ_CACHE_IOS. */
+    uint32_t number;    /* Below READ_CACHE_IOS. */
+    bool is_sequential; /* It is a whole block of a long read. */
+    bool is_urgent;     /* A reader had to wait for the block before it. */
 };
 
 struct read_block {
@@ -46,6 +48,7 @@ struct read_block {
     struct log_point end;  /* Of the whole entries. */
     uint32_t bytes;        /* Including the first part of the entry at `end`. */
     bool is_needed;        /* A stream will use it soon. */
+    bool was_awaited;      /* A reader waited for it when it arrived. */
     uint64_t entry_pages;  /* The set of pages at which a whole entry begins. */
     uint64_t intact_pages; /* The same, of the entries that passed all checks. */
     uint64_t loaded_ns;

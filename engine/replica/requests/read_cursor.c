@@ -140,6 +140,15 @@ static bool seek(struct walk *walk)
     return run_search(walk, &search);
 }
 
+/* The last piece of a large batch is read out of order, and again with the rest of the batch. */
+static uint32_t block_bytes(const struct read_cursor *cursor)
+{
+    if (cursor->seeks_last_piece) {
+        return ENTRY_BYTES_MAX;
+    }
+    return cursor->has_passed_block ? READ_BLOCK_BYTES : READ_FIRST_BYTES;
+}
+
 /* Get the bytes of the cursor's entry. */
 static bool fetch(struct walk *walk)
 {
@@ -161,7 +170,7 @@ static bool fetch(struct walk *walk)
         const struct read_load load = {
             .begin = cursor->entry,
             .end_offset = cursor->end_offset,
-            .bytes_max = cursor->has_passed_block ? READ_BLOCK_BYTES : READ_FIRST_BYTES,
+            .bytes_max = block_bytes(cursor),
         };
         block = read_cache_load(walk->cache, context, &load);
     }
@@ -252,6 +261,7 @@ static bool find_entry(struct walk *walk)
                     : cursor->offset >= header->first_offset + header->record_count) {
             cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
             cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
+            cursor->seeks_last_piece = !cursor->is_near && cursor->offset == header->first_offset;
             pass_entry(walk);
             continue;
         }
@@ -259,6 +269,7 @@ static bool find_entry(struct walk *walk)
             return stop_at_damage(walk);
         }
         cursor->walked_bytes = 0;
+        cursor->seeks_last_piece = false;
         return true;
     }
     return false;

@@ -35,6 +35,7 @@ struct read_cursor {
     uint32_t body_offset;      /* The cursor of entry_append_next() before the record, or 0. */
     uint32_t walked_bytes;     /* Of the entries passed since the last record or search. */
     bool has_passed_block;     /* The read is long, so it gets larger blocks. */
+    bool seeks_last_piece;     /* It has begun a search after a block of pieces. */
     uint64_t damaged_position; /* Of the last damaged header that it met; UINT64_MAX: none. */
     struct read_io *awaited;   /* The block or search whose waiter it is, or NULL. */
     struct read_batch batch;

@@ -30,7 +30,9 @@ static void start_write(struct replica *r)
     }
     ASSERT(entry_header_of(entry)->index <= raft_commit_index(r->raft));
     if (wal_repair(r->wal, entry, page)) {
-        read_cache_forget(&r->reader.cache, entry_header_of(entry)->position + page * PAGE_BYTES);
+        const uint64_t position = entry_header_of(entry)->position + page * PAGE_BYTES;
+        read_cache_forget(&r->reader.cache, position);
+        read_ahead_forget(&r->store->ahead, position);
         scrub_writing(&r->scrub, &r->context);
     } else {
         scrub_blocked(&r->scrub);

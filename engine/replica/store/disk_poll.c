@@ -3,7 +3,8 @@
 
 uint64_t replica_store_memory_bytes(void)
 {
-    return sizeof(struct store_state) + 2 * sizeof(struct wal_snapshot) + sizeof(struct terms);
+    return sizeof(struct store_state) + 2 * sizeof(struct wal_snapshot) + sizeof(struct terms) +
+           read_ahead_memory_bytes();
 }
 
 void replica_store_init(struct replica *r, struct mem *mem)
@@ -14,11 +15,8 @@ void replica_store_init(struct replica *r, struct mem *mem)
     store->snapshot_in.snapshot =
         mem_alloc(mem, "received snapshot", 1, sizeof(struct wal_snapshot), 64);
     store->recovered_terms = mem_alloc(mem, "recovered terms", 1, sizeof(struct terms), 64);
-    for (uint32_t i = 0; i < PEERS_MAX; i++) {
-        ASSERT(r->outs[i].fetch.buffer != NULL);
-        store->fetch_buffers[i] = r->outs[i].fetch.buffer;
-    }
     r->store = store;
+    replica_reads_init(r, mem);
 }
 
 void replica_store_check(const struct replica *r)

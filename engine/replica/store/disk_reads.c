@@ -3,7 +3,7 @@
  *
  * The parts ask for a read by a state (FETCH_WANTED, READ_IO_WANTED, REPAIR_WANTED). The wal
  * returns a cookie when a read has ended. Cookies number the streams first, then the reads of the
- * reader's cache, the repair jobs, and the scrubber's read.
+ * reader's cache, the chunks that are read ahead of both, the repair jobs, and the scrubber's read.
  */
 #include "engine/replica/store/store_internal.h"
 
@@ -17,22 +17,53 @@ static uint32_t stream_cookie(const struct replica *r, const struct stream_out *
     return cookie;
 }
 
+static bool start_read(void *replica, struct read_span span, uint32_t cookie)
+{
+    struct replica *r = replica;
+    return wal_read(r->wal, span.begin, (uint32_t)(span.end - span.begin), span.buffer, cookie);
+}
+
+static void finish_request(void *replica, uint32_t number)
+{
+    struct replica *r = replica;
+    if (number >= PEERS_MAX) {
+        read_cache_arrived(&r->reader.cache, number - PEERS_MAX);
+        return;
+    }
+    struct stream_out *out = r->outs;
+    while (out->fetch.buffer != r->store->fetch_buffers[number]) {
+        out++;
+    }
+    out->fetch.state = FETCH_READY;
+}
+
+void replica_reads_init(struct replica *r, struct mem *mem)
+{
+    for (uint32_t i = 0; i < PEERS_MAX; i++) {
+        ASSERT(r->outs[i].fetch.buffer != NULL);
+        r->store->fetch_buffers[i] = r->outs[i].fetch.buffer;
+    }
+    read_ahead_init(&r->store->ahead, mem, (struct read_ahead_disk){start_read, finish_request, r});
+}
+
+/* Writers that give way to a voter are meant to wait. */
+static bool writers_queue(const struct replica *r)
+{
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        if (stream_out_has_priority(&r->outs[i])) {
+            return false;
+        }
+    }
+    return batcher_holds_requests(&r->batcher) && gate_meets_queue(&r->batcher.gate);
+}
+
 /* Tell the part that asked for this read that it has ended. */
 static void report_read(struct replica *r, uint32_t cookie)
 {
-    if (cookie < PEERS_MAX) {
-        struct stream_out *out = r->outs;
-        while (out->fetch.buffer != r->store->fetch_buffers[cookie]) {
-            out++;
-        }
-        out->fetch.state = FETCH_READY;
-        return;
-    }
-    uint32_t number = cookie - PEERS_MAX;
-    if (number < READ_CACHE_IOS) {
-        read_cache_arrived(&r->reader.cache, number);
-    } else if (number < READ_CACHE_IOS + REPAIR_READS) {
-        r->repair.jobs[number - READ_CACHE_IOS].state = REPAIR_READY;
+    if (cookie < READ_AHEAD_COOKIES) {
+        read_ahead_arrived(&r->store->ahead, &r->context, cookie, writers_queue(r));
+    } else if (cookie < REPLICA_SCRUB_COOKIE) {
+        r->repair.jobs[cookie - READ_AHEAD_COOKIES].state = REPAIR_READY;
     } else {
         ASSERT(cookie == REPLICA_SCRUB_COOKIE);
         scrub_read(&r->scrub);
@@ -73,32 +104,42 @@ static void watch_commits(struct replica *r)
         r->store->last_commit_index = commit_index;
         r->store->commit_progress_ns = r->context.now_ns;
     }
+    r->context.commit_ns = r->batcher.gate.commit_ns;
     r->context.commits_wait = has_uncommitted && r->context.now_ns - r->store->commit_progress_ns >=
                                                      CATCHUP_COMMIT_WAIT_NS;
 }
 
-static void start_catchup_reads(struct replica *r)
+static void start_catchup_read(struct replica *r, struct stream_out *out)
 {
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        struct stream_fetch *fetch = &r->outs[i].fetch;
-        if (fetch->state != FETCH_WANTED) {
-            continue;
-        }
-        fetch->bytes = read_bytes(r, fetch->position, stream_out_fetch_bytes(&r->outs[i]));
-        if (fetch->bytes == 0) {
-            fetch->state = FETCH_NONE;
-        } else if (wal_read(r->wal, fetch->position, fetch->bytes, fetch->buffer,
-                            stream_cookie(r, &r->outs[i]))) {
-            stream_out_fetch_started(&r->outs[i], &r->context);
-        }
+    struct read_ahead *ahead = &r->store->ahead;
+    struct stream_fetch *fetch = &out->fetch;
+    fetch->bytes = read_bytes(r, fetch->position, stream_out_fetch_bytes(out));
+    const struct span_request request = {
+        .span = {fetch->position + fetch->kept_bytes, fetch->position + fetch->bytes,
+                 fetch->buffer + fetch->kept_bytes},
+        .is_sequential = fetch->repair_bytes == 0,
+        .is_urgent = !fetch->has_waited,
+        .is_preferred = !fetch->has_waited, /* Readers give way before writers must. */
+    };
+    if (fetch->bytes <= fetch->kept_bytes) {
+        fetch->state = FETCH_NONE;
+    } else if (read_ahead_request(ahead, &r->context, stream_cookie(r, out), request)) {
+        stream_out_fetch_started(out, &r->context);
     }
 }
 
 static void start_client_reads(struct replica *r)
 {
     struct read_io *io;
-    while ((io = read_cache_wanted(&r->reader.cache, &r->context)) != NULL &&
-           wal_read(r->wal, io->position, io->bytes, io->buffer, PEERS_MAX + io->number)) {
+    while ((io = read_cache_wanted(&r->reader.cache, &r->context)) != NULL) {
+        const struct span_request request = {
+            .span = {io->position, io->position + io->bytes, io->buffer},
+            .is_sequential = io->is_sequential,
+            .is_urgent = io->is_urgent,
+        };
+        if (!read_ahead_request(&r->store->ahead, &r->context, PEERS_MAX + io->number, request)) {
+            return;
+        }
         read_cache_started(&r->reader.cache, io);
     }
 }
@@ -114,16 +155,22 @@ static void start_repair_reads(struct replica *r)
             job->position + job->bytes > r->context.durable_position) {
             job->state = REPAIR_FREE; /* The entry was trimmed or truncated meanwhile. */
         } else if (wal_read(r->wal, job->position, job->bytes, job->buffer,
-                            PEERS_MAX + READ_CACHE_IOS + i)) {
+                            READ_AHEAD_COOKIES + i)) {
             repair_reading(&r->repair, &r->context, job);
         }
     }
 }
 
-void replica_start_reads(struct replica *r)
+uint32_t replica_start_reads(struct replica *r)
 {
     watch_commits(r);
-    start_catchup_reads(r);
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        if (UNLIKELY(r->outs[i].fetch.state == FETCH_WANTED)) {
+            start_catchup_read(r, &r->outs[i]);
+        }
+    }
     start_client_reads(r);
     start_repair_reads(r);
+    struct read_ahead *ahead = &r->store->ahead;
+    return LIKELY(ahead->request_count == 0) ? 0 : read_ahead_poll(ahead, &r->context);
 }

@@ -49,8 +49,9 @@ MUST_USE int replica_log_open(struct replica *r, enum wal_accept accept, struct 
 /* Read the log, and check that it may give up durable entries. The same results. */
 MUST_USE int replica_log_check_discard(struct replica *r, struct fault *fault);
 
-/* disk_reads.c: start the reads that streams, clients and the repairs of peers want. */
-void replica_start_reads(struct replica *r);
+/* disk_reads.c: start the reads that streams, clients and the repairs of peers want. Returns how
+ * many of them have ended without the disk. */
+uint32_t replica_start_reads(struct replica *r);
 
 /* background_scrub.c: run one step of the scrubber. Returns the number of frames that it sent. */
 uint32_t replica_scrub(struct replica *r);

@@ -4,10 +4,11 @@
 
 #include "engine/raft/terms.h"
 #include "engine/replica/store/checkpoint_bytes.h"
+#include "engine/replica/store/read_ahead.h"
 #include "engine/replica/store/store.h"
 
 /* The wal returns this number when the scrubber's read ends. */
-#define REPLICA_SCRUB_COOKIE (PEERS_MAX + READ_CACHE_IOS + REPAIR_READS)
+#define REPLICA_SCRUB_COOKIE (READ_AHEAD_COOKIES + REPAIR_READS)
 
 /* The snapshot that a leader sends; see snapshot_out.c. */
 struct snapshot_out {
@@ -82,6 +83,7 @@ struct store_state {
     uint64_t last_commit_index;              /* At the last poll. */
     uint64_t commit_progress_ns;             /* When that rose, or nothing was uncommitted. */
     uint64_t commit_busy_ns;                 /* When it rose, or something was uncommitted. */
+    struct read_ahead ahead;
 
     struct terms *recovered_terms; /* Used only while the log is opened. */
 };
@@ -100,6 +102,7 @@ void replica_restore_checkpoint(struct replica *r,
                                 const struct entry_header *last,
                                 const uint8_t *bytes,
                                 uint32_t byte_count);
+void replica_reads_init(struct replica *r, struct mem *mem);
 /* Collect the reads that have ended. Returns their number. */
 uint32_t replica_collect_reads(struct replica *r);
 /* Copy the wal's counters of bad snapshots. */

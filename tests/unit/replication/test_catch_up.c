@@ -171,14 +171,14 @@ static void deficit_outlasts_a_short_wait_for_the_path_but_not_a_long_one(void *
 {
     (void)state;
     fall_behind();
-    grow_log(50);
+    grow_log(75);
     assert_true(pair.out.pace.deficit_bytes > CATCHUP_DEFICIT_BYTES);
     pair.out.flight.window.bytes = WINDOW_BYTES_MIN;
     assert_int_equal(pair_fetch(&pair), 1);
     grow_log(2);
     assert_int_equal(pair.out.holds.limit, STREAM_LIMIT_PATH);
     assert_true(pair.out.pace.deficit_bytes > CATCHUP_DEFICIT_BYTES);
-    grow_log(50);
+    grow_log(60);
     assert_int_equal(pair.out.pace.deficit_bytes, 0);
 }
 
@@ -194,6 +194,130 @@ static void full_port_causes_no_deficit_while_the_window_is_full_too(void **stat
     }
     assert_int_equal(pair.out.pace.deficit_bytes, 0);
     assert_int_equal(pair.out.holds.limit, STREAM_LIMIT_PATH);
+}
+
+static uint64_t deficit_of_one_entry(void)
+{
+    const uint64_t before_bytes = pair.out.pace.deficit_bytes;
+    grow_log(1);
+    return pair.out.pace.deficit_bytes - before_bytes;
+}
+
+static void voter_claims_little_more_than_the_growth_until_writers_give_way(void **state)
+{
+    (void)state;
+    fall_behind();
+    grow_log(5);
+    const uint64_t entry_bytes = pair.out.pace.entry_bytes;
+    assert_in_range(deficit_of_one_entry(), entry_bytes + 1, entry_bytes * 11 / 10);
+    while (!stream_out_loses_ground(&pair.out)) {
+        grow_log(1);
+    }
+    for (uint32_t i = 0; i < UNCOMMITTED_CLIENT_MAX; i++) {
+        assert_int_equal(deficit_of_one_entry(), 2 * entry_bytes);
+    }
+    assert_int_equal(pair.leader.counters.catchup_yields, 0);
+    pair_run(&pair, 200, NS_PER_US);
+    assert_true(pair.leader.counters.catchup_yields > 0);
+    assert_false(stream_out_loses_ground(&pair.out));
+    assert_true(stream_out_has_priority(&pair.out));
+    pair.out.pace.log_position += 4 * CATCHUP_DEFICIT_BYTES;
+    assert_false(stream_out_has_priority(&pair.out));
+}
+
+static void deficit_of_a_voter_rises_while_the_leader_is_mostly_the_limit(void **state)
+{
+    (void)state;
+    fall_behind();
+    grow_log(20);
+    pair.out.holds.held_ns[STREAM_LIMIT_LEADER] = NS_PER_MS;
+    pair.out.flight.window.bytes = WINDOW_BYTES_MIN;
+    assert_int_equal(pair_fetch(&pair), 1);
+    grow_log(2);
+    assert_int_equal(pair.out.holds.limit, STREAM_LIMIT_PATH);
+    assert_int_equal(deficit_of_one_entry(), pair.out.pace.entry_bytes * 17 / 16);
+    pair.out.is_learner = true;
+    grow_log(20);
+    assert_int_equal(pair.out.pace.deficit_bytes, 0);
+}
+
+static void deficit_falls_gradually_if_the_follower_has_little_room(void **state)
+{
+    (void)state;
+    fall_behind();
+    grow_log(20);
+    const uint64_t before_bytes = pair.out.pace.deficit_bytes;
+    pair.out.credit_position = pair.out.latest.position + 2 * ENTRY_BYTES_MAX;
+    grow_log(1);
+    assert_in_range(pair.out.pace.deficit_bytes, 1, before_bytes - 1);
+}
+
+static void leader_reads_each_byte_once(void **state)
+{
+    (void)state;
+    fall_behind();
+    pair.leader.context.commits_wait = true;
+    pair_run(&pair, 50, 100 * NS_PER_US);
+    pair_assert_same(&pair);
+    assert_in_range(pair.fetched_bytes, 1, pair.leader.log.resident_position + READ_CHUNK_BYTES);
+}
+
+static void one_read_serves_neighbouring_gaps(void **state)
+{
+    (void)state;
+    fall_behind();
+    pair.out.gap_index = pair.out.next_index - 10;
+    pair.out.gap_end_index = pair.out.gap_index + 4;
+    for (uint64_t index = pair.out.gap_index; index < pair.out.gap_end_index; index++) {
+        pair.out.sent[index % STREAM_ENTRIES_MAX].missing = 1;
+    }
+    (void)pair_send(&pair);
+    assert_int_equal(pair_fetch(&pair), 1);
+    (void)pair_send(&pair);
+    assert_int_equal(pair.leader.counters.fragments_repaired, 4);
+}
+
+/* The entries that the leader sends in 24 ms, if the follower answers at these intervals. */
+static uint64_t count_sent(uint32_t answer_ms, uint64_t commit_ms)
+{
+    const uint64_t index = pair.out.next_index;
+    pair.leader.context.commit_ns = commit_ms * NS_PER_MS;
+    for (uint32_t ms = 1; ms <= 24; ms++) {
+        pair.now_ns += NS_PER_MS;
+        do {
+            (void)pair_send(&pair);
+        } while (pair_fetch(&pair) > 0);
+        if (ms % answer_ms == 0) {
+            pair_receive(&pair);
+        }
+    }
+    return pair.out.next_index - index;
+}
+
+static void gain_falls_only_while_the_stream_and_commits_both_queue(void **state)
+{
+    (void)state;
+    pair.leader.context.catchup_bytes_per_s = 30 * SLOW_RATE; /* An entry each 2 ms. */
+    fall_behind();
+    assert_in_range(count_sent(1, 8), 11, 13);
+    assert_in_range(count_sent(8, 0), 11, 13);
+    assert_in_range(count_sent(8, 8), 1, 4);
+
+    /* The path may have become slower. */
+    (void)count_sent(1, 0);
+    (void)count_sent(1, 0);
+    const uint64_t base_ns = NS_PER_MS / 2;
+    pair.out.pace.base_ns = base_ns;
+    (void)count_sent(UINT32_MAX, 8);
+    assert_true(pair.out.pace.base_ns > base_ns);
+}
+
+static void entries_of_a_catch_up_ask_for_an_ack(void **state)
+{
+    (void)state;
+    fall_behind();
+    pair_run(&pair, 100, NS_PER_MS);
+    assert_int_equal(pair.out.flight.asked_number, pair.out.flight.sent_number);
 }
 
 /* How long after an entry the leader polls, if ACKs have taken `trip_ns`. */
@@ -286,6 +410,17 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(queue_in_the_leaders_own_port_does_not_shrink_the_window,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            voter_claims_little_more_than_the_growth_until_writers_give_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            deficit_of_a_voter_rises_while_the_leader_is_mostly_the_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(deficit_falls_gradually_if_the_follower_has_little_room,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(leader_reads_each_byte_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(one_read_serves_neighbouring_gaps, setup, teardown),
+        cmocka_unit_test_setup_teardown(gain_falls_only_while_the_stream_and_commits_both_queue,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(entries_of_a_catch_up_ask_for_an_ack, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

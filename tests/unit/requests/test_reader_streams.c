@@ -364,6 +364,20 @@ static void stalled_streams_keep_their_blocks_only_for_a_while(void **state)
     assert_int_equal(deliver(f, streams), 1);
 }
 
+static void blocks_of_a_long_read_that_waits_are_urgent_and_sequential(void **state)
+{
+    struct fixture *f = *state;
+    (void)add_old_entries(f, 40);
+    struct stream stream = stream_of(f, 100, NO_END, 700);
+    send_range(f, &stream);
+    (void)deliver(f, &stream);
+    const struct read_block *blocks = f->reader.cache.blocks;
+    assert_false(blocks[0].io.is_sequential || blocks[0].io.is_urgent);
+    assert_true(blocks[1].io.is_sequential && blocks[1].io.is_urgent);
+    assert_true(blocks[4].io.is_sequential);
+    assert_false(blocks[4].io.is_urgent); /* The reader's credit has ended before. */
+}
+
 static void stream_ends_with_busy_at_a_damaged_entry(void **state)
 {
     struct fixture *f = *state;
@@ -454,6 +468,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(stream_ends_with_trimmed_when_the_start_passes_it, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(stream_gets_busy_from_a_full_table_and_a_node_that_stops,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(blocks_of_a_long_read_that_waits_are_urgent_and_sequential,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
