@@ -11,6 +11,10 @@
 /* The depth shrinks by 1/QUEUED_PARTS with each commit that shows a longer queue than intended. */
 #define QUEUED_PARTS 32u
 
+/* The backlog of a drain closes the gate even at a low load, and would so cause the next drain. A
+ * closed gate therefore counts only after this many times base_ns of a period. */
+#define BACKLOG_BASES 32u
+
 /* The length of a period, in multiples of base_ns. The drain at its end costs up to two of them. */
 #define PERIOD_BASES 128u
 
@@ -110,6 +114,7 @@ static void measure(struct gate *gate, const struct gate_entry *entry, uint64_t 
         gate->depth_bytes -= gate->depth_bytes / QUEUED_PARTS;
     }
     gate->depth_bytes = max_u64(needed_bytes, gate->depth_bytes);
+    gate->was_full &= now_ns - gate->period_ns >= BACKLOG_BASES * gate->base_ns;
     if (now_ns - gate->period_ns >= PERIOD_BASES * gate->base_ns) {
         end_period(gate, now_ns);
     }

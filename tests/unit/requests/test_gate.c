@@ -64,6 +64,28 @@ static void disk_that_merges_flushes_gets_the_whole_depth(void **state)
                      28);
 }
 
+/* Entries commit one by one in 1 ms, and one of them closes the gate. */
+static bool drains_after_closing_at(uint64_t closing_ms)
+{
+    struct gate gate;
+    gate_reset(&gate);
+    for (uint64_t ms = 1; ms < 200 && !gate.drains; ms++) {
+        gate_note_sealed(&gate, ms, ms * NS_PER_MS);
+        gate_note_bulk(&gate, ENTRY_BYTES_MAX,
+                       (struct pipeline){.level = LEVEL_NEWEST,
+                                         .memory_bytes = ms == closing_ms ? 0 : 4 * MIB});
+        gate_note_commit(&gate, ms, (ms + 1) * NS_PER_MS);
+    }
+    return gate.drains;
+}
+
+static void backlog_at_the_start_of_a_period_causes_no_drain(void **state)
+{
+    (void)state;
+    assert_false(drains_after_closing_at(5));
+    assert_true(drains_after_closing_at(50));
+}
+
 static void level_and_memory_bound_the_depth(void **state)
 {
     (void)state;
@@ -79,6 +101,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(depth_is_twice_what_fills_the_path),
         cmocka_unit_test(disk_that_merges_flushes_gets_the_whole_depth),
+        cmocka_unit_test(backlog_at_the_start_of_a_period_causes_no_drain),
         cmocka_unit_test(level_and_memory_bound_the_depth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
