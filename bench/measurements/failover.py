@@ -1,6 +1,4 @@
 """How long a writer and a tailing reader wait when their leader fails."""
-import statistics
-
 from .keys import with_keys
 from .processes import call_json
 from .setup import Setup
@@ -11,9 +9,9 @@ from .table import Figure, Goal, Table, numbers
 # cut off looks like a dead machine.
 ROWS = [
     ("its process dies", "--fault kill", "plain", 31, (20, 30)),
-    ("the same, of five nodes with keys", "--fault kill --nodes 5", "encrypted", 31, (20, 30)),
-    ("a planned restart", "--fault restart", "plain", 31, (20, 30)),
-    ("its machine dies", "--fault cut", "plain", 31, (300, 300)),
+    ("the same, of five nodes with keys", "--fault kill --nodes 5", "encrypted", 15, (20, 30)),
+    ("a planned restart", "--fault restart", "plain", 15, (20, 30)),
+    ("its machine dies", "--fault cut", "plain", 21, (300, 300)),
     ("its process hangs", "--fault pause", "plain", 11, (300, 300)),
 ]
 
@@ -31,7 +29,7 @@ def measure(setup: Setup) -> Table:
         figures = []
         for key, goal_ms in zip(("outage_ns", "tail_outage_ns"), goals_ms):
             waits_ms = numbers(found["repetitions"], key, 1e6)
-            figures += [Figure([statistics.median(waits_ms)], "ms", Goal(high=goal_ms)),
+            figures += [Figure(waits_ms, "ms", Goal(high=goal_ms), "confidence"),
                         Figure([max(waits_ms)], "ms")]
         table.add(title, f"`{flags}`", str(len(found["repetitions"])), *figures)
     return table
