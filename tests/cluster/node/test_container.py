@@ -44,6 +44,10 @@ class FirstProcess(cluster.Light):
         node = self.start("start", "--node", "1", "--idle", "block", config=made.path)
         made.wait_healthy()
         self.assertEqual(self.end(node), 0)
+        node = self.start("start", "--node", "1", "--idle", "block", config=made.path)
+        made.wait_healthy()
+        os.kill(first_process(node), signal.SIGABRT)
+        self.assertEqual(node.wait(harness.PATIENCE_S), 128 + signal.SIGABRT)
 
     def test_a_lock_reaps_orphans_and_passes_the_signal_on(self) -> None:
         made, _ = self.healthy(count=1)

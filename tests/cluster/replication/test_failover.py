@@ -50,6 +50,21 @@ class Lifelines(cluster.Light):
             leader.start()
         self.assertFalse(misses_lifeline(made.wait_healthy()))
 
+    def test_a_fatal_signal_ends_the_lifelines_before_the_core_dump(self):
+        harness.need_programs("strace")
+        made = self.cluster(count=1, groups=1, durability="memory")
+        calls = pathlib.Path(self.path("calls"))
+        made[1].place = harness.Place(["strace", "-D", "-f", "--seccomp-bpf", "-o", str(calls),
+                                       "-e", "trace=shutdown"])
+        made.start()
+        with socket.create_connection(("127.0.0.1", port_of(made[1].address))) as lifeline:
+            self.assertEqual(len(lifeline.recv(100)), 8)
+            resource.prlimit(made[1].process.pid, resource.RLIMIT_CORE, (0, 0))
+            made[1].process.send_signal(signal.SIGABRT)
+            self.assertEqual(made[1].wait_end(), -signal.SIGABRT)
+        lines = calls.read_text("ascii").splitlines()
+        self.assertEqual(sum(line.endswith("= 0") for line in lines), 2)  # Listener and connection.
+
     def test_a_node_starts_without_its_port_and_takes_it_when_it_is_free(self):
         made = self.cluster(groups=1)
         made.format()
