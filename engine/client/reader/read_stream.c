@@ -277,7 +277,6 @@ static struct read_hole count_repair(struct read_stream *stream,
         if (hole->token == (uint16_t)result->token && number > hole->received &&
             number <= hole->requested) {
             uint32_t step = number - hole->received;
-            hole->is_numbered = false;
             hole->frames =
                 (uint16_t)(hole->frames > step ? hole->frames - step : 2u * hole->requested);
             hole->received = (uint8_t)number;

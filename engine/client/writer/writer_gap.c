@@ -45,13 +45,9 @@ void writer_close_gap(struct writer *writer, struct writer_request *request, boo
 {
     const struct writer_gap gap = request->gap;
     request->gap = (struct writer_gap){0};
-    if (gap.opened_ns == 0) {
-        if (is_late && request->sends == 1) {
-            note_late(writer, writer->now_ns); /* The first receipt is still on its way. */
-        }
-    } else if (gap.due_ns != 0) {
+    if (gap.due_ns != 0) {
         note_late(writer, gap.opened_ns);
-    } else if (is_late || writer->now_ns < gap.repaired_ns) {
+    } else if (gap.opened_ns != 0 && (is_late || writer->now_ns < gap.repaired_ns)) {
         note_late(writer, gap.opened_ns);
         window_found(&writer->control.window, gap.lost_frames);
     }

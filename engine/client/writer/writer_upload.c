@@ -178,8 +178,7 @@ static void age_gap(struct writer *writer, struct writer_request *request, uint3
 {
     struct writer_upload *upload = &request->upload;
     if (request->gap.opened_ns != 0 && upload->arrived >= upload->aging) {
-        writer_close_gap(writer, request,
-                         asked_end == upload->reported && asked_end > upload->repeated);
+        writer_close_gap(writer, request, asked_end == upload->reported);
     }
     upload->reported = (uint16_t)max_u32(upload->reported, asked_end);
     if (request->gap.due_ns == 0 && max_u32(upload->arrived, upload->aged) < upload->reported) {

@@ -41,7 +41,7 @@ static bool is_before(struct stream_mark frame, struct stream_mark mark)
 }
 
 /* A retransmission has a higher number than the frames that showed its gap. So a frame that comes
- * after a higher one is late. If its gap was reported, an ACK lets the leader take that back. */
+ * after a higher one is late. If it was a gap already, an ACK lets the leader take that back. */
 __attribute__((noinline)) static void note_late(struct stream_in *in, struct stream_mark frame)
 {
     if (frame.number == 0 || !is_before(frame, in->aging)) {
@@ -50,7 +50,7 @@ __attribute__((noinline)) static void note_late(struct stream_in *in, struct str
     const bool was_gap = is_before(frame, in->aged);
     reordering_add(&in->reordering, was_gap ? in->aged.arrived_ns : in->aging.arrived_ns,
                    &(struct round_trip){ASSUMED_TRIP_NS}, frame.arrived_ns);
-    in->ack_requested |= was_gap && frame.number <= in->reported_number;
+    in->ack_requested |= was_gap;
 }
 
 void gaps_note_frame(struct stream_in *in,
@@ -133,8 +133,7 @@ age_marks(struct stream_in *in, uint64_t first_index, uint64_t now_ns)
 {
     const uint64_t window_ns =
         in->poll_count < IMPATIENT_POLLS ? reordering_window_ns(&in->reordering, now_ns) : 0;
-    if (in->aged_due_ns != 0 && (now_ns >= in->aged_due_ns || window_ns == 0 ||
-                                 missing_fragments(in, &in->aging, first_index) == 0)) {
+    if (in->aged_due_ns != 0 && (now_ns >= in->aged_due_ns || window_ns == 0)) {
         finish_aging(in, first_index, now_ns);
     }
     if (in->aged_due_ns == 0 &&
@@ -196,7 +195,6 @@ list_gaps(struct stream_in *in, const struct replica_context *context, struct wi
         }
         previous = missing;
     }
-    in->reported_number = in->aged.number;
     ack->gaps = (const uint8_t *)in->gaps;
 }
 

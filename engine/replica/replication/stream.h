@@ -187,7 +187,6 @@ struct stream_in {
     struct wire_gap gaps[STREAM_GAPS_MAX]; /* The gaps that the latest ACK reports. */
     uint64_t reported_index;               /* The last reported gap, and when it was reported. */
     uint64_t reported_ns;
-    uint64_t reported_number;        /* The last report covered the frames up to this one. */
     uint64_t credit_position;        /* The highest credit granted in this stream. */
     uint64_t commit_index;           /* The highest in the leader's frames. */
     uint64_t allowed_index;          /* Later entries wait. The caller sets it. */

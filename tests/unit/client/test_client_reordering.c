@@ -131,6 +131,66 @@ static void confirmed_repair_corrects_a_round_trip_that_losses_have_raised(void 
     assert_in_range(writer->control.trip.smoothed_ns, 2 * DELAY_NS, 20 * DELAY_NS);
 }
 
+static void request_that_outlasts_the_patience_counts_as_lost(void **state)
+{
+    (void)state;
+    c->clients[0].writer->control.reordering = (struct reordering){JITTER_NS, writer->now_ns};
+    c->lost_kind = WIRE_REQUEST;
+    assert_int_equal(append(2, 10), 1);
+    assert_int_equal(writer->control.window.lost_frames, 1);
+}
+
+static void loss_after_stalled_commits_does_not_keep_their_pace(void **state)
+{
+    (void)state;
+    struct window *window = &c->clients[0].writer->control.window;
+    window->period_ns = window->min_rtt_ns = ROUND_TRIP_MAX_NS;
+    client_world_offer(c, 2, 5000);
+    (void)client_world_lose_next(c, WIRE_REQUEST);
+    run(2 * DELAY_NS);
+    assert_int_equal(window->period_ns, 50 * WORLD_MS);
+}
+
+/* ---- An upload, to which the test hands each receipt. ---- */
+
+static struct writer_request *begin_upload(void)
+{
+    c->clients[0].writer->control.window.limits.bytes_max = WINDOW_FIRST_BYTES;
+    client_world_offer(c, 2, LARGE_BYTES);
+    (void)client_world_lose_next(c, WIRE_REQUEST);
+    return writer_request_at(c->clients[0].writer, writer->request_head);
+}
+
+/* The last fragment so far has asked, and only `missing` has not arrived. */
+static void report(struct writer_request *request, uint16_t missing)
+{
+    const struct wire_receipt receipt = {.first_missing = missing,
+                                         .arrived = ~1ull,
+                                         .asked_end = request->upload.sent * request->part_bytes};
+    writer_note_upload(c->clients[0].writer, request, &receipt);
+}
+
+static void overtaken_receipt_does_not_set_an_upload_back(void **state)
+{
+    (void)state;
+    struct writer_request *request = begin_upload();
+    c->clients[0].writer->control.reordering = (struct reordering){JITTER_NS, writer->now_ns};
+    report(request, 5);
+    report(request, 2);
+    assert_int_equal(request->upload.arrived, 5);
+}
+
+static void receipt_for_a_probe_shows_no_late_fragment(void **state)
+{
+    (void)state;
+    struct writer_request *request = begin_upload();
+    report(request, 0);
+    writer_upload(c->clients[0].writer, request); /* The repair, whose receipt is lost. */
+    writer_upload(c->clients[0].writer, request);
+    report(request, request->upload.sent);
+    assert_int_equal(writer->control.reordering.peak_ns, 0);
+}
+
 /* ---- A reader, to which the test hands each frame. ---- */
 
 static struct fetch fetch;
@@ -218,6 +278,14 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(reader_learns_from_a_frame_that_comes_after_its_request,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(request_that_outlasts_the_patience_counts_as_lost, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(loss_after_stalled_commits_does_not_keep_their_pace, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(overtaken_receipt_does_not_set_an_upload_back, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(receipt_for_a_probe_shows_no_late_fragment, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

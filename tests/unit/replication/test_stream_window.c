@@ -145,6 +145,17 @@ static void send_only_the_last_frame(void)
     pair_receive(&pair);
 }
 
+static void frame_that_outlasts_the_patience_doubles_it(void **state)
+{
+    (void)state;
+    meet_late_frames(50 * NS_PER_US);
+    send_and_hold();
+    pair.now_ns += 100 * NS_PER_US;
+    send_only_the_last_frame();
+    deliver_held();
+    assert_int_equal(pair.in.reordering.peak_ns, 200 * NS_PER_US);
+}
+
 static void second_gap_is_reported_while_the_first_is_open(void **state)
 {
     (void)state;
@@ -310,6 +321,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(frames_that_share_a_number_can_be_late, setup, teardown),
         cmocka_unit_test_setup_teardown(repaired_loss_is_not_taken_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(frame_that_outlasts_the_patience_doubles_it, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
