@@ -21,6 +21,7 @@ bench_sources = files(
   'peer_clients/protobuf.c', 'peer_clients/redis.c',
   'options/generator.c', 'options/log_size.c', 'options/options.c', 'options/options_bench.c',
   'run/phases.c', 'run/run.c', 'run/team.c',
+  'systems/early_records.c',
   'systems/client_sender.c', 'systems/cluster_local.c', 'systems/cost_cluster.c', 'systems/local.c',
   'systems/other.c', 'systems/processes.c', 'systems/running.c',
   'compare/cmd_compare.c', 'compare/comparison.c', 'compare/condition.c', 'compare/input.c', 'compare/metrics.c',

@@ -181,12 +181,13 @@ local KINDS = {
     [32] = {"REQUEST", "request", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"expected_offset", 8, {any = true}},
         {"epoch", 4}, {"record_count", 4}, {"request_bytes", 4}, {"offset", 2},
-        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}, {"wants_next", 4}, {"large", 8}}}},
+        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}, {"wants_next", 4}, {"large", 8},
+                               {"early", 16}}}},
         {"offset_high", 1},
     }, payload = "records", summary = {"first_sequence", "record_count"}},
     [33] = {"REPLY", "reply", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"first_offset", 8}, {"detail", 8},
-        {"record_count", 4}, {"status", 1, {names = STATUSES}}, {"leader", 1}, zero(2),
+        {"record_count", 4}, {"status", 1, {names = STATUSES}}, {"leader", 1}, {"early", 2},
     }, summary = {"status", "first_sequence", "first_offset", "record_count"}},
     [34] = {"READ", "read", {
         {"offset", 8}, {"skip", 4},

@@ -85,6 +85,7 @@ sim = executable(
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c', 'sim/faults/hang.c',
   'sim/faults/evidence.c', 'sim/latency/of_failovers.c',
   'sim/faults/real_sizes.c',
+  'sim/faults/early.c', 'sim/checks/early_replies.c', 'sim/clients/program_early.c', 'sim/latency/of_early.c',
   'sim/time/clocks.c', 'sim/time/time_check.c',
   view_sources,
   include_directories: root,
@@ -111,6 +112,7 @@ foreach name, run : {
   'sim_large': ['modes', '100', '--large --trim --decay --library'],
   'sim_real_sizes': ['modes', '60', '--real-sizes --hang --crash'],
   'sim_damage': ['modes', '250', '--rot --tear --window --minority --crash'],
+  'sim_early': ['modes', '150', '--early --library --members --stall'],
   'sim_space': ['modes', '150', '--full --behind --members'],
   'sim_elections': ['modes', '250', '--storm --slow-clock --back --links'],
 }

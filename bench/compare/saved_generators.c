@@ -107,7 +107,7 @@ static void judge_members(const struct generators *set, struct result *result)
         }
         next = number + 1;
         uint32_t differing = traits_differing(&first->traits, &set->files[i]->traits);
-        if ((differing & (TRAITS_LOAD | 1u << TRAIT_DURATION)) != 0) {
+        if ((differing & (TRAITS_LOAD | 1u << TRAIT_DURABILITY | 1u << TRAIT_DURATION)) != 0) {
             result_invalid(result, "generator %u had another load than generator %u", number,
                            number_of(first));
         }
@@ -164,6 +164,7 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
         "offered_per_s",
         "achieved_per_s",
         "latency_ns",
+        "early",
         "refused_share",
         "backlog_grows",
         "overloaded",

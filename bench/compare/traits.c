@@ -92,6 +92,10 @@ static void describe_system(json_t **texts, const json_t *result)
     json_string_set(texts[TRAIT_FRAMES], strcmp(frames, "plain") == 0 ? "" : frames);
     bool durable = json_is_true(input_at(result, "durable"));
     json_string_set(texts[TRAIT_DURABILITY], durable ? "durable" : "NOT durable");
+    if (strcmp(input_text(result, "config.ack", ""), "early") == 0) {
+        bool is_in_memory = strcmp(input_text(result, "config.durability", ""), "memory") == 0;
+        append(texts[TRAIT_DURABILITY], " ", "(early ack%s)", is_in_memory ? ", in memory" : "");
+    }
     append_disks(texts[TRAIT_POSIX_DISKS], input_at(result, "config.posix_disks"), "posix disk");
     append_disks(texts[TRAIT_SLOW_DISKS], input_at(result, "config.slow_disks"), "slow disk");
     /* The delay is known only if the run itself slowed the disks. Nothing is rounded. */

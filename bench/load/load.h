@@ -32,6 +32,7 @@
 
 struct load_config {
     bool closed;
+    bool early;        /* Records may be acknowledged before they are durable. */
     bool uniform;      /* Open loop: equal gaps instead of Poisson arrivals. */
     double rate_per_s; /* Open loop. */
     double phase;      /* With `uniform`: the part of a gap before the first record, from 0 to 1. */
@@ -59,6 +60,7 @@ struct load {
     uint32_t first; /* Place of the oldest open range; `end` if there is none. */
     uint32_t end;
     uint32_t outstanding;
+    uint32_t unconfirmed;   /* Acknowledged, and not known to be durable. The sender counts them. */
     uint64_t next_sequence; /* Sequences begin at 0, and none is used twice. */
     uint64_t begin_ns;
     uint64_t length_ns;    /* As planned, or LOAD_ENDLESS. */
@@ -71,10 +73,12 @@ struct load {
     struct load_counts counts;
     struct backlog backlog;
     struct intervals intervals;
-    struct histogram *response;  /* From the due time to the answer. */
-    struct histogram *service;   /* From the send to the acknowledgement. */
-    struct histogram *delay;     /* From the due time, once there is room, to the send. */
-    struct histogram *outside;   /* Responses without what pauses explain. */
+    struct histogram *response; /* From the due time to the answer. */
+    struct histogram *service;  /* From the send to the acknowledgement. */
+    struct histogram *delay;    /* From the due time, once there is room, to the send. */
+    struct histogram *outside;  /* Responses without what pauses explain. */
+    struct histogram
+        *durable; /* With `early`: from the due time to the commit. The sender fills it. */
     struct histogram *recent;    /* The caller's, which also gets the responses; NULL: none. */
     struct pauses *pauses;       /* Receives slow records; NULL: pauses are not watched for. */
     struct pauses_effect effect; /* Of pauses on this load. */

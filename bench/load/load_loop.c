@@ -35,7 +35,7 @@ int load_loop_run(const struct load_plan *plan,
         bool has_ended = *now_ns >= load->end_ns;
         bool sends = !has_ended ||
                      (*now_ns - load->end_ns < plan->catch_up_ns && load_is_due(load, *now_ns));
-        if (!sends && load->outstanding == 0) {
+        if (!sends && load->outstanding + load->unconfirmed == 0) {
             break;
         }
         uint32_t sent = sends ? load_step(load, *now_ns, sender->send, sender->context) : 0;

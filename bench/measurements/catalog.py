@@ -5,8 +5,8 @@ import shutil
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from . import (built, catch_up, commands, crowd, engine, failover, floor, instrument, keys, library,
-               model, overhead, ports, python, rust, start, storm, switch, testpmd)
+from . import (built, catch_up, commands, crowd, early, engine, failover, floor, instrument, keys,
+               library, model, overhead, ports, python, rust, start, storm, switch, testpmd)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -51,6 +51,7 @@ COMPARISONS = {
                                [built.COMMIT_COST], ["valgrind"]),
     "groups": Comparison("two groups in one process beside two processes", engine.measure_groups),
     "slow-disk": Comparison("commits while one disk of three is slow", engine.measure_slow_disk),
+    "early": Comparison("early acknowledgements beside durable ones", early.measure),
     "catch-up": Comparison("an empty learner, and a client beside it", catch_up.measure,
                            [built.LOAD]),
     "start": Comparison("the bytes that a node reads after a crash", start.measure, [built.LOAD]),

@@ -216,6 +216,7 @@ struct load_config options_load(const struct options *options)
     return (struct load_config){
         .closed = closed,
         .uniform = options->uniform,
+        .early = options->early,
         .phase = generator->count > 1 ? (double)(generator->number - 1) / generator->count : 0,
         .rate_per_s = closed ? 0 : (double)options->rate_per_s,
         .outstanding_max = options->closed ? options->clients : options->outstanding,

@@ -36,6 +36,7 @@ struct options {
     uint64_t duration_ns;
     uint64_t warmup_ns;
     bool memory;
+    bool early; /* --ack early */
     enum idle_mode idle;
     struct options_cpus cpus;
     uint64_t log_bytes;

@@ -86,6 +86,8 @@ read_target(const struct option_row *row, const char *text, void *target, struct
     return 0;
 }
 
+static const char *const ack_names[] = {[false] = "durable", [true] = "early", NULL};
+
 const struct option_row options_system_table[] = {
     {"workload", "FILE",
      "Take flags from this file, or from a built-in workload: " WORKLOAD_NAMES
@@ -104,6 +106,9 @@ const struct option_row options_system_table[] = {
      OPTION_READ(struct options, target, read_target)},
     {"name", "TEXT", "Name of the run in `thole report` and `thole compare`, up to 80 bytes",
      OPTION_WITHIN(struct options, name, read_name, 1, OPTIONS_NAME_BYTES_MAX)},
+    {"ack", "MODE",
+     "durable; or early: also acknowledged when all voters have the record in memory (durable)",
+     OPTION_CHOICE(struct options, early, ack_names)},
     {"readers", "N",
      "Up to 8 readers that follow the end of the log, as `thole tail -f` does; implies "
      "--processes without -c (0)",
@@ -217,8 +222,8 @@ find_given(const struct options *options, const char *const *flags, const char *
 
 static int check_target(const struct options *options, struct fault *fault)
 {
-    static const char *const of_thole[] = {"log-size",  "retention", "net",
-                                           "slow-disk", "groups",    NULL};
+    static const char *const of_thole[] = {"log-size", "retention", "net", "slow-disk",
+                                           "groups",   "ack",       NULL};
     const struct flags *flags = &options->flags;
     const char *name = find_given(options, of_thole, reader_flag(options));
     if (name != NULL) {

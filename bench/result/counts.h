@@ -9,6 +9,7 @@ struct load_counts {
     uint64_t sent;
     uint64_t acked;
     uint64_t acked_in_run;               /* Those that were acknowledged by the end of the load. */
+    uint64_t early;                      /* Those that were acknowledged before their commit. */
     uint64_t refused[WIRE_STATUS_COUNT]; /* By status; [WIRE_OK] stays 0. */
     uint64_t unanswered;                 /* Sent, and given up. */
     uint64_t unsent;                     /* Due, and given up before there was room to send them. */

@@ -110,7 +110,10 @@ static void print_headline(const struct result *result, FILE *out, bool colors)
         fprintf(out, "too few for a p99");
     }
     const char *doubt = result->latency_why[0] != '\0' ? " (latency not trusted)" : "";
-    fprintf(out, ", %s", result->config.durable ? "durable" : "NOT DURABLE");
+    fprintf(out, ", %s",
+            !result->config.durable   ? "NOT DURABLE"
+            : result_is_early(result) ? "ACKNOWLEDGED EARLY"
+                                      : "durable");
     if (result_refused_share(result) > 0) {
         fprintf(out, ", %.3g %% refused", 100 * result_refused_share(result));
     }
@@ -166,6 +169,10 @@ static void print_durability(const struct result *result, FILE *out, bool colors
     const struct result_config *config = &result->config;
     if (config->target != NULL) {
         result_print_text(out, "settings: ", config->target_settings, "\n");
+    } else if (result_is_early(result)) {
+        fprintf(out,
+                "%sack early: %.1f %% of the records were acknowledged before their commit%s\n",
+                color(colors, YELLOW), 100 * result_early_share(result), color(colors, PLAIN));
     } else if (config->durable) {
         fprintf(out, "durability dsync: acknowledged when on stable storage at a quorum%s\n",
                 config->registered || !result->in_process
@@ -313,6 +320,9 @@ static void print_latencies(const struct result *result, FILE *out)
     if (result->pauses.count > 0) {
         print_row(out, "... outside pauses", result->outside);
     }
+    if (result_is_early(result)) {
+        print_row(out, "durable, from due time", result->until_durable);
+    }
     print_row(out, "service, from the send", result->service);
     print_row(out, "delay of the sender", result->delay);
     if (result->readers.tail_count > 0) {
@@ -350,7 +360,7 @@ static void print_floor(const struct result *result, FILE *out)
         }
         print_row(out, rows[i].title, rows[i].latency);
     }
-    if (floors->commit == NULL) {
+    if (floors->commit == NULL || result_is_early(result)) {
         return;
     }
     if (result_beats_floor(result)) {

@@ -387,12 +387,13 @@ bool result_per_record(const struct result *result, struct cost_count total, dou
     return true;
 }
 
+/* The floor is that of a durable commit, so it does not bound an early answer. */
 static bool divide(const struct result *result, double at, bool outside, double *ratio)
 {
     const struct histogram *response = outside ? result->outside : result->response;
     const struct histogram *floor = outside ? result->floors.commit_outside : result->floors.commit;
-    if (floor == NULL || !histogram_supports(floor, at) || !histogram_supports(response, at) ||
-        histogram_percentile(floor, at) == 0) {
+    if (floor == NULL || result_is_early(result) || !histogram_supports(floor, at) ||
+        !histogram_supports(response, at) || histogram_percentile(floor, at) == 0) {
         return false;
     }
     *ratio = (double)histogram_percentile(response, at) / (double)histogram_percentile(floor, at);

@@ -156,7 +156,8 @@ struct result {
     const struct histogram *response;
     const struct histogram *outside; /* Responses without what pauses explain. */
     const struct histogram *service;
-    const struct histogram *delay; /* Without pauses. */
+    const struct histogram *until_durable; /* From the due time; NULL without --ack early. */
+    const struct histogram *delay;         /* Without pauses. */
     /* The replicas ran in this process. Otherwise their buffers are unknown. */
     bool in_process;
     const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together; or NULL. */
@@ -248,6 +249,18 @@ static inline double result_per_s(const struct result *result, uint64_t count)
 static inline double result_achieved_per_s(const struct result *result)
 {
     return result_per_s(result, result->counts.acked_in_run);
+}
+
+static inline bool result_is_early(const struct result *result)
+{
+    return result->until_durable != NULL;
+}
+
+/* Return the share of the acknowledgements that came before the commit, 0 to 1. */
+static inline double result_early_share(const struct result *result)
+{
+    return result->counts.acked > 0 ? (double)result->counts.early / (double)result->counts.acked
+                                    : 0;
 }
 
 /* Return the share of the scheduled records that the system refused, 0 to 1. */

@@ -85,6 +85,15 @@ static json_t *slow_disk_json(const struct result_config *config)
                      "share_percent", (double)config->slow_share / 1e4);
 }
 
+static json_t *early_json(const struct result *result)
+{
+    if (!result_is_early(result)) {
+        return json_null();
+    }
+    return json_pack("{s:f, s:o}", "share", result_early_share(result), "until_durable_ns",
+                     result_latency_json(result->until_durable));
+}
+
 static json_t *config_json(const struct result *result)
 {
     const struct result_config *config = &result->config;
@@ -96,6 +105,7 @@ static json_t *config_json(const struct result *result)
         {"nodes", output_number(config->nodes)},
         {"size_bytes", output_number(config->size_bytes)},
         {"durability", json_string(config->durable ? "dsync" : "memory")},
+        {"ack", or_null(is_thole, json_string(result_is_early(result) ? "early" : "durable"))},
         {"net", text(config->net)},
         {"idle", text(config->idle)},
         {"load", json_string(config->closed ? "closed" : "open")},
@@ -355,15 +365,20 @@ static json_t *command_line_json(char *const *words)
     return array;
 }
 
+static json_t *lacks_json(const struct result *result)
+{
+    json_t *texts = json_array();
+    for (uint32_t i = 0; i < result->lack_count; i++) {
+        json_array_append_new(texts, string(result->lacks[i]));
+    }
+    return texts;
+}
+
 static json_t *one_json(const struct result *result)
 {
     json_t *reasons = json_array();
     for (uint32_t i = 0; i < result->reason_count; i++) {
         json_array_append_new(reasons, string(result->reasons[i]));
-    }
-    json_t *lacks = json_array();
-    for (uint32_t i = 0; i < result->lack_count; i++) {
-        json_array_append_new(lacks, string(result->lacks[i]));
     }
     json_t *nodes = result->nodes.count > 0 ? json_array() : json_null();
     for (uint32_t i = 0; i < result->nodes.count; i++) {
@@ -372,8 +387,8 @@ static json_t *one_json(const struct result *result)
     json_t *object = json_pack(
         "{s:s, s:{s:s, s:s}, s:o, s:b, s:b, s:o, s:o, s:f, s:{s:o, s:o, s:o, s:o}}", "schema",
         "thole-result-1", "tool", "version", build_version, "commit", build_commit, "config",
-        config_json(result), "durable", result->config.durable, "valid", result->reason_count == 0,
-        "invalid_reasons", reasons, "offered_per_s",
+        config_json(result), "durable", result->config.durable && !result_is_early(result), "valid",
+        result->reason_count == 0, "invalid_reasons", reasons, "offered_per_s",
         or_null(!result->config.closed, json_real(result_per_s(result, result->counts.scheduled))),
         "achieved_per_s", result_achieved_per_s(result), "latency_ns", "response",
         result_latency_json(result->response), "response_outside_pauses",
@@ -417,7 +432,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "moved_to_one_cpu",
                         or_null(result->knows_move, json_boolean(result->has_moved)));
     json_object_set_new(object, "nodes", nodes);
-    json_object_set_new(object, "lacks", lacks);
+    json_object_set_new(object, "lacks", lacks_json(result));
+    json_object_set_new(object, "early", early_json(result));
     json_object_set_new(object, "name", text(result->config.name));
     json_object_set_new(object, "command_line", command_line_json(result->config.command_line));
     json_object_set(object, "durability_proof",

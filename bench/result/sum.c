@@ -21,7 +21,8 @@ struct field {
     uint32_t count; /* Of the values, in an array. */
     const char *key;
     size_t offset;
-    size_t bytes; /* Of one value. */
+    size_t bytes;     /* Of one value. */
+    bool is_optional; /* The files of older versions lack it. */
 };
 
 #define RESULT(m)   #m, offsetof(struct result, m), sizeof(((struct result *)NULL)->m)
@@ -41,10 +42,12 @@ static const struct field result_fields[] = {
     {RULE_ADD, 1, RESULT(counts.unanswered)},
     {RULE_ADD, 1, RESULT(counts.unsent)},
     {RULE_ADD, 1, RESULT(counts.late)},
+    {RULE_ADD, 1, RESULT(counts.early), true},
     {RULE_MOST, 1, RESULT(backlog_grows)},
     {RULE_HISTOGRAM, 1, POINTER(response)},
     {RULE_HISTOGRAM, 1, POINTER(outside)},
     {RULE_HISTOGRAM, 1, POINTER(service)},
+    {RULE_HISTOGRAM, 1, POINTER(until_durable), true},
     {RULE_HISTOGRAM, 1, POINTER(delay)},
     {RULE_HISTOGRAM, STAGE_COUNT, POINTER(stages)},
     {RULE_HISTOGRAM, 1, POINTER(floors.disk)},
@@ -420,7 +423,8 @@ static bool load_field(const struct field *field, const json_t *saved, void *obj
 static const char *load_fields(const struct field *fields, const json_t *saved, void *object)
 {
     for (const struct field *field = fields; field->key != NULL; field++) {
-        if (!load_field(field, json_object_get(saved, field->key), object)) {
+        const json_t *value = json_object_get(saved, field->key);
+        if ((value != NULL || !field->is_optional) && !load_field(field, value, object)) {
             return field->key;
         }
     }

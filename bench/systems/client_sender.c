@@ -111,6 +111,7 @@ static enum wire_status refusal_of(enum thole_reason reason)
     case THOLE_CONDITION:
     case THOLE_GAP:
     case THOLE_UNSUPPORTED:
+    case THOLE_MOVED:
         break;
     }
     ASSERT(false); /* The sender uses no conditions, sequence numbers or batches. */
@@ -172,7 +173,7 @@ static int report(struct client_sender *sender,
                   uint64_t now_ns,
                   struct fault *fault)
 {
-    if (first->outcome == THOLE_COMMITTED) {
+    if (first->reason == THOLE_NONE) {
         return report_committed(sender, first, count, now_ns, fault);
     }
     if (first->outcome == THOLE_REFUSED && first->reason != THOLE_TIMED_OUT) {
@@ -195,19 +196,27 @@ static bool continues(const struct thole_completion *before, const struct thole_
 {
     return next->tag == before->tag + 1 && next->outcome == before->outcome &&
            next->reason == before->reason &&
-           (next->outcome != THOLE_COMMITTED || next->offset == before->offset + 1);
+           (next->reason != THOLE_NONE || next->offset == before->offset + 1);
 }
 
 /* Returns the number of outcomes, or -errno with `fault` set. */
 static int receive_outcomes(struct client_sender *sender, uint32_t writer, struct fault *fault)
 {
     struct thole *client = sender->writers[writer].client;
+    struct early_records *early = &sender->writers[writer].early;
+    struct load *load = &sender->run->load;
+    if (load->config.early && early_records_confirm(early, load, client, fault) != 0) {
+        return -EIO;
+    }
     struct thole_completion done[CLIENT_SENDER_BURST];
     uint32_t sum = 0;
     for (uint32_t count = 0; (count = thole_next(client, done, CLIENT_SENDER_BURST)) > 0;
          sum += count) {
         uint64_t now_ns = clock_now_ns();
         sender->pending -= count;
+        for (uint32_t i = 0; load->config.early && i < count; i++) {
+            early_records_add(early, load, &done[i], now_ns);
+        }
         turns_answered(&sender->turns, (struct turn){writer, count});
         for (uint32_t first = 0, end = 1; first < count; first = end++) {
             while (end < count && continues(&done[end - 1], &done[end])) {
@@ -303,6 +312,10 @@ static int add_writer(struct client_sender *sender, struct fault *fault)
     struct thole_settings settings = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
                                       .timeout_ns = SENDER_PATIENCE_NS,
                                       .records_max = records_max};
+    if (run->options.early &&
+        early_records_open(&sender->writers[number].early, &settings, fault) != 0) {
+        return fault_errno(fault);
+    }
     struct thole_port port = sender->port;
     port.nic = number == 0 ? port.nic : run->ports.nics[number];
     struct thole_setup setup = {.port = &port};
@@ -341,6 +354,7 @@ void client_sender_close(struct client_sender *sender)
 {
     while (sender->writer_count > 0) {
         thole_close(sender->writers[--sender->writer_count].client);
+        early_records_close(&sender->writers[sender->writer_count].early);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "bench/load/offset_span.h"
 #include "bench/load/turns.h"
 #include "bench/run/run.h"
+#include "bench/systems/early_records.h"
 #include "engine/client/thole_embed.h"
 
 /* Records that are appended, or outcomes that are received, at once. */
@@ -21,6 +22,7 @@ struct client_writer {
     struct thole *client;
     uint64_t deadline_ns; /* thole_deadline_ns() after its last poll. */
     bool is_listed;       /* For the next poll. */
+    struct early_records early;
 };
 
 struct client_sender {

@@ -93,10 +93,12 @@ enum thole_outcome {
     THOLE_COMMITTED, /* The record is in the log, on stable storage at a quorum of the nodes. */
     THOLE_REFUSED,   /* The record is not in the log and never will be. */
     THOLE_UNKNOWN,   /* No final answer: the record is in the log once or not at all. */
+    /* Only with THOLE_ACK_EARLY: every voter has the record in memory, and is writing it. */
+    THOLE_REPLICATED,
 };
 
 enum thole_reason {
-    THOLE_NONE, /* The record is committed. */
+    THOLE_NONE, /* The record is committed or replicated. */
 
     /* With THOLE_UNKNOWN: there was no answer in time. With THOLE_REFUSED: the record could not be
      * sent in time. */
@@ -134,6 +136,10 @@ enum thole_reason {
     /* Like THOLE_TIMED_OUT, if the nodes have done nothing except refuse the client's key for a
      * second, or if settings.group_count is wrong. */
     THOLE_DENIED,
+
+    /* Only with THOLE_ACK_EARLY: the cluster has lost a replicated record. The client has sent it
+     * again, and it has committed at another offset than its outcome named. */
+    THOLE_MOVED,
 };
 
 /* A `detail` of THOLE_EXPIRED. It is not a separate reason, because the bindings of earlier
@@ -144,7 +150,7 @@ enum thole_reason {
 struct thole_completion {
     uint64_t tag;      /* The tag of the append. */
     uint64_t sequence; /* The record's number in the session, from 1; 0: it got none. */
-    uint64_t offset;   /* If committed: the record's offset, or THOLE_NO_OFFSET. */
+    uint64_t offset;   /* If committed or replicated: the record's offset, or THOLE_NO_OFFSET. */
     uint64_t detail;   /* See THOLE_CONDITION, THOLE_EXPIRED, THOLE_FULL and THOLE_GAP. */
     enum thole_outcome outcome;
     enum thole_reason reason;
@@ -154,6 +160,21 @@ struct thole_completion {
 typedef void (*thole_on_completion)(void *context, const struct thole_completion *completion);
 
 /* ---- Opening ---- */
+
+/* When an append gets its outcome. */
+enum thole_ack {
+    THOLE_ACK_DURABLE, /* When a majority of the voters have the record on disk. */
+
+    /* Also when every voter has the record in memory, if that comes first. The outcome is then
+     * THOLE_REPLICATED. Such a record is lost only if a majority of the voters fail before their
+     * writes end. The client keeps it until it is committed, and sends it again if needed, as long
+     * as the program polls. So call thole_flush() before thole_close().
+     *
+     * Records with a condition or under a lock, and large batches, always wait for their commit. A
+     * new reader, a lock, and a request for a position, a trim or the end of a session first wait
+     * for the commit of the client's replicated records. */
+    THOLE_ACK_EARLY,
+};
 
 /* Set `size`, and leave 0 in every member that you do not need. Later versions add members at the
  * end. A program works with any version of the library that knows all members that the program
@@ -226,6 +247,9 @@ struct thole_settings {
      * groups, now or later, all requests fail as they do for a refused key. 0: the client does not
      * check the number. */
     uint64_t group_count;
+
+    /* An enum thole_ack. No file or variable changes it. */
+    uint64_t ack;
 };
 
 /* A value of settings.group_count. */
@@ -302,6 +326,9 @@ int thole_append_batch(struct thole *client,
  * Returns the number of events that callbacks got or that thole_next() can return; 0 if the time
  * has passed, or if there is no append without an outcome, no reader or request that waits, and no
  * lock; -EINTR if a signal or thole_wake() ended the wait.
+ *
+ * While every append has its outcome, the call also waits for the commit of a replicated record,
+ * and then returns 0.
  */
 int thole_poll(struct thole *client, int timeout_ms);
 
@@ -329,8 +356,34 @@ void thole_wake(struct thole *client);
  * likewise explains a failed outcome. */
 uint32_t thole_next(struct thole *client, struct thole_completion *completions, uint32_t count);
 
-/* Wait until every append has an outcome. Returns 0 or -EINTR. */
+/* Wait until every append has an outcome, and every replicated record is committed at its offset.
+ *
+ * Returns 0 or -EINTR. With THOLE_ACK_EARLY it returns -EIO if the session has stopped without that
+ * confirmation, and thole_error_text() names the first such record. The error lasts until
+ * thole_reopen(), and in any case until one flush has returned it. */
 int thole_flush(struct thole *client);
+
+/* The sequence number of the newest record that the client knows to be committed in this epoch of
+ * its session; 0: there is none. It never passes a replicated record whose offset is not confirmed.
+ * The call does not wait. */
+uint64_t thole_durable(const struct thole *client);
+
+/* What has become of the outcomes THOLE_REPLICATED since the client was opened. They are confirmed
+ * or fail in their order. */
+struct thole_early {
+    size_t size; /* The caller sets it to sizeof(struct thole_early). */
+    uint64_t replicated;
+    uint64_t confirmed; /* These are committed at their offsets. */
+    uint64_t failed;    /* These may be lost, or at other offsets. */
+    /* The first record that failed in the latest such stop of the session, and the cause. */
+    uint64_t failed_sequence;
+    enum thole_reason reason;
+    uint32_t reserved;
+};
+
+/* Get these counts without waiting. An event loop uses them in place of thole_flush(): it notes
+ * `replicated`, and polls until `confirmed` and `failed` add up to that. Returns 0 or -EINVAL. */
+int thole_get_early(struct thole *client, struct thole_early *early);
 
 /* The number of appends without an outcome. */
 uint32_t thole_pending(const struct thole *client);
@@ -419,7 +472,8 @@ int thole_set_first(struct thole *client, uint64_t sequence);
  * records is known: those with a sequence number below the session's new `next` are in the log,
  * unless their condition failed, and the others are not.
  *
- * Returns 0, or -EBUSY if some appends have no outcome, or the caller has yet to receive one.
+ * Returns 0, or -EBUSY if some appends have no outcome, or the caller has yet to receive one, or
+ * replicated records are not committed yet.
  */
 int thole_reopen(struct thole *client);
 
@@ -738,7 +792,7 @@ const char *thole_explain_wait(struct thole *client, uint64_t waited_ns);
 /* The version of the library that the program runs with. */
 const char *thole_version(void);
 
-/* Returns "committed", "refused" or "unknown". */
+/* Returns "committed", "refused", "unknown" or "replicated". */
 const char *thole_outcome_name(enum thole_outcome outcome);
 
 /* A phrase for messages, such as "the time limit has passed". */

@@ -138,7 +138,8 @@ int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int ti
     if (client->in_callback) {
         return thole_fail_in_callback(client, "call thole_lock()");
     }
-    int result = begin(client, name, lease_ns);
+    int result = thole_await_early(client, timeout_ms);
+    result = result != 0 ? result : begin(client, name, lease_ns);
     if (result == 0) {
         result = thole_run(client, lock_finished, timeout_ms);
     }
@@ -167,7 +168,7 @@ int thole_unlock(struct thole *client)
     if (client->in_callback) {
         return thole_fail_in_callback(client, "call thole_unlock()");
     }
-    int result = thole_flush(client);
+    int result = thole_await_records(client);
     if (result == 0) {
         lock_release(&client->lock, clock_now_ns());
         result = thole_run(client, lock_finished, -1);

@@ -206,6 +206,9 @@ static int check_bounds(const struct thole_settings *settings, struct fault *fau
         return refuse(fault, -EINVAL,
                       "settings.session: a name has 1 to 40 bytes; without a name it is NULL");
     }
+    if (settings->ack > THOLE_ACK_EARLY) {
+        return refuse(fault, -EINVAL, "settings.ack must be THOLE_ACK_DURABLE or THOLE_ACK_EARLY");
+    }
     if (settings->records_max > WRITER_RECORDS_MAX) {
         fault_set(fault, FAULT_USAGE, "settings.records_max is %u, but at most %u are possible",
                   settings->records_max, WRITER_RECORDS_MAX);
@@ -337,6 +340,7 @@ static int plan_make(struct plan *plan, const struct thole_settings *settings, s
         .timeout_ns = timeout_ns,
         .records_max = records_max_of(settings, plan->large_is_off),
         .stops_at_refused = setup->stops_at_refused,
+        .is_early = settings->ack == THOLE_ACK_EARLY,
     };
     plan->slots = 1;
     while (plan->slots < plan->writer.records_max) {

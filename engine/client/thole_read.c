@@ -291,6 +291,12 @@ static void time_out(struct thole_reader *reader)
     fetch_renew_timeout(fetch);
 }
 
+/* A client reads its own records, but nodes serve only committed ones. */
+static bool awaits_own_records(const struct thole_reader *reader)
+{
+    return reader->state == READING_NEW && thole_early_ended(reader->client) < reader->early_count;
+}
+
 static uint32_t step(struct thole_reader *reader, uint64_t now_ns)
 {
     struct fetch *fetch = &reader->fetch;
@@ -348,7 +354,7 @@ uint32_t thole_readers_step(struct thole *client, uint64_t now_ns)
     uint32_t work = 0;
     for (struct thole_reader *reader = client->readers; reader != NULL; reader = reader->next) {
         reader->fetch.stream.sharers = sharers;
-        work += waits(reader) ? step(reader, now_ns) : 0;
+        work += waits(reader) && !awaits_own_records(reader) ? step(reader, now_ns) : 0;
         if (port_bytes != 0 &&
             (counters->posts - posts_before) * REQUEST_ROOM_BYTES >= port_bytes) {
             make_last(client, reader);
@@ -363,6 +369,9 @@ uint64_t thole_readers_deadline_ns(const struct thole *client)
     uint64_t due_ns = UINT64_MAX;
     for (const struct thole_reader *reader = client->readers; reader != NULL;
          reader = reader->next) {
+        if (awaits_own_records(reader)) {
+            continue;
+        }
         if (waits(reader)) {
             bool is_due = reader->state == READING_NEW || fetch_is_done(&reader->fetch);
             uint64_t fetch_ns = is_due ? 0 : fetch_deadline_ns(&reader->fetch);

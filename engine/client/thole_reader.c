@@ -155,6 +155,7 @@ int thole_reader_open(struct thole *client,
     record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
     opened->client = client;
     opened->range = known;
+    opened->early_count = thole_early_count(client);
     opened->log = known.from < THOLE_END ? client->read_log : 0;
     opened->next = client->readers;
     client->readers = opened;

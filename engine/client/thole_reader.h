@@ -39,11 +39,12 @@ struct thole_reader {
     bool meets_untimed; /* The record of READING_PREVIOUS has no time. */
     bool wants_records;
     bool has_delivered;
-    bool meets_large; /* Its queue does not take the next batch. */
-    bool is_paused;   /* Between two calls of thole_fetch(). */
-    bool resumes;     /* It needs no bounds: a cursor has set `end` and `log`. */
-    uint32_t log;     /* In which range.from is valid; 0: any. */
-    uint64_t end;     /* Of the range. While the queue is full, fetch.end is lower. */
+    bool meets_large;     /* Its queue does not take the next batch. */
+    bool is_paused;       /* Between two calls of thole_fetch(). */
+    bool resumes;         /* It needs no bounds: a cursor has set `end` and `log`. */
+    uint32_t log;         /* In which range.from is valid; 0: any. */
+    uint64_t end;         /* Of the range. While the queue is full, fetch.end is lower. */
+    uint64_t early_count; /* It begins when this many early outcomes of its client have ended. */
 
     /* thole_reader_open() zeroes only what comes before. */
     struct fetch fetch;

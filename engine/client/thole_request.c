@@ -22,9 +22,29 @@ static int (*const steps[])(struct thole_request *) = {
     [THOLE_TRIM_UP_TO_READERS] = request_trim,
 };
 
+/* Whether the verb may refer to the client's records, or takes its session from them. */
+static bool follows_records(enum thole_verb verb)
+{
+    return steps[verb] == request_position || steps[verb] == request_trim || verb == THOLE_LOCK ||
+           verb == THOLE_END_SESSION;
+}
+
+/* The time limit of THOLE_LOCK is only for the wait for a holder. */
+static int await_own_records(struct thole_request *request)
+{
+    if (request->query.verb == THOLE_LOCK || !wait_limit_is_over(&request->limit, 0)) {
+        return -EINPROGRESS;
+    }
+    (void)thole_explain_wait(request->client, request->limit.limit_ns);
+    return -ETIMEDOUT;
+}
+
 static int advance(struct thole_request *request)
 {
     struct thole *client = request->client;
+    if (thole_early_ended(client) < request->early_count) {
+        return await_own_records(request);
+    }
     switch (request->ask.state) {
     case ASK_PENDING:
         return -EINPROGRESS;
@@ -128,6 +148,7 @@ begin(struct thole *client, const struct thole_query *query, struct thole_reques
         memcpy(request->name, known->name, strnlen(known->name, sizeof request->name - 1));
     }
     request->client = client;
+    request->early_count = follows_records(known->verb) ? thole_early_count(client) : 0;
     request->result = -EINPROGRESS;
     struct thole_request **link = &client->requests;
     while (*link != NULL) {

@@ -26,6 +26,7 @@ struct thole_request {
     struct fault fault;
     struct thole_answer answer;
     uint64_t begun_ns;
+    uint64_t early_count;    /* It begins when this many early outcomes of its client have ended. */
     struct wait_limit limit; /* Its polled_ns is the time of the step. */
     struct ask ask;
     struct survey survey;

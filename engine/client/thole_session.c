@@ -11,7 +11,12 @@ _Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what
 
 enum thole_reason thole_stop_reason(const struct thole *client)
 {
-    switch (writer_state(client->writer)) {
+    return thole_reason_of(writer_state(client->writer));
+}
+
+enum thole_reason thole_reason_of(enum writer_state state)
+{
+    switch (state) {
     case WRITER_IDLE:
     case WRITER_OPENING:
     case WRITER_OPEN:
@@ -34,6 +39,8 @@ enum thole_reason thole_stop_reason(const struct thole *client)
         return THOLE_UNSUPPORTED;
     case WRITER_DENIED:
         return THOLE_DENIED;
+    case WRITER_MOVED:
+        return THOLE_MOVED;
     }
     ASSERT(false);
     return THOLE_NONE;
@@ -278,6 +285,12 @@ int thole_reopen(struct thole *client)
                           "some records have no outcome, or one that was not received yet: call "
                           "thole_flush() and receive the outcomes first");
     }
+    if (writer_pending(client->writer) > 0) {
+        return thole_fail(
+            client, -EBUSY,
+            "some replicated records are not committed yet: call thole_flush() first");
+    }
+    client->early_cleared = client->early_flushed;
     if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
         client->lookup_ns = 0;
         if (!client->caller_looks_up) {

@@ -309,7 +309,8 @@ int thole_await(struct thole *client, struct ask *ask)
 
 static bool has_events(const struct thole *client, uint64_t events_before)
 {
-    return client->event_count > events_before || client->done_head < client->done_tail;
+    return client->event_count > events_before || client->done_head < client->done_tail ||
+           (thole_early_ended(client) != client->early_at_poll && thole_pending(client) == 0);
 }
 
 static bool poll_finished(const struct thole *client, uint64_t events_before)
@@ -330,6 +331,7 @@ static int poll_until(struct thole *client, thole_finished finished, int timeout
     if (timeout_ms == 0) {
         (void)thole_step(client, clock_now_ns());
     } else {
+        client->early_at_poll = thole_early_ended(client);
         result = thole_run(client, finished, timeout_ms);
     }
     uint64_t events = client->event_count - events_before;
@@ -358,12 +360,18 @@ static bool flush_finished(const struct thole *client, uint64_t events_before)
     return writer_pending(client->writer) == 0;
 }
 
+int thole_await_records(struct thole *client)
+{
+    return thole_run(client, flush_finished, -1);
+}
+
 int thole_flush(struct thole *client)
 {
     if (client->in_callback) {
         return thole_fail_in_callback(client, "call thole_flush()");
     }
-    return thole_run(client, flush_finished, -1);
+    int result = thole_await_records(client);
+    return result != 0 ? result : thole_report_early(client);
 }
 
 int thole_fd(const struct thole *client)

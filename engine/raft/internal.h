@@ -48,6 +48,7 @@ struct peer {
     enum progress progress;
     uint32_t stream_number;
     uint64_t next_index;  /* REPLICATE: the first entry of the stream. */
+    uint64_t held_index;  /* The peer has verified its log up to here, in this stream. */
     uint64_t probe_index; /* PROBE: does the peer have this entry? */
     uint64_t probe_token; /* Of the first APPEND that probes probe_index; 0: none was sent. */
     uint64_t sent_token;  /* Of the newest APPEND. */

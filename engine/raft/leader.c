@@ -137,6 +137,9 @@ static uint64_t leader_quorum_index(const struct raft *r)
 void leader_update_commit(struct raft *r)
 {
     ASSERT(r->role == RAFT_LEADER);
+    if (r->commit_index == r->terms.last_index) {
+        return;
+    }
     uint64_t index = leader_quorum_index(r);
 
     if (index <= r->commit_index || index < r->term_first_index) {
@@ -186,6 +189,23 @@ void leader_on_append_reply(struct raft *r, const struct raft_message *m)
     rolled_back_on_append_reply(r, m->from);
     leader_update_commit(r);
     transfer_advance(r);
+}
+
+/* One crash would lose the entry of an only voter. Under an uncommitted configuration, a voter can
+ * forget that configuration too, and be elected by a former voter that never got the entry. */
+uint64_t raft_held_index(const struct raft *r)
+{
+    const raft_set others = membership_other_voters(r);
+
+    if (r->role != RAFT_LEADER || others == 0 || r->rolled_back != 0 ||
+        !leader_may_change_members(r)) {
+        return r->commit_index;
+    }
+    uint64_t index = r->terms.last_index;
+    for (raft_set rest = others; rest != 0; rest &= rest - 1) {
+        index = min_u64(index, r->peers[set_first(rest)].held_index);
+    }
+    return max_u64(index, r->commit_index);
 }
 
 uint64_t raft_token(const struct raft *r)

@@ -19,6 +19,7 @@ void progress_probe(struct raft *r, uint8_t id, uint64_t index)
     peer->progress = PROGRESS_PROBE;
     peer->stream_number++;
     peer->next_index = 0;
+    peer->held_index = 0;
     peer->probe_index = index;
     peer->probe_token = 0;
     peer->behind = false;
@@ -154,6 +155,7 @@ void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
         peer->acked = progress_acked(r, m);
     }
     r->match[m->from] = max_u64(r->match[m->from], durable_index);
+    peer->held_index = max_u64(peer->held_index, m->append_reply.verified_index);
     peer->has_threshold = m->append_reply.threshold.index != 0;
     if ((fresh || advances) && r->match[m->from] >= peer->round_index) {
         progress_end_round(r, peer);

@@ -435,6 +435,11 @@ MUST_USE bool raft_ack(const struct raft *r, struct raft_message *reply);
 
 /* Leaders. */
 
+/* Up to this index each entry is committed or *held*: it is in the log of every voter, perhaps only
+ * in memory. Votes compare the logs in memory, so every later leader has a held entry, unless a
+ * majority of the voters lose it in crashes (rule F4). The index may fall. */
+uint64_t raft_held_index(const struct raft *r);
+
 /* How the leader's stream to one peer proceeds. */
 struct raft_replication {
     bool active;            /* This node leads, and the logs match up to next_index - 1. */

@@ -109,13 +109,13 @@ static uint32_t drain_core(struct replica *r)
 {
     struct raft_effect effects[EFFECTS_BATCH_MAX];
     uint32_t work = 0;
-    while (raft_needs_drain(r->raft)) {
+    do {
         uint32_t count = raft_drain(r->raft, effects, EFFECTS_BATCH_MAX);
         for (uint32_t i = 0; i < count; i++) {
             execute(r, &effects[i]);
         }
         work += count;
-    }
+    } while (raft_needs_drain(r->raft));
     return work;
 }
 
@@ -182,12 +182,25 @@ static uint32_t send_to_leader(struct replica *r)
 
 uint32_t replica_drain(struct replica *r)
 {
-    uint32_t work = drain_core(r);
+    uint32_t work = raft_needs_drain(r->raft) ? drain_core(r) : 0;
+    if (UNLIKELY(r->context.early_wanted_index > r->context.early_answered_index)) {
+        work += batcher_answer_early(&r->batcher, &r->context);
+    }
     work += pending_reads_serve(&r->pending_reads, &r->reader, &r->context);
-    work += raft_is_leader(r->raft) ? send_to_followers(r) : send_to_leader(r);
+    const bool is_leader = raft_is_leader(r->raft);
+    const bool is_urgent = is_leader || r->outbox.count > 0;
+    work += is_leader ? send_to_followers(r) : send_to_leader(r);
     replica_write_snapshot(r);
-    /* The network comes first, because a submit to the disk is a system call. */
-    (void)outbox_flush(&r->outbox);
+    /* Frames that a commit may wait for come first, because a submit to the disk is a system call.
+     * Any other ACK follows the submit: an early reply may rely on the entries that it reports, and
+     * only a submitted write can outlive this process. */
+    if (is_urgent) {
+        (void)outbox_flush(&r->outbox);
+    }
     work += replica_write_log(r);
-    return work + replica_submit(r);
+    work += replica_submit(r);
+    if (UNLIKELY(r->outbox.count > 0)) {
+        (void)outbox_flush(&r->outbox);
+    }
+    return work;
 }

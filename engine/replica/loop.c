@@ -355,7 +355,12 @@ void replica_stop(struct replica *r)
 bool replica_is_stopped(const struct replica *r)
 {
     bool repairing = r->context.stopping && !r->opened;
-    return r->failed != 0 || repairing || (r->loop->disk_stopping && wal_is_idle(r->wal));
+    if (r->failed != 0 || repairing) {
+        return true;
+    }
+    /* An early reply may rely on an entry that the wal has not got yet. */
+    return r->loop->disk_stopping && wal_is_idle(r->wal) &&
+           replica_queued_index(r) >= r->log.last.index;
 }
 
 uint64_t replica_loop_memory_bytes(void)

@@ -28,6 +28,7 @@
 #define REQUEST_ASKS         2u
 #define REQUEST_WANTS_NEXT   4u
 #define REQUEST_LARGE        8u
+#define REQUEST_EARLY        16u
 #define RANGE_ONCE           1u
 #define RANGE_ASKS           2u
 #define RANGE_BATCHES        4u
@@ -183,7 +184,7 @@ struct reply_layout {
     uint32_t record_count;
     uint8_t status;
     uint8_t leader;
-    uint16_t reserved;
+    uint16_t early;
 };
 
 struct read_layout {

@@ -240,6 +240,7 @@ struct wire_request {
     bool asks; /* With `pipelined`: the last frame that the client sends of the request for now. */
     /* With `pipelined`: an OK for repeated records names the session's next number. */
     bool wants_next;
+    bool early; /* With `pipelined`: the client accepts an early reply before the final one. */
     /* With `pipelined` and an admission number: the records are one large batch. */
     bool large;
 };
@@ -285,6 +286,7 @@ struct wire_reply {
     uint32_t record_count;
     uint8_t status; /* An enum wire_status. */
     uint8_t leader; /* Node id or 0. */
+    bool early; /* With OK: every voter holds the records. The final reply follows their commit. */
 };
 
 /* READ: read committed records from `offset` on, without the first `skip` bytes of the first

@@ -25,6 +25,7 @@ python_tests += {
   'bench_processes': ['failover/test_processes.py', ['ci', 'asan', 'tsan']],
   'bench_readers': ['results/test_readers.py', ['ci', 'asan', 'tsan']],
   'bench_report': ['report/test_report.py', ['default', 'asan']],
+  'bench_early': ['results/test_early.py', ['ci', 'asan']],
   'bench_slow_disk': ['results/test_slow_disk.py', ['ci', 'asan']],
   'bench_sweep': ['sweep/test_sweep.py', ['ci', 'asan']],
   'bench_sweep_long': ['sweep/test_sweep_long.py', ['measure']],

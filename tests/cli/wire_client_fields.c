@@ -59,7 +59,9 @@ static void put_request(const struct wire_frame *frame)
     put("request.offset", request->offset & UINT16_MAX);
     put("request.offset_high", request->offset >> 16);
     put("request.flags", (request->pipelined ? 1u : 0) | (request->asks ? 2u : 0) |
-                             (request->wants_next ? 4u : 0) | (request->large ? 8u : 0));
+                             (request->wants_next ? 4u : 0) | (request->large ? 8u : 0) |
+                             (request->early ? 16u : 0));
+    put("request.flags.early", request->early);
     put("request.flags.large", request->large);
     put("request.flags.pipelined", request->pipelined);
     put("request.flags.asks", request->asks);
@@ -78,6 +80,7 @@ static void put_reply(const struct wire_reply *reply)
     put("reply.record_count", reply->record_count);
     put("reply.status", reply->status);
     put("reply.leader", reply->leader);
+    put("reply.early", reply->early);
 }
 
 static void put_read(const struct wire_read *read)

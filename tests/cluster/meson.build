@@ -81,6 +81,7 @@ python_tests += {
   'cluster_wire': ['net/test_wire.py', ['default', 'asan', 'tsan'], {'priority': 10}],
 
   'cluster_client_ports': ['client/test_client_ports.py', ['default'], {'depends': [file_copy, libthole_dpdk]}],
+  'cluster_early': ['client/test_early.py', ['ci', 'asan']],
   'cluster_cancel': ['python/test_cancel.py', ['faults'], {'timeout': 900}],
   'cluster_manual': ['client/test_manual.py', ['commands'], {'timeout': 900}],
   'cluster_outcomes': ['python/test_outcomes.py', ['commands'], {'timeout': 900}],

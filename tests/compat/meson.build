@@ -13,6 +13,7 @@ python_tests += {
   'compat_keys': ['test_keys.py', ['compat'], {'timeout': 1200}],
   'compat_results': ['test_results.py', ['compat'], {'timeout': 1200}],
   'compat_life': ['test_life.py', ['compat'], {'timeout': 1200}],
+  'compat_early': ['test_early.py', ['compat'], {'timeout': 1200}],
   'compat_large': ['test_large.py', ['compat'], {'timeout': 1200}],
   'compat_level': ['test_level.py', ['compat'], {'timeout': 1200}],
 }

@@ -104,6 +104,8 @@ class Disks:
 class Crash(cluster.Case):
     """A recorded run, and its power cuts."""
 
+    writer_flags = ()
+
     def setUp(self):
         if not os.path.exists("/dev/fuse"):
             self.skipTest("no /dev/fuse")
@@ -129,7 +131,7 @@ class Crash(cluster.Case):
         writer = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "--", tool("writer"), "--config", made.path,
              "--clock", disks.clock, "--acks", self.acks, "--seed", str(harness.SEED),
-             "--records", str(RECORDS)], stderr=subprocess.PIPE, text=True)
+             "--records", str(RECORDS), *self.writer_flags], stderr=subprocess.PIPE, text=True)
         self.addCleanup(writer.kill)
         self.disturb(made, writer)
         said = writer.communicate(timeout=10 * harness.PATIENCE_S)[1]
@@ -225,6 +227,10 @@ class Three(Crash):
 
     def test_three_nodes_on_devices_keep_what_they_acknowledged(self):
         self.check(3, devices=True)
+
+    def test_three_nodes_keep_what_an_early_writer_has_flushed(self):
+        self.writer_flags = ["--early"]
+        self.check(3, devices=False)
 
 
 def enter_namespace():

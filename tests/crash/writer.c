@@ -1,12 +1,12 @@
 /* writer.c: appends records, and notes when each was acknowledged by the recorder's clock.
  *
- * writer --config FILE --clock FILE --acks FILE --seed N --records N
+ * writer --config FILE --clock FILE --acks FILE --seed N --records N [--early]
  *
  * Sends bursts of 1 to 12 records of any length until N records are acknowledged. Some bursts are
  * followed by a pause in which a node writes a watermark page. The clock is read after an
  * acknowledgement has arrived, so its value may be late but never early. While a node is down the
  * log can be full: records are then refused, and others are sent. Any other refusal ends the
- * program with 1.
+ * program with 1. With --early a record counts as acknowledged when the next flush has returned.
  */
 #include "engine/base/time/units.h"
 #include "engine/client/thole.h"
@@ -26,6 +26,7 @@
 
 #define BURST_MAX       12u
 #define PENDING_MAX     64u
+#define UNFLUSHED_MAX   (4u * PENDING_MAX)
 #define WAIT_ALL_ONE_IN 6u /* How often it waits for all records. */
 #define PAUSE_PERCENT   20u
 #define PAUSE_US_MIN    1500u
@@ -35,6 +36,9 @@
 static const _Atomic uint64_t *event_clock;
 static FILE *acks;
 static uint64_t acked;
+static struct thole_settings settings = {.size = sizeof settings};
+static struct journal_ack unflushed[UNFLUSHED_MAX];
+static uint32_t unflushed_count;
 
 static _Noreturn void die(const char *what, const char *why)
 {
@@ -42,19 +46,38 @@ static _Noreturn void die(const char *what, const char *why)
     exit(1);
 }
 
+static void write_acks(void)
+{
+    for (uint32_t i = 0; i < unflushed_count; i++) {
+        unflushed[i].clock = atomic_load(event_clock);
+    }
+    if (fwrite(unflushed, sizeof *unflushed, unflushed_count, acks) != unflushed_count ||
+        fflush(acks) != 0) {
+        die("cannot write an acknowledgement down", "the file");
+    }
+    unflushed_count = 0;
+}
+
+static void flush(struct thole *client)
+{
+    if (thole_flush(client) != 0) {
+        die("flush", thole_error_text(client));
+    }
+    write_acks();
+}
+
 static void record_outcome(void *context, const struct thole_completion *done)
 {
     (void)context;
-    const struct journal_ack ack = {
-        .sequence = done->tag, .offset = done->offset, .clock = atomic_load(event_clock)};
     if (done->outcome == THOLE_REFUSED && done->reason == THOLE_FULL) {
         return;
     }
-    if (done->outcome != THOLE_COMMITTED) {
+    if (done->reason != THOLE_NONE) {
         die(thole_outcome_name(done->outcome), thole_reason_name(done->reason));
     }
-    if (fwrite(&ack, sizeof ack, 1, acks) != 1 || fflush(acks) != 0) {
-        die("cannot write an acknowledgement down", "the file");
+    unflushed[unflushed_count++] = (struct journal_ack){done->tag, done->offset};
+    if (settings.ack == THOLE_ACK_DURABLE) {
+        write_acks();
     }
     acked++;
 }
@@ -85,7 +108,8 @@ static void pause_sometimes(struct prng *prng)
 /* The session stops when the log is full. Continue it in a new epoch. */
 static void session_reopen(struct thole *client)
 {
-    if (thole_flush(client) != 0 || thole_reopen(client) != 0) {
+    flush(client);
+    if (thole_reopen(client) != 0) {
         die("reopen", thole_error_text(client));
     }
     const struct timespec pause = {.tv_nsec = FULL_PAUSE_MS * NS_PER_MS};
@@ -122,6 +146,9 @@ static void append_records(struct thole *client, uint64_t seed, uint64_t records
         bool all =
             acked + thole_pending(client) == records || prng_below(&prng, WAIT_ALL_ONE_IN) == 0;
         wait_pending(client, all ? 0 : PENDING_MAX);
+        if (all || unflushed_count > UNFLUSHED_MAX / 2) {
+            flush(client);
+        }
         pause_sometimes(&prng);
     }
 }
@@ -129,17 +156,24 @@ static void append_records(struct thole *client, uint64_t seed, uint64_t records
 int main(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"config", required_argument, NULL, 'c'},  {"clock", required_argument, NULL, 'k'},
-        {"acks", required_argument, NULL, 'a'},    {"seed", required_argument, NULL, 's'},
-        {"records", required_argument, NULL, 'n'}, {NULL, 0, NULL, 0},
+        {"config", required_argument, NULL, 'c'},
+        {"clock", required_argument, NULL, 'k'},
+        {"acks", required_argument, NULL, 'a'},
+        {"seed", required_argument, NULL, 's'},
+        {"records", required_argument, NULL, 'n'},
+        {"early", no_argument, NULL, 'e'},
+        {NULL, 0, NULL, 0},
     };
-    struct thole_options wanted = {.on_completion = record_outcome};
+    settings.on_completion = record_outcome;
     uint64_t seed = 1;
     uint64_t records = 0;
     for (int c = 0; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (c) {
         case 'c':
-            wanted.config_path = optarg;
+            settings.config_path = optarg;
+            break;
+        case 'e':
+            settings.ack = THOLE_ACK_EARLY;
             break;
         case 'k':
             clock_open(optarg);
@@ -162,11 +196,16 @@ int main(int argc, char **argv)
         return 2;
     }
     struct thole_error error;
-    struct thole *client = thole_open(&wanted, &error);
+    struct thole *client = thole_client_open(&settings, &error);
     if (client == NULL) {
         die("open", error.text);
     }
     append_records(client, seed, records);
+    struct thole_early early = {.size = sizeof early};
+    if (thole_get_early(client, &early) != 0 ||
+        (early.replicated > 0) != (settings.ack == THOLE_ACK_EARLY)) {
+        die("early outcomes", "their number contradicts the setting");
+    }
     thole_close(client);
     return 0;
 }

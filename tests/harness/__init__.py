@@ -7,6 +7,7 @@ This file has the names that most tests use. The other modules are imported by n
     cluster, changing        nodes as processes, with append() and read(); members that change
     keys                     key files, and clusters with keys
     records, library         commands that keep running; the Python binding
+    early                    nodes whose writes a test holds, for early acknowledgements
     languages                programs in Rust, C++, Go and Java
     metrics                  the output and the server of `thole metrics`; Prometheus
     faults, load, history    a cluster under load, and the check of what its clients were told

@@ -36,7 +36,7 @@ static const char *const rare_states[] = {
     "groups_refused", "joint_inherited", "old_machines", "programs_misled", "regained",
     "short_recoveries_with_bad_pages", "strays_superseded", "test_bed_clients", "test_beds",
     "verdicts_unhealthy", "library_slow_crowds", "library_seldom_by_key", "terms_used_twice",
-    "largest_batches", "pipelines_deep", "pipelines_full", NULL,
+    "largest_batches", "pipelines_deep", "pipelines_full", "writers_moved", NULL,
 };
 /* clang-format on */
 

@@ -75,6 +75,8 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(large_too_large)                                                                             \
     X(large_goals) X(largest_goals) X(large_goals_of_old_writers) X(large_goals_without_room)      \
     X(largest_batches) X(real_rings_wrapped) X(pipelines_deep) X(pipelines_full)                   \
+    X(early_replies) X(early_survived) X(early_lost) X(early_confirmed) X(early_failed)            \
+    X(outcomes_replicated) X(writers_moved)                                                        \
     X(disk_waits) X(disk_waits_repeated) X(resumptions)                                            \
     X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);

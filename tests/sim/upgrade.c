@@ -64,6 +64,9 @@ bool upgrade_refuses(const struct sim_node *node, const struct wire_frame *frame
     uint8_t kind = frame->header.kind;
     bool has_marks = kind == WIRE_REQUEST && frame->request.offset == 0 &&
                      frame->payload[offsetof(struct record_header, continues)] != 0;
+    if (kind == WIRE_REQUEST && frame->request.early) {
+        return node->level < LEVEL_NEWEST;
+    }
     if ((kind == WIRE_REQUEST && frame->request.large) ||
         (kind == WIRE_READ_RANGE && frame->read_range.large)) {
         return node->level < LEVEL_LARGE;

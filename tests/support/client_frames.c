@@ -72,6 +72,7 @@ static void request_random(struct prng *prng, struct wire_frame *frame, uint8_t 
     request->pipelined = request->session != 0 && prng_chance(prng, 500000);
     request->asks = request->pipelined && prng_chance(prng, 500000);
     request->wants_next = request->pipelined && prng_chance(prng, 500000);
+    request->early = request->pipelined && prng_chance(prng, 500000);
     uint32_t part_bytes = wire_request_bytes(FRAME_BYTES_MAX);
     if (prng_chance(prng, 700000)) {
         frame->payload_bytes = records_random(prng, payload, part_bytes, request);
@@ -101,6 +102,7 @@ static void reply_random(struct prng *prng, struct wire_frame *frame)
         .status = (uint8_t)prng_below(prng, WIRE_STATUS_COUNT),
         .leader = (uint8_t)prng_below(prng, 64),
     };
+    frame->reply.early = frame->reply.status == WIRE_OK && prng_chance(prng, 500000);
     if (frame->reply.status == WIRE_GAP || frame->reply.status == WIRE_CONDITION) {
         frame->reply.detail = number_random(prng, 0, NUMBER_LIMIT - 1);
     }

@@ -51,6 +51,7 @@
     WORD(level, NUMBER, "The feature level in force; 0: unknown, as during a repair.", \
       .absent = 1) \
     X(level, known, NUMBER, "The newest feature level that the node knows.", .absent = 1) \
+    WORD(early, NUMBER, "1 on a node that knows early acknowledgements.") \
     WORD(unfit, NUMBER, \
       "Why the node must not lead. 0: it may; 1: its disk stalls; 2: its log lacks sessions; 3: " \
       "its log is too small for them; 4: it is not sure to which cluster it belongs; 5: " \
@@ -210,6 +211,9 @@
     X(replica, requests, COUNTER, "Requests from clients.") \
     X(replica, request_records, COUNTER, "Records in requests from clients.") \
     X(replica, replies, COUNTER, "Answers to clients.") \
+    X(replica, early_requests, COUNTER, "Appended requests that allowed an early answer.", \
+      IN_EXTRA_LIST) \
+    X(replica, early_replies, COUNTER, "Answers that were sent before the commit.", IN_EXTRA_LIST) \
     X(replica, busy, DROP, "Requests refused because a bound was reached.") \
     X(replica, requests_shed, COUNTER, \
       "Requests of clients that the node refused or dropped because it had no capacity for them.") \

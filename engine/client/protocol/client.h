@@ -267,6 +267,8 @@ bool client_node_knows_batches(const struct client *client, uint8_t node);
 bool client_node_knows_large(const struct client *client, uint8_t node);
 /* Whether the presumed leader is known to accept requests with `wants_next`. */
 bool client_leader_names_next(const struct client *client);
+/* Likewise for `early`. */
+bool client_leader_answers_early(const struct client *client);
 
 /* False if the node is known not to answer MEMBERS. */
 bool client_node_lists_members(const struct client *client, uint8_t node);

@@ -79,6 +79,7 @@ struct node_version {
     bool is_known;
     bool is_current;    /* The node knows the frames of LEVEL_CLIENTS. */
     bool lacks_members; /* The node does not answer MEMBERS. */
+    bool answers_early;
 };
 
 /* The path between the client and a node. */

@@ -46,6 +46,11 @@ bool client_leader_names_next(const struct client *client)
     return client->versions[client->leader_slot].level >= LEVEL_WANTS_NEXT;
 }
 
+bool client_leader_answers_early(const struct client *client)
+{
+    return client->versions[client->leader_slot].answers_early;
+}
+
 bool client_node_lists_members(const struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
@@ -109,13 +114,14 @@ static void note_admission(struct node_version *version, const struct wire_frame
     }
 }
 
-/* The newest feature level that the node knows. Every version that has feature levels reports it in
- * the first page of STATS. */
-__attribute__((cold, noinline)) static uint64_t read_level_known(const struct wire_frame *reply)
+/* Every version reports what it knows in the first page of STATS. */
+__attribute__((cold, noinline)) static void read_features(struct node_version *version,
+                                                          const struct wire_frame *reply)
 {
     struct report report = {0};
     report_receive(&report, reply, NULL);
-    return report_number_or(&report, REPORT_level_known, LEVEL_FIRST);
+    version->level = report_number_or(&report, REPORT_level_known, LEVEL_FIRST);
+    version->answers_early = report_number_or(&report, REPORT_early, 0) != 0;
 }
 
 void client_meet_process(struct client *client)
@@ -158,12 +164,11 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     }
     note_admission(version, frame);
     if (header->kind == WIRE_STATS_REPLY) {
-        uint64_t level = read_level_known(frame);
+        read_features(version, frame);
         version->is_known = true;
         version->needs_recheck = false;
-        version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
-        version->level = level;
-        version->lacks_members = level < LEVEL_MEMBERS;
+        version->is_current = version->level >= LEVEL_CLIENTS && client->config.negotiates;
+        version->lacks_members = version->level < LEVEL_MEMBERS;
     }
 }
 

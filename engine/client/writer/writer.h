@@ -41,6 +41,7 @@ enum writer_state {
     WRITER_DENIED,      /* The caller has called writer_deny(). */
     WRITER_COPIED,      /* writer_abandon() could not continue. */
     WRITER_OVERTAKEN,   /* A copy of this writer has used its numbers. */
+    WRITER_MOVED,       /* A record has committed at another offset than its early outcome named. */
 };
 
 enum writer_result {
@@ -49,7 +50,8 @@ enum writer_result {
     WRITER_REJECTED,
     /* Never sent, so not in the log. `status` is the reason; WIRE_OK: the writer's state is. */
     WRITER_UNSENT,
-    WRITER_UNKNOWN, /* Sent, but it is not known whether it is in the log. `status` as above. */
+    WRITER_UNKNOWN,    /* Sent, but it is not known whether it is in the log. `status` as above. */
+    WRITER_REPLICATED, /* An early outcome: every voter holds the record, at its offset. */
 };
 
 /* The outcome of consecutive records.
@@ -69,7 +71,7 @@ struct writer_outcome {
     enum writer_result result;
     enum wire_status status;
     uint64_t first_offset; /* If offset_known: of the first record. The next ones follow it. */
-    bool offset_known;     /* Only with WRITER_COMMITTED. */
+    bool offset_known;     /* Only with WRITER_COMMITTED and WRITER_REPLICATED. */
     /* WIRE_CONDITION: where the log ended. WIRE_GAP: the expected number. WIRE_FULL:
      * writer_names_max(). */
     uint64_t detail;
@@ -88,6 +90,7 @@ struct writer_config {
     uint32_t bytes_max;    /* Their bytes, with headers: WRITER_BYTES_MIN to WRITER_BYTES_MAX. */
     bool stops_at_refused; /* Stop when a condition does not hold. */
     struct family *family; /* Shared with the copies of a named writer. NULL: it has none. */
+    bool is_early;         /* Allow WRITER_REPLICATED, until writer_adopt(). */
 };
 
 #define WRITER_BYTES_MIN (RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8u)
@@ -191,7 +194,26 @@ bool writer_is_stopped(const struct writer *writer);
  * The reported outcomes may not show it: a writer can stop when all its records are committed. */
 struct writer_outcome writer_refusal(const struct writer *writer);
 
-/* The number of records without an outcome, and the number of all accepted records. */
+/* What has become of the outcomes WRITER_REPLICATED, since writer_init(). */
+struct writer_early {
+    uint64_t replicated;
+    uint64_t confirmed; /* They have committed at their offsets. */
+    uint64_t failed;    /* The writer has stopped without that confirmation. */
+    /* The first such record of the latest stop, and the cause of that stop. */
+    uint64_t failed_sequence;
+    enum writer_state failed_state;
+};
+const struct writer_early *writer_early(const struct writer *writer);
+
+/* The sequence number of the newest committed record of this epoch, but below any early outcome
+ * that has failed; 0: there is none. */
+uint64_t writer_durable(const struct writer *writer);
+
+/* The number of records without an outcome. */
+uint32_t writer_unanswered(const struct writer *writer);
+
+/* The same plus those whose early outcome awaits its confirmation, and the number of all accepted
+ * records. */
 uint32_t writer_pending(const struct writer *writer);
 uint64_t writer_accepted(const struct writer *writer);
 

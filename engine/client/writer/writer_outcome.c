@@ -138,6 +138,16 @@ uint32_t writer_pending(const struct writer *writer)
     return (uint32_t)(writer->queue.tail - writer->queue.head);
 }
 
+uint32_t writer_unanswered(const struct writer *writer)
+{
+    return (uint32_t)(writer->queue.tail - max_u64(writer->queue.head, writer->early_end));
+}
+
+uint64_t writer_durable(const struct writer *writer)
+{
+    return writer->durable_sequence;
+}
+
 /* Whether the span continues the outcome, with the next sequence number and the next offset. */
 static bool follows(const struct writer_outcome *outcome, const struct writer_span *span)
 {
@@ -164,11 +174,34 @@ static struct writer_outcome outcome_of(const struct writer_queue *queue)
     };
 }
 
+/* Remove the oldest span, which has had an early outcome. Returns the number of its records. After
+ * one has failed, the later ones of the epoch count as failed too. */
+__attribute__((noinline)) static uint32_t confirm(struct writer *writer)
+{
+    const uint64_t number = writer->queue.head;
+    const struct writer_span *span = writer_span_at(writer, number);
+    if (span->result == WRITER_COMMITTED && number < writer->failed_number) {
+        writer->early.confirmed += span->count;
+        writer->durable_sequence = span->sequence + span->count - 1;
+        return writer_queue_pop(&writer->queue);
+    }
+    if (number <= writer->failed_number) {
+        writer->early.failed_sequence = span->sequence;
+        writer->early.failed_state = number == writer->failed_number ? WRITER_MOVED : writer->state;
+        writer->failed_number = number;
+    }
+    writer->early.failed += span->count;
+    return writer_queue_pop(&writer->queue);
+}
+
 /* Report the oldest `count` records, and remove them. Returns the number of outcomes. */
 static uint32_t report(struct writer *writer, uint32_t count, writer_done done, void *context)
 {
     struct writer_queue *queue = &writer->queue;
     uint32_t outcomes = 0;
+    for (; UNLIKELY(queue->head < writer->early_end) && count > 0; outcomes++) {
+        count -= confirm(writer);
+    }
     while (count > 0) {
         struct writer_outcome outcome = outcome_of(queue);
         while (outcome.count < count && follows(&outcome, writer_span_at(writer, queue->head))) {
@@ -177,6 +210,9 @@ static uint32_t report(struct writer *writer, uint32_t count, writer_done done, 
         ASSERT(outcome.count > 0);
         ASSERT(outcome.count <= count);
         count -= outcome.count;
+        if (outcome.result == WRITER_COMMITTED && outcome.first_number < writer->failed_number) {
+            writer->durable_sequence = outcome.first_sequence + outcome.count - 1;
+        }
         done(context, &outcome);
         outcomes++;
     }

@@ -140,6 +140,7 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
         writer->log = client_log_number(writer->client);
         writer->next_sequence = reply->next_sequence;
         writer->repeats_end = reply->next_sequence;
+        writer->durable_sequence = 0;
         writer->counters.sessions_opened++;
     }
     if (writer->config.family != NULL) {
@@ -167,6 +168,7 @@ void writer_adopt(struct writer *writer,
                   const struct wire_open_reply *reply)
 {
     writer_reopen(writer, owner);
+    writer->config.is_early = false; /* The holder of a lock may act on its outcomes. */
     writer->config.name_bytes = (uint32_t)strlen(name);
     ASSERT(writer->config.name_bytes <= SESSION_NAME_MAX);
     memcpy(writer->name, name, writer->config.name_bytes);
@@ -318,6 +320,8 @@ void writer_reopen(struct writer *writer, uint64_t id)
     writer->pause_until_ns = 0;
     writer->any_reply = false;
     writer->names_max = 0;
+    writer->failed_number = UINT64_MAX;
+    writer->durable_sequence = 0;
 }
 
 static void settle_as_unknown(struct writer_queue *queue)

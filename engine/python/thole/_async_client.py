@@ -41,12 +41,12 @@ class AsyncClient:
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
-                 group_count: int = 0) -> None:
+                 group_count: int = 0, ack: str = "durable") -> None:
         if config is not None:  # It is opened later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(text_of("config", config)))
         self._settings = Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net, group_count)
+            net, group_count, ack)
         self._driver: Optional[Driver] = None
         self._is_locking = False  # A lock() block has begun.
 
@@ -54,7 +54,7 @@ class AsyncClient:
         try:
             await self._opened()
         except asyncio.CancelledError:
-            await self.close()
+            self._close_now()
             raise
         return self
 
@@ -64,11 +64,29 @@ class AsyncClient:
         try:
             if value is None and self.pending > 0:
                 await self._flushed()
+            if value is None:
+                await self.close()
+            elif isinstance(value, Exception) and self._must_flush():
+                with contextlib.suppress(asyncio.TimeoutError, Error):
+                    await asyncio.wait_for(self._confirmed(), GIVE_UP_S)
         finally:
-            await self.close()
+            self._close_now()
 
     async def close(self) -> None:
-        """Close the client at once: it sends nothing more. Pending appends raise Unknown."""
+        """Close the client at once: it sends nothing more. Pending appends raise Unknown.
+        With `ack="early"` it flushes first."""
+        try:
+            if self._must_flush():
+                await self.flush()
+        finally:
+            self._close_now()
+
+    def _must_flush(self) -> bool:
+        driver = self._driver
+        return (driver is not None and not driver.is_closed and driver.connection is not None and
+                driver.connection.is_early)
+
+    def _close_now(self) -> None:
         if self._driver is None or not self._driver.is_closed:
             self._get_driver().close()
 
@@ -104,6 +122,8 @@ class AsyncClient:
         driver = self._get_driver()
         caller = driver.loop.create_future()
         entry = Entry(data, expect, future or caller, caller)
+        if self._settings.ack == "early":
+            entry._submitter = asyncio.current_task()
         driver.appends.backlog.append(entry)
         driver.step_soon()
         if future is not None and driver.connection is not None:
@@ -167,12 +187,20 @@ class AsyncClient:
     @yields_on_error
     async def _flushed(self) -> Connection:
         driver, number = self._get_driver(), next(numbers)
-        return await driver.until(lambda _: not driver.appends.has_any_before(number))
+        connection = await driver.until(lambda _: not driver.appends.has_any_before(number))
+        return await self._confirmed() if connection.is_early else connection
 
+    async def _confirmed(self) -> Connection:
+        count = (await self._opened()).count_early()
+        return await self._get_driver().until(lambda opened: opened.has_ended_early(count))
+
+    @yields_on_error
     async def flush(self, *, check: bool = False) -> int:
         """Wait until every earlier append has an outcome. Returns or raises like that of Client."""
         check = flag_of("check", check)
-        return (await self._flushed()).tallies.report(asyncio.current_task(), check)
+        connection = await self._flushed()
+        connection.report_early(asyncio.current_task())
+        return connection.tallies.report(asyncio.current_task(), check)
 
     # ---- The session ----
 

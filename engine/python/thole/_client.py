@@ -66,12 +66,14 @@ class Append(Outcome):
         """One of OUTCOMES; None: not known yet."""
         if not self._is_done:
             return None
+        if self._is_early:
+            return "replicated"
         return "committed" if self._failure is None else self._failure.look().outcome
 
     @property
     def offset(self) -> Optional[int]:
-        """None: the record is not committed, or the cluster no longer knows its offset."""
-        return self._offset if self.outcome == "committed" else None
+        """None: the append has not succeeded, or the cluster no longer knows its offset."""
+        return self._offset if self.outcome in ("committed", "replicated") else None
 
     @property
     def reason(self) -> str:
@@ -114,6 +116,9 @@ class Client:
     With a `group` from group_of_key(), all calls fail if the cluster has another number of groups
     than the file, or than `group_count` if that is given.
 
+    With `ack="early"` an append may return once every voter has the record in memory. flush() and
+    close() then wait until it is durable, or raise Unconfirmed.
+
     `session`, `memory_bytes`, `records_max` and `timeout` are as in `struct thole_settings`, and 0
     selects the default. Every `timeout` is in seconds. If a call gets none, only the client's
     limits its wait."""
@@ -122,10 +127,10 @@ class Client:
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
-                 group_count: int = 0) -> None:
+                 group_count: int = 0, ack: str = "durable") -> None:
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net, group_count))
+            net, group_count, ack))
         self._waiting = Waiting(self._connection)
         self._latest = Latest()
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
@@ -141,11 +146,21 @@ class Client:
         try:
             if value is None and self._connection.is_usable():
                 self.flush()
+            elif self._connection.is_usable():
+                self._await_confirmations(Limit(GIVE_UP_S))
         finally:
-            self.close()
+            self._close_now()
 
     def close(self) -> None:
-        """Close the client at once. Appends without an outcome stay unknown, with a warning."""
+        """Close the client at once. Appends without an outcome stay unknown, with a warning.
+        With `ack="early"` it flushes first."""
+        try:
+            if self._connection.is_early and self._connection.is_usable():
+                self.flush()
+        finally:
+            self._close_now()
+
+    def _close_now(self) -> None:
         if self._connection.is_usable():
             with self._connection.exclusive():
                 self._waiting.notify()
@@ -227,7 +242,7 @@ class Client:
 
     def append(self, data: Data, expect: Optional[int] = None, *,
                timeout: Optional[float] = None) -> Optional[int]:
-        """Append a record, wait until it is committed, and return its offset."""
+        """Append a record, wait for its outcome, and return its offset."""
         return self._append(bytes_of(data), expect, timeout)
 
     def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
@@ -238,7 +253,7 @@ class Client:
 
     def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
                      timeout: Optional[float] = None) -> Optional[int]:
-        """Append a batch, wait until it is committed, and return the offset of its first record."""
+        """Append a batch, wait for its outcome, and return the offset of its first record."""
         return self._append(batch_of(records), expect, timeout)
 
     @property
@@ -251,11 +266,22 @@ class Client:
             connection.settle()
             return int(connection.call_held(library.thole_pending))
 
+    def _await_confirmations(self, limit: Limit) -> bool:
+        connection = self._connection
+        if not connection.is_early:
+            return True
+        with connection.exclusive():
+            count = connection.count_early()
+        return self._waiting.until(lambda: connection.has_ended_early(count), limit)
+
     def flush(self, timeout: Optional[float] = None, *, check: bool = False) -> int:
         """Wait until every append has an outcome, except those that other threads begin later.
         Returns the number of appends that have failed since the last flush, unless the program has
         already looked at their outcomes. With `check` it raises the first of these failures
-        instead. The flush of another thread does not hide the failures of this thread's records."""
+        instead. The flush of another thread does not hide the failures of this thread's records.
+
+        With `ack="early"` it also waits until the records are durable, and raises Unconfirmed
+        whatever `check` is."""
         connection = self._connection
         check = flag_of("check", check)
         with connection.exclusive():
@@ -267,7 +293,11 @@ class Client:
         if not self._waiting.until(is_flushed, limit):
             raise Error(errno.ETIMEDOUT, connection.with_cause(
                 f"some appends have no outcome after {timeout} s", limit))
+        if not self._await_confirmations(limit):
+            raise Error(errno.ETIMEDOUT, connection.with_cause(
+                f"some records are not durable after {timeout} s", limit))
         with connection.exclusive():
+            connection.report_early(threading.current_thread())
             return connection.tallies.report(threading.current_thread(), check)
 
     # ---- The session ----
@@ -304,6 +334,7 @@ class Client:
         """Continue after the session has stopped. Each thread whose append has failed may call
         this: nothing changes if another one has continued already."""
         connection = self._connection
+        self._await_confirmations(NO_LIMIT)
         with connection.exclusive():
             is_in_use = (self._reopener not in (None, threading.current_thread()) or
                          (len(connection.threads) > 1 and self.pending > 0))

@@ -23,6 +23,7 @@ from typing import Any, Dict, List, Optional, Set, Tuple, Union
 
 from . import _native
 from ._arguments import Limit, number_of, text_of
+from ._early import Confirmations
 from ._native import Part, as_size, as_tag, bare_append, blocking, library
 from ._outcomes import Cause, Outcome, Tallies
 from ._settings import Key, Settings
@@ -44,19 +45,25 @@ def _count_fork() -> None:
 os.register_at_fork(after_in_child=_count_fork)
 
 
-def _after_close(appends: Dict[int, Outcome], descriptors: List[int], forks: int) -> None:
+def _after_close(appends: Dict[int, Outcome], early: Confirmations, descriptors: List[int],
+                 forks: int) -> None:
     while descriptors:
         os.close(descriptors.pop())
     count = len([append for append in appends.values() if append._is_awaited])
     if count > 0 and forks == _forks:
         warnings.warn(f"the client was closed while {count} of its appends had no outcome, so "
                       "they may be lost: call flush() first", Unnoticed)
+    if early.unnoticed_count > 0 and forks == _forks:
+        warnings.warn(f"the client was closed before {early.unnoticed_count} replicated records "
+                      "were known to be durable: call flush() first", Unnoticed)
 
 
 class Connection:
     def __init__(self, settings: Settings) -> None:
         self.appends: Dict[int, Outcome] = {}  # Those without an outcome, by tag.
         self.descriptors: List[int] = []  # They are closed with the client.
+        self.early = Confirmations()
+        self.is_early = settings.ack == "early"
         self.lookup = _native.Lookup()
         self.settled_count = 0
         self.tallies = Tallies()
@@ -69,8 +76,8 @@ class Connection:
         self._mutex = threading.RLock()  # A signal handler may call while its thread holds it.
         self._forks = _forks
         self._handle = settings.open()
-        self._handle.after_close = functools.partial(_after_close, self.appends, self.descriptors,
-                                                     _forks)
+        self._handle.after_close = functools.partial(_after_close, self.appends, self.early,
+                                                     self.descriptors, _forks)
 
     # ---- Calls ----
 
@@ -132,13 +139,32 @@ class Connection:
                 self._handle.close()
 
     def poll(self, wait_ms: int) -> int:
-        """Send, receive and store outcomes, within exclusive(). Returns like thole_poll()."""
+        """Send, receive and store outcomes, within exclusive(). Returns like thole_poll(), but
+        the end of an early outcome is an event too."""
         if self._dropped:
             self._close_dropped()
         result: int = self.call_held((blocking if wait_ms else library).thole_poll, wait_ms)
         if result > 0:
             self.settle()
+        if self.is_early and self.has_ended_early(self.early.ended_count + 1):
+            return result or 1
         return result
+
+    # ---- Early outcomes, within exclusive() ----
+
+    def count_early(self) -> int:
+        """The number of early outcomes so far."""
+        self.call_held(library.thole_get_early, self.early.counts)
+        return int(self.early.counts.replicated)
+
+    def has_ended_early(self, count: int) -> bool:
+        """Whether this many are confirmed or have failed."""
+        self.count_early()
+        return self.early.ended_count >= count
+
+    def report_early(self, caller: object) -> None:
+        if self.is_early:
+            self.early.report(caller, self.session().stopped != "none")
 
     # ---- Readers and requests, within exclusive() ----
 
@@ -207,11 +233,14 @@ class Connection:
                 if append is None:  # A later record of a batch, or an interrupted call.
                     continue
                 append.sequence = sequence
-                if outcome != 0:
+                if outcome == 0:
+                    append._offset = None if offset == NO_OFFSET else offset
+                elif outcome == _native.REPLICATED:
+                    append._offset, append._is_early = offset, True
+                    self.early.note_outcome(append._submitter)
+                else:
                     append._fail(Cause(OUTCOMES[outcome], REASONS[reason], detail, sequence,
                                        self._remedy(REASONS[reason], detail)), self.tallies)
-                elif offset != NO_OFFSET:
-                    append._offset = offset
                 append._is_done = True
                 self.appends.pop(tag, None)
             self.call_held(library.thole_release, end)
@@ -245,6 +274,7 @@ class Connection:
         with self.exclusive():
             self.settle()
             self.call_checked(blocking.thole_reopen)
+            self.early.note_reopen()
 
     def holds_lock(self) -> bool:
         return self.uses_lock and bool(self.call(library.thole_lock_left_ms) >= 0)

@@ -26,6 +26,7 @@ class Options(ctypes.Structure):
 
 GROUPS_OF_FILE = 0xffffffff
 NO_POLL = -2
+REPLICATED = 3
 (GET_STATUS, GET_GROUP_COUNT, GET_POSITION, SET_POSITION, REWIND_POSITION, FORGET_POSITION, CONNECT,
  END_SESSION, LOCK, UNLOCK, TRIM, FORCE_TRIM, TRIM_UP_TO_READERS) = range(1, 14)
 
@@ -37,7 +38,14 @@ class Settings(ctypes.Structure):
                 ("timeout_ns", ctypes.c_uint64), ("records_max", ctypes.c_uint32),
                 ("group", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
                 ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p),
-                ("group_count", ctypes.c_uint64)]
+                ("group_count", ctypes.c_uint64), ("ack", ctypes.c_uint64)]
+
+
+class Early(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("replicated", ctypes.c_uint64),
+                ("confirmed", ctypes.c_uint64), ("failed", ctypes.c_uint64),
+                ("failed_sequence", ctypes.c_uint64), ("reason", ctypes.c_int),
+                ("reserved", ctypes.c_uint32)]
 
 
 class Error(ctypes.Structure):
@@ -141,7 +149,7 @@ STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_e
               "thole_period": Period, "thole_data": Data, "thole_timed_cursor": TimedCursor,
               "thole_settings": Settings, "thole_range": Range, "thole_item": Item,
               "thole_bounds": Bounds, "thole_buffer": Buffer, "thole_query": Query,
-              "thole_answer": Answer, "thole_lookup": Lookup}
+              "thole_answer": Answer, "thole_lookup": Lookup, "thole_early": Early}
 
 
 class _Closed(ctypes.c_void_p):
@@ -183,6 +191,7 @@ _FUNCTIONS: Dict[str, Any] = {
                                      ctypes.POINTER(ctypes.c_uint64)]),
     "thole_release": (None, [Handle, ctypes.c_uint64]),
     "thole_pending": (ctypes.c_uint32, [Handle]),
+    "thole_get_early": (ctypes.c_int, [Handle, ctypes.POINTER(Early)]),
     "thole_fd": (ctypes.c_int, [Handle]),
     "thole_timeout_ms": (ctypes.c_int, [Handle]),
     "thole_withdraw": (ctypes.c_int, [Handle, ctypes.c_uint32]),

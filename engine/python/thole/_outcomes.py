@@ -97,6 +97,7 @@ class Outcome:
     _failure: Optional[Failure] = None
     _submitter: object = None  # A thread or a task.
     _is_done = False
+    _is_early = False
     _is_awaited = True  # False: the program knows that it will get no outcome.
 
     def done(self) -> bool:

@@ -2,15 +2,17 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 from typing import NamedTuple, Optional, Union
 
 from . import _native
 from ._arguments import UINT64_MAX, duration_ns, name_of, number_of, text_of
-from ._values import GROUPS_MAX, Error
+from ._values import GROUPS_MAX, Error, InvalidValue
 
 ConfigPath = Union[str, bytes, "os.PathLike[str]"]
 Key = Union[str, bytes]  # A line of `thole key new`.
+ACKS = ("durable", "early")
 
 
 class GroupOfKey(int):
@@ -31,8 +33,11 @@ class Settings(NamedTuple):
     key: Optional[Key]
     net: Optional[str]
     group_count: int
+    ack: str
 
     def open(self) -> _native.Handle:
+        if self.ack not in ACKS:
+            raise InvalidValue(errno.EINVAL, f"`ack` is {self.ack!r}: give 'durable' or 'early'")
         checks_file = isinstance(self.group, GroupOfKey) and self.config is not None
         settings = _native.Settings(
             size=ctypes.sizeof(_native.Settings),
@@ -46,6 +51,7 @@ class Settings(NamedTuple):
             group=number_of("group", self.group, GROUPS_MAX - 1),
             key=None if self.key is None else text_of("key", self.key),
             net=None if self.net is None else text_of("net", self.net),
+            ack=ACKS.index(self.ack),
             group_count=(number_of("group_count", self.group_count, GROUPS_MAX) or
                          (_native.GROUPS_OF_FILE if checks_file else 0)))
         error = _native.Error()

@@ -11,10 +11,10 @@ END = 2**64 - 2  # Read from the committed end of the log.
 ANY_OFFSET = 2**64 - 1
 FORGOTTEN = 1  # A `detail` of the reason `expired`: only this record's outcome has expired.
 NODE_ID_MAX = 63
-OUTCOMES = ("committed", "refused", "unknown")  # The values of Append.outcome.
+OUTCOMES = ("committed", "refused", "unknown", "replicated")  # The values of Append.outcome.
 # Why an append has failed, as in `enum thole_reason` of the C interface.
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
-           "denied")
+           "denied", "moved")
 ROLES = ("follower", "candidate", "leader", "learner")  # The values of Node.role.
 GROUPS_MAX = 64  # The most Raft groups that a cluster can have.
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
@@ -160,6 +160,11 @@ class Unknown(NotCommitted):
     """The record is in the log once or not at all. There was no answer in time or, with the reason
     `expired` and the detail FORGOTTEN, the session no longer knows whether the condition of a
     repeated record held."""
+
+
+class Unconfirmed(Unknown):
+    """Records that were acknowledged early are not known to be durable at their offsets, from the
+    number `sequence` on. With the reason `moved` the first of them is at another offset."""
 
 
 class Abandoned(Unknown, InvalidValue):

@@ -54,7 +54,9 @@ struct replica_context {
     uint64_t commit_position;
     uint64_t committed_offset;
     uint64_t applied_index;
-    uint64_t commit_ns; /* The time that a recent commit of this leader took. */
+    uint64_t commit_ns;            /* The time that a recent commit of this leader took. */
+    uint64_t early_wanted_index;   /* A leader's last entry whose clients accept early replies. */
+    uint64_t early_answered_index; /* It has sent those up to this entry. */
     /* The core accepted an entry, whose bytes are complete in the log: append it. `runs` is as in
      * entry_run_next(). */
     void (*append)(void *replica, const uint8_t *entry, const struct entry_runs *runs);

@@ -50,6 +50,8 @@ static uint32_t propose_expiry(struct replica *r)
 static void drop_open(struct replica *r)
 {
     batcher_reset(&r->batcher);
+    r->context.early_wanted_index = 0;
+    r->context.early_answered_index = 0;
     sessions_truncate(&r->replicated.sessions, r->log.last.index);
     sessions_use_all(&r->replicated.sessions, r->context.now_ns);
 }

@@ -58,6 +58,9 @@ const uint8_t *replica_propose_entry(struct replica *r,
 static void seal_open_entry(struct replica *r)
 {
     uint64_t opened_ns = r->batcher.opened_ns;
+    if (UNLIKELY(r->batcher.has_early)) {
+        r->context.early_wanted_index = r->log.last.index + 1;
+    }
     const uint8_t *entry = batcher_seal(&r->batcher, &r->context);
     replica_stage_sealed(r, entry_header_of(entry)->index, opened_ns);
     propose(r, entry, NULL);
@@ -100,7 +103,7 @@ uint32_t replica_release_requests(struct replica *r)
 }
 
 /* Whether the disks of this node and of a quorum had nothing to write at their latest report. */
-static bool disks_are_idle(const struct replica *r)
+__attribute__((noinline)) static bool disks_are_idle(const struct replica *r)
 {
     if (r->context.durable_position != r->log.end_position) {
         return false;
@@ -117,9 +120,14 @@ static bool disks_are_idle(const struct replica *r)
 
 static bool is_due(struct replica *r)
 {
-    return batcher_may_seal(&r->batcher, &r->context) ||
-           (batcher_is_open(&r->batcher) && batcher_pace_allows_seal(&r->batcher, &r->context) &&
-            disks_are_idle(r));
+    if (!batcher_is_open(&r->batcher)) {
+        return false;
+    }
+    if (batcher_may_seal(&r->batcher, &r->context)) {
+        return true;
+    }
+    enum batcher_pace pace = batcher_check_pace(&r->batcher, &r->context);
+    return pace == PACE_ALLOWS || (pace == PACE_NEEDS_IDLE_DISKS && disks_are_idle(r));
 }
 
 uint32_t replica_propose_records(struct replica *r)

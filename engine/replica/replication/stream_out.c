@@ -225,6 +225,13 @@ static uint32_t retransmit(struct stream_out *out,
     return count;
 }
 
+/* Whether an early reply waits until the follower reports the next entry. */
+static bool is_awaited_early(const struct stream_out *out, const struct replica_context *context)
+{
+    return UNLIKELY(out->next_index <= context->early_wanted_index) &&
+           out->next_index > context->early_answered_index;
+}
+
 /* Send up to `frames_max` fragments of the next entry. Returns the number of frames. */
 static uint32_t send_new(struct stream_out *out,
                          const struct replica_context *context,
@@ -255,7 +262,9 @@ static uint32_t send_new(struct stream_out *out,
     for (uint32_t left = count; left > 0; left -= 1 + frame.successor_count) {
         uint32_t end = reassembly_fragment(&frame, entry, out->next_offset);
         frame.successor_count = left > 2 ? min_u32(successors_max(&frame), left - 2) : 0;
-        send_fragments(out, context, &frame, left == 1 && (asks || flight_wants_ack(out, 1)));
+        send_fragments(out, context, &frame,
+                       left == 1 &&
+                           (asks || is_awaited_early(out, context) || flight_wants_ack(out, 1)));
         out->next_offset = end + frame.successor_count * frame.payload_bytes;
     }
     if (out->next_offset >= fragmented_bytes) {

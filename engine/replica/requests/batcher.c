@@ -31,6 +31,7 @@ void batcher_reset(struct batcher *batcher)
     batcher->record_count = 0;
     batcher->session_record_count = 0;
     batcher->run_head = batcher->run_tail;
+    batcher->has_early = false;
     batcher->cutting = (struct batcher_cutting){0};
     staging_reset(&batcher->staging);
     gate_reset(&batcher->gate);
@@ -38,7 +39,7 @@ void batcher_reset(struct batcher *batcher)
 
 /* ---- Replies ---- */
 
-static void answer(const struct replica_context *context, const struct batcher_run *run)
+void batcher_answer(const struct replica_context *context, const struct batcher_run *run)
 {
     struct wire_frame frame = {.header = context->header};
     frame.header.kind = run->is_open ? WIRE_OPEN_REPLY : WIRE_REPLY;
@@ -68,7 +69,7 @@ void batcher_refuse(const struct replica_context *context,
     } else {
         run.reply.status = (uint8_t)status;
     }
-    answer(context, &run);
+    batcher_answer(context, &run);
 }
 
 void batcher_answer_when_committed(struct batcher *batcher,
@@ -77,7 +78,7 @@ void batcher_answer_when_committed(struct batcher *batcher,
 {
     uint64_t index = raft_last(context->raft).index + (batcher->slot != NULL ? 1 : 0);
     if (index <= raft_commit_index(context->raft)) {
-        answer(context, run);
+        batcher_answer(context, run);
         return;
     }
     ASSERT(batcher->run_tail - batcher->run_head < CLIENT_RUNS_MAX);
@@ -130,12 +131,30 @@ bool batcher_may_seal(const struct batcher *batcher, const struct replica_contex
                : uncommitted_count(context) < UNCOMMITTED_MIN;
 }
 
-bool batcher_pace_allows_seal(struct batcher *batcher, const struct replica_context *context)
+/* The entries that must be answered before the open one. */
+static uint64_t unanswered_count(const struct batcher *batcher,
+                                 const struct replica_context *context)
 {
-    batcher->paced_ns = is_over_half_full(batcher)
-                            ? UINT64_MAX
-                            : gate_paced_ns(&batcher->gate, pipeline_of(batcher, context));
-    return context->now_ns >= batcher->paced_ns && !is_rationed(batcher, context);
+    return UNLIKELY(batcher->has_early)
+               ? raft_last(context->raft).index - batcher_early_index(batcher, context)
+               : uncommitted_count(context);
+}
+
+__attribute__((noinline)) enum batcher_pace
+batcher_check_pace(struct batcher *batcher, const struct replica_context *context)
+{
+    batcher->paced_ns = UINT64_MAX;
+    if (is_over_half_full(batcher) || is_rationed(batcher, context)) {
+        return PACE_WAITS;
+    }
+    const struct pipeline pipeline = pipeline_of(batcher, context);
+    uint64_t busy_ns =
+        gate_overlap_ns(&batcher->gate, pipeline, unanswered_count(batcher, context));
+    uint64_t idle_ns = gate_paced_ns(&batcher->gate, pipeline);
+    batcher->paced_ns = context->now_ns < idle_ns ? min_u64(idle_ns, busy_ns) : busy_ns;
+    return context->now_ns >= busy_ns   ? PACE_ALLOWS
+           : context->now_ns >= idle_ns ? PACE_NEEDS_IDLE_DISKS
+                                        : PACE_WAITS;
 }
 
 bool batcher_has_space(const struct batcher *batcher, const struct replica_context *context)
@@ -261,6 +280,7 @@ struct request {
     uint32_t count;
     bool conditional;
     bool wants_next;
+    bool early;
     bool large;
     const uint8_t *records; /* NULL: none of them is new. */
     uint32_t bytes;
@@ -299,6 +319,7 @@ static void answer_records(struct batcher *batcher,
     request->sequence += count;
     request->expected_offset += count; /* The condition applies to the first remaining record. */
     request->count -= count;
+    request->early = false; /* An early reply is for a whole request. */
 }
 
 /* Answer the remaining records at once. */
@@ -361,6 +382,11 @@ static void append_records(struct batcher *batcher,
     uint64_t offset = tail_offset(batcher, context);
     batcher->record_count += request->count;
     context->counters->request_records += request->count;
+    if (UNLIKELY(request->early) && !request->conditional && !request->large) {
+        request->run.is_early = true;
+        batcher->has_early = true;
+        context->counters->early_requests++;
+    }
     if (request->session != 0) {
         note_session(context, request, offset, NOTE_APPENDED);
     }
@@ -553,6 +579,7 @@ static struct request request_of(const struct client_request *received, const ui
         .count = head->record_count,
         .conditional = head->conditional,
         .wants_next = head->wants_next,
+        .early = head->early,
         .large = head->large,
         .records = records,
         .bytes = head->request_bytes,
@@ -638,7 +665,11 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     if (is_over_half_full(batcher)) {
         gate_note_bulk(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,
                        pipeline_of(batcher, context));
+    } else if (UNLIKELY(batcher->has_early) &&
+               unanswered_count(batcher, context) < uncommitted_count(context)) {
+        gate_note_early(&batcher->gate);
     }
+    batcher->has_early = false;
     if (UNLIKELY(batcher->small_gap_ns != 0) && is_small(batcher)) {
         batcher->small_due_ns = context->now_ns + batcher->small_gap_ns;
     }
@@ -686,7 +717,7 @@ batcher_commit(struct batcher *batcher, const struct replica_context *context, u
         if (run->index > index) {
             break;
         }
-        answer(context, run);
+        batcher_answer(context, run);
         batcher->run_head++;
         count++;
     }

@@ -9,7 +9,8 @@
  * on arrival, against the end of the log, whether the records of a session are new, repeated or out
  * of order, and whether a condition is met. The reply waits until everything that the decision is
  * based on has committed (design D9). A leader that loses leadership drops the pending replies: a
- * client with a session repeats its request, others count it as unknown.
+ * client with a session repeats its request, others count it as unknown. On request, new records
+ * also get an early reply (batcher_early.c).
  *
  * Must not know peers, votes or the disk.
  */
@@ -36,7 +37,8 @@ struct batcher_run {
     uint64_t client_incarnation;
     uint64_t token;
     struct nic_address address;
-    bool is_open; /* True: the reply is `open`; false: it is `reply`. */
+    bool is_early; /* The client also gets the reply when the entry is held. */
+    bool is_open;  /* True: the reply is `open`; false: it is `reply`. */
     union {
         struct wire_reply reply;
         struct wire_open_reply open;
@@ -83,6 +85,8 @@ struct batcher {
     struct batcher_run *runs; /* A queue, ordered by index. */
     uint64_t run_head;        /* The next run to answer. */
     uint64_t run_tail;        /* The next free place. */
+    uint64_t run_early;       /* The runs before this one need no further early reply. */
+    bool has_early;           /* The open entry has a run with `is_early`. */
     struct staging staging;
     /* The leader refuses requests with another admission number. After it has refused a numbered
      * request as full, it raises the number before it accepts the next one. So a late copy of the
@@ -92,7 +96,7 @@ struct batcher {
     /* The least time between two entries of less than half a page; 0: none. */
     uint64_t small_gap_ns;
     uint64_t small_due_ns; /* The gate holds such an entry until then. */
-    uint64_t paced_ns; /* When the pace allows the open entry, as of batcher_pace_allows_seal(). */
+    uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_check_pace(). */
     struct gate gate;
     struct batcher_cutting cutting;
 };
@@ -138,8 +142,11 @@ MUST_USE bool batcher_release(struct batcher *batcher, const struct replica_cont
 /* Whether there is an open entry, and the gate allows the leader to seal it. */
 bool batcher_may_seal(const struct batcher *batcher, const struct replica_context *context);
 
-/* Whether the gate allows the leader to seal the open entry if the disks are idle. */
-bool batcher_pace_allows_seal(struct batcher *batcher, const struct replica_context *context);
+enum batcher_pace { PACE_WAITS, PACE_NEEDS_IDLE_DISKS, PACE_ALLOWS };
+
+/* Whether the gate allows the open entry in addition to those of batcher_may_seal(). */
+enum batcher_pace batcher_check_pace(struct batcher *batcher,
+                                     const struct replica_context *context);
 
 static inline bool batcher_is_open(const struct batcher *batcher)
 {
@@ -185,6 +192,10 @@ const uint8_t *batcher_create(struct batcher *batcher,
  * many. */
 uint32_t
 batcher_commit(struct batcher *batcher, const struct replica_context *context, uint64_t index);
+
+/* Send the early replies that are due, and raise context->early_answered_index. Returns how many.
+ */
+uint32_t batcher_answer_early(struct batcher *batcher, struct replica_context *context);
 
 /* Leadership is lost: discard the open entry and all pending replies. */
 void batcher_reset(struct batcher *batcher);

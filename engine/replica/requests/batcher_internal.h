@@ -1,6 +1,6 @@
 /* batcher_internal.h: what batcher.c (requests and entries) shares with batcher_frames.c
- * (frames of requests), batcher_large.c (large batches) and batcher_session.c (sessions). No other
- * file includes it. */
+ * (frames of requests), batcher_early.c (early replies), batcher_large.c (large batches) and
+ * batcher_session.c (sessions). No other file includes it. */
 #ifndef ENGINE_REPLICA_REQUESTS_BATCHER_INTERNAL_H
 #define ENGINE_REPLICA_REQUESTS_BATCHER_INTERNAL_H
 
@@ -84,6 +84,9 @@ void batcher_put_record(struct batcher *batcher,
                         const struct record_header *header,
                         const void *payload);
 
+/* Send a reply now. */
+void batcher_answer(const struct replica_context *context, const struct batcher_run *run);
+
 /* Queue a reply until everything in the log, and the open entry, has committed. */
 void batcher_answer_when_committed(struct batcher *batcher,
                                    const struct replica_context *context,
@@ -93,6 +96,11 @@ void batcher_answer_when_committed(struct batcher *batcher,
 void batcher_refuse(const struct replica_context *context,
                     struct batcher_run run,
                     enum wire_status status);
+
+/* ---- batcher_early.c ---- */
+
+/* The last entry that is committed, or may be answered early. */
+uint64_t batcher_early_index(const struct batcher *batcher, const struct replica_context *context);
 
 /* ---- batcher_frames.c ---- */
 

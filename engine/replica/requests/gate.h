@@ -6,9 +6,10 @@
  * (Cardwell and others, 2016) the depth is a small multiple of their product. So a long path gets
  * many entries, and a small request finds only a short queue before a busy link or disk.
  *
- * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN are uncommitted. Beyond that,
- * the entry gathers records while the disks work. If the disks are idle, the earlier entries only
- * wait for the network, and the leader seals further ones at a steady pace.
+ * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN wait for their answers, and
+ * otherwise at a steady pace. Each costs the disks a request. So unless they are idle, the
+ * uncommitted entries must be fewer than the *width*. The width grows while overlapping writes
+ * leave the commit time as it is, and shrinks to UNCOMMITTED_MIN when commits queue.
  *
  * Must not know requests or peers.
  */
@@ -39,6 +40,8 @@ struct gate_entry {
     /* The bytes of this entry and of the uncommitted ones before it; 0: not a bulk entry. */
     uint32_t flight_bytes;
     bool is_alone; /* No earlier entry was uncommitted when this one was sealed. */
+    bool overlaps; /* At least UNCOMMITTED_MIN were. */
+    bool is_early; /* Its clients did not have to wait for their commits. */
 };
 
 struct gate {
@@ -53,9 +56,12 @@ struct gate {
     bool is_measured;
     /* Bulk entries travel alone, so that a voter can catch up. The replica sets this. */
     bool yields;
-    uint64_t commit_ns; /* The time that the latest commit took; 0: not known. */
-    uint64_t sealed_ns; /* When the latest entry was sealed. */
-    uint32_t head;      /* The uncommitted client entries are [head, tail). */
+    uint32_t width;    /* In fractions of an entry. */
+    uint64_t usual_ns; /* The mean commit time of other entries than bulk ones, without overlap. */
+    uint64_t overlap_ns; /* The same mean, continued through the overlapping entries since. */
+    uint64_t commit_ns;  /* The time that the latest commit took; 0: not known. */
+    uint64_t sealed_ns;  /* When the latest entry was sealed. */
+    uint32_t head;       /* The uncommitted client entries are [head, tail). */
     uint32_t tail;
     struct gate_entry entries[GATE_TIMED_MAX];
 };
@@ -77,13 +83,24 @@ void gate_reset(struct gate *gate);
 
 bool gate_allows_bulk(const struct gate *gate, struct pipeline pipeline);
 
-/* When the pace allows a further entry that is not a bulk entry. UINT64_MAX: only a commit allows
- * one. */
+/* When idle disks may get a further entry that is not a bulk entry. UINT64_MAX: only a commit
+ * allows one. */
 uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline);
 
-/* A client entry was sealed. For a bulk entry, also call gate_note_bulk(). */
+/* The same for disks that are still writing. `unanswered_count` entries must be answered before
+ * this one: for early clients those that are not held, and otherwise the uncommitted ones. */
+uint64_t
+gate_overlap_ns(const struct gate *gate, struct pipeline pipeline, uint64_t unanswered_count);
+
+/* The last entry that was sealed within `span_ns` of the oldest uncommitted one; 0: there is none.
+ */
+uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns);
+
+/* A client entry was sealed. For a bulk entry, also call gate_note_bulk(). For any other whose
+ * clients get early replies, call gate_note_early(). */
 void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns);
 void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead);
+void gate_note_early(struct gate *gate);
 
 /* The entries up to `index` have committed. */
 void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns);

@@ -53,7 +53,9 @@ void replica_report_durable(struct replica *r)
         replica_notify(r, (struct raft_event){
                               .kind = RAFT_EVENT_LOG_DURABLE,
                               .log_durable = {.epoch = durable.epoch, .index = durable.index}});
-        replica_stage_ended(r, STAGE_LOCAL_DURABLE, durable.index);
+        if (raft_is_leader(r->raft)) {
+            replica_stage_ended(r, STAGE_LOCAL_DURABLE, durable.index);
+        }
     }
     uint64_t update_count = wal_update_count(r->wal);
     if (LIKELY(update_count == r->store->reported_update_count)) {

@@ -22,6 +22,8 @@ pub struct Outcome {
     pub sequence: Option<u64>,
     /// Its offset in the log.
     pub offset: Result<u64>,
+    /// The record is in the memory of every voter, and [not committed yet](crate::Ack::Early).
+    pub is_early: bool,
 }
 
 /// The state of a client's session.
@@ -76,7 +78,7 @@ impl Client {
         })
     }
 
-    /// Appends a record, and returns its offset when it is committed.
+    /// Appends a record, and returns its offset when it is [acknowledged](crate::Ack).
     pub fn append(&self, data: &[u8]) -> Result<u64> {
         self.commit(1, || self.submit(data, 0))
     }
@@ -142,9 +144,16 @@ impl Client {
     }
 
     /// Waits until every record has an outcome, which may be a failure.
+    ///
+    /// It also waits until all [early](crate::Ack::Early) records are durable at their offsets. If
+    /// the session has stopped before that, the error has the sequence number of the first one.
     pub fn flush(&self) -> Result<()> {
         self.handle
             .wait(None, |_| unsafe { sys::thole_flush(self.handle.raw) })
+            .map_err(|error| match error.errno() {
+                Some(sys::EIO) => Error::unconfirmed(&self.early()),
+                _ => error,
+            })
             .map(drop)
     }
 
@@ -235,32 +244,65 @@ impl Client {
             (sys::THOLE_COMMITTED, sys::THOLE_NO_OFFSET) => {
                 Err(Error::of_outcome(&done, "the offset is forgotten"))
             }
-            (sys::THOLE_COMMITTED, offset) => Ok(offset),
+            (sys::THOLE_COMMITTED | sys::THOLE_REPLICATED, offset) => Ok(offset),
             _ => Err(Error::of_outcome(&done, self.handle.error_text())),
         };
         Some(Outcome {
             tag: done.tag,
             sequence: (done.sequence != 0).then_some(done.sequence),
             offset,
+            is_early: done.outcome == sys::THOLE_REPLICATED,
         })
     }
 
     /// Waits for all outcomes, and leaves only the newest `own_count` in libthole.
     fn pass_outcomes(&self, own_count: usize) -> Result<()> {
-        self.flush()?;
-        for _ in own_count..self.open_count.get() {
-            self.passed.borrow_mut().extend(self.next_outcome());
+        loop {
+            for _ in own_count.max(self.pending())..self.open_count.get() {
+                self.passed.borrow_mut().extend(self.next_outcome());
+            }
+            if self.pending() == 0 {
+                return Ok(());
+            }
+            self.wait_for_event()?;
+        }
+    }
+
+    fn wait_for_event(&self) -> Result<u32> {
+        self.handle
+            .wait(None, |ms| unsafe { sys::thole_poll(self.handle.raw, ms) })
+    }
+
+    pub(crate) fn early(&self) -> sys::thole_early {
+        let mut early = sys::thole_early {
+            size: std::mem::size_of::<sys::thole_early>(),
+            ..Default::default()
+        };
+        assert_eq!(
+            unsafe { sys::thole_get_early(self.handle.raw, &mut early) },
+            0
+        );
+        early
+    }
+
+    /// Waits like a flush, but leaves the report of a failure to the program's own flush.
+    pub(crate) fn drain(&self) -> Result<()> {
+        self.pass_outcomes(0)?;
+        let is_waiting =
+            |early: sys::thole_early| early.confirmed + early.failed < early.replicated;
+        while is_waiting(self.early()) {
+            self.wait_for_event()?;
         }
         Ok(())
     }
 
     fn commit(&self, record_count: usize, submit: impl Fn() -> Result<()>) -> Result<u64> {
         match submit() {
-            Err(error) if error.would_block() => self.pass_outcomes(0).and_then(|()| submit())?,
+            Err(error) if error.would_block() => self.drain().and_then(|()| submit())?,
             other => other?,
         }
         self.pass_outcomes(record_count)?;
-        let first = self.next_outcome().expect("a flush leaves an outcome");
+        let first = self.next_outcome().expect("the own outcome is left");
         while self.next_outcome().is_some() {}
         first.offset
     }

@@ -29,6 +29,8 @@ pub enum Reason {
     Denied,
     /// Only a later version of this crate knows the reason.
     Other,
+    /// An [early](crate::Ack::Early) record was lost, and has committed at another offset.
+    Moved,
 }
 
 impl Reason {
@@ -43,6 +45,7 @@ impl Reason {
             sys::THOLE_GAP => Self::Gap,
             sys::THOLE_UNSUPPORTED => Self::Unsupported,
             sys::THOLE_DENIED => Self::Denied,
+            sys::THOLE_MOVED => Self::Moved,
             _ => Self::Other,
         })
     }
@@ -116,6 +119,22 @@ impl Error {
             kind: Kind::Unknown,
             ..Self::of_call(0, text)
         }
+    }
+
+    pub(crate) fn unconfirmed(early: &sys::thole_early) -> Self {
+        let first = sys::thole_completion {
+            outcome: sys::THOLE_UNKNOWN,
+            reason: early.reason,
+            sequence: early.failed_sequence,
+            ..Default::default()
+        };
+        let text = format!(
+            "the early records from sequence number {} on may be lost or at other offsets ({:?}). \
+             Read the log to see which it has, and continue with reopen()",
+            first.sequence,
+            Reason::from_raw(first.reason).unwrap_or(Reason::Other)
+        );
+        Self::of_outcome(&first, text)
     }
 
     pub(crate) fn with_reason(self, reason: Option<Reason>) -> Self {

@@ -10,6 +10,18 @@ use std::{mem, ptr};
 
 type Text = Option<Result<CString>>;
 
+/// When an append gets its offset.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Ack {
+    /// When a majority of the voters have the record on disk.
+    #[default]
+    Durable,
+    /// Also when every voter has it in memory. It is lost only if a majority fail before their
+    /// writes end. A [flush](crate::Client::flush) makes it durable.
+    Early,
+}
+
 /// The cluster and the options for [`Client::open`](crate::Client::open).
 #[derive(Clone, Default)]
 #[must_use]
@@ -25,6 +37,7 @@ pub struct Settings {
     records_max: u32,
     group: u32,
     group_count: u32,
+    ack: Ack,
 }
 
 impl Settings {
@@ -82,6 +95,12 @@ impl Settings {
         self
     }
 
+    /// Whether an append waits for the disks, which is the default.
+    pub fn ack(mut self, ack: Ack) -> Self {
+        self.ack = ack;
+        self
+    }
+
     /// One of several Raft groups.
     pub fn group(mut self, group: u32) -> Self {
         (self.group, self.group_count) = (group, 0);
@@ -115,6 +134,10 @@ impl Settings {
             records_max: self.records_max,
             group: self.group,
             group_count: self.group_count.into(),
+            ack: match self.ack {
+                Ack::Durable => sys::THOLE_ACK_DURABLE,
+                Ack::Early => sys::THOLE_ACK_EARLY,
+            },
             ..Default::default()
         };
         // SAFETY: `self` owns the texts.

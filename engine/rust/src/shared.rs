@@ -1,6 +1,7 @@
 //! A thread owns the client, and other threads reach it through a queue.
 
 mod calls;
+mod early;
 mod futures;
 mod lock;
 mod losses;
@@ -56,7 +57,7 @@ impl Client {
     /// # Panics
     /// If the system cannot start a thread.
     pub fn share(self) -> Shared {
-        self.flush().expect("only a signal ends a flush");
+        self.drain().expect("only a signal ends a wait");
         self.outcomes().for_each(drop);
         let (queue, waker) = (Arc::<Mutex<Queue>>::default(), self.handle.waker());
         lock(&queue).needs_reopen = self.session().stopped.is_some();
@@ -124,6 +125,9 @@ impl Shared {
     /// Waits for the outcomes of all earlier appends. It returns the first failure since the last
     /// flush that no future has returned; later records may have other outcomes. Without such a
     /// failure, it fails with `ECANCELED` if dropping a future has withdrawn a record.
+    ///
+    /// It also waits until [early](crate::Ack::Early) records are durable, and fails like
+    /// [`Client::flush`] if they are not. So does `close`.
     ///
     /// The flush of another clone does not hide the losses of this one. So give each task its own.
     pub fn flush(&self) -> Call<()> {

@@ -43,6 +43,7 @@ macro_rules! header {
 header! {
     const ENOENT: c_int = 2;
     const EINTR: c_int = 4;
+    const EIO: c_int = 5;
     const EAGAIN: c_int = 11;
     const EBUSY: c_int = 16;
     const EINVAL: c_int = 22;
@@ -61,6 +62,11 @@ header! {
 
     const THOLE_COMMITTED: u32 = 0;
     const THOLE_REFUSED: u32 = 1;
+    const THOLE_UNKNOWN: u32 = 2;
+    const THOLE_REPLICATED: u32 = 3;
+
+    const THOLE_ACK_DURABLE: u64 = 0;
+    const THOLE_ACK_EARLY: u64 = 1;
 
     const THOLE_NONE: u32 = 0;
     const THOLE_TIMED_OUT: u32 = 1;
@@ -71,6 +77,7 @@ header! {
     const THOLE_GAP: u32 = 6;
     const THOLE_UNSUPPORTED: u32 = 7;
     const THOLE_DENIED: u32 = 8;
+    const THOLE_MOVED: u32 = 9;
 
     const THOLE_GET_GROUP_COUNT: u32 = 2;
     const THOLE_GET_POSITION: u32 = 3;
@@ -100,6 +107,17 @@ header! {
         key: *const c_char,
         net: *const c_char,
         group_count: u64,
+        ack: u64,
+    }
+
+    struct thole_early {
+        size: usize,
+        replicated: u64,
+        confirmed: u64,
+        failed: u64,
+        failed_sequence: u64,
+        reason: u32,
+        reserved: u32,
     }
 
     struct thole_error {
@@ -215,6 +233,7 @@ extern "C" {
     pub fn thole_serve(client: *mut thole, timeout_ms: c_int) -> c_int;
     pub fn thole_wake(client: *mut thole);
     pub fn thole_flush(client: *mut thole) -> c_int;
+    pub fn thole_get_early(client: *mut thole, early: *mut thole_early) -> c_int;
     pub fn thole_fd(client: *mut thole) -> c_int;
     pub fn thole_timeout_ns(client: *mut thole) -> i64;
     pub fn thole_look_up_hosts(client: *mut thole) -> bool;

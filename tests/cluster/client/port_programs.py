@@ -41,6 +41,15 @@ def descriptor_count():
                for fd in pathlib.Path("/proc/self/fd").iterdir())
 
 
+def early():
+    """The disks may win any single race."""
+    with client(ack="early") as log:
+        while (append := log.submit(b"early")).result() < 10000 and append.outcome != "replicated":
+            pass
+        assert append.outcome == "replicated"
+        assert [record.data for record in log.read(append.offset)] == [b"early"]
+
+
 def features():
     """For two groups: threads with a client each, a lock, a position, and a later open."""
     def write(number):

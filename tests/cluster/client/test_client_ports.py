@@ -254,7 +254,7 @@ class Vhost(Memif):
 class AfPacket(Case):
     KIND = "af_packet"
 
-    def on_segment(self, nodes_kind, **more):
+    def on_segment(self, nodes_kind, *flags, **more):
         """Three durable nodes with keys. The kernel of the host `app` has no address."""
         network.need()
         hosts = network.Network(["n1", "n2", "n3", "home", "app"])
@@ -265,11 +265,16 @@ class AfPacket(Case):
         for name in ["app"] if nodes_kind == "udp" else ["app", "n1", "n2", "n3"]:
             hosts[name].run("ip", "address", "flush", "dev", "eth0")
         for node in made.nodes:
-            node.start("--net", "udp" if nodes_kind == "udp" else f"{nodes_kind}:eth0")
+            node.start("--net", "udp" if nodes_kind == "udp" else f"{nodes_kind}:eth0", *flags)
         self.app = hosts["app"]
         self.net = f"{self.KIND}:eth0,address={hosts.address('app')}"
         made.wait_healthy()
         return made
+
+    def test_an_early_client_gets_early_outcomes_and_reads_its_records(self):
+        made = self.on_segment(self.KIND, "--slow-disk", "5ms")
+        made.place = self.app
+        self.assert_exit(self.program(made, "early", self.net), 0)
 
     def test_a_file_is_appended_through_the_leaders_death_and_read_back(self):
         made = self.on_segment(self.KIND)

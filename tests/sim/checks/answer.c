@@ -326,11 +326,14 @@ void answers_check(struct sim *sim)
             continue;
         }
         sim->totals->replies[answer->reply.status]++;
-        if (answer->reply.session != 0) {
+        if (answer->reply.early) {
+            early_check_reply(sim, answer->node, &answer->reply);
+        } else if (answer->reply.session != 0) {
             session_check(sim, answer);
         } else {
             plain_check(sim, answer);
         }
     }
     sim->answer_count = 0;
+    early_check_promises(sim);
 }

@@ -141,6 +141,7 @@ static void frame_check(struct sim *sim, struct sim_node *node, const struct wir
         return;
     case WIRE_ACK:
         sim->totals->covers.acks_checked++;
+        early_note_ack(node->disk.node, frame);
         sim->totals->covers.commits_requested += frame->ack.wants_commits;
         if (frame->ack.wants_commits && sim->committed[sim->applied_index].level < LEVEL_COMMITS) {
             sim_violation(sim, "node %u sends an ACK that older nodes refuse", node->disk.node + 1);

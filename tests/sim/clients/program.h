@@ -33,6 +33,18 @@ struct sim_accepted {
     bool has_admission; /* Its first request had an admission number. */
 };
 
+/* program_early.c: a record with an early outcome. One poll may confirm a full writer and report
+ * another. */
+#define SIM_REPLICATED_MAX (2ull * SIM_PENDING_MAX)
+struct sim_replicated {
+    uint64_t number;
+    uint64_t session;
+    uint64_t sequence;
+    uint64_t payload;
+    uint64_t accepted_ns;
+    uint64_t offset;
+};
+
 /* program_writer.c. Records are counted as in writer_outcome.first_number. */
 struct sim_writing {
     struct writer *writer;
@@ -54,6 +66,12 @@ struct sim_writing {
     uint32_t name_bytes;
     char name[SESSION_NAME_MAX + 1];
     struct sim_accepted records[SIM_PENDING_MAX];
+    bool may_be_early;
+    uint32_t failed_incarnation; /* The last one in which an early outcome has failed. */
+    uint64_t replicated;         /* These three follow struct writer_early. */
+    uint64_t confirmed;
+    uint64_t failed;
+    struct sim_replicated early[SIM_REPLICATED_MAX];
 };
 
 /* The offset that a client has found for a time, in a log with this end. */

@@ -72,6 +72,10 @@ void writing_attach(struct sim_program *program, struct writer *writer)
     writing->call_is_refused = false;
     writing->has_batched = false;
     writing->has_large = false;
+    writing->replicated = 0;
+    writing->confirmed = 0;
+    writing->failed = 0;
+    writing->failed_incarnation = UINT32_MAX;
 }
 
 void writing_start(struct sim *sim, struct sim_program *program)
@@ -95,6 +99,8 @@ void writing_start(struct sim *sim, struct sim_program *program)
         config.bytes_max = LARGE_BATCH_BYTES_MAX;
     }
     config.stops_at_refused = prng_below(prng, 8) == 0;
+    config.is_early = !program->is_patient && early_outcomes_are_drawn(sim);
+    writing->may_be_early = config.is_early && !program->locking.is_used;
     writing_attach(program, writer_init(&program->mem, &config));
     writing->records_max = config.records_max;
     incarnation_begin(sim, program);
@@ -421,6 +427,8 @@ static const char *outcome_fault(struct sim *sim,
         sim->totals->covers.refusals_final += outcome->status == WIRE_FULL && record->has_admission;
         return rejected_fault(known, is_own, record->has_admission,
                               sim->swarm.late_ppm + sim->swarm.duplicate_ppm > 0, outcome);
+    case WRITER_REPLICATED:
+        return early_outcomes_note(writing, record, outcome->first_offset);
     case WRITER_UNSENT:
         return "was sent";
     case WRITER_UNKNOWN:
@@ -435,13 +443,15 @@ static const char *outcome_fault(struct sim *sim,
 
 void writing_check_outcome(void *context, const struct writer_outcome *outcome)
 {
-    static const char *const results[] = {"committed", "rejected", "unsent", "unknown"};
+    static const char *const results[] = {"committed", "rejected", "unsent", "unknown",
+                                          "replicated"};
     struct sim_program *program = context;
     struct sim_writing *writing = &program->writing;
     struct sim *sim = program->nic.sim;
     struct sim_cover_counters *covers = &sim->totals->covers;
     uint64_t *const counters[] = {&covers->outcomes_committed, &covers->outcomes_rejected,
-                                  &covers->outcomes_unsent, &covers->outcomes_unknown};
+                                  &covers->outcomes_unsent, &covers->outcomes_unknown,
+                                  &covers->outcomes_replicated};
     if (identity_is_misled(sim, program)) {
         writing->reported += outcome->count;
         return;
@@ -520,6 +530,10 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
                      (writing->has_large && sim->committed[1].level < LEVEL_LARGE);
         covers->batches_unsupported++;
         break;
+    case WRITER_MOVED:
+        has_reason = writing->failed_incarnation == program->incarnation;
+        covers->writers_moved++;
+        break;
     case WRITER_DENIED:
     case WRITER_COPIED:
     case WRITER_OVERTAKEN:
@@ -551,6 +565,8 @@ bool writing_before_poll(const struct sim *sim, struct sim_program *program)
     uint64_t now_ns = program_now_ns(sim, program);
     bool waits = writing->reported < writing->accepted;
     uint64_t since_ns = waits ? accepted_at(writing, writing->reported)->accepted_ns : now_ns;
+    since_ns = early_outcomes_oldest(writing) != NULL ? early_outcomes_oldest(writing)->accepted_ns
+                                                      : since_ns;
     return now_ns - since_ns >= writing->timeout_ns ||
            (sim->swarm.has_strays && client_has_conflict(program->client));
 }
@@ -558,6 +574,9 @@ bool writing_before_poll(const struct sim *sim, struct sim_program *program)
 void writing_after_poll(struct sim *sim, struct sim_program *program, bool may_time_out)
 {
     const struct sim_writing *writing = &program->writing;
+    if (writing->may_be_early && !identity_is_misled(sim, program)) {
+        early_outcomes_check(sim, program);
+    }
     if (writer_is_stopped(writing->writer) && writing->reopen_ns == 0 &&
         !identity_is_misled(sim, program)) {
         stop_check(sim, program, may_time_out);

@@ -166,6 +166,7 @@ static void read_send(struct sim *sim, uint32_t number)
     client->reads[client->token % SIM_READS_MAX] = (struct sim_read){
         .token = client->token,
         .floor = sim->offset_end,
+        .early_count = early_reply_count(),
         .linearizable = frame.read.linearizable,
     };
 }
@@ -273,6 +274,9 @@ static void linearizable_check(struct sim *sim,
     if (reply->status == WIRE_NOT_LEADER || reply->status == WIRE_BUSY) {
         sim->totals->covers.reads_refused++;
         return;
+    }
+    if (reply->committed_offset < early_floor(sim, read->early_count)) {
+        sim_violation(sim, "a linearizable read misses a record that was answered early");
     }
     if (reply->committed_offset < read->floor) {
         sim_violation(sim,

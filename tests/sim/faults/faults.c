@@ -35,6 +35,7 @@ const struct sim_fault *const sim_faults[FAULT_KINDS] = {
     [FAULT_HANG] = &hang_fault,
     [FAULT_REAL_SIZES] = &real_sizes_fault,
     [FAULT_EVIDENCE] = &evidence_fault,
+    [FAULT_EARLY] = &early_fault,
 };
 
 /* A fault of the running seed. */

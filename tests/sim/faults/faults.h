@@ -54,6 +54,7 @@ enum sim_fault_kind {
     FAULT_HANG,
     FAULT_REAL_SIZES,
     FAULT_EVIDENCE,
+    FAULT_EARLY,
     FAULT_KINDS
 };
 
@@ -91,7 +92,8 @@ extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_f
     programs_fault, storm_fault, slow_clock_fault, trim_fault, behind_fault, mistakes_fault,
     members_fault, decay_fault, tear_fault, rot_fault, rollback_fault, age_fault, full_fault,
     quota_fault, minority_fault, links_fault, window_fault, keys_fault, lock_fault, commands_fault,
-    library_fault, histories_fault, large_fault, hang_fault, real_sizes_fault, evidence_fault;
+    library_fault, histories_fault, large_fault, hang_fault, real_sizes_fault, evidence_fault,
+    early_fault;
 
 /* faults.c */
 extern const struct sim_fault *const sim_faults[FAULT_KINDS];

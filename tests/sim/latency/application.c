@@ -41,7 +41,7 @@ static void receive_outcome(void *context, const struct thole_completion *comple
 {
     struct application *application = context;
     struct sim *sim = application->sim;
-    if (completion->outcome != THOLE_COMMITTED || completion->offset < application->next_offset) {
+    if (completion->reason != THOLE_NONE || completion->offset < application->next_offset) {
         sim_violation(sim, "a record is %s at offset %lu, after one at %lu: %s",
                       thole_outcome_name(completion->outcome), completion->offset,
                       application->next_offset - 1, thole_reason_name(completion->reason));
@@ -311,6 +311,7 @@ static void open_client(struct application *application)
         .memory_bytes = application->config.records_max != 0 ? CROWD_MEMORY_BYTES : memory_bytes,
         .records_max = application->config.records_max,
         .timeout_ns = application->config.timeout_ns,
+        .ack = application->config.ack,
         .on_completion = receive_outcome,
         .context = application,
     };

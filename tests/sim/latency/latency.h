@@ -10,6 +10,7 @@
  *     of_crowds.c    thousands of writers              of_pipeline.c  zones and bulk writers
  *     application.c  writers, readers and locks        measure.c      what the events share
  *     of_large.c     records and batches of 1 MiB      of_paths.c     loss, distance and pauses
+ *     of_early.c     early writers, and overlapping writes
  *     of_worlds.c    paths that a seed draws           network.c      rings, queues and policers
  *     of_sites.c     a rack, a lab and cloud zones     of_clouds.c    fixed points of the zones
  */
@@ -35,6 +36,7 @@ extern const struct latency_event latency_events_of_failovers[];
 extern const struct latency_event latency_events_of_clients[];
 extern const struct latency_event latency_events_of_crowds[];
 extern const struct latency_event latency_events_of_pipeline[];
+extern const struct latency_event latency_events_of_early[];
 extern const struct latency_event latency_events_of_large[];
 extern const struct latency_event latency_events_of_paths[];
 extern const struct latency_event latency_events_of_worlds[];
@@ -58,6 +60,7 @@ enum application_kind {
 struct application_config {
     enum application_kind kind;
     const char *session;
+    enum thole_ack ack;
     bool has_own_name; /* Its session is named after its endpoint. */
     uint32_t record_bytes;
     uint32_t batch_records; /* A bulk writer appends batches of this many records; 0: none. */

@@ -51,7 +51,9 @@ static void append(struct library *library, struct sim_call call)
         client_lacks_large(thole_core(library->client))) {
         expected = -EMSGSIZE;
     }
-    if (result != expected && (result != -EAGAIN || writing->accepted == writing->reported)) {
+    bool is_empty =
+        writing->accepted == writing->reported && early_outcomes_oldest(writing) == NULL;
+    if (result != expected && (result != -EAGAIN || is_empty)) {
         sim_violation(library->sim, "an append of the library returns %d instead of %d", result,
                       expected);
     }
@@ -99,7 +101,7 @@ static bool has_right_reason(const struct library *library, const struct thole_c
 {
     struct thole_session session;
     thole_session(library->client, &session);
-    if (done->outcome == THOLE_COMMITTED) {
+    if (done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED) {
         return done->reason == THOLE_NONE;
     }
     return (done->reason != THOLE_DENIED || library_has_wrong_groups(library)) &&
@@ -110,7 +112,8 @@ static void check_completion(struct library *library, const struct thole_complet
 {
     static const enum writer_result results[] = {[THOLE_COMMITTED] = WRITER_COMMITTED,
                                                  [THOLE_REFUSED] = WRITER_REJECTED,
-                                                 [THOLE_UNKNOWN] = WRITER_UNKNOWN};
+                                                 [THOLE_UNKNOWN] = WRITER_UNKNOWN,
+                                                 [THOLE_REPLICATED] = WRITER_REPLICATED};
     const struct sim_writing *writing = &library->program->writing;
     uint64_t tag = writing->records[writing->reported % SIM_PENDING_MAX].first_payload;
     const struct writer_outcome outcome = {
@@ -169,6 +172,8 @@ void appends_configure(struct library *library, struct thole_settings *settings)
                                         .memory_bytes = MEMORY_BYTES,
                                         .records_max = writing->records_max,
                                         .context = library};
+    writing->may_be_early = early_outcomes_are_drawn(library->sim);
+    settings->ack = writing->may_be_early ? THOLE_ACK_EARLY : THOLE_ACK_DURABLE;
     settings->on_completion = library_draw(library, 2) == 0 ? on_completion : NULL;
     settings->timeout_ns =
         library_draw(library, 2) == 0 ? 0 : prng_between(&library->prng, 2 * unit_ns, 20 * unit_ns);

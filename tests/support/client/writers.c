@@ -168,6 +168,9 @@ void writers_check_outcomes(struct writers *f, uint32_t number)
     for (uint64_t i = 0; i < author->reported; i++) {
         const struct writer_outcome *outcome = &author->outcomes[i];
         switch (outcome->result) {
+        case WRITER_REPLICATED:
+            fail_msg("the model never answers early");
+            break;
         case WRITER_COMMITTED:
             assert_true(present[i]);
             assert_true(!outcome->offset_known || outcome->first_offset == offsets[i]);

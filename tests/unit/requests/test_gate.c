@@ -1,6 +1,8 @@
-/* test_gate.c: the depth of the commit gate, against models of a path and a disk. */
+/* test_gate.c: the depth and the width of the commit gate, against models of a path and a disk. */
 #include "engine/replica/requests/gate.h"
 
+#include "engine/base/min_max.h"
+#include "engine/base/prng.h"
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
@@ -96,6 +98,54 @@ static void level_and_memory_bound_the_depth(void **state)
         run((struct model){LEVEL_PIPELINE, LOG_MEMORY_MIN, NS_PER_US, 1000 * NS_PER_US}), 12);
 }
 
+/* Small entries always wait. Each write takes `turn_ns` alone, and then 0.5 to 1.5 times `mean_ns`
+ * beside the others. Returns the mean number of uncommitted entries, in tenths. */
+static uint64_t mean_tenths(bool is_early, uint64_t turn_ns, uint64_t mean_ns)
+{
+    enum { STEPS = 200000, STEP_NS = 10000 };
+    uint64_t due_ns[GATE_TIMED_MAX];
+    struct gate gate;
+    struct prng prng;
+    gate_reset(&gate);
+    prng_init(&prng, 1);
+    uint64_t sum = 0;
+    uint64_t free_ns = 0;
+    for (uint64_t step = 1, sealed = 0, committed = 0; step <= STEPS; step++) {
+        const uint64_t now_ns = step * STEP_NS;
+        while (committed < sealed && due_ns[committed % GATE_TIMED_MAX] <= now_ns) {
+            gate_note_commit(&gate, committed++, now_ns);
+        }
+        const uint64_t count = sealed - committed;
+        const struct pipeline pipeline = {count, count * PAGE_BYTES, LEVEL_NEWEST, 4 * MIB};
+        if (count < UNCOMMITTED_MIN ||
+            gate_overlap_ns(&gate, pipeline, is_early ? 0 : count) <= now_ns) {
+            gate_note_sealed(&gate, sealed, now_ns);
+            if (is_early) {
+                gate_note_early(&gate);
+            }
+            free_ns = max_u64(free_ns, now_ns) + turn_ns;
+            due_ns[sealed++ % GATE_TIMED_MAX] =
+                free_ns + mean_ns / 2 + prng_below(&prng, mean_ns + 1);
+        }
+        sum += sealed - committed;
+    }
+    return 10 * sum / STEPS;
+}
+
+static void noise_of_a_parallel_disk_is_no_queue(void **state)
+{
+    (void)state;
+    assert_in_range(mean_tenths(true, 0, NS_PER_MS), 100, 160);
+    assert_in_range(mean_tenths(false, 0, NS_PER_MS), 30, 40);
+}
+
+static void serial_disk_keeps_the_width_near_its_minimum(void **state)
+{
+    (void)state;
+    assert_in_range(mean_tenths(true, NS_PER_MS, 0), 19, 23);
+    assert_in_range(mean_tenths(false, NS_PER_MS, 0), 19, 21);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +153,8 @@ int main(void)
         cmocka_unit_test(disk_that_merges_flushes_gets_the_whole_depth),
         cmocka_unit_test(backlog_at_the_start_of_a_period_causes_no_drain),
         cmocka_unit_test(level_and_memory_bound_the_depth),
+        cmocka_unit_test(noise_of_a_parallel_disk_is_no_queue),
+        cmocka_unit_test(serial_disk_keeps_the_width_near_its_minimum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -186,7 +186,7 @@ static void asking_request_is_pipelined_and_a_pipelined_one_has_a_session(void *
     without_session.request.epoch = 0;
     without_session.request.pipelined = false;
     for (uint32_t flags = 0; flags <= UINT8_MAX; flags++) {
-        bool is_valid = flags == 0 || flags == 1 || flags == 3 || flags == 5 || flags == 7;
+        bool is_valid = flags == 0 || (flags & ~(2u | 4u | 16u)) == 1;
         assert_int_equal(decode_with(fragment, 126, flags, 1), is_valid ? OK : BAD);
         assert_int_equal(decode_with(without_session, 126, flags, 1), flags == 0 ? OK : BAD);
     }

@@ -22,7 +22,7 @@ pub struct Append {
 }
 
 impl Append {
-    /// Blocks the thread until the record is committed, and returns its offset.
+    /// Blocks the thread until the record is acknowledged, and returns its offset.
     pub fn wait(self) -> Result<u64> {
         block_on(self)
     }

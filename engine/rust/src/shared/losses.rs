@@ -10,6 +10,8 @@ use std::sync::{Arc, Mutex};
 pub struct Losses {
     failures: Vec<(Receipt<u64>, Error)>,
     withdrawn_count: u64,
+    /// The failure of early records, whose futures have returned an offset.
+    pub unconfirmed: Option<Error>,
 }
 
 impl Losses {
@@ -30,6 +32,9 @@ impl Losses {
     }
 
     pub fn check_failures(&self) -> Result<()> {
+        if let Some(error) = &self.unconfirmed {
+            return Err(error.clone());
+        }
         let mut failures = self.failures.iter();
         match failures.find(|(receipt, _)| receipt.notice() != Notice::Seen) {
             Some((_, error)) => Err(error.clone()),

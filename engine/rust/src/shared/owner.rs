@@ -1,5 +1,6 @@
 //! The thread that owns a shared client. It carries out the jobs in their order.
 
+use super::early::{Early, Replicated};
 use super::losses::Caller;
 use super::promise::{lock, Promise, PANICKED};
 use super::queue::{Job, Queue, CLOSED};
@@ -25,7 +26,10 @@ pub struct Owner<'client> {
     /// Appends without an outcome. They have adjacent tags.
     sent: VecDeque<Sent>,
     oldest_tag: u64,
-    /// Each waits until `oldest_tag` has reached its number.
+    early: Early,
+    /// Each flush fails with it until the session is reopened.
+    unconfirmed: Option<Error>,
+    /// Each waits until all appends below its tag have failed or are durable.
     flushes: VecDeque<(u64, Promise<()>)>,
     is_stopped: bool,
     /// The result of `close()`.
@@ -41,6 +45,8 @@ impl<'client> Owner<'client> {
             backlog: VecDeque::new(),
             sent: VecDeque::new(),
             oldest_tag: 0,
+            early: Early::default(),
+            unconfirmed: None,
             flushes: VecDeque::new(),
             is_stopped: client.session().stopped.is_some(),
             end: Ok(()),
@@ -48,6 +54,7 @@ impl<'client> Owner<'client> {
     }
 
     pub fn run(mut self) {
+        self.hand_out();
         loop {
             let mut queue = lock(self.queue);
             self.backlog.append(&mut queue.jobs);
@@ -59,7 +66,7 @@ impl<'client> Owner<'client> {
             drop(queue);
             self.submit_backlog();
             self.end_flushes();
-            let is_over = has_all_jobs && self.sent.is_empty() && self.backlog.is_empty();
+            let is_over = has_all_jobs && self.is_settled() && self.backlog.is_empty();
             if let Some(id) = self.tasks.tenure.filter(|_| is_over) {
                 self.tasks.unlock(id, None);
             }
@@ -72,6 +79,10 @@ impl<'client> Owner<'client> {
             self.note_stop(); // Before any caller sees a failure, and reopens.
             self.hand_out();
         }
+    }
+
+    fn is_settled(&self) -> bool {
+        self.sent.is_empty() && self.early.waiting.is_empty()
     }
 
     fn submit_backlog(&mut self) {
@@ -98,7 +109,7 @@ impl<'client> Owner<'client> {
                     }
                     freed_bytes += payload.bytes();
                 }
-                Job::Lock(..) | Job::Unlock(..) if !self.sent.is_empty() => {
+                Job::Lock(..) | Job::Unlock(..) if !self.is_settled() => {
                     self.backlog.push_front(job);
                     break;
                 }
@@ -124,11 +135,21 @@ impl<'client> Owner<'client> {
     }
 
     fn end_flushes(&mut self) {
-        let count = self
-            .flushes
-            .partition_point(|(tag, _)| *tag <= self.oldest_tag);
+        let oldest = self.early.waiting.front();
+        let end = oldest.map_or(self.oldest_tag, |append| append.tag);
+        let count = self.flushes.partition_point(|(tag, _)| *tag <= end);
+        if count > 0 && self.client.session().stopped.is_some() {
+            self.note_unconfirmed();
+        }
         for (_, promise) in self.flushes.drain(..count) {
             promise.settle(Ok(()));
+        }
+    }
+
+    fn note_unconfirmed(&self) {
+        if let Some(error) = &self.unconfirmed {
+            let losses = &mut lock(self.queue).losses;
+            losses.unconfirmed.get_or_insert_with(|| error.clone());
         }
     }
 
@@ -144,6 +165,7 @@ impl<'client> Owner<'client> {
 
     /// The first record of a batch has the outcome of all.
     fn hand_out(&mut self) {
+        let counts = self.client.early();
         for outcome in self.client.outcomes() {
             if outcome.tag != self.oldest_tag {
                 continue;
@@ -151,7 +173,16 @@ impl<'client> Owner<'client> {
             self.oldest_tag += 1;
             let sent = self.sent.pop_front().expect("each tag has a promise");
             match outcome.offset {
-                Ok(offset) => sent.caller.promise.settle(Ok(offset)),
+                Ok(offset) => {
+                    if outcome.is_early {
+                        self.early.waiting.push_back(Replicated {
+                            tag: outcome.tag,
+                            count: counts.replicated,
+                            losses: sent.caller.losses,
+                        });
+                    }
+                    sent.caller.promise.settle(Ok(offset));
+                }
                 Err(mut error) => {
                     let session = self.client.session();
                     error.origin = Some(Origin {
@@ -163,6 +194,10 @@ impl<'client> Owner<'client> {
                 }
             }
         }
+        if let Some(error) = self.early.advance(&counts) {
+            self.unconfirmed = Some(error);
+            self.note_unconfirmed();
+        }
     }
 
     fn note_stop(&mut self) {
@@ -173,12 +208,12 @@ impl<'client> Owner<'client> {
     }
 
     fn reopen(&mut self) {
-        self.client.flush().expect("only a signal ends a flush");
-        self.client.handle.waker().wake(); // The flush may have consumed a wake.
+        self.client.drain().expect("only a signal ends a wait");
+        self.client.handle.waker().wake(); // The wait may have consumed a wake.
         self.hand_out();
         self.tasks.advance(); // An answer must come with the session that it is about.
         match self.client.reopen() {
-            Ok(()) => self.is_stopped = false,
+            Ok(()) => (self.is_stopped, self.unconfirmed) = (false, None),
             Err(error) => assert_eq!(error.errno(), Some(sys::EINVAL), "only a lock prevents it"),
         }
     }
@@ -198,7 +233,7 @@ impl Drop for Owner<'_> {
         self.backlog
             .extend(mem::take(&mut queue.waiting).into_values());
         self.tasks.waiting.append(&mut queue.tasks);
-        if thread::panicking() || !self.sent.is_empty() || !self.backlog.is_empty() {
+        if thread::panicking() || !self.is_settled() || !self.backlog.is_empty() {
             self.end = Err(Error::unknown(why));
         } else if self.end.is_ok() {
             self.end = queue.losses.check_failures();
