@@ -237,8 +237,8 @@ static void stop_disk(struct replica *r)
         wal_stop_begin(r->wal);
     }
     if (r->loop->disk_stopping) {
-        r->in.allowed_index =
-            0; /* Under load, further entries would keep the disk busy for ever. */
+        /* Under load, further entries would keep the disk busy for ever. */
+        r->in.allowed_index = 0;
     }
 }
 

@@ -18,6 +18,8 @@
 
 /* A voter gains if it gets the growth of the log, and 1/GAIN_PARTS more. */
 #define GAIN_PARTS 16u
+/* With priority it claims this part. Writers keep two fifths of a disk. */
+#define PRIORITY_GAIN_PARTS 2u
 
 /* A priority ends when the log has grown by this much, and writers have not had to give way. */
 #define PRIORITY_BYTES (4u * CATCHUP_DEFICIT_BYTES)
@@ -65,14 +67,15 @@ static uint64_t count_growth(struct catch_up_pace *pace, const struct replica_co
 }
 
 /* Writers that must give way are slow until the catch-up ends. So it should then end soon, and the
- * stream gets *priority*: it claims twice the growth. */
+ * stream gets *priority*: it claims a larger gain. */
 static void raise_deficit(struct stream_out *out, uint64_t grown_bytes)
 {
     struct catch_up_pace *pace = &out->pace;
     if (stream_out_loses_ground(out)) {
         pace->priority_position = pace->log_position + PRIORITY_BYTES;
     }
-    uint64_t gain_bytes = stream_out_has_priority(out) ? grown_bytes : grown_bytes / GAIN_PARTS;
+    uint64_t gain_bytes =
+        grown_bytes / (stream_out_has_priority(out) ? PRIORITY_GAIN_PARTS : GAIN_PARTS);
     pace->deficit_bytes = min_u64(pace->deficit_bytes + grown_bytes + gain_bytes,
                                   CATCHUP_DEFICIT_BYTES + 2 * GROWTH_BYTES_MAX);
 }

@@ -46,14 +46,8 @@ void replica_reads_init(struct replica *r, struct mem *mem)
     read_ahead_init(&r->store->ahead, mem, (struct read_ahead_disk){start_read, finish_request, r});
 }
 
-/* Writers that give way to a voter are meant to wait. */
 static bool writers_queue(const struct replica *r)
 {
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        if (stream_out_has_priority(&r->outs[i])) {
-            return false;
-        }
-    }
     return batcher_holds_requests(&r->batcher) && gate_meets_queue(&r->batcher.gate);
 }
 

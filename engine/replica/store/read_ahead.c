@@ -158,13 +158,13 @@ load_chunk(struct read_ahead *ahead, const struct replica_context *context, stru
     return chunk;
 }
 
-/* Cover one depth from `position` on with chunks, as far as the entries have left the memory. */
+/* Cover one depth from `position` on with chunks. That includes entries in memory: these leave it
+ * while a read is in flight, and a follower just behind them would never get there. */
 static void
 look_ahead(struct read_ahead *ahead, const struct replica_context *context, uint64_t position)
 {
     const uint64_t settled = replica_context_settled_position(context);
-    const uint64_t end =
-        min_u64(position + ahead->depth_bytes, min_u64(settled, context->log->resident_position));
+    const uint64_t end = min_u64(position + ahead->depth_bytes, settled);
     while (position >= context->start.position && position < end) {
         struct read_span span = {position, min_u64(position + READ_CHUNK_BYTES, settled)};
         struct read_chunk *chunk = find_chunk(ahead, span);

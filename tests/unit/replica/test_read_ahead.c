@@ -22,13 +22,13 @@ static struct fixture {
     struct read_ahead ahead;
     struct replica_context context;
     struct replica_counters counters;
-    struct log log;
     struct read_span reads[READ_AHEAD_COOKIES];
     uint64_t due_ns[READ_AHEAD_COOKIES]; /* 0: not in flight. */
     uint64_t megabytes_per_s;
     uint64_t latency_ns;
     uint64_t free_ns;
     uint64_t read_bytes;
+    uint64_t direct_bytes; /* Those that went into no chunk. */
     uint64_t read_end;
     bool refuses;
     bool writers_queue;
@@ -46,6 +46,7 @@ static bool start(void *owner, struct read_span span, uint32_t cookie)
     f.reads[cookie] = span;
     f.due_ns[cookie] = f.free_ns + f.latency_ns;
     f.read_bytes += span.end - span.begin;
+    f.direct_bytes += cookie < READ_AHEAD_REQUESTS ? span.end - span.begin : 0;
     f.read_end = max_u64(f.read_end, span.end);
     return true;
 }
@@ -70,9 +71,8 @@ static int setup(void **state)
     memset(memory, 0, sizeof memory);
     mem_init(&mem, memory, read_ahead_memory_bytes());
     read_ahead_init(&f.ahead, &mem, (struct read_ahead_disk){start, finish});
-    f.log.resident_position = FAR;
     f.context = (struct replica_context){
-        .log = &f.log, .counters = &f.counters, .commit_position = FAR, .durable_position = FAR};
+        .counters = &f.counters, .commit_position = FAR, .durable_position = FAR};
     f.megabytes_per_s = WIDE;
     f.latency_ns = 600 * NS_PER_US;
     for (uint32_t i = 0; i < 2; i++) {
@@ -143,23 +143,22 @@ static uint64_t consume(uint32_t number, uint32_t count)
     return count * CHUNK * NS_PER_US / (f.context.now_ns - begin_ns + 1);
 }
 
-/* Leave several chunks ready from the returned position on, and let no more be read. */
+/* Leave several chunks ready from the returned position on. */
 static uint64_t stock_chunks(void)
 {
     (void)consume(0, 100);
     drain();
-    f.log.resident_position = 0;
     return position_of(0);
 }
 
 /* What the disk must read for one request. */
 static uint64_t cost_bytes(uint64_t position, uint64_t bytes)
 {
-    const uint64_t before_bytes = f.read_bytes;
+    const uint64_t before_bytes = f.direct_bytes;
     ask(0, position, bytes);
     drain();
     assert_false(f.consumers[0].waits);
-    return f.read_bytes - before_bytes;
+    return f.direct_bytes - before_bytes;
 }
 
 /* ---- The depth ---- */
@@ -211,6 +210,7 @@ static void one_quick_read_or_many_short_ones_do_not_feign_a_queue(void **state)
 {
     (void)state;
     (void)stock_chunks();
+    f.consumers[0].request.is_urgent = false;
     const uint64_t base_ns = f.ahead.base_ns;
     f.latency_ns = 0;
     for (uint32_t i = 0; i < 20; i++) {
@@ -265,6 +265,19 @@ static void preferred_requests_get_four_fifths(void **state)
     assert_in_range(consume(1, 100), NARROW * 9 / 10, NARROW);
 }
 
+static void others_do_not_read_ahead_while_a_preferred_request_waits(void **state)
+{
+    (void)state;
+    (void)consume(0, 100);
+    drain();
+    f.consumers[1].request = (struct span_request){.is_preferred = true};
+    f.ahead.claim_bytes = 0;
+    ask(1, 0, CHUNK);
+    const uint64_t count = f.counters.reads_ahead;
+    (void)consume(0, 1);
+    assert_int_equal(f.counters.reads_ahead, count);
+}
+
 static void abandoned_chunks_are_replaced_but_not_at_once(void **state)
 {
     (void)state;
@@ -272,24 +285,21 @@ static void abandoned_chunks_are_replaced_but_not_at_once(void **state)
     (void)consume(0, 100);
     (void)consume(1, 3);
     drain();
-    f.log.resident_position = 0;
     for (uint32_t i = 0; i < READ_CHUNKS - 2; i++) {
         assert_int_equal(cost_bytes(position_of(0), CHUNK), 0);
     }
-    f.log.resident_position = FAR;
     (void)consume(0, 100);
     assert_true(consume(1, 500) > 2 * WIDE);
 }
 
 /* ---- What a chunk may hold ---- */
 
-static void chunks_end_at_what_is_committed_durable_and_not_in_memory(void **state)
+static void chunks_end_at_what_is_committed_and_durable(void **state)
 {
-    uint64_t *const ends[] = {&f.context.commit_position, &f.context.durable_position,
-                              &f.log.resident_position};
-    for (uint32_t i = 0; i < 3; i++) {
+    uint64_t *const ends[] = {&f.context.commit_position, &f.context.durable_position};
+    for (uint32_t i = 0; i < 2; i++) {
         (void)setup(state);
-        *ends[i] = 51 * CHUNK + (i < 2 ? PAGE_BYTES : 0);
+        *ends[i] = 51 * CHUNK + PAGE_BYTES;
         (void)consume(0, 50);
         assert_int_equal(f.read_end, *ends[i]);
     }
@@ -328,7 +338,6 @@ static void request_outlasts_a_full_queue_and_reads_nothing_trimmed(void **state
     drain();
     assert_true(f.consumers[0].waits);
     f.refuses = false;
-    f.log.resident_position = FAR;
     f.context.start.position = FAR / 2;
     drain();
     assert_false(f.consumers[0].waits);
@@ -346,8 +355,9 @@ int main(void)
         cmocka_unit_test_setup(reads_do_not_queue_while_writers_do, setup),
         cmocka_unit_test_setup(only_urgent_sequential_requests_begin_to_read_ahead, setup),
         cmocka_unit_test_setup(preferred_requests_get_four_fifths, setup),
+        cmocka_unit_test_setup(others_do_not_read_ahead_while_a_preferred_request_waits, setup),
         cmocka_unit_test_setup(abandoned_chunks_are_replaced_but_not_at_once, setup),
-        cmocka_unit_test_setup(chunks_end_at_what_is_committed_durable_and_not_in_memory, setup),
+        cmocka_unit_test_setup(chunks_end_at_what_is_committed_and_durable, setup),
         cmocka_unit_test_setup(request_beyond_the_committed_end_is_read_at_once, setup),
         cmocka_unit_test_setup(repeated_request_reaches_the_disk, setup),
         cmocka_unit_test_setup(repaired_page_is_read_again, setup),

@@ -214,7 +214,7 @@ static void voter_claims_little_more_than_the_growth_until_writers_give_way(void
         grow_log(1);
     }
     for (uint32_t i = 0; i < UNCOMMITTED_CLIENT_MAX; i++) {
-        assert_int_equal(deficit_of_one_entry(), 2 * entry_bytes);
+        assert_int_equal(deficit_of_one_entry(), entry_bytes * 3 / 2);
     }
     assert_int_equal(pair.leader.counters.catchup_yields, 0);
     pair_run(&pair, 200, NS_PER_US);
@@ -237,7 +237,17 @@ static void deficit_of_a_voter_rises_while_the_leader_is_mostly_the_limit(void *
     assert_int_equal(pair.out.holds.limit, STREAM_LIMIT_PATH);
     assert_int_equal(deficit_of_one_entry(), pair.out.pace.entry_bytes * 17 / 16);
     pair.out.is_learner = true;
+    pair.out.next_offset = pair.out.latest.fragment_bytes; /* Also within an entry. */
     grow_log(20);
+    assert_int_equal(pair.out.pace.deficit_bytes, 0);
+}
+
+static void full_window_causes_no_deficit_while_the_entries_are_in_memory(void **state)
+{
+    (void)state;
+    pair.out.holds.held_ns[STREAM_LIMIT_LEADER] = NS_PER_MS;
+    pair.out.flight.window.bytes = WINDOW_BYTES_MIN;
+    grow_log(10);
     assert_int_equal(pair.out.pace.deficit_bytes, 0);
 }
 
@@ -310,6 +320,17 @@ static void gain_falls_only_while_the_stream_and_commits_both_queue(void **state
     pair.out.pace.base_ns = base_ns;
     (void)count_sent(UINT32_MAX, 8);
     assert_true(pair.out.pace.base_ns > base_ns);
+}
+
+static void retransmitted_entry_does_not_measure_the_path(void **state)
+{
+    (void)state;
+    fall_behind();
+    pair.out.pace.base_ns = 0;
+    pair.out.sent[pair.out.received_index % STREAM_ENTRIES_MAX].repeated = 1;
+    pair.now_ns = pair.out.pace.due_ns;
+    assert_int_equal(count_sent(UINT32_MAX, 0), 1);
+    assert_int_equal(pair.out.pace.base_ns, 0);
 }
 
 static void entries_of_a_catch_up_ask_for_an_ack(void **state)
@@ -421,6 +442,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(gain_falls_only_while_the_stream_and_commits_both_queue,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(entries_of_a_catch_up_ask_for_an_ack, setup, teardown),
+        cmocka_unit_test_setup_teardown(retransmitted_entry_does_not_measure_the_path, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            full_window_causes_no_deficit_while_the_entries_are_in_memory, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
