@@ -12,14 +12,12 @@ WORLDS = 100
 
 # For the events whose names leave out a condition.
 TITLES = {
-    "follower_pauses_once": "a follower pauses for 50 ms",
     "follower_pauses_under_bulk": "a follower pauses for 50 ms at 480 MB/s",
     "follower_is_slow": "a follower's disk takes 100 ms",
     "follower_hangs_in_a_tight_log":
         "a follower hangs, the retention is near the log's size, and records have 60 KB",
     "loss_with_all_nodes": "0.1 % loss, one record at a time",
     "loss_beside_a_dead_node": "0.1 % loss, one record at a time, with a dead follower",
-    "one_reader_replays": "one reader of old records, at 10 Gbit/s",
     "three_readers_replay": "three readers of old records, at 10 Gbit/s",
     "reader_leaves_slow_sources": "a reader of old records, and two nodes send at 10 Mbit/s",
     "many_readers_follow": "100 readers follow 5,000 records a second",
@@ -50,6 +48,15 @@ TITLES = {
     "path_has_large_writers_that_poll_seldom": "40 writers of 256 KiB poll every 150 ms",
     "path_of_a_large_record_is_long": "a writer has a round trip of 60, 120 or 240 ms",
     "path_of_a_reader_is_slow": "a reader has a link of 2 Mbit/s",
+    "cloud_catch_up_on_a_small_volume": "zones, 40 of a volume's 125 MB/s; a follower was away 4 s",
+    "cloud_catch_up_on_a_large_volume": "the same at 250 of 1,000 MB/s, after 0.3 s",
+    "cloud_catch_up_beside_a_reader": "at 40 of 125 MB/s, after 0.4 s, with a reader at the leader",
+    "cloud_catch_up_beside_bulk": "with 8 bulk writers on volumes of 1,000 MB/s, after 50 ms",
+    "cloud_late_reader": "a reader of old records, beside 260 of a volume's 1,000 MB/s",
+    "cloud_reordering_between_nodes": "8 bulk writers; frames between zones are up to 50 us late",
+    "cloud_reordering_everywhere": "the same with up to 10 us on all paths",
+    "cloud_reordering_for_a_reader": "a reader's frames are up to 50 us late",
+    "cloud_heavy_loss_ends": "large frames between zones were lost for 5 s",
 }
 
 
@@ -59,7 +66,7 @@ def measure(setup: Setup) -> Table:
                   "nothing_happens" if setup.is_quick else "all")
     seen: dict[tuple[str, str, str, str], list[tuple[int, int]]] = {}
     for event, lines in re.findall(r"(?m)^(\w+), seed \d+\n((?:    .*\n)*)", output):
-        if event == WORLD_EVENT:
+        if event == WORLD_EVENT or event.startswith("site_"):  # Each seed has other hardware.
             continue
         for what, value, unit, kind, bound in re.findall(
                 r"(?m)^    (.*?) +(\d+) (us|) +at (most|least) (\d+)$", lines):

@@ -300,6 +300,19 @@ static void overlap_check(struct sim_disk *disk, const struct disk_io *io)
     }
 }
 
+/* When a request of a timed run has passed the caps on bytes and on requests. */
+static uint64_t pass_caps(struct sim_disk *disk, uint64_t bytes, uint64_t from_ns)
+{
+    const struct sim_hardware *hardware = &disk->sim->swarm.hardware;
+    const uint64_t cap = hardware->disk_requests_per_s;
+    const uint64_t request_ns = cap != 0 ? NS_PER_SEC / cap : 0;
+    disk->request_free_ns = max_u64(from_ns, disk->request_free_ns) + request_ns;
+    disk->free_ns = sim_quota_next_ns(&hardware->disk_quota, max_u64(from_ns, disk->free_ns)) +
+                    max_u64(bytes * NS_PER_SEC / hardware->disk_bytes_per_s,
+                            hardware->has_separate_caps ? 0 : request_ns);
+    return max_u64(disk->free_ns, disk->request_free_ns);
+}
+
 /* When a request completes. In a timed run its bytes wait for those of the earlier ones. */
 static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
 {
@@ -310,11 +323,7 @@ static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
     if (swarm->is_timed) {
         SIM_TRACE(sim, "node %u %s %u bytes at %lu", disk->node + 1,
                   io->op == DISK_READ ? "reads" : "writes", io->bytes, io->offset);
-        uint64_t cap = hardware->disk_requests_per_s;
-        disk->free_ns = sim_quota_next_ns(&hardware->disk_quota, max_u64(from_ns, disk->free_ns)) +
-                        max_u64(io->bytes * NS_PER_SEC / hardware->disk_bytes_per_s,
-                                cap != 0 ? NS_PER_SEC / cap : 0);
-        return disk->free_ns +
+        return pass_caps(disk, io->bytes, from_ns) +
                (io->op == DISK_READ ? hardware->read_ns : hardware->write_ns[disk->node]);
     }
     uint64_t latency_ns = prng_between(&sim->random_disk, swarm->disk_min_ns, swarm->disk_max_ns);
@@ -426,6 +435,7 @@ void sim_disk_reset(struct sim_disk *disk)
     disk->stalled_until_ns = 0;
     disk->slow_until_ns = 0;
     disk->free_ns = 0;
+    disk->request_free_ns = 0;
     disk->order = 0;
 }
 

@@ -49,6 +49,8 @@ struct sim_hardware {
     struct sim_bottleneck bottleneck;
     struct sim_quota disk_quota;  /* All disks pause at the same times. */
     uint64_t disk_requests_per_s; /* 0: no cap. */
+    bool
+        has_separate_caps; /* A short request leaves the rest of its time to the bytes of others. */
     uint64_t read_ns;
     uint64_t write_ns[SIM_NODES_MAX];
     uint64_t iteration_ns; /* CPU time of a node's iteration that works, ... */

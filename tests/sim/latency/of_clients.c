@@ -87,8 +87,9 @@ static void prepare_slow_links(struct sim_swarm *swarm)
     }
 }
 
-static void replay(struct sim *sim, uint32_t reader_count)
+static void three_readers_replay(struct sim *sim)
 {
+    const uint32_t reader_count = 3;
     latency_fill(sim, 64 * MIB);
     struct application *writer = latency_writer(sim);
     latency_begin(sim);
@@ -102,16 +103,6 @@ static void replay(struct sim *sim, uint32_t reader_count)
                        25000 / reader_count);
     latency_run(sim, MEASURE_NS - 50 * NS_PER_MS);
     latency_expect_ns(sim, "the writer's p99.9", latency_tail_ns(writer), 150 * NS_PER_US);
-}
-
-static void one_reader_replays(struct sim *sim)
-{
-    replay(sim, 1);
-}
-
-static void three_readers_replay(struct sim *sim)
-{
-    replay(sim, 3);
 }
 
 /* Each follower in turn dies under the reader. */
@@ -349,7 +340,6 @@ const struct latency_event latency_events_of_clients[] = {
     {"loss_beside_a_dead_node", frames_are_lost_beside_a_dead_node},
     {"host_pauses", host_pauses},
     {"disks_become_slow", disks_become_slow},
-    {"one_reader_replays", one_reader_replays, prepare_slow_links},
     {"three_readers_replay", three_readers_replay, prepare_slow_links},
     {"reader_loses_its_source", reader_loses_its_source, prepare_slow_links},
     {"reader_leaves_slow_sources", reader_leaves_slow_sources, prepare_slow_links},

@@ -75,6 +75,24 @@ static void catch_up_on_a_large_volume(struct sim *sim)
         sim, (struct outage){250 * MEGABYTE, 300 * NS_PER_MS, 2 * NS_PER_SEC, 8 * NS_PER_MS});
 }
 
+static void catch_up_beside_a_reader(struct sim *sim)
+{
+    latency_fill(sim, 16 * MIB);
+    enter_site(sim, SITE_SMALL_VOLUME);
+    (void)application_start(
+        sim, &(struct application_config){.kind = APPLICATION_REPLAYER,
+                                          .node = (uint8_t)(latency_leader(sim) + 1)});
+    restart_follower(
+        sim, (struct outage){40 * MEGABYTE, 400 * NS_PER_MS, 2 * NS_PER_SEC, 12 * NS_PER_MS});
+}
+
+/* The writers alone would fill the flow to that follower, so they must give way. */
+static void catch_up_beside_bulk(struct sim *sim)
+{
+    enter_site(sim, SITE_LARGE_VOLUME);
+    restart_follower(sim, (struct outage){0, 50 * NS_PER_MS, NS_PER_SEC, 200 * NS_PER_MS});
+}
+
 static void late_reader(struct sim *sim)
 {
     latency_fill(sim, 32 * MIB);
@@ -131,6 +149,8 @@ static void heavy_loss_ends(struct sim *sim)
 const struct latency_event latency_events_of_clouds[] = {
     {"cloud_catch_up_on_a_small_volume", catch_up_on_a_small_volume, prepare_long_log},
     {"cloud_catch_up_on_a_large_volume", catch_up_on_a_large_volume, prepare_long_log},
+    {"cloud_catch_up_beside_a_reader", catch_up_beside_a_reader, prepare_long_log},
+    {"cloud_catch_up_beside_bulk", catch_up_beside_bulk, prepare_long_log},
     {"cloud_late_reader", late_reader, prepare_long_log},
     {"cloud_reordering_between_nodes", reordering_between_nodes, prepare_short_log},
     {"cloud_reordering_everywhere", reordering_everywhere, prepare_short_log},

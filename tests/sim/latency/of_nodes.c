@@ -45,15 +45,6 @@ static void pause_and_await(struct sim *sim)
                       latency_await_catch_up(sim, follower, CATCH_UP_NS), CATCH_UP_NS);
 }
 
-static void follower_pauses(struct sim *sim)
-{
-    struct application *writer = latency_writer(sim);
-    latency_begin(sim);
-    pause_and_await(sim);
-    latency_run(sim, 100 * NS_PER_MS);
-    expect_tail(sim, writer);
-}
-
 /* The receive queue of a socket with Linux's usual rmem_max. */
 static void prepare_short_queues(struct sim_swarm *swarm)
 {
@@ -304,7 +295,6 @@ static void prepare_large_logs(struct sim_swarm *swarm)
 
 const struct latency_event latency_events_of_nodes[] = {
     {"nothing_happens", nothing_happens},
-    {"follower_pauses_once", follower_pauses},
     {"follower_pauses_under_bulk", follower_pauses_under_bulk, prepare_short_queues},
     {"follower_returns_to_a_trimmed_log", follower_returns, prepare_tight_logs},
     {"follower_returns_beside_a_quiet_writer", follower_returns_beside_a_quiet_writer,

@@ -87,15 +87,14 @@ static void judge_catch_up(struct sim *sim, uint32_t number, uint32_t follower_c
     double lag = (double)latency_lag_bytes(sim, number) + load * (double)contact_ns / NS_PER_SEC;
     uint64_t max_ns =
         SLACK * (contact_ns + duration_ns(lag, site_gain_bytes_per_s(&site, load, follower_count)));
-    begin_sample(sim);
     latency_expect_ns(sim, "the node has caught up after",
                       latency_await_catch_up(sim, number, max_ns), max_ns);
-    judge_writers(sim);
 }
 
 /* ---- Happenings. ---- */
 
-/* The leader is last. At a third of the limit each node misses a backlog. */
+/* The leader is last, and its handover must be quicker than an election. At a third of the limit
+ * each node misses a backlog. */
 static void restart(struct sim *sim)
 {
     enter_site(sim);
@@ -104,9 +103,11 @@ static void restart(struct sim *sim)
         const uint32_t number = (leader + distance) % SITE_NODES;
         latency_stop(sim, number, sim->swarm.election_min_ns);
         latency_run(sim, duration_ns(LAG_BYTES, site_limit_bytes_per_s(&site) / 3));
-        judge_recovery(sim, 0);
+        judge_recovery(sim, number == leader ? sim->swarm.election_min_ns : 0);
         latency_restart(sim, number);
+        begin_sample(sim);
         judge_catch_up(sim, number, SITE_NODES - 1);
+        judge_writers(sim);
     }
 }
 
@@ -149,7 +150,9 @@ static void new_member(struct sim *sim)
     node_format(sim, SITE_NODES);
     latency_restart(sim, SITE_NODES);
     change_members(sim, RAFT_ADD);
+    begin_sample(sim);
     judge_catch_up(sim, SITE_NODES, SITE_NODES);
+    judge_writers(sim);
     change_members(sim, RAFT_PROMOTE);
 }
 
@@ -159,7 +162,7 @@ static void late_reader(struct sim *sim)
     const uint64_t bytes = 2 * LAG_BYTES;
     latency_fill(sim, bytes);
     enter_site(sim);
-    const struct application *reader =
+    struct application *reader =
         application_start(sim, &(struct application_config){.kind = APPLICATION_REPLAYER});
     const uint64_t max_ns =
         10 * site.world.client_trip_ns +
@@ -168,6 +171,7 @@ static void late_reader(struct sim *sim)
         latency_run(sim, site.world.client_trip_ns);
     }
     latency_expect_ns(sim, "the reader has 16 MiB after", sim->now_ns - sample_begin_ns, max_ns);
+    application_stop(reader);
     judge_writers(sim);
 }
 
@@ -200,6 +204,11 @@ static void heavy_loss(struct sim *sim)
         application_set_rate(&writers.writers[i], writers.writers[i].config.records_per_s);
     }
     judge_recovery(sim, SLACK * spell_ns);
+    /* A follower may have lost ground to that backlog, so that the writers now give way to it. */
+    for (uint32_t distance = 1; distance < SITE_NODES; distance++) {
+        judge_catch_up(sim, latency_follower(sim, distance), SITE_NODES - 1);
+    }
+    judge_recovery(sim, 0);
     begin_sample(sim);
     judge_writers(sim);
 }
@@ -209,6 +218,7 @@ static void heavy_loss(struct sim *sim)
 static void prepare(struct sim_swarm *swarm)
 {
     site_prepare(swarm, 48 * MIB);
+    swarm->hardware.has_separate_caps = true;
 }
 
 const struct latency_event *latency_events_of_sites(void)

@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 #define SEGMENT_BYTES (4 * MIB)
+/* Beyond its retention, a log with the default segments always has this much room. */
+#define SPARE_BYTES (2 * SEGMENT_BYTES_DEFAULT)
 /* A commit may find this much of another flow before it, at the disk and again on the path. */
 #define FOREIGN_BYTES (512.0 * 1024)
 
@@ -77,7 +79,7 @@ void site_prepare(struct sim_swarm *swarm, uint64_t retention_bytes)
     swarm->segment_bytes = SEGMENT_BYTES;
     swarm->retention_bytes = retention_bytes;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        swarm->segments[i] = (uint32_t)(retention_bytes / SEGMENT_BYTES) + 4;
+        swarm->segments[i] = (uint32_t)((retention_bytes + SPARE_BYTES) / SEGMENT_BYTES);
     }
     swarm->scrub_bytes_per_s = 0; /* A real log rests between its passes. */
     swarm->hardware.read_ns = 0;  /* world_apply() only raises it. */
@@ -118,8 +120,9 @@ double site_limit_bytes_per_s(const struct site *site)
 double site_reader_bytes_per_s(const struct site *site, double load)
 {
     const struct world *world = &site->world;
-    return fmin(ideal_of_readers(world).records_per_s * SITE_RECORD_BYTES,
-                fmin(flow_bytes_per_s(world), disk_bytes_per_s(world) - load));
+    return fmin(
+        payload_bytes_per_s(world, 8 * READ_BUFFER_BYTES * NS_PER_SEC / world->client_trip_ns),
+        fmin(flow_bytes_per_s(world), disk_bytes_per_s(world) - load));
 }
 
 /* The leader's disk writes the load, and reads it again. */
