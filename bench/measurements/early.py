@@ -22,7 +22,9 @@ LOADS = {
 
 def compare(setup: Setup, cluster: Cluster, load: Load) -> list[Figure]:
     def turn(ack: str) -> Any:
-        return setup.bench(0.5, f"{load.flags} --no-floor --ack {ack}", "-c", cluster.config)
+        # In an open loop the sender's own delay can spoil the p99, which this table omits.
+        return setup.bench(0.5, f"{load.flags} --no-floor --ack {ack}", "-c", cluster.config,
+                           may_overload="--rate" in load.flags)
     runs = alternate(setup.rounds(12), ["durable", "early"], turn)
     durable, early = (numbers(runs[ack], load.path, 1e3) for ack in runs)
     return [Figure(durable), Figure(early),
