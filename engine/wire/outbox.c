@@ -36,27 +36,30 @@ uint32_t outbox_flush(struct outbox *outbox)
     return count;
 }
 
-static void queue(struct outbox *outbox, const struct nic_send *send)
+/* Queue the send that the caller has written behind the last one. */
+static void queue(struct outbox *outbox)
 {
-    outbox->sends[outbox->count++] = *send;
-    if (outbox->count == TX_BURST_MAX) {
+    if (++outbox->count == TX_BURST_MAX) {
         (void)outbox_flush(outbox);
     }
 }
 
-/* `send` was queued last. Its head is still there, also after a flush. */
-static void
-put_successors(struct outbox *outbox, const struct wire_frame *frame, struct nic_send send)
+/* Queue the frame's first send, which the caller has written, and its successors. */
+__attribute__((noinline)) static void queue_run(struct outbox *outbox,
+                                                const struct wire_frame *frame)
 {
+    struct nic_send send = outbox->sends[outbox->count];
     ASSERT(frame->successor_count <= successors_max(frame));
     struct successor_head head;
     successor_begin(&head, frame, send.head);
+    queue(outbox);
     for (uint32_t left = frame->successor_count; left > 0; left--) {
         ASSERT(outbox->count < TX_BURST_MAX);
         send.head = outbox->heads[outbox->count];
         send.body += send.body_bytes;
         successor_encode(&head, send.body, outbox->heads[outbox->count]);
-        queue(outbox, &send);
+        outbox->sends[outbox->count] = send;
+        queue(outbox);
     }
 }
 
@@ -67,7 +70,7 @@ void outbox_put(struct outbox *outbox, struct nic_address to, const struct wire_
     uint32_t head_bytes = wire_encode(frame, head);
     ASSERT(head_bytes <= WIRE_HEAD_BYTES_MAX);
     ASSERT(head_bytes + frame->payload_bytes <= outbox->nic->frame_bytes_max);
-    const struct nic_send send = {
+    outbox->sends[outbox->count] = (struct nic_send){
         .to = to,
         .head = head,
         .head_bytes = head_bytes,
@@ -76,8 +79,9 @@ void outbox_put(struct outbox *outbox, struct nic_address to, const struct wire_
         .is_repeat = frame->is_repeat,
         .goes_alone = frame->goes_alone,
     };
-    queue(outbox, &send);
     if (frame->successor_count > 0) {
-        put_successors(outbox, frame, send);
+        queue_run(outbox, frame);
+    } else {
+        queue(outbox);
     }
 }

@@ -142,12 +142,11 @@ static struct wire_frame entry_frame(const struct stream_out *out,
                                      const struct replica_context *context,
                                      struct wire_entry entry)
 {
-    struct wire_frame frame = {.header = replica_context_header(context, WIRE_ENTRY, out->peer)};
-    frame.header.to_incarnation = out->incarnation;
-    frame.entry = entry;
-    frame.entry.stream_number = out->stream_number;
-    frame.entry.commit_index = raft_commit_index(context->raft);
-    return frame;
+    struct wire_header header = replica_context_header(context, WIRE_ENTRY, out->peer);
+    header.to_incarnation = out->incarnation;
+    entry.stream_number = out->stream_number;
+    entry.commit_index = raft_commit_index(context->raft);
+    return (struct wire_frame){.header = header, .entry = entry};
 }
 
 static void send_fragments(struct stream_out *out,

@@ -96,16 +96,21 @@ void replica_snapshot_install(struct replica *r)
     }
 }
 
-void replica_snapshot_follow(struct replica *r)
+__attribute__((cold, noinline)) static void finish_install(struct replica *r)
 {
     struct snapshot_in *in = &r->store->snapshot_in;
-    if (LIKELY(in->state != SNAPSHOT_IN_WRITING) || wal_epoch(r->wal) == raft_epoch(r->raft)) {
-        return;
-    }
     replica_notify(
         r, (struct raft_event){.kind = RAFT_EVENT_SNAPSHOT_DURABLE, .snapshot = &in->decoded});
     replica_log_replace(r, in->snapshot);
     stream_in_discard(&r->in);
     in->state = SNAPSHOT_IN_COLLECTING;
     r->counters.snapshots_installed++;
+}
+
+void replica_snapshot_follow(struct replica *r)
+{
+    if (r->store->snapshot_in.state == SNAPSHOT_IN_WRITING &&
+        wal_epoch(r->wal) != raft_epoch(r->raft)) {
+        finish_install(r);
+    }
 }
