@@ -13,6 +13,7 @@
  *     of_early.c     early writers, and overlapping writes
  *     of_worlds.c    paths that a seed draws           network.c      rings, queues and policers
  *     of_sites.c     a rack, a lab and cloud zones     of_clouds.c    fixed points of the zones
+ *     of_steady.c    the sites while nothing fails
  */
 #ifndef TESTS_SIM_LATENCY_LATENCY_H
 #define TESTS_SIM_LATENCY_LATENCY_H
@@ -41,6 +42,7 @@ extern const struct latency_event latency_events_of_large[];
 extern const struct latency_event latency_events_of_paths[];
 extern const struct latency_event latency_events_of_worlds[];
 extern const struct latency_event latency_events_of_clouds[];
+extern const struct latency_event latency_events_of_steady[];
 const struct latency_event *latency_events_of_sites(void);
 
 /* The event of this run. */
