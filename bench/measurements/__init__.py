@@ -9,6 +9,7 @@
     network_namespace              a private loopback with Ethernet's MTU
     peers_programs                 builds thole, and finds the servers of other systems
     peers_table, peers_chart       the summary of bench/peers
+    svg, curve_chart               what the charts share; latency over the rate
     bypass_rows, switch            the rows of bench/bypass, and their Open vSwitch
     python_loads                   the loads of bench/python_speed.py
 

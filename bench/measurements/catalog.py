@@ -5,8 +5,9 @@ import shutil
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from . import (built, catch_up, commands, crowd, early, engine, failover, floor, instrument, keys,
-               library, model, overhead, ports, python, rust, start, storm, switch, testpmd)
+from . import (built, bypass, catch_up, commands, crowd, curve, early, engine, failover, floor,
+               instrument, keys, library, model, overhead, peers, ports, python, rust, sites, start,
+               storm, switch, testpmd)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -24,16 +25,19 @@ class Comparison(NamedTuple):
 
 
 COMPARISONS = {
-    "peers": Comparison("thole beside libraft, etcd and Redis", commands.measure_peers,
+    "peers": Comparison("thole beside libraft, etcd and Redis", peers.measure,
                         ["thole-libraft"], servers=["etcd", "redis"]),
+    "curve": Comparison("p50 and p99 over the rate: durable, early and the floor", curve.measure),
     "instrument": Comparison("thole through a driver, and an empty driver", instrument.measure,
                              [built.DRIVER]),
-    "bypass": Comparison("a program on udp, AF_XDP, virtio and memif", commands.measure_bypass,
-                         [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"],
-                         has_switch=True),
-    "many-clients": Comparison("64 and 1,000 clients with one record each, on each port",
-                               commands.measure_many_clients,
+    "bypass": Comparison("one client on udp, AF_XDP and vhost", bypass.measure_one_client,
+                         [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY], ["ip"]),
+    "many-clients": Comparison("64 and 1,000 clients with one record each, on those ports",
+                               bypass.measure_many_clients,
                                [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY], ["ip"]),
+    "bypass-all": Comparison("one client on every path of bench/bypass", commands.measure_bypass,
+                             [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"],
+                             has_switch=True),
     "failover": Comparison("the outage after each kind of fault", failover.measure),
     "library": Comparison("writers and readers of libthole, beside fio and TCP", library.measure,
                           [built.LOAD, built.RELAY], ["fio", "ip", "tc"]),
@@ -64,8 +68,12 @@ COMPARISONS = {
                               tools=["ip"]),
     "testpmd": Comparison("a node's echo beside that of dpdk-testpmd", testpmd.measure,
                           tools=["ip"]),
+    "sites": Comparison("a rack, a lab and cloud zones in the simulator", sites.measure,
+                        [built.SIMULATOR]),
     "model": Comparison("latencies in the simulator, in virtual time", model.measure,
                         [built.SIMULATOR]),
+    "model-all": Comparison("every event of the simulator's model", model.measure_all,
+                            [built.SIMULATOR]),
     "iterations": Comparison("the longest iterations of a replica", model.measure_iterations,
                              [built.ITERATIONS]),
     "worlds": Comparison("shares of the ideal rate on the simulator's drawn paths",
@@ -76,6 +84,9 @@ COMPARISONS = {
     "fio": Comparison("the floor's writes beside fio's", floor.measure_disk, [built.FLOOR_PROBE],
                       ["fio"]),
 }
+# These have a table in docs/performance.md, in this order. The manual only quotes the others.
+ON_PAGE = ["peers", "curve", "early", "bypass", "many-clients", "failover", "keys", "sites",
+           "model", "worlds", "instructions", "ports"]
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:

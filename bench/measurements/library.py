@@ -1,4 +1,12 @@
-"""What a program gets from libthole: three durable nodes over udp, also on slow and lossy links."""
+"""What a program gets from libthole: three durable nodes over udp, also on slow and lossy links.
+
+    writer   one writer of `bench run`, whose verifier also reads the logs; then a program with 256
+             records in flight. fio writes three files on the same disk
+    reader   one reader of records that the nodes must read from the disk
+    tail     100 readers follow 10,000 records of 256 bytes a second
+    link     64 writers share a link of 200 Mbit/s
+    delay    one client with a round trip of 1 ms, and one TCP connection on the same path
+"""
 import contextlib
 import dataclasses
 import pathlib

@@ -41,6 +41,10 @@ def read(page: pathlib.Path) -> str:
     raise Failed(f"{page} is not UTF-8 text; convert it with iconv")
 
 
+def mentions(page: pathlib.Path, name: str) -> bool:
+    return f"figures: {name} -->" in read(page)
+
+
 def split(page: pathlib.Path, name: str) -> tuple[str, str]:
     """The text before and after a table, with the markers."""
     text = read(page)

@@ -9,6 +9,7 @@ from .table import Figure, Goal, Table, numbers, ratios
 
 WORLD_EVENT = "drawn_world"
 WORLDS = 100
+VARIED = (WORLD_EVENT, "site_", "steady_")  # Each seed gives these events other hardware.
 
 # For the events whose names leave out a condition.
 TITLES = {
@@ -59,26 +60,64 @@ TITLES = {
     "cloud_heavy_loss_ends": "large frames between zones were lost for 5 s",
 }
 
+# What the manual shows of each event.
+SHOWN = {
+    "nothing_happens": ["the writer's p50", "the writer's p99.9"],
+    "follower_pauses_under_bulk": ["the longest commit at 480 MB/s"],
+    "follower_is_slow": ["the writer's p99.9"],
+    "loss_with_all_nodes": ["the writer's p99.9"],
+    "three_readers_replay": ["the writer's p99.9"],
+    "small_entries_are_unlimited": ["bytes of log for a record"],
+    "small_entries_are_limited": ["bytes of log for a record", "the writer's p50"],
+    "large_records_commit": ["p50 of 1 MiB"],
+    "crowd_of_10000_writers": ["records/s of 300,000",
+                               "% of the writers without a commit meanwhile"],
+}
 
-def measure(setup: Setup) -> Table:
-    """The simulator fails if a figure is beyond its bound, which may depend on the seed."""
-    output = call(setup.build / SIMULATOR, "--seeds", f"1:{setup.rounds()}", "--latency",
-                  "nothing_happens" if setup.is_quick else "all")
+Figures = dict[tuple[str, str], Figure]  # By event, and by the simulator's name of the figure.
+
+
+def simulate(setup: Setup, seeds: str, word: str) -> str:
+    return call(setup.build / SIMULATOR, "--seeds", seeds, "--latency", word)
+
+
+def figures_of(output: str) -> Figures:
+    """The worst of each figure. Its goal is its bound, beyond which the simulator fails."""
     seen: dict[tuple[str, str, str, str], list[tuple[int, int]]] = {}
     for event, lines in re.findall(r"(?m)^(\w+), seed \d+\n((?:    .*\n)*)", output):
-        if event == WORLD_EVENT or event.startswith("site_"):  # Each seed has other hardware.
-            continue
         for what, value, unit, kind, bound in re.findall(
                 r"(?m)^    (.*?) +(\d+) (us|) +at (most|least) (\d+)$", lines):
             seen.setdefault((event, what, unit, kind), []).append((int(value), int(bound)))
-    table = Table(["event", "figure", "seen", "bound"])
-    previous = None
+    figures = {}
     for (event, what, unit, kind), pairs in seen.items():
         value, bound = max(pairs) if kind == "most" else min(pairs)
+        goal = Goal(high=bound) if kind == "most" else Goal(low=bound)
+        figures[event, what] = Figure([value], unit, goal)
+    return figures
+
+
+def table_of(figures: Figures) -> Table:
+    table = Table(["event", "measures", "in the model"])
+    previous = None
+    for (event, what), figure in figures.items():
         title = "" if event == previous else TITLES.get(event, event.replace("_", " "))
-        table.add(title, what, Figure([value], unit), f"at {kind} {bound:,} {unit}".strip())
+        table.add(title, what, figure)
         previous = event
     return table
+
+
+def measure(setup: Setup) -> Table:
+    figures: Figures = {}
+    for event in ["nothing_happens"] if setup.is_quick else SHOWN:
+        found = figures_of(simulate(setup, f"1:{setup.rounds()}", event))
+        figures |= {(event, what): found.get((event, what), Figure([])) for what in SHOWN[event]}
+    return table_of(figures)
+
+
+def measure_all(setup: Setup) -> Table:
+    word = "nothing_happens" if setup.is_quick else "all"
+    found = figures_of(simulate(setup, f"1:{setup.rounds()}", word))
+    return table_of({key: figure for key, figure in found.items() if not key[0].startswith(VARIED)})
 
 
 def measure_worlds(setup: Setup) -> Table:
@@ -92,10 +131,10 @@ def measure_worlds(setup: Setup) -> Table:
             raise Failed(f"a world has ended before it measured its {clients}")
         shares = [min(int(percent) / 100, 1.0) for percent in percents]
         table.add(clients, Figure([statistics.median(shares)], goal=Goal(low=0.85)),
-                  Figure([min(shares)], goal=Goal(low=0.5)))
+                  Figure([min(shares)]))
     missed = [str(seed) for seed, output in enumerate(outputs, 1) if "MISSED" in output]
-    table.notes.append(f"The seeds are 1 to {len(outputs)}. "
-                       f"Worlds that miss a bound: {', '.join(missed) or 'none'}.")
+    table.details.append(f"The seeds are 1 to {len(outputs)}. "
+                         f"Worlds that miss a bound: {', '.join(missed) or 'none'}.")
     return table
 
 

@@ -1,58 +1,75 @@
 """The rows of bench/peers as a bar chart in SVG: latency and rate for each load.
 
-It draws only trusted percentiles. A tail needs that of every system under the load, because a bar
-beside a gap would read as a comparison. The picture has no script, so a README can show it.
+It draws the figures of the table. A p99 appears only if every system under the load has a trusted
+one, because a bar beside a gap would read as a comparison.
 """
-import html
-import textwrap
 from collections.abc import Sequence
+from typing import NamedTuple
 
-from .peers_table import (PERCENTILES, Json, format_rate, format_us, notes_on_moves, printable,
-                          value_at)
+from .peers_table import Json, describe_load, format_median, format_rate, format_us, notes_on_moves
+from .svg import GREY, LIGHT_BLUE, MARGIN, MUTED, ORANGE, TEXT, WIDTH, line, picture, text
 
-WIDTH, MARGIN, NAME_WIDTH, LABEL_WIDTH = 840, 16, 140, 62  # Pixels, as the next.
-LINE_HEIGHT, BAR_HEIGHT = 22, 14
-NAME_LETTERS, NOTE_LETTERS = 18, 120
-TEXT, MUTED, FIRST_BAR, OTHER_BAR = "#1b2430", "#5f6b7a", "#0072b2", "#aab3bf"
-
-Bar = tuple[float, str]  # Its value and its label.
+NAME_WIDTH, LABEL_WIDTH, LINE_HEIGHT, BAR_HEIGHT = 176, 58, 22, 14  # Pixels.
+NAME_LETTERS = 18
 
 
-def text(x: float, y: int, words: str, style: str = "") -> str:
-    return f'<text x="{x:.0f}" y="{y}" {style}>{html.escape(printable(words))}</text>'
+class Bar(NamedTuple):
+    label: str
+    spread: Json | None
+    floor: Json | None = None
+
+
+def is_doubtful(row: Json) -> bool:
+    return row["p50_ns"] is not None and row["trusted_ns"]["p50"] is None
 
 
 def columns_of(rows: Sequence[Json]) -> dict[str, list[Bar]]:
-    columns = {}
-    for name in PERCENTILES:
-        medians = [value_at(row, "trusted_ns", name, "median") for row in rows]
-        if (any if name == "p50" else all)(medians):
-            columns[f"{name} latency, µs"] = [(ns, format_us(ns)) if ns else (0, "not trusted")
-                                              for ns in medians]
-    rates = [value_at(row, "records_per_s", "median") for row in rows]
-    columns["records/s"] = [(0, "no valid run") if rate is None else (rate, format_rate(rate))
+    has_tail = all(row["p99_ns"] and row["trusted_ns"]["p99"] for row in rows)
+    columns = {f"{name} latency, µs": [
+        Bar(format_median(row[f"{name}_ns"], format_us) + ("*" if is_doubtful(row) else ""),
+            row[f"{name}_ns"], row[f"floor_{name}_ns"]) for row in rows]
+        for name in (["p50", "p99"] if has_tail else ["p50"])}
+    rates = [row["records_per_s"] for row in rows]
+    columns["records/s"] = [Bar(format_rate(rate["median"]) if rate else "no valid run", rate)
                             for rate in rates]
     return columns
 
 
+def draw_column(bars: Sequence[Bar], left: int, width: int, lines: Sequence[int]) -> list[str]:
+    """The scale is linear, from 0. The labels stand before the bars."""
+    ends = [bar.spread["max"] for bar in bars if bar.spread]
+    ends += [bar.floor["median"] for bar in bars if bar.floor]
+    scale = (width - LABEL_WIDTH) / (max(ends, default=0) or 1)
+    parts = []
+    for y, bar in zip(lines, bars):
+        top, middle = y - BAR_HEIGHT + 2, y - BAR_HEIGHT / 2 + 2
+        parts.append(text(left - 6, y, bar.label, 'text-anchor="end"'))
+        if bar.spread:
+            parts += [f'<rect x="{left}" y="{top}" width="{bar.spread["median"] * scale:.1f}" '
+                      f'height="{BAR_HEIGHT}" fill="{LIGHT_BLUE if y == lines[0] else GREY}"/>',
+                      line([(left + bar.spread[end] * scale, middle) for end in ("min", "max")],
+                           TEXT, 'stroke-width="1.5" class="range"')]
+        if bar.floor:
+            x = left + bar.floor["median"] * scale
+            parts.append(line([(x, top - 2), (x, top + BAR_HEIGHT + 2)], ORANGE,
+                              'stroke-width="2" class="floor"'))
+    return parts
+
+
 def draw_load(rows: Sequence[Json], top: int) -> list[str]:
-    """A line of headings, and one for each system. Each column has a linear scale from 0."""
+    """A line of headings, and one for each system."""
     lines = [top + LINE_HEIGHT * (number + 1) for number in range(len(rows))]
-    parts = [text(MARGIN, top, rows[0]["load"], 'font-weight="bold"')]
+    parts = [text(MARGIN, top, describe_load(rows[0]["load"]), 'font-weight="bold"')]
     for y, row in zip(lines, rows):
         name = f"{row['system']} {row['version'] or ''}"
         name = name if len(name) <= NAME_LETTERS else row["system"][:NAME_LETTERS]
         parts.append(text(MARGIN, y, name))
     columns = columns_of(rows)
-    width = (WIDTH - 2 * MARGIN - NAME_WIDTH) // len(columns)
+    width = (WIDTH - 2 * MARGIN - NAME_WIDTH + LABEL_WIDTH) // len(columns)
     for number, (heading, bars) in enumerate(columns.items()):
-        left = MARGIN + NAME_WIDTH + number * width
-        scale = (width - LABEL_WIDTH) / (max(value for value, _ in bars) or 1)
-        parts.append(text(left, top, heading, f'fill="{MUTED}"'))
-        for y, (value, label) in zip(lines, bars):
-            parts += [f'<rect x="{left}" y="{y - BAR_HEIGHT + 2}" width="{value * scale:.1f}" '
-                      f'height="{BAR_HEIGHT}" fill="{FIRST_BAR if y == lines[0] else OTHER_BAR}"/>',
-                      text(left + value * scale + 5, y, label)]
+        left = 2 * MARGIN + NAME_WIDTH + number * width
+        parts += [text(left, top, heading, f'fill="{MUTED}"'),
+                  *draw_column(bars, left, width - MARGIN, lines)]
     return parts
 
 
@@ -63,14 +80,11 @@ def as_svg(title: str, rows: Sequence[Json]) -> str:
         parts += draw_load(of_load, y)
         y += LINE_HEIGHT * (len(of_load) + 1) + MARGIN
     nodes = " or ".join(dict.fromkeys(str(row["nodes"]) for row in rows if row["nodes"]))
-    notes = [title, f"Nodes of each system: {nodes or 'unknown'}. A client is one record in flight."
-             " Bars are medians; untrusted percentiles are left out.",
-             *dict.fromkeys(f"NOT DURABLE: {row['system']}" for row in rows
-                            if row["durable"] is False), *notes_on_moves(rows)]
-    for line in (line for note in notes for line in textwrap.wrap(note, NOTE_LETTERS)):
-        parts.append(text(MARGIN, y, line, f'fill="{MUTED}" font-size="11"'))
-        y += MARGIN
-    return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{y}" '
-        f'viewBox="0 0 {WIDTH} {y}" font-family="sans-serif" font-size="13" fill="{TEXT}">',
-        '<rect width="100%" height="100%" rx="6" fill="#fff"/>', *parts, "</svg>\n"])
+    notes = ["Bar: median of the valid runs. Line: their range. Orange mark: the floor, a commit's "
+             "bare writes and frames.", title, f"Nodes of each system: {nodes or 'unknown'}."]
+    if any(map(is_doubtful, rows)):
+        notes.append("*: half of the runs or more had pauses of the machine in their p50, an "
+                     "election or too short a warm-up.")
+    notes += dict.fromkeys(f"NOT DURABLE: {row['system']}" for row in rows
+                           if row["durable"] is False)
+    return picture(parts, notes + notes_on_moves(rows), y)

@@ -116,6 +116,11 @@ def rows_of(runs: Sequence[Run]) -> list[Json]:
     return [row_of(group) for group in groups.values()]
 
 
+def describe_load(name: str) -> str:
+    """JSON and folders name a closed loop after `--clients`, although one writer sends it."""
+    return re.sub(r" client(s?)$", r" record\1 in flight", name)
+
+
 def format_number(value: float) -> str:
     """Three significant digits, and no exponent."""
     return f"{value:.{2 if value < 9.995 else 1 if value < 99.95 else 0}f}"
@@ -153,7 +158,7 @@ def cells_of(row: Json) -> list[str]:
     if row["valid_count"] == 0:
         rate = "INVALID" if any(run["verdict"] == "invalid" for run in row["runs"]) else "FAILED"
     valid = f"{row['valid_count']} of {len(row['runs'])}"
-    return [row["load"], row["system"], rate,
+    return [describe_load(row["load"]), row["system"], rate,
             format_spread(row, "p50_ns", format_us), format_spread(row, "p99_ns", format_us),
             format_median(row["floor_p50_ns"], format_us),
             format_median(row["servers_cpu_ns"], format_us), format_durability(row),
@@ -161,9 +166,9 @@ def cells_of(row: Json) -> list[str]:
 
 
 def notes_on_moves(rows: Sequence[Json]) -> list[str]:
-    return [f"{row['system']}, {row['load']}: in {row['moved_to_one_cpu_count']} of "
-            f"{row['valid_count']} runs, nodes moved to one CPU to avoid the host's pauses. That "
-            "can shorten their tail." for row in rows if row["moved_to_one_cpu_count"]]
+    return [f"{row['system']}, {describe_load(row['load'])}: in {row['moved_to_one_cpu_count']} "
+            f"of {row['valid_count']} runs, nodes moved to one CPU to avoid the host's pauses. "
+            "That can shorten their tail." for row in rows if row["moved_to_one_cpu_count"]]
 
 
 def notes_of(rows: Sequence[Json]) -> list[str]:
@@ -180,7 +185,7 @@ def notes_of(rows: Sequence[Json]) -> list[str]:
     notes += dict.fromkeys(f"NOT DURABLE: {row['system']}: {row['durability_why']}"
                            for row in rows if row["durability_why"] is not None)
     for row in rows:
-        notes += [f"{run['verdict'].upper()}: {row['system']}, {row['load']}, round "
+        notes += [f"{run['verdict'].upper()}: {row['system']}, {describe_load(row['load'])}, round "
                   f"{run['round']}: {run['why']}" for run in row["runs"] if run["why"] is not None]
     return notes
 

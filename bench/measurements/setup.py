@@ -41,6 +41,10 @@ class Setup:
     def seconds(self, length_s: float) -> float:
         return min(length_s, QUICK_S) if self.is_quick else length_s
 
+    def describe_rounds(self, count: int, length_s: float) -> str:
+        rounds = "is one round" if self.is_quick else f"are {count} rounds"
+        return f"There {rounds}, with {self.seconds(length_s):g} s for each load."
+
     def permitted(self, rows: Iterable[str]) -> list[str]:
         """Leave out the rows on AF_XDP unless the user is root."""
         names = list(rows)
@@ -71,6 +75,10 @@ def is_unharmed(result: Json) -> bool:
         return not (result["durable"] or result["ended_early"] or result["elections"])
     return not any(result["verify"][fate]
                    for fate in ("lost", "duplicated", "out_of_order", "damaged"))
+
+
+def has_floor(result: Json | None) -> bool:
+    return bool(result and result["floors_ns"] and result["floor_valid"] is not False)
 
 
 def alternate(rounds: int, keys: Iterable[Key],

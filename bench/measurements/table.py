@@ -11,6 +11,9 @@ from typing import Any, Literal
 
 from .peers_table import format_number, value_at
 
+INTERVAL_ROUNDS_MIN = 6  # With fewer, even the range holds the median with less than 95 %.
+FINE_ROUNDS_MIN = 100  # Their interval deserves a third decimal.
+
 
 @dataclasses.dataclass(frozen=True)
 class Goal:
@@ -19,19 +22,30 @@ class Goal:
 
     def __str__(self) -> str:
         if self.low == -math.inf:
-            return f"at most {self.high:,g}"
+            return f"at most {self.high:,.10g}"
         if self.high == math.inf:
-            return f"at least {self.low:,g}"
-        return f"{self.low:,g} to {self.high:,g}"
+            return f"at least {self.low:,.10g}"
+        return f"{self.low:,.10g} to {self.high:,.10g}"
+
+
+def outside_interval(count: int) -> int:
+    """How many sorted values lie on each side of the 95 % confidence interval of their median.
+    The sign test assumes no distribution."""
+    outside, tail, term = 0, 1 + count, count  # Of the binomial coefficients.
+    while 40 * tail <= 2 ** count:
+        outside += 1
+        term = term * (count - outside) // (outside + 1)
+        tail += term
+    return outside
 
 
 @dataclasses.dataclass(frozen=True)
 class Figure:
-    """The median of `values`. `confidence` is the interval that holds it with 95 %."""
+    """The median of `values`. Only a confidence interval stands in square brackets."""
     values: Sequence[float]
     unit: str = ""
     goal: Goal | None = None
-    spread: Literal["range", "quartiles", "confidence"] = "range"
+    spread: Literal["range", "quartiles", "confidence", "none"] = "range"
 
     @property
     def median(self) -> float | None:
@@ -46,20 +60,25 @@ class Figure:
     def format(self, value: float) -> str:
         if value >= 999.5 or isinstance(value, int):
             return f"{value:,.0f}"
-        return f"{value:.3f}" if self.spread == "confidence" else format_number(value)
+        is_fine = self.spread == "confidence" and len(self.values) >= FINE_ROUNDS_MIN
+        return f"{value:.3f}" if is_fine else format_number(value)
 
-    def __str__(self) -> str:
+    def without_goal(self) -> str:
         if self.median is None:
             return "MISSING"
         ordered, count = sorted(self.values), len(self.values)
-        by_sign_test = max(0, int(count / 2 - 0.98 * math.sqrt(count)) - 1)
-        outside = {"range": 0, "quartiles": count // 4, "confidence": by_sign_test}[self.spread]
         text = f"{self.format(self.median)} {self.unit}".strip()
-        if count > 1:
-            text += f" ({self.format(ordered[outside])}..{self.format(ordered[-1 - outside])})"
-        if self.goal is not None:
-            text += f"; {'MISSED goal' if self.misses_goal else 'goal'}: {self.goal}"
-        return text
+        if count == 1 or self.spread == "none":
+            return text
+        form, outside = " ({}..{})", count // 4 if self.spread == "quartiles" else 0
+        if self.spread == "confidence" and count >= INTERVAL_ROUNDS_MIN:
+            form, outside = " [{}..{}]", outside_interval(count)
+        return text + form.format(self.format(ordered[outside]), self.format(ordered[-1 - outside]))
+
+    def __str__(self) -> str:
+        if self.goal is None or self.median is None:
+            return self.without_goal()
+        return f"{self.without_goal()}; {'MISSED ' if self.misses_goal else ''}goal: {self.goal}"
 
 
 Row = Sequence[str | Figure]
@@ -70,6 +89,7 @@ class Table:
     headings: Sequence[str]
     rows: list[Row] = dataclasses.field(default_factory=list)
     notes: list[str] = dataclasses.field(default_factory=list)
+    details: list[str] = dataclasses.field(default_factory=list)  # Notes that the manual omits.
     chart: str = ""  # SVG.
 
     def add(self, *cells: str | Figure) -> None:
@@ -79,16 +99,18 @@ class Table:
         return [cell for row in self.rows for cell in row if isinstance(cell, Figure)]
 
     def as_markdown(self) -> str:
-        head, *body = (f"| {' | '.join(map(str, row))} |" for row in [self.headings, *self.rows])
-        return "\n".join([head, "|---" * len(self.headings) + "|", *body,
-                          *(f"\n{note}" for note in self.notes)])
+        """For the manual, which has no goals."""
+        lines = [[cell.without_goal() if isinstance(cell, Figure) else cell for cell in row]
+                 for row in [self.headings, *self.rows]]
+        head, *body = (f"| {' | '.join(line)} |" for line in lines)
+        return "\n".join([head, "|---" * len(self.headings) + "|", *body, "", *self.notes]).rstrip()
 
     def as_text(self) -> str:
-        lines = [[str(cell).replace("`", "") for cell in row]
+        lines = [[str(cell).replace("`", "").strip("*") for cell in row]
                  for row in [self.headings, *self.rows]]
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
         rows = ["   ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
-        return "\n".join(f"  {line}" for line in rows + self.notes)
+        return "\n".join(f"  {line}" for line in rows + self.notes + self.details)
 
 
 def numbers(results: Iterable[Any], path: str, unit: float = 1) -> list[float]:
@@ -100,3 +122,8 @@ def numbers(results: Iterable[Any], path: str, unit: float = 1) -> list[float]:
 def ratios(values: Iterable[float], bases: Iterable[float]) -> list[float]:
     """Round by round, because a host may change its speed between rounds."""
     return [value / base if base else math.nan for value, base in zip(values, bases, strict=True)]
+
+
+def gain(values: Iterable[float], bases: Iterable[float], goal: Goal | None = None) -> Figure:
+    """The ratio that a claim rests on. An interval that includes 1 shows no difference."""
+    return Figure(ratios(values, bases), goal=goal, spread="confidence")

@@ -1,4 +1,5 @@
 """bench/figures: its verdicts and its page, on saved results. No figure of a machine is judged."""
+import collections
 import importlib
 import itertools
 import json
@@ -8,12 +9,15 @@ import re
 import signal
 import statistics
 from pathlib import Path
+from unittest import mock
+from xml.etree import ElementTree
 
 import harness
 
 harness.import_file("bench", "measurements")
 table = importlib.import_module("measurements.table")
 built = importlib.import_module("measurements.built")
+catalog = importlib.import_module("measurements.catalog")
 manual = importlib.import_module("measurements.manual")
 SCRIPT = os.path.join(harness.REPOSITORY, "bench", "figures")
 PAGE = Path(harness.REPOSITORY, "docs", "performance.md")
@@ -40,8 +44,20 @@ def places(names, text=""):
                    for name in names)
 
 
+MANUAL += places(["slow-disk", "iterations", "idle"])
+
+
 def runs(*rates):
     return [{"valid": True, "achieved_per_s": rate} for rate in rates]
+
+
+def open_loop(p50_us, **more):
+    return {"valid": True, "backlog_grows": False, "ended_early": False, "elections": 0,
+            "latency_ns": {"response": {"p50": p50_us * 1000, "p99": p50_us * 10000}},
+            "floors_ns": {"commit_p50": 300000, "commit_p99": 3000000}, "floor_valid": True,
+            "pauses": {"share": 0.1, "longest_ns": 16e6, "included_in": ["p99"]},
+            "verify": dict.fromkeys(["lost", "duplicated", "out_of_order", "damaged"], 0),
+            "moved_to_one_cpu": False, "early": {"share": 0.9}, "invalid_reasons": [], **more}
 
 
 class Figures(harness.Case):
@@ -76,18 +92,24 @@ class Figures(harness.Case):
         self.assertEqual(old[::2], new[::2])
         return new[1]
 
-    def test_the_manual_has_a_place_for_each_comparison(self):
+    def test_the_manual_has_a_table_or_a_mention_of_each_comparison_and_no_goal(self):
         done = self.finished(self.background("--list", program=SCRIPT))
         self.assert_exit(done, 0)
         names = [line.split()[0] for line in done.stdout.splitlines()]
-        self.assertEqual(re.findall(r"<!-- (?:end of )?figures: (.*) -->", MANUAL),
-                         [name for name in names for _ in range(2)])
+        page = PAGE.read_text("utf-8")
+        self.assertEqual(re.findall(r"<!-- (?:end of )?figures: (.*) -->", page),
+                         [name for name in catalog.ON_PAGE for _ in range(2)])
+        self.assertLessEqual(set(catalog.ON_PAGE), set(names))
+        self.assertNotRegex(page, r"goal|MISSED|seed")
+        quotes = page + (PAGE.parent / "internals" / "benchmark.md").read_text("utf-8")
+        for name in set(names) - set(catalog.ON_PAGE):
+            self.assertTrue(re.search(f"`(bench/figures )?{name}`", quotes), name)
 
-    def test_a_part_writes_only_its_table_with_spread_goal_command_and_machine(self):
+    def test_a_part_writes_only_its_table_with_spread_command_and_machine(self):
         printed = self.figures(0, "Slow_Disk,", saved=runs(900, 500, 800, 1100, 700))
         written = self.only_change("slow-disk")
-        for text in printed, written:
-            self.assertIn("0.80 (0.50..1.10); goal: at least 0.7", text)
+        self.assertIn("0.80 (0.50..1.10); goal: at least 0.7", printed)
+        self.assertIn("| 0.80 (0.50..1.10) |", written)
         for text in printed, self.page.read_text("utf-8"):
             self.assertIn(os.uname().release, text)
         self.assertIn("`bench/figures slow-disk`, with thole 9.9.9", written)
@@ -137,8 +159,23 @@ class Figures(harness.Case):
 
     def test_a_missed_goal_is_marked_and_fails_the_command(self):
         printed = self.figures(1, "slow-disk", saved=runs(690, 690, 690, 900, 900))
-        for text in printed, self.only_change("slow-disk"):
-            self.assertIn("MISSED goal: at least 0.7", text)
+        self.assertIn("MISSED goal: at least 0.7", printed)
+        self.assertIn("| 0.69 (0.69..0.90) |", self.only_change("slow-disk"))
+
+    def test_only_a_comparison_that_the_manual_quotes_needs_no_place(self):
+        self.page.write_text(ORIGIN, "utf-8")
+        self.assertIn("has no table", self.figures(0, "slow-disk", saved=runs(900) * 5))
+        self.assertIn("figures: keys", self.figures(3, "keys"))
+        self.assertEqual(self.page.read_text("utf-8"), ORIGIN)
+
+    def test_the_model_has_the_worst_seed_and_prints_its_bound(self):
+        lines = ["nothing_happens, seed 1", "    the writer's p50  41 us   at most 45",
+                 "nothing_happens, seed 2", "    the writer's p50  39 us   at most 45",
+                 "    the writer's p99.9  64 us   at most 70"]
+        for count, code, words in (4, 1, "MISSING"), (5, 0, "41 us; goal: at most 45"):
+            self.add_program(built.SIMULATOR, "\n".join(f'echo "{one}"' for one in lines[:count]))
+            self.assertIn(words, self.figures(code, "model", "--quick"))
+        self.assertIn("| 41 us |", self.only_change("model"))
 
     def test_one_bad_run_fails_the_comparison_and_keeps_the_table(self):
         invalid = {**runs(900)[0], "valid": False, "invalid_reasons": ["3 lost"]}
@@ -155,6 +192,45 @@ class Figures(harness.Case):
         self.assertEqual(printed.splitlines()[-2:], ["ok: slow-disk", "SKIPPED: model"])
         self.assertIn("0.90", self.only_change("slow-disk"))
 
+    def curve(self, code, *results):
+        """The results are those of durable and early runs at one rate, and then at another."""
+        self.add_program("thole", THOLE.replace("--slow-disk", "--processes*--ack"))
+        return self.figures(code, "curve", "--quick", saved=results)
+
+    def test_the_curve_draws_its_table_and_no_point_for_an_overload_or_a_bad_floor(self):
+        self.curve(0, open_loop(1000), open_loop(100), open_loop(2000, floor_valid=False),
+                   open_loop(9000, valid=False, backlog_grows=True))
+        written = self.only_change("curve")
+        for words in ["| 5,000 | 1,000 | 100 | 300 | 10,000 | 1,000 | 3,000 | 90.0 % |",
+                      "| 30,000 | 2,000 | overloaded | not valid |", "](curve.svg)", "16 ms",
+                      "in 0 and the p99 in 4", "1 of 4"]:
+            self.assertIn(words, written)
+        chart = ElementTree.parse(self.build / "curve.svg")
+        ticks = {round(float(one.get("y"))) - 4: one.text for one in chart.findall("{*}text")}
+        self.assertEqual([ticks.get(round(float(dot.get("cy"))))
+                          for dot in chart.findall("{*}circle")],
+                         ["300 µs", "100 µs", "1 ms", None, "3 ms", "1 ms", "10 ms", None])
+
+    def test_a_run_of_the_curve_may_be_late_but_not_broken(self):
+        lost = {**open_loop(100)["verify"], "lost": 1}
+        for fault in {"verify": lost}, {"ended_early": True}, {"elections": 1}:
+            broken = open_loop(100, valid=False, invalid_reasons=["the cause"], **fault)
+            self.assertIn("the cause", self.curve(1, broken, *[open_loop(100)] * 3))
+            self.assertFalse((self.build / "curve.svg").exists())
+
+    def test_both_tables_of_bypass_compare_a_port_with_udp_on_the_same_nodes_in_one_run(self):
+        bypass, setup = catalog.bypass, catalog.Setup(self.build, is_root=True)
+        rounds = {"3-udp-veth": [10, 20] * 3, "3-af_xdp": [5, 10, 4, 12, 5, 10]}
+        rows = [{"name": name, "failure": None, "xdp_mode": None,
+                 "figures": collections.defaultdict(rounds.get(name, [7] * 6).copy)}
+                for ports in bypass.ROWS.values() for name in ports.values()]
+        result = {"rows": rows, "durable_rows": [], "cluster_rows": []}
+        with mock.patch.object(bypass, "result_of", return_value=result) as command:
+            for measure in bypass.measure_one_client, bypass.measure_many_clients:
+                self.assertRegex(measure(setup).as_markdown(),
+                                 r"3, in memory \| `af_xdp` .* 0.50 \[0.40..0.60\]")
+        command.assert_called_once()
+
     def test_the_name_of_a_phase_may_contain_a_dot(self):
         phases = {"records of 60,000 bytes": {"longest_ns": 40000},
                   "1.5 MiB": {"longest_ns": 20000}}
@@ -169,7 +245,7 @@ class Figures(harness.Case):
             self.add_program(name, 'readlink /proc/self/ns/net >"$0.net"; exit 1')
         done = self.finished(self.background(
             f"PATH={self.build}:{os.environ['PATH']}", f"XDG_CACHE_HOME={self.build}", SCRIPT,
-            "--build", self.build, "bypass", "--quick", program="env"))
+            "--build", self.build, "bypass-all", "--quick", program="env"))
         self.assertEqual((self.build / "apt-get.net").read_text("ascii").strip(),
                          os.readlink("/proc/self/ns/net"))
         self.assert_exit(done, 3)
@@ -196,14 +272,19 @@ class Figures(harness.Case):
         self.assertEqual(self.page.read_text("utf-8"), MANUAL)
 
     def test_the_spreads_of_a_hundred_rounds(self):
-        for spread, ends in ("range", "1..100"), ("quartiles", "26..75"), ("confidence", "40..61"):
-            self.assertIn(f"({ends})", str(table.Figure(range(100, 0, -1), spread=spread)))
+        for spread, ends in [("range", " (1..100)"), ("quartiles", " (26..75)"),
+                             ("confidence", "00 [40..61]"), ("none", "")]:
+            self.assertEqual(str(table.Figure(range(100, 0, -1), spread=spread)), f"50.5{ends}")
+
+    def test_an_interval_has_the_ranks_of_the_sign_test_and_needs_six_rounds(self):
+        for count, ends in (5, "(1..5)"), (6, "[1..6]"), (9, "[2..8]"), (12, "[3..10]"):
+            self.assertIn(ends, str(table.Figure(range(1, count + 1), spread="confidence")))
 
     def test_real_nodes_give_a_table(self):
         self.figures(1, "slow-disk")
         done = self.finished(self.start("idle", "--quick", "--build", harness.BUILD))
         self.assert_exit(done, int("MISSED" in done.stdout))
-        self.assertRegex(self.only_change("idle"), r"(?s)\d %; .*`bench/figures idle --quick`")
+        self.assertRegex(self.only_change("idle"), r"(?s)\d % .*`bench/figures idle --quick`")
 
 
 if __name__ == "__main__":

@@ -32,10 +32,10 @@ class Table(harness.Case):
         self.assertEqual(rows[0]["records_per_s"], {"median": 2000, "min": 1000, "max": 4000})
         text = peers_table.as_text("title", rows)
         self.assertRegex(text, r"2.00k \(1.00k-4.00k\) +500 \(250-1000\) .* proved +3 of 5\n")
-        self.assertIn("INVALID: a|b, 1 client, round 1: too <slow>", text)
-        self.assertIn("FAILED: a|b, 1 client, round 5: no disk ?[2J", text)
+        self.assertIn("INVALID: a|b, 1 record in flight, round 1: too <slow>", text)
+        self.assertIn("FAILED: a|b, 1 record in flight, round 5: no disk ?[2J", text)
         markdown = peers_table.as_markdown("title", rows)
-        self.assertIn(r"| 1 client | a\|b | 2.00k (1.00k-4.00k) |", markdown)
+        self.assertIn(r"| 1 record in flight | a\|b | 2.00k (1.00k-4.00k) |", markdown)
         self.assertIn(r"too \<slow\>", markdown)
 
     def test_a_row_claims_only_what_all_its_runs_have(self):
@@ -59,13 +59,27 @@ class Chart(harness.Case):
         return " ".join(ElementTree.fromstring(chart).itertext())
 
     def test_a_tail_is_drawn_only_if_most_runs_of_every_system_trust_it(self):
-        for paused, more, counts in [([[], [], ["p50"]], {}, [2, 2, 2, 0]),
-                                     ([[], ["p99"], ["p99"]], {}, [2, 2, 0, 0]),
-                                     ([["p90"]], {}, [2, 0, 0, 0]), ([["p50"]], {}, [1, 0, 0, 0]),
-                                     ([[]], {"elections": 1}, [1, 0, 0, 0]),
-                                     ([[]], {"valid": False}, [1, 0, 0, 0])]:
+        for paused, more, counts in [([[], [], ["p50"]], {}, [2, 0, 2]),
+                                     ([[], ["p99"], ["p99"]], {}, [2, 0, 0]),
+                                     ([["p90"]], {}, [2, 0, 0]), ([["p50"]], {}, [2, 1, 0]),
+                                     ([[]], {"elections": 1}, [2, 1, 0]),
+                                     ([[]], {"valid": False}, [1, 0, 0])]:
             text = self.text(self.runs("thole", [[]]) + self.runs("<&\x1b", paused, **more))
-            self.assertEqual([text.count(us) for us in ["111", "222", "333", "444"]], counts)
+            self.assertEqual([text.count(us) for us in ["111", "111*", "333"]], counts)
+
+    def test_the_chart_has_the_median_range_and_floor_of_the_table(self):
+        runs = [run for us, paused in [(200, []), (400, []), (800, ["p50"])] for run in self.runs(
+            "thole", [paused], latency_ns={"response": {"p50": us * 1000}},
+            floors_ns={"commit_p50": 100000})]
+        rows = peers_table.rows_of(runs)
+        self.assertIn("400 (200-800)", peers_table.as_text("", rows))
+        self.assertRegex(self.text(runs), r"(?s)1 record in flight.* 400 ")
+        chart = ElementTree.fromstring(peers_chart.as_svg("", rows))
+        left, width = (float(chart.find("{*}rect[@x]").get(key)) for key in ("x", "width"))
+        for mark, ends_us in ("range", [200, 800]), ("floor", [100, 100]):
+            points = chart.find(f"*[@class='{mark}']").get("points").split()
+            self.assertEqual([round((float(point.split(",")[0]) - left) / width * 400)
+                              for point in points], ends_us)
 
     def test_table_and_chart_say_that_nodes_moved_to_one_cpu(self):
         for moved in True, False:
@@ -86,6 +100,7 @@ class Script(PeersCase):
         summary = json.loads(self.read("out", "peers.json"))
         self.assertEqual([row["system"] for row in summary["rows"]], ["thole", "one file"])
         for row in summary["rows"]:
+            self.assertEqual(row["load"], "4 clients")
             rates = [one["achieved_per_s"] for one in results if one["name"] == row["system"]]
             self.assertEqual(row["records_per_s"],
                              {"median": sum(rates) / 2, "min": min(rates), "max": max(rates)})
@@ -95,13 +110,13 @@ class Script(PeersCase):
         self.assert_says(process, "network namespace")
         if "with an MTU of 1500" in process.stderr:
             self.assertEqual(mtu, 1500)
-        self.assertRegex(process.stdout, r"4 clients +one file .* proved +2 of 2")
+        self.assertRegex(process.stdout, r"4 records in flight +one file .* proved +2 of 2")
         page = os.path.realpath(self.path("out", "report.html"))
         self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
         self.assertIn("one file", self.read(page))
         self.assertIn("one file", self.read("out", "peers.svg"))
-        self.assertIn("| 4 clients | thole |", self.read("out", "peers.md"))
-        self.assert_says(process, "[4/4] round 2, 4 clients, thole: ")
+        self.assertIn("| 4 records in flight | thole |", self.read("out", "peers.md"))
+        self.assert_says(process, "[4/4] round 2, 4 records in flight, thole: ")
         self.assert_nothing_is_left()
 
     def test_a_system_that_fails_does_not_stop_the_others(self):
@@ -113,7 +128,8 @@ class Script(PeersCase):
         self.assertIsNone(failed["records_per_s"])
         self.assertIn("exited with code 7: the disk is on fire", failed["runs"][0]["why"])
         self.assertEqual((good["system"], good["valid_count"]), ("example.py", 1))
-        self.assertRegex(self.read("out", "peers.txt"), r"1 client +etcd +FAILED .* 0 of 1")
+        self.assertRegex(self.read("out", "peers.txt"),
+                         r"1 record in flight +etcd +FAILED .* 0 of 1")
 
     @harness.part("commands")
     def test_wrong_input_is_refused_before_anything_runs(self):
