@@ -88,6 +88,7 @@ static void restart_wait(struct lock *lock, uint64_t now_ns)
 {
     lock->changed_ns = now_ns;
     lock->next_class = 0;
+    lock->repeats_search = false;
     lock->lease_session = lock->holder_lease_ns == 0 ? 0 : lock->lease_session;
 }
 
@@ -116,11 +117,16 @@ static void contend(struct lock *lock, uint64_t now_ns)
         bool is_due = silent_ns >= lease_class_ns(0);
         request(lock, is_due ? LOCK_STEP_TRY_CLASS : LOCK_STEP_READ_LEASE,
                 is_due ? now_ns : now_ns + LOCK_READ_EVERY_NS);
-    } else if (silent_ns >= lease_ns + lease_ns / LOCK_MARGIN_PARTS) {
+    } else if (silent_ns < lease_ns + lease_ns / LOCK_MARGIN_PARTS) {
+        request(lock, LOCK_STEP_READ_LEASE, now_ns + LOCK_READ_EVERY_NS);
+    } else if (!is_known && lock->changed_ns < lock->begun_ns && !lock->repeats_search) {
+        /* An earlier attempt may have ruled out the classes for another holder. */
+        lock->repeats_search = true;
+        lock->next_class = 0;
+        request(lock, LOCK_STEP_TRY_CLASS, now_ns);
+    } else {
         lock->holder_is_alive = false;
         request(lock, LOCK_STEP_END_LEASE, now_ns);
-    } else {
-        request(lock, LOCK_STEP_READ_LEASE, now_ns + LOCK_READ_EVERY_NS);
     }
 }
 
@@ -280,6 +286,7 @@ static void continue_wait(struct lock *lock, const struct lock *earlier)
     lock->log = earlier->log;
     lock->changed_ns = earlier->changed_ns;
     lock->lease_session = earlier->lease_session;
+    lock->repeats_search = earlier->repeats_search;
     lock->next_class = earlier->holder_lease_ns == 0 ? earlier->next_class
                                                      : lease_class_of(earlier->holder_lease_ns);
 }

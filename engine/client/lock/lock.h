@@ -16,7 +16,8 @@
  *
  * A contender that gives up and tries again continues its wait. An operator may have ended the
  * sessions in between, and their epochs may have reached the same values again. So the contender
- * first checks that the same session still publishes the same lease.
+ * first checks that the same session still publishes the same lease. If it has found no lease, it
+ * searches once more before it breaks the lock.
  *
  * The same epochs have other owners in another log. So a contender starts again when the log
  * changes, and a holder asks whether it still owns its epoch before it frees the lock. A request
@@ -102,6 +103,7 @@ struct lock {
     uint64_t holder_lease_ns; /* As published for lock_epoch; 0: not known. */
     uint64_t lease_session;   /* The id of the session that has published it; 0: not known. */
     uint32_t next_class;      /* The lower ones are not published in lease_epoch. */
+    bool repeats_search;      /* It has found no class, and tries all of them once more. */
 
     struct epoch_swap acquisition; /* The successful ACQUIRE, until the lease is published. */
 

@@ -1,4 +1,5 @@
 /* test_client_lock.c: a standby that contends for a lock in attempts shorter than a lease. */
+#include "engine/client/lock/lease_owner.h"
 #include "engine/client/lock/lock.h"
 #include "tests/support/client/writers.h"
 #include "tests/support/cmocka.h"
@@ -129,6 +130,45 @@ static void wait_does_not_count_for_a_new_holder_of_the_same_epochs(void **state
     assert_takeover("job");
 }
 
+static void standby_finds_a_new_lease_that_its_interrupted_search_has_passed(void **state)
+{
+    (void)state;
+    uint64_t lease_session = locks[STANDBY].lease_session;
+    locks[STANDBY] = (struct lock){0};
+    begin(STANDBY, "job", LEASE_NS);
+    while (locks[STANDBY].next_class < lease_class_of(LEASE_NS)) {
+        step(STANDBY);
+    }
+    give_up(STANDBY);
+    session_model_expire(f->model, locks[HOLDER].acquisition.reply.session);
+    session_model_expire(f->model, lease_session);
+    f->now_ns += 10 * LEASE_NS;
+    hold("job", LEASE_NS * 3 / 4);
+    assert_takeover("job");
+}
+
+static void attempts_shorter_than_a_search_break_a_lock_without_a_lease(void **state)
+{
+    (void)state;
+    locks[HOLDER] = (struct lock){0};
+    begin(HOLDER, "other", LEASE_NS);
+    while (locks[HOLDER].step != LOCK_STEP_ACQUIRE) {
+        step(HOLDER);
+    }
+    const uint64_t end_ns = f->now_ns + LEASE_NS;
+    begin(STANDBY, "other", LEASE_NS);
+    while (locks[STANDBY].state != LOCK_HELD) {
+        uint32_t before = locks[STANDBY].next_class;
+        step(STANDBY);
+        if (locks[STANDBY].next_class > before) {
+            give_up(STANDBY);
+            begin(STANDBY, "other", LEASE_NS);
+        }
+        assert_true(f->now_ns < end_ns + LEASE_NS);
+    }
+    assert_true(f->now_ns >= end_ns);
+}
+
 static void standby_learns_the_longer_lease_of_a_holder_with_the_same_token(void **state)
 {
     (void)state;
@@ -150,6 +190,10 @@ int main(void)
                                         start, end),
         cmocka_unit_test_setup_teardown(
             standby_learns_the_longer_lease_of_a_holder_with_the_same_token, start, end),
+        cmocka_unit_test_setup_teardown(
+            standby_finds_a_new_lease_that_its_interrupted_search_has_passed, start, end),
+        cmocka_unit_test_setup_teardown(attempts_shorter_than_a_search_break_a_lock_without_a_lease,
+                                        start, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
