@@ -201,6 +201,9 @@ uint64_t raft_held_index(const struct raft *r)
         !leader_may_change_members(r)) {
         return r->commit_index;
     }
+    if (!membership_votes(r, r->config.self)) {
+        return r->commit_index; /* A removed leader may have left an only voter. */
+    }
     uint64_t index = r->terms.last_index;
     for (raft_set rest = others; rest != 0; rest &= rest - 1) {
         index = min_u64(index, r->peers[set_first(rest)].held_index);

@@ -50,6 +50,23 @@ static void only_voter_holds_nothing(void **state)
     assert_int_equal(raft_held_index(core.raft), raft_last(core.raft).index - 1);
 }
 
+/* A removed leader goes on until it has handed over, but its copy has no vote. */
+static void removed_leader_is_no_second_voter(void **state)
+{
+    (void)state;
+    core_prepare(2);
+    core_start();
+    core_lead_and_commit();
+    core_acks(COMMITTED);
+    propose_change((struct raft_change){RAFT_REMOVE, 1});
+    propose(NULL);
+    report_held(2);
+    const struct raft_message append = core_heartbeat(2);
+    core_answer(&append, true, COMMITTED + 1);
+    assert_true(raft_is_leader(core.raft));
+    assert_int_equal(raft_held_index(core.raft), COMMITTED + 1);
+}
+
 static void nothing_is_held_under_an_uncommitted_configuration(void **state)
 {
     (void)state;
@@ -105,6 +122,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CORE_TEST(entry_is_held_only_with_the_last_voter_and_does_not_commit, core_five_nodes),
         CORE_TEST(only_voter_holds_nothing, core_one_node),
+        CORE_TEST(removed_leader_is_no_second_voter, NULL),
         CORE_TEST(nothing_is_held_under_an_uncommitted_configuration, core_three_nodes),
         CORE_TEST(nothing_is_held_before_the_first_commit_of_a_term, core_three_nodes),
         CORE_TEST(learner_need_not_hold_an_entry, core_three_nodes),
