@@ -48,6 +48,7 @@ class AsyncClient:
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
             net, group_count, ack)
         self._driver: Optional[Driver] = None
+        self._is_closing = False  # The last flush has begun, and would miss further records.
         self._is_locking = False  # A lock() block has begun.
 
     async def __aenter__(self) -> AsyncClient:
@@ -74,17 +75,18 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Close the client at once: it sends nothing more. Pending appends raise Unknown.
-        With `ack="early"` it flushes first."""
+        With `ack="early"` it refuses further appends, and flushes first."""
         try:
             if self._must_flush():
+                self._is_closing = True
                 await self.flush()
         finally:
             self._close_now()
 
     def _must_flush(self) -> bool:
         driver = self._driver
-        return (driver is not None and not driver.is_closed and driver.connection is not None and
-                driver.connection.is_early)
+        return (driver is not None and not driver.is_closed and self._settings.ack == "early" and
+                (driver.connection is not None or self.pending > 0))
 
     def _close_now(self) -> None:
         if self._driver is None or not self._driver.is_closed:
@@ -120,6 +122,8 @@ class AsyncClient:
     def _queue(self, data: Payload, expect: Optional[int],
                future: Optional[OffsetFuture] = None) -> Entry:
         driver = self._get_driver()
+        if self._is_closing:
+            raise closed_error()
         caller = driver.loop.create_future()
         entry = Entry(data, expect, future or caller, caller)
         if self._settings.ack == "early":

@@ -144,6 +144,7 @@ class Client:
                  traceback: Optional[TracebackType]) -> None:
         """A block that ends normally waits for the outcomes of its appends."""
         try:
+            self._connection.is_closing = self._connection.is_early
             if value is None and self._connection.is_usable():
                 self.flush()
             elif self._connection.is_usable():
@@ -153,9 +154,10 @@ class Client:
 
     def close(self) -> None:
         """Close the client at once. Appends without an outcome stay unknown, with a warning.
-        With `ack="early"` it flushes first."""
+        With `ack="early"` it refuses further appends, and flushes first."""
         try:
             if self._connection.is_early and self._connection.is_usable():
+                self._connection.is_closing = True
                 self.flush()
         finally:
             self._close_now()

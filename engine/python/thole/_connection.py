@@ -63,6 +63,7 @@ class Connection:
         self.appends: Dict[int, Outcome] = {}  # Those without an outcome, by tag.
         self.descriptors: List[int] = []  # They are closed with the client.
         self.early = Confirmations()
+        self.is_closing = False  # The last flush has begun, and would miss further records.
         self.is_early = settings.ack == "early"
         self.lookup = _native.Lookup()
         self.settled_count = 0
@@ -194,6 +195,8 @@ class Connection:
         tag = next(self._tags)
         is_known = self._forks == _forks and threading.get_ident() in self.threads
         with self._mutex if is_known else self.exclusive():  # This saves a call for each record.
+            if self.is_closing:
+                raise closed_error()
             try:
                 self.appends[tag] = append  # Before the call: a signal handler may poll after it.
                 # As in call_held(), no call may follow the check of the handle.

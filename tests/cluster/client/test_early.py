@@ -91,6 +91,32 @@ class Python(Three):
             log.append(b"early")
             raise KeyError
 
+    @harness.part("faults")
+    def test_close_refuses_the_appends_that_it_would_not_wait_for(self):
+        log = self.early_client()
+        other = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
+        flush = log.flush
+
+        def flush_and_append():
+            flush()
+            self.assertRaisesRegex(thole.Error, "closed", other.submit(log.append, b"late").result)
+        log.flush = flush_and_append
+        with log:
+            log.append(b"early")
+        self.assertEqual(self.made.read("--linearizable"), [b"first", b"early"])
+
+    @harness.part("faults")
+    @on_a_loop
+    async def test_asyncio_close_flushes_earlier_appends_and_refuses_later_ones(self):
+        for offset, is_open in enumerate([True, False]):
+            log = thole.AsyncClient(self.made.path, ack="early")
+            if is_open:
+                await log.connect()
+            *results, late = await asyncio.gather(log.append(b"early"), log.close(),
+                                                  log.append(b"late"), return_exceptions=True)
+            self.assertEqual(results, [offset, None])
+            self.assertIn("the client is closed", str(late))
+
     @on_a_loop
     async def test_asyncio_flushes_and_raises_at_the_end_of_its_block(self):
         with self.assertRaises(thole.Unconfirmed):
