@@ -172,7 +172,8 @@ enum thole_ack {
      *
      * Records with a condition or under a lock, and large batches, always wait for their commit. A
      * new reader, a lock, and a request for a position, a trim or the end of a session first wait
-     * for the commit of the client's replicated records. */
+     * for the commit of the client's replicated records. If one of them has failed, a request to
+     * trim, or to set or forget a position, returns -EIO until thole_reopen(). */
     THOLE_ACK_EARLY,
 };
 
@@ -506,7 +507,8 @@ int thole_reopen(struct thole *client);
  *     -EINVAL, -EINTR
  *
  * After -EAGAIN, -EINPROGRESS and -EINTR the client still contends, also during thole_poll(). Call
- * thole_lock() again, or give up with thole_unlock().
+ * thole_lock() again, or give up with thole_unlock(). A call that ends while replicated records
+ * await their commit has not begun to contend.
  */
 int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int timeout_ms);
 

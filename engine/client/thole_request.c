@@ -29,6 +29,14 @@ static bool follows_records(enum thole_verb verb)
            verb == THOLE_END_SESSION;
 }
 
+/* Whether the verb says that older records are no longer needed. The client's own records may be
+ * the reason: a snapshot, or the results of what it has read. */
+static bool releases_records(enum thole_verb verb)
+{
+    return steps[verb] == request_trim || verb == THOLE_SET_POSITION ||
+           verb == THOLE_FORGET_POSITION;
+}
+
 /* The time limit of THOLE_LOCK is only for the wait for a holder. */
 static int await_own_records(struct thole_request *request)
 {
@@ -45,6 +53,14 @@ static int advance(struct thole_request *request)
     if (thole_early_ended(client) < request->early_count) {
         return await_own_records(request);
     }
+    if (request->early_count != 0 && releases_records(request->query.verb) &&
+        writer_early_has_failed(client->writer)) {
+        return thole_fail(client, -EIO,
+                          "the request was not sent, because replicated records of this client may "
+                          "be lost or at other offsets: call thole_flush() to learn which, and "
+                          "continue with thole_reopen()");
+    }
+    request->early_count = 0; /* The failure of a later record does not end the request. */
     switch (request->ask.state) {
     case ASK_PENDING:
         return -EINPROGRESS;

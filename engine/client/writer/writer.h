@@ -205,6 +205,9 @@ struct writer_early {
 };
 const struct writer_early *writer_early(const struct writer *writer);
 
+/* Whether one of them has failed since the last writer_reopen(). */
+bool writer_early_has_failed(const struct writer *writer);
+
 /* The sequence number of the newest committed record of this epoch, but below any early outcome
  * that has failed; 0: there is none. */
 uint64_t writer_durable(const struct writer *writer);

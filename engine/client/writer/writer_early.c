@@ -95,3 +95,8 @@ const struct writer_early *writer_early(const struct writer *writer)
 {
     return &writer->early;
 }
+
+bool writer_early_has_failed(const struct writer *writer)
+{
+    return writer->failed_number < writer->queue.head;
+}

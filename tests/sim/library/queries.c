@@ -182,6 +182,9 @@ static bool has_cause(const struct library *library, const struct library_query 
         return looks;
     case -ENOSPC:
         return changes;
+    case -EIO:
+        return (query->verb == THOLE_SET_POSITION || query->verb == THOLE_FORGET_POSITION) &&
+               writer_early(library->program->writing.writer)->failed > 0;
     case -ERANGE:
         return query->verb == THOLE_SET_POSITION;
     default:

@@ -424,6 +424,27 @@ static void changed_offset_fails_each_flush_until_the_session_is_reopened(void *
     assert_int_equal(thole_flush(client), 0);
 }
 
+/* The lost record may be the snapshot that justifies a trim, or the result of what was read. */
+static void failed_record_prevents_trims_and_positions_until_the_session_is_reopened(void **state)
+{
+    (void)state;
+    const enum thole_verb verbs[] = {THOLE_SET_POSITION, THOLE_FORGET_POSITION, THOLE_TRIM,
+                                     THOLE_FORCE_TRIM, THOLE_TRIM_UP_TO_READERS};
+    struct thole_query query = {sizeof query, "mine", 1};
+    lose_two_records_at(UINT64_MAX);
+    assert_int_equal(append_from_another_client(), 0);
+    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
+        query.verb = verbs[i];
+        assert_int_equal(thole_ask(client, &query, NULL), -EIO);
+    }
+    query.verb = THOLE_GET_POSITION;
+    assert_int_equal(thole_ask(client, &query, NULL), -ENOENT);
+    assert_int_equal(thole_reopen(client), 0);
+    query.verb = THOLE_SET_POSITION;
+    assert_int_equal(thole_ask(client, &query, NULL), 0);
+    assert_int_equal(thole_flush(client), -EIO);
+}
+
 static void reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush(void **state)
 {
     (void)state;
@@ -457,6 +478,7 @@ int main(void)
         EARLY_TEST(records_outlive_the_leader_without_their_client, begin),
         EARLY_TEST(client_restores_what_all_nodes_have_lost, begin),
         EARLY_TEST(changed_offset_fails_each_flush_until_the_session_is_reopened, begin),
+        EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened, begin),
         EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
