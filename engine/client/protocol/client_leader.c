@@ -120,7 +120,8 @@ void client_leader_receive(struct client *client, const struct wire_frame *frame
 {
     struct leader_news *news = &client->news;
     if (news->log != client_log_number(client)) {
-        *news = (struct leader_news){.log = client_log_number(client)};
+        *news =
+            (struct leader_news){.log = client_log_number(client), .is_awaited = news->is_awaited};
     }
     if (client->config.watches_log && frame->status_reply.role == WIRE_LEADER &&
         frame->status_reply.term > news->term && client_has_node(client, frame->header.from)) {

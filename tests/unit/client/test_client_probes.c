@@ -210,16 +210,20 @@ static void read_needs_no_timeout_after_a_lost_frame_or_a_new_leader(void **stat
     }
 }
 
+/* `answer` has the number of times that the leader is still at work. */
 static enum ask_progress receive_role(struct ask *ask, const struct wire_frame *reply)
 {
+    uint32_t *repeats = ask->answer;
     ask->leader = reply->status_reply.leader;
-    return reply->status_reply.role == WIRE_LEADER ? ASK_COMPLETE : ASK_NOT_LEADER;
+    if (reply->status_reply.role != WIRE_LEADER) {
+        return ASK_NOT_LEADER;
+    }
+    return (*repeats)-- > 0 ? ASK_IN_PROGRESS : ASK_COMPLETE;
 }
 
-static void ask_reaches_a_new_leader_as_soon_as_that_is_elected(void **state)
+/* Cut the leader off, and ask. Returns for how long the ask outlasted the election. */
+static uint64_t ask_across_election(struct client_world *c, uint32_t repeats)
 {
-    (void)state;
-    struct client_world *c = open_warm();
     struct world *w = c->w;
     struct client *client = c->clients[0].client;
     struct ask ask = {0};
@@ -227,7 +231,7 @@ static void ask_reaches_a_new_leader_as_soon_as_that_is_elected(void **state)
     w->net.lose = lose_apart;
     w->net.context = w;
     ask_begin(&ask, (struct ask_target){.client = client, .timeout_ns = 2000ull * WORLD_MS},
-              &(struct wire_frame){.header.kind = WIRE_STATUS}, receive_role, NULL);
+              &(struct wire_frame){.header.kind = WIRE_STATUS}, receive_role, &repeats);
     uint64_t late_ns = 0;
     while (ask.state == ASK_PENDING) {
         client_world_step(c);
@@ -238,7 +242,27 @@ static void ask_reaches_a_new_leader_as_soon_as_that_is_elected(void **state)
             world_leader(w) != w->apart && world_leader(w) != WORLD_NODES ? WORLD_STEP_NS : 0;
     }
     assert_int_equal(ask.state, ASK_ANSWERED);
-    assert_in_range(late_ns, 0, 20 * WORLD_STEP_NS);
+    return late_ns;
+}
+
+static void ask_reaches_a_new_leader_at_once_and_ends_its_backoff(void **state)
+{
+    (void)state;
+    for (uint32_t repeats = 0; repeats <= 2; repeats += 2) {
+        struct client_world *c = open_warm();
+        assert_in_range(ask_across_election(c, repeats), 0,
+                        20 * WORLD_STEP_NS + 2 * repeats * ASK_COMMIT_NS);
+        client_world_close(c);
+    }
+}
+
+/* That counter ends the waits of its writer, readers and asks. */
+static void client_that_begins_during_an_election_counts_the_winner_as_a_successor(void **state)
+{
+    (void)state;
+    struct client_world *c = client_world_open_watching(world_open(FRAME_BYTES_USUAL, 0), 1);
+    (void)ask_across_election(c, 1);
+    assert_int_equal(client_counters(c->clients[0].client)->successors, 1);
     client_world_close(c);
 }
 
@@ -252,7 +276,8 @@ int main(void)
         cmocka_unit_test(quiet_writer_finds_a_successor_with_its_first_probe),
         cmocka_unit_test(probes_follow_a_short_refusal_but_not_a_long_one),
         cmocka_unit_test(read_needs_no_timeout_after_a_lost_frame_or_a_new_leader),
-        cmocka_unit_test(ask_reaches_a_new_leader_as_soon_as_that_is_elected),
+        cmocka_unit_test(ask_reaches_a_new_leader_at_once_and_ends_its_backoff),
+        cmocka_unit_test(client_that_begins_during_an_election_counts_the_winner_as_a_successor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
