@@ -551,7 +551,9 @@ uint64_t raft_epoch(const struct raft *r)
 uint64_t raft_state_write_ns(const struct raft *r, uint64_t now_ns)
 {
     ASSERT(now_ns >= r->now_ns);
-    return max_u64(r->state_write_ns, r->state_in_flight ? now_ns - r->state_submitted_ns : 0);
+    /* Pre-votes need no write. So a past one counts as 0 while they fail. */
+    uint64_t last_ns = r->role == RAFT_PRE_CANDIDATE ? 0 : r->state_write_ns;
+    return max_u64(last_ns, r->state_in_flight ? now_ns - r->state_submitted_ns : 0);
 }
 
 bool raft_bootstrapped(const struct raft *r)

@@ -366,7 +366,7 @@ static bool note_none_can_lead(struct health *health, const struct health_nodes 
     return true;
 }
 
-static void note_no_leader(struct health *health, const struct health_nodes *nodes)
+static void note_no_leader(struct health *health)
 {
     if (health->unknown_leader != 0) {
         health_add(health, FINDING_leader_silent,
@@ -379,9 +379,6 @@ static void note_no_leader(struct health *health, const struct health_nodes *nod
                    health->silent_leader, health_name_nodes(health->naming, names));
         health->implied_count += 2 * health->reachable_count <= health->node_count;
     } else if (2 * health->reachable_count > health->node_count) {
-        if (health_note_slow_votes(health, nodes)) {
-            return;
-        }
         health_add(health, FINDING_no_leader,
                    "no leader: an election is in progress, or the nodes that answer do not "
                    "reach each other, as behind a firewall that drops UDP");
@@ -498,8 +495,12 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
         answers_find(voters->config, voters->answers, health->silent_leader);
     if (silent != NULL && silent->probe != ANSWER_PROBE_REFUSED && !silent->stopped &&
         !silent->refuses_key && !silent->has_bypass_mark) {
-        note_no_leader(health, voters);
+        note_no_leader(health);
         explained = true;
+    }
+    /* A slow disk comes before the silent nodes, because it is why no other node takes over. */
+    if (leader == NULL && named == 0 && !explained) {
+        explained = health_note_slow_votes(health, voters);
     }
     if ((voters->reachable | voters->strays) == 0) {
         health_note_all_silent(health, voters);
@@ -509,7 +510,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
     if (leader != NULL) {
         note_leader(health, voters);
     } else if (!explained && !note_none_can_lead(health, voters)) {
-        note_no_leader(health, voters);
+        note_no_leader(health);
     }
     note_rolled_back(health, voters);
     health->diverged |= find_diverged(health, voters);

@@ -10,6 +10,9 @@
 /* The candidate saves its vote first, and the voters then save theirs. */
 bool health_note_slow_votes(struct health *health, const struct health_nodes *nodes)
 {
+    if (2 * set_count(nodes->reachable) <= nodes->count || nodes->cannot_lead == nodes->reachable) {
+        return false; /* Fast disks would elect no leader either. */
+    }
     char names[HEALTH_NAMES_BYTES];
     char duration[UNITS_TEXT_BYTES];
     raft_set slow = 0;

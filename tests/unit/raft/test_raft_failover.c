@@ -64,6 +64,21 @@ static void candidate_waits_for_its_disk_and_as_long_for_those_of_the_voters(voi
     assert_int_equal(raft_role(core.raft), RAFT_LEADER);
 }
 
+/* Otherwise `check` would blame one slow write for every later partition. */
+static void pre_candidate_reports_no_write_of_the_past(void **state)
+{
+    (void)state;
+    const struct raft_message m = core_vote_request(2, 3, id(2, 3));
+    core_receive(&m);
+    core_drain();
+    core_elapse(STALL_NS);
+    core_state_durable();
+    core_drain();
+    assert_int_equal(raft_state_write_ns(core.raft, core.now_ns), STALL_NS);
+    lose_leader(3);
+    assert_int_equal(raft_state_write_ns(core.raft, core.now_ns), 0);
+}
+
 static uint64_t wait_after_vote_ns(uint64_t term)
 {
     const struct raft_message m = core_vote_request(2, term, id(2, 3));
@@ -185,6 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CORE_TEST(candidate_waits_for_its_disk_and_as_long_for_those_of_the_voters, start),
+        CORE_TEST(pre_candidate_reports_no_write_of_the_past, start),
         CORE_TEST(voter_waits_longer_with_each_failed_term_until_it_has_a_leader, start),
         CORE_TEST(first_round_yields_to_a_longer_log_and_asks_a_shorter_one_again_once, start),
         CORE_TEST(node_that_yields_at_once_still_shows_that_it_has_lost_the_leader, start),

@@ -7,23 +7,46 @@
 #include <string.h>
 
 #define RELEASED LIFELINE_STATES /* The node's report lacks the item. */
+#define FAST_NS  1000000u
+#define SLOW_NS  200000000u
 
-static void election_that_waits_for_a_disk_names_it_and_no_firewall(void **state)
+/* All nodes are candidates, and node 3 took `write_ns` to save its latest vote. */
+static struct world electing(uint64_t write_ns)
 {
-    (void)state;
     struct world w = sound();
     w.config.election_min_ns = 150000000;
     for (uint32_t i = 0; i < NODES; i++) {
         w.answers[i].status.role = WIRE_CANDIDATE;
         w.answers[i].status.leader = 0;
-        set_fact(&w.answers[i], REPORT_election_write_ns, 1000000);
+        set_fact(&w.answers[i], REPORT_election_write_ns, i == 2 ? write_ns : FAST_NS);
     }
+    return w;
+}
+
+static void election_that_waits_for_a_disk_names_it_and_no_firewall(void **state)
+{
+    (void)state;
+    struct world w = electing(FAST_NS);
     judge(&w);
     assert_true(has_note(&w, "firewall"));
-    set_fact(&w.answers[2], REPORT_election_write_ns, 200000000);
+    w = electing(SLOW_NS);
     judge(&w);
     assert_true(has_note(&w, "disk of node 3"));
     assert_false(has_note(&w, "firewall"));
+}
+
+static void line_names_the_disk_although_the_old_leader_is_silent(void **state)
+{
+    (void)state;
+    char line[HEALTH_LINE_BYTES];
+    struct world w = electing(SLOW_NS);
+    w.answers[1].reachable = false;
+    judge(&w);
+    assert_non_null(strstr(health_line(&w.health, line), "disk of node 3"));
+    assert_true(has_note(&w, "node 2 does not answer"));
+    w.answers[0].reachable = false;
+    judge(&w);
+    assert_false(has_note(&w, "disk of node 3"));
 }
 
 /* Node 2 leads. */
@@ -65,6 +88,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(election_that_waits_for_a_disk_names_it_and_no_firewall),
+        cmocka_unit_test(line_names_the_disk_although_the_old_leader_is_silent),
         cmocka_unit_test(
             missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy),
     };
