@@ -21,7 +21,9 @@ struct known_members {
     uint32_t newest_level; /* The feature level of the newest list, committed or not. */
     raft_set learners;
     raft_set retired; /* Nodes that are not in the list. */
-    raft_set heard;   /* Nodes that have sent a frame since the last search. */
+    raft_set
+        joined; /* Nodes that have entered the list, and have run no other process outside it. */
+    raft_set heard; /* Nodes that have sent a frame since the last search. */
     /* By slot. `reported` is a node's address in the list of members. `own` is the address that the
      * node gives for itself when the client reaches it. Behind a forwarded port, both differ from
      * the address that the client uses. */

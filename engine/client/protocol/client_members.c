@@ -142,7 +142,10 @@ static void accept_list(struct client *client, const struct log_report *report)
     const raft_set retired_before = client->members.retired;
     client->members.retired =
         list->level >= LEVEL_MEMBERS ? ~(list->voters | list->outgoing | list->learners) : 0;
-    if ((retired_before & ~client->members.retired) != 0) {
+    /* Two lists may alternate for as long as one is uncommitted, so a process counts only once. */
+    const raft_set entered = retired_before & ~client->members.retired;
+    if ((entered & ~client->members.joined) != 0) {
+        client->members.joined |= entered;
         client_meet_process(client); /* A node has joined, or returned. */
     }
     for (uint32_t i = 0; i < list->count && log_report_has_addresses(report); i++) {

@@ -160,6 +160,8 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
         /* Two processes may answer in turn under the id of a removed node, for ever. */
         if (client_is_member(client, header->from)) {
             client_meet_process(client);
+        } else {
+            client->members.joined &= ~set_of(header->from);
         }
     }
     note_admission(version, frame);

@@ -198,6 +198,32 @@ static void client_follows_a_node_that_is_silent_and_answers_at_the_reported_add
     assert_true(is_at(3, 5));
 }
 
+/* Node 3 leaves the list and returns. Returns how often that restarts the check of groups. */
+static uint64_t leave_and_return(bool has_new_process)
+{
+    const uint64_t before = client_counters(client)->processes_met;
+    list.voters = 0x06;
+    list.index++;
+    reply(1, 1);
+    if (has_new_process) {
+        stores[3]++;
+        reply(3, 3);
+    }
+    list.voters = 0x0e;
+    list.index++;
+    reply(1, 1);
+    return client_counters(client)->processes_met - before;
+}
+
+static void returning_member_counts_once_for_each_of_its_processes(void **state)
+{
+    (void)state;
+    reply(3, 3);
+    assert_int_equal(leave_and_return(false), 1);
+    assert_int_equal(leave_and_return(false), 0);
+    assert_int_equal(leave_and_return(true), 1);
+}
+
 /* The replaced node repeats the new list, but gives its own address for its id. */
 static void client_finds_a_member_although_the_node_that_it_replaced_answers_last(void **state)
 {
@@ -455,6 +481,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             client_finds_a_member_although_the_node_that_it_replaced_answers_last, open_confirmed,
             close_client),
+        cmocka_unit_test_setup_teardown(returning_member_counts_once_for_each_of_its_processes,
+                                        open_confirmed, close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
