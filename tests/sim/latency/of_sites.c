@@ -35,9 +35,9 @@ static double load; /* In bytes a second. */
 static struct crowd writers;
 static uint64_t sample_begin_ns;
 
-static uint64_t duration_ns(double bytes, double bytes_per_s)
+static uint64_t duration_ns(double amount, double amount_per_s)
 {
-    return (uint64_t)(bytes / bytes_per_s * NS_PER_SEC);
+    return (uint64_t)(amount / amount_per_s * NS_PER_SEC);
 }
 
 static void begin_sample(const struct sim *sim)
@@ -85,8 +85,12 @@ static void judge_catch_up(struct sim *sim, uint32_t number, uint32_t follower_c
 {
     const uint64_t contact_ns = sim->swarm.heartbeat_ns + 4 * site_commit_ns(&site);
     double lag = (double)latency_lag_bytes(sim, number) + load * (double)contact_ns / NS_PER_SEC;
-    uint64_t max_ns =
-        SLACK * (contact_ns + duration_ns(lag, site_gain_bytes_per_s(&site, load, follower_count)));
+    const uint64_t index = latency_status(sim, latency_leader(sim)).commit_index;
+    const uint64_t entries = index - min_u64(index, latency_status(sim, number).durable_index);
+    const uint64_t work_ns =
+        max_u64(duration_ns(lag, site_gain_bytes_per_s(&site, load, follower_count)),
+                duration_ns((double)entries, site_gain_entries_per_s(&site)));
+    const uint64_t max_ns = SLACK * (contact_ns + work_ns);
     latency_expect_ns(sim, "the node has caught up after",
                       latency_await_catch_up(sim, number, max_ns), max_ns);
 }

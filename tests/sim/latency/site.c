@@ -134,6 +134,18 @@ double site_gain_bytes_per_s(const struct site *site, double load, uint32_t foll
     return fmin(CATCHUP_BYTES_PER_S, fmin(path, disk_bytes_per_s(world) - 2 * load));
 }
 
+/* Even a light load keeps UNCOMMITTED_MIN new entries on their way. */
+double site_gain_entries_per_s(const struct site *site)
+{
+    const struct world *world = &site->world;
+    if (world->disk_requests_per_s == 0) {
+        return HUGE_VAL;
+    }
+    const double cap = (double)world->disk_requests_per_s;
+    return cap - UNCOMMITTED_MIN /
+                     ((double)(world->node_trip_ns + world->write_ns) / NS_PER_SEC + 1 / cap);
+}
+
 static double passage_ns(const struct world *world, double bytes, uint32_t hop_count)
 {
     return bytes * NS_PER_SEC * (hop_count / flow_bytes_per_s(world) + 1 / disk_bytes_per_s(world));

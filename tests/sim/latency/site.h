@@ -29,6 +29,8 @@ double site_limit_bytes_per_s(const struct site *site);
 double site_reader_bytes_per_s(const struct site *site, double load);
 /* How fast the lag of one among `follower_count` followers can shrink. */
 double site_gain_bytes_per_s(const struct site *site, double load, uint32_t follower_count);
+/* The same in entries, each of which may take one request of the follower's disk. */
+double site_gain_entries_per_s(const struct site *site);
 
 /* From a writer's full request to its outcome, without any queue. */
 uint64_t site_commit_ns(const struct site *site);
