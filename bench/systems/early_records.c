@@ -5,6 +5,7 @@
 #include "engine/base/min_max.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define STATE_BYTES 256ull /* Above what the library keeps for each record. */
 
@@ -18,18 +19,16 @@ int early_records_open(struct early_records *records,
     settings->records_max = min_u32(settings->records_max + kept, WRITER_RECORDS_MAX);
     settings->memory_bytes += (uint64_t)WRITER_WINDOW_BYTES_MAX + kept * STATE_BYTES;
     *records = (struct early_records){.capacity = settings->records_max};
-    if (mem_open(&records->mem, records->capacity * sizeof(uint64_t)) != 0) {
+    records->due_ns = calloc(records->capacity, sizeof *records->due_ns);
+    if (records->due_ns == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
     }
-    records->due_ns = mem_alloc(&records->mem, "due times", records->capacity, sizeof(uint64_t), 8);
     return 0;
 }
 
 void early_records_close(struct early_records *records)
 {
-    if (records->due_ns != NULL) {
-        mem_close(&records->mem);
-    }
+    free(records->due_ns);
 }
 
 int early_records_confirm(struct early_records *records,

@@ -7,7 +7,6 @@
 #include "engine/client/thole_embed.h"
 
 struct early_records {
-    struct mem mem;
     uint64_t *due_ns; /* A ring: those of the early outcomes [confirmed, replicated). */
     uint32_t capacity;
     uint64_t confirmed;
