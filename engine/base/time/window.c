@@ -98,7 +98,8 @@ static void shrink_for_loss(struct window *window, uint64_t now_ns)
     bool is_close = is_cautious(window) && window->clean_rounds > 0 &&
                     window->bytes / 4 >= HEAVY_LOSSES * FRAME_BYTES_USUAL;
     uint32_t bytes = window->bytes - window->bytes / (is_close ? 4 : 2);
-    if (window_is_paced(window) &&
+    /* A throttled rate only halves, so that it recovers in less time than it took to fall. */
+    if (window->state == WINDOW_PACED &&
         100 * window->lost_frames > OVERRUN_PERCENT * window->sent_frames) {
         bytes = window->bytes / OVERRUN_DIVISOR;
         window->state = bytes < window->limits.bytes_min ? WINDOW_THROTTLED : WINDOW_PACED;

@@ -255,7 +255,7 @@ static void only_a_loss_above_forty_percent_throttles(void **state)
     assert_int_equal(sender.window.period_ns, NS_PER_MS);
     assert_true(lose(&sender, 8, 19));
     assert_int_equal(sender.window.period_ns, 8 * NS_PER_MS);
-    assert_true(lose(&sender, 8, 100));
+    assert_true(lose(&sender, 8, 8));
     assert_int_equal(sender.window.period_ns, 16 * NS_PER_MS);
 }
 
