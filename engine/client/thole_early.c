@@ -1,4 +1,4 @@
-/* thole_early.c: the public library tells a program what has become of its early outcomes. */
+/* thole_early.c: the public library reports what has become of its early outcomes. */
 #include "engine/client/thole_internal.h"
 
 #include <errno.h>

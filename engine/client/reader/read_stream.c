@@ -451,7 +451,7 @@ static uint64_t overdue_ns(const struct read_stream *stream)
     return expects_frames(stream) ? retry_ns(stream, last_exchange_ns(stream)) : UINT64_MAX;
 }
 
-/* At the end of the log, only a question tells a dead node from a writer that has stopped. The
+/* At the end of the log, only a question separates a dead node from a writer that has stopped. The
  * questions back off with the time since the last records. */
 static uint64_t stopped_ns(const struct read_stream *stream)
 {

@@ -27,7 +27,7 @@ union target {
     uint64_t word;
 };
 
-/* It tells the node from any other program on its port, and does not reveal the cluster id. */
+/* It distinguishes the node from other programs on its port, and does not reveal the cluster id. */
 static uint64_t greeting_of(const struct lifeline *line, uint8_t node)
 {
     return siphash((struct siphash_key){{line->config.cluster->cluster}}, &node, sizeof node);

@@ -1,4 +1,4 @@
-/* lifeline.h: tells a follower at once that the process of its leader has ended.
+/* lifeline.h: notifies a follower at once that the process of its leader has ended.
  *
  * A *lifeline* is an idle TCP connection to the leader, whose kernel closes it with the process.
  * Each group listens on the TCP port with the number of its UDP port (listener.h), and connects to
