@@ -101,6 +101,7 @@ struct lasting_faults {
 static struct lasting_faults find_faults(const struct sim *sim)
 {
     struct lasting_faults faults = {0};
+    const uint64_t lost_index = liveness_lost_index(sim);
     raft_set members = configuration_members(&sim->members.applied.core);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *node = &sim->nodes[i];
@@ -114,6 +115,10 @@ static struct lasting_faults find_faults(const struct sim *sim)
         faults.behind |= node->state == SIM_UP && !sim_node_keeps_up(sim, i) ? member : 0;
         /* The others have trimmed the entries that would repair it. */
         faults.damaged |= node->rotted ? faults.behind & member : 0;
+        /* With larger segments than theirs, a log keeps such entries although it does not lag. */
+        bool keeps_lost = lost_index > node->disk.superblock.start_index &&
+                          sim_disk_is_rotten(&node->disk, lost_index);
+        faults.damaged |= keeps_lost ? member : 0;
     }
     return faults;
 }

@@ -263,33 +263,42 @@ static uint32_t find_unfinished(const struct sim *sim, uint64_t nodes, const uin
     return 0;
 }
 
-static void scrub_await(struct sim *sim, uint64_t nodes)
-{
-    uint64_t passes[SIM_NODES_MAX] = {0};
-    uint64_t until_ns = sim->now_ns + ROT_TIMEOUT_NS;
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-        passes[i] = node->state == SIM_UP ? replica_counters(node->replica)->scrub_passes : 0;
-    }
-    while (find_unfinished(sim, nodes, passes) != 0) {
-        if (sim->now_ns >= until_ns) {
-            sim_violation(sim, "after all faults ended the scrubber of node %u left damaged ranges",
-                          find_unfinished(sim, nodes, passes));
-        }
-        sim_step(sim);
-    }
-}
-
 /* A log stays damaged if it has a lost entry, or if it stays behind what the others have trimmed.
  * check_end() passes over it. */
-static void verify(struct sim *sim)
+static uint64_t find_curable(const struct sim *sim)
 {
     uint64_t lost_index = liveness_lost_index(sim);
     uint64_t curable = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count && sim->is_live; i++) {
         curable |= (uint64_t)(sim->nodes[i].disk.superblock.start_index >= lost_index) << i;
     }
-    scrub_await(sim, curable);
+    return curable;
+}
+
+/* Returns the nodes whose logs must be intact now. */
+static uint64_t scrub_await(struct sim *sim)
+{
+    uint64_t nodes = find_curable(sim);
+    uint64_t passes[SIM_NODES_MAX] = {0};
+    uint64_t until_ns = sim->now_ns + ROT_TIMEOUT_NS;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        passes[i] = node->state == SIM_UP ? replica_counters(node->replica)->scrub_passes : 0;
+    }
+    while (find_unfinished(sim, nodes, passes) != 0 && sim->now_ns < until_ns) {
+        sim_step(sim);
+    }
+    nodes &= find_curable(sim); /* A node may have trimmed the last intact copy meanwhile. */
+    if (find_unfinished(sim, nodes, passes) != 0) {
+        sim_violation(sim, "after all faults ended the scrubber of node %u left damaged ranges",
+                      find_unfinished(sim, nodes, passes));
+    }
+    return nodes;
+}
+
+static void verify(struct sim *sim)
+{
+    uint64_t curable = scrub_await(sim);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node->state == SIM_UP) {
