@@ -45,7 +45,7 @@ class Cluster:
         self.leader = 1
         self.changes_after = None  # After this many pages, the next node leads.
         self.ends = []  # For each END how it is answered: a status, or None. Then OK.
-        self.asked = []  # What each END named.
+        self.asked = []  # What each END to the leader named.
         self.old = False  # Version 0.1.0.
         self.knows_committed = True  # Otherwise the leader lists no sessions.
         self.facts = {b"port.mtu": 1500}
@@ -81,8 +81,10 @@ class Cluster:
         return struct.pack("<IIIBBH", len(self.sessions), self.names_max, self.level, node, 1,
                            len(listed)) + b"".join(session.packed() for session in listed)
 
-    def end(self, number):
+    def end(self, node, number):
         """The answer to END, or None: it is lost."""
+        if node != self.leader:
+            return struct.pack("<QQIBBxx", 0, 0, 0, NOT_LEADER, self.leader)
         self.asked.append(number)
         status = self.ends.pop(0) if self.ends else OK
         found = [session for session in self.sessions if session.number == number]
@@ -114,7 +116,7 @@ class Node(threading.Thread):
         if kind == SESSIONS and not self.cluster.old:
             return SESSIONS_REPLY, self.cluster.page(self.number, struct.unpack("<Q", fixed)[0])
         if kind == END and not self.cluster.old:
-            return OPEN_REPLY, self.cluster.end(struct.unpack("<Q", fixed)[0])
+            return OPEN_REPLY, self.cluster.end(self.number, struct.unpack("<Q", fixed)[0])
         return 0, None
 
     def run(self):
@@ -204,10 +206,13 @@ class Sessions(Commands):
         self.assertEqual(len(cluster.sessions), PAGE + 4)
 
     def test_a_lost_answer_and_a_busy_leader_are_asked_again(self):
-        for ends in [None], [BUSY, BUSY], [NOT_LEADER, None]:
+        def run_in_time():
             cluster = Cluster(self.many(3))
             cluster.ends = list(ends)
             done = self.run_with(cluster, "--end", "name 2", "--json")
+            return None if cluster.was_late else (cluster, done)
+        for ends in [None], [BUSY, BUSY], [NOT_LEADER, None]:
+            cluster, done = harness.wait_for(run_in_time, "nodes that answer in time")
             self.assert_exit(done, 0)
             self.assertEqual(self.object_of(done), {
                 "name": "name 2", "next": 3, "epoch": 1, "newest_offset": 101,

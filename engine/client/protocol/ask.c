@@ -125,9 +125,8 @@ static uint32_t poll_ask(struct ask *ask, uint64_t now_ns)
     }
     if (has_new_leader(ask)) {
         ask->successors = ask->target.client->counters.successors;
-        ask->send_ns = ask->target.from_ns;
+        renew(ask, ask->target.from_ns);
         backoff_end(&ask->backoff);
-        ask->sent_to = 0;
         ask->page_node = 0;
     }
     wait_limit_poll(&ask->limit, now_ns);

@@ -175,6 +175,20 @@ static void ask_follows_the_leader_until_it_is_done(void **state)
     assert_int_equal(asks_deadline_ns(f->client), UINT64_MAX);
 }
 
+static void late_refusal_does_not_void_the_request_to_a_new_leader(void **state)
+{
+    struct fixture *f = *state;
+    struct ask ask = {0};
+    struct wire_frame frame;
+    begin_trim(f, &ask, &frame);
+    client_set_leader(f->client, 2);
+    f->client->counters.successors++;
+    poll_all(f);
+    reply_trim(f, 1, WIRE_TRIM_NOT_LEADER);
+    reply_trim(f, 2, WIRE_TRIM_DONE);
+    assert_int_equal(ask.state, ASK_ANSWERED);
+}
+
 static void cancelled_ask_sends_and_writes_nothing(void **state)
 {
     struct fixture *f = *state;
@@ -387,6 +401,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(ask_follows_the_leader_until_it_is_done, open_fixture,
                                         close_fixture),
+        cmocka_unit_test_setup_teardown(late_refusal_does_not_void_the_request_to_a_new_leader,
+                                        open_fixture, close_fixture),
         cmocka_unit_test_setup_teardown(cancelled_ask_sends_and_writes_nothing, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(ask_times_out_only_while_the_client_runs, open_fixture,
