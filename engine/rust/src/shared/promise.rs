@@ -15,9 +15,12 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// So many errors in a row are ready at their first poll, for programs that poll only once.
+const PROMPT_ERRORS_MAX: u32 = 32;
+
 thread_local! {
-    /// The last result that this thread has got was an error.
-    static HAS_FAILED: Cell<bool> = Cell::new(false);
+    /// How many of the last results that this thread has got were errors.
+    static ERROR_COUNT: Cell<u32> = Cell::new(0);
 }
 
 /// Whether the program learns a result.
@@ -100,13 +103,15 @@ impl<T> Reply<T> {
     ) -> Poll<Result<T>> {
         let mut slot = lock(&self.0);
         let was_pending = mem::replace(&mut slot.was_pending, true);
-        if matches!(slot.result, Some(Err(_))) && !was_pending && HAS_FAILED.with(Cell::get) {
+        let error_count = ERROR_COUNT.with(Cell::get);
+        if matches!(slot.result, Some(Err(_))) && !was_pending && error_count >= PROMPT_ERRORS_MAX {
             drop(slot);
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
         if let Some(result) = get(&mut slot.result) {
-            HAS_FAILED.with(|has_failed| has_failed.set(result.is_err()));
+            let raised = error_count.saturating_add(1);
+            ERROR_COUNT.with(|count| count.set(if result.is_err() { raised } else { 0 }));
             slot.was_pending = false;
             slot.notice = Notice::Seen;
             return Poll::Ready(result);

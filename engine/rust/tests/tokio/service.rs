@@ -138,6 +138,13 @@ async fn a_repeated_error_leaves_the_executor_free() -> Result<()> {
     let log = patient(&node);
     let (lock, mut tail) = (log.lock("job", DAY).await?, log.read(0));
     log.close().await?;
+    for count in 0..32 {
+        tokio::select! {
+            biased;
+            result = log.append(b"late") => assert!(result.is_err()),
+            _ = async {} => panic!("error {count} is not ready at once"),
+        }
+    }
     for kind in 0..5 {
         let retries = async {
             for _ in 0..3 {
