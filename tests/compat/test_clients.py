@@ -35,22 +35,29 @@ CRATE_VERSION = {
     "Rust.test_the_tests_of_the_crate_pass":
         "It wants equal versions of crate and library. `Crate` below runs those tests.",
 }
+STRUCTURE_SIZES = {
+    "FromC.test_the_binding_declares_what_the_header_does":
+        "It wants equal versions of binding and header. test_programs.py compares the layouts.",
+}
 # By version and file: the cases that cannot pass, and why.
 EXCEPTED_CASES = {
     ("0.4.0", "client/library"): {
         "FromPython.test_wrong_options_are_named":
             "Since 0.5.0 messages name `settings` instead of `options`.",
+        **STRUCTURE_SIZES,
     },
     ("0.4.0", "client/times"): {
         "Backups.test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level":
             "An upgrade now leads to level 6, whose backups have format 4.",
     },
     ("0.5.0", "client/languages"): CRATE_VERSION,
+    ("0.5.0", "client/library"): STRUCTURE_SIZES,
     ("0.6.0", "client/forks"): {
         "Forks.test_a_second_child_takes_the_session_only_by_reopening_it":
             "Only 0.6.0 fenced that child, which kept a supervisor from restarting its worker.",
     },
     ("0.6.0", "client/languages"): CRATE_VERSION,
+    ("0.6.0", "client/library"): STRUCTURE_SIZES,
 }
 
 
