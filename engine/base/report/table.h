@@ -114,7 +114,8 @@
       "On a leader: members whose entries mostly wait for the leader's disk, port or CPU.") \
     X(lag, by_path, NODES, "On a leader: members whose entries mostly wait for the network.") \
     X(election, write_ns, NUMBER, \
-      "How long the disk took to save the latest term or vote, or has been saving it.") \
+      "How long the disk took to save the latest term or vote, or has been saving it. A " \
+      "pre-candidate reports only a write in flight.") \
     WORD(lifeline, NUMBER, \
       "The TCP connections that show the end of a leader's process. 0: no fault is known; 1: " \
       "they are off; 2: the kernel lacks the node's address; 3: the node cannot listen; 4: it " \

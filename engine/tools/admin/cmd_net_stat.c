@@ -204,9 +204,9 @@ const struct command command_net_stat = {
     .usage = "[-c FILE]",
     .help = "Show what running nodes have counted since they started: frames and packets of their "
             "ports, and every frame, packet and request that was dropped, by its reason. "
+            "A leader also shows the window and the round trip of each follower. "
             "docs/reference/counters.md explains the names. Exits with 0 when every queried node "
-            "answers, "
-            "with 4 when none does, and otherwise with 1."
+            "answers, with 4 when none does, and otherwise with 1."
             "\vExample:\n  thole net stat -c cluster.ini",
     .options = stat_options,
     .arguments = &(struct net_stat){.node = 0},
