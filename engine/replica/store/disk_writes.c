@@ -53,6 +53,14 @@ void replica_write_snapshot(struct replica *r)
     }
 }
 
+/* A volume that new entries keep at its cap of requests never works off a queue of single writes.
+ * So if the others commit without this disk, a short write waits for further entries. */
+static bool disk_has_queue(const struct replica *r)
+{
+    return wal_writes_in_flight(r->wal) >= UNCOMMITTED_USUAL &&
+           raft_commit_index(r->raft) >= wal_durable(r->wal).index + UNCOMMITTED_USUAL / 2;
+}
+
 /* Entries that are adjacent in memory are one write, as far as the log's window allows. */
 uint32_t replica_write_log(struct replica *r)
 {
@@ -76,6 +84,10 @@ uint32_t replica_write_log(struct replica *r)
             at = next;
             last++;
         }
+        if (UNLIKELY(disk_has_queue(r)) && last == r->store->write_last &&
+            bytes < 2 * ENTRY_BYTES_MAX) {
+            break;
+        }
         struct wal_write write = {
             .bytes = slot,
             .position = first->position,
@@ -87,9 +99,7 @@ uint32_t replica_write_log(struct replica *r)
             break;
         }
         r->store->write_first = last + 1;
-        r->store->profile.writes++;
-        r->store->profile.pages += bytes / PAGE_BYTES;
-        r->store->profile.in_flight_sum += wal_writes_in_flight(r->wal);
+        r->store->in_flight_sum += wal_writes_in_flight(r->wal);
         writes++;
     }
     return writes;
@@ -103,7 +113,11 @@ uint64_t replica_queued_index(const struct replica *r)
 struct replica_write_profile replica_write_profile(const struct replica *r)
 {
     const struct wal_counters *written = wal_counters(r->wal);
-    struct replica_write_profile profile = r->store->profile;
+    struct replica_write_profile profile = {
+        .writes = written->writes,
+        .pages = written->write_bytes / PAGE_BYTES,
+        .in_flight_sum = r->store->in_flight_sum,
+    };
     profile.padding_bytes = profile.pages * (PAGE_BYTES - sizeof(struct page_mark)) -
                             written->entries * (NODE_HEADER_BYTES + sizeof(struct entry_header)) -
                             written->body_bytes;

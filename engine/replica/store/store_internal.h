@@ -64,7 +64,7 @@ struct store_state {
      * log in memory. None: write_first is write_last + 1. */
     uint64_t write_first;
     uint64_t write_last;
-    struct replica_write_profile profile;
+    uint64_t in_flight_sum; /* For replica_write_profile(). */
 
     /* What the core knows of the disk. It never counts an entry as durable before the wal does. */
     struct wal_durable reported_durable;

@@ -93,6 +93,16 @@ static void catch_up_beside_bulk(struct sim *sim)
     restart_follower(sim, (struct outage){0, 50 * NS_PER_MS, NS_PER_SEC, 200 * NS_PER_MS});
 }
 
+/* New entries alone use every request that the volume allows. */
+static void catch_up_at_the_cap_of_requests(struct sim *sim)
+{
+    site = site_make(SITE_SMALL_VOLUME, NULL);
+    site.world.disk_requests_per_s = 1000;
+    world_apply(&site.world, sim);
+    restart_follower(
+        sim, (struct outage){10 * MEGABYTE, 300 * NS_PER_MS, 200 * NS_PER_MS, 12 * NS_PER_MS});
+}
+
 static void late_reader(struct sim *sim)
 {
     latency_fill(sim, 32 * MIB);
@@ -151,6 +161,7 @@ const struct latency_event latency_events_of_clouds[] = {
     {"cloud_catch_up_on_a_large_volume", catch_up_on_a_large_volume, prepare_long_log},
     {"cloud_catch_up_beside_a_reader", catch_up_beside_a_reader, prepare_long_log},
     {"cloud_catch_up_beside_bulk", catch_up_beside_bulk, prepare_long_log},
+    {"cloud_catch_up_at_the_cap_of_requests", catch_up_at_the_cap_of_requests, prepare_short_log},
     {"cloud_late_reader", late_reader, prepare_long_log},
     {"cloud_reordering_between_nodes", reordering_between_nodes, prepare_short_log},
     {"cloud_reordering_everywhere", reordering_everywhere, prepare_short_log},
