@@ -134,6 +134,11 @@ static struct replica_config replica_config(const struct cluster_local *cluster,
     config.stopped_ns = &cluster->loop.clocks[CLUSTER_REPLICAS_SET].stopped_ns;
     config.log_memory_bytes = LOG_MEMORY_BYTES;
     config.retention_bytes = cluster->options->retention_bytes;
+    if (!cluster->options->memory && cluster->slow_disk.delay_ns == 0) {
+        struct disk_device device;
+        disk_device_read(&device, cluster->folder);
+        config.disk_flushes = device.durability.means == DURABILITY_FLUSH;
+    }
     config.seed = cluster->options->seed * NODES_MAX + number;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         config.nodes[i] = (struct replica_node){(uint8_t)(i + 1), cluster->ports.addresses[i]};

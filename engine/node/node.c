@@ -344,6 +344,8 @@ void node_run(struct node *node)
     fill_replica_config(&node->config, &replica);
     add_address_texts(node, &replica);
     replica.group_count = node->config.file->group_count;
+    replica.disk_flushes = /* The delays of a slow disk overlap. */
+        node->config.slow == NULL && node->device.durability.means == DURABILITY_FLUSH;
     /* A packet socket repeats for ever what a veth refuses. */
     replica.host = open_stats(node);
     replica.iterations = &node->loop.usage.iterations;

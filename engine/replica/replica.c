@@ -63,6 +63,7 @@ struct replica *replica_create(struct mem *mem,
         r->replicated.sessions.idle_ns = config->session_idle_ns;
     }
     batcher_init(&r->batcher, mem);
+    r->batcher.disk_flushes = config->disk_flushes;
     if (config->small_entries_per_s != 0) {
         r->batcher.small_gap_ns = NS_PER_SEC / config->small_entries_per_s;
     }

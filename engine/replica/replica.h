@@ -62,6 +62,7 @@ struct replica_config {
     struct replica_node nodes[NODES_MAX];
     CONFIG_SETTINGS;
     bool catches_up_when_idle;       /* Catch-up has no limit while commits leave the disk idle. */
+    bool disk_flushes;               /* Each write waits for a flush of the disk's cache. */
     uint64_t log_memory_bytes;       /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
     uint64_t session_idle_ns;        /* 0: SESSION_IDLE_NS. Tests shorten it. */
     uint64_t checkpoint_every_bytes; /* 0: as limits.h says. Tests shorten it. */

@@ -148,8 +148,12 @@ batcher_check_pace(struct batcher *batcher, const struct replica_context *contex
         return PACE_WAITS;
     }
     const struct pipeline pipeline = pipeline_of(batcher, context);
+    /* The kernel sends one flush at a time to a disk's queue, so a further write would wait for the
+     * next one. Only an early client gains from such a write. */
+    const bool may_overlap = batcher->has_early || !batcher->disk_flushes;
     uint64_t busy_ns =
-        gate_overlap_ns(&batcher->gate, pipeline, unanswered_count(batcher, context));
+        may_overlap ? gate_overlap_ns(&batcher->gate, pipeline, unanswered_count(batcher, context))
+                    : UINT64_MAX;
     uint64_t idle_ns = gate_paced_ns(&batcher->gate, pipeline);
     batcher->paced_ns = context->now_ns < idle_ns ? min_u64(idle_ns, busy_ns) : busy_ns;
     return context->now_ns >= busy_ns   ? PACE_ALLOWS

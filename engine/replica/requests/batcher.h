@@ -97,6 +97,7 @@ struct batcher {
     uint64_t small_gap_ns;
     uint64_t small_due_ns; /* The gate holds such an entry until then. */
     uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_check_pace(). */
+    bool disk_flushes;     /* As in struct replica_config. */
     struct gate gate;
     struct batcher_cutting cutting;
 };

@@ -61,6 +61,27 @@ static void open_entry_grows_while_the_gate_is_closed(void **state)
     assert_int_equal(log_entry(&f->log, f->log.last.index)->record_count, 50);
 }
 
+static void disk_that_flushes_gets_overlapping_writes_only_for_early_clients(void **state)
+{
+    struct batcher_fixture *f = *state;
+    for (uint32_t i = 0; i < UNCOMMITTED_MIN; i++) {
+        assert_true(append(f, 100));
+        assert_true(batcher_seal_if_allowed(f));
+    }
+    assert_true(append(f, 100));
+    f->batcher.gate.commit_ns = 1000000;
+    f->context.now_ns += f->batcher.gate.commit_ns;
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+    f->batcher.disk_flushes = true;
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+
+    uint8_t records[PAGE_BYTES];
+    struct wire_frame frame = request(f, records, 100);
+    frame.request.early = true;
+    batcher_fixture_receive(f, &frame);
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+}
+
 static void gate_allows_more_uncommitted_entries_while_they_are_full(void **state)
 {
     struct batcher_fixture *f = *state;
@@ -173,6 +194,9 @@ int main(void)
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(open_entry_grows_while_the_gate_is_closed, batcher_setup,
                                         batcher_teardown),
+        cmocka_unit_test_setup_teardown(
+            disk_that_flushes_gets_overlapping_writes_only_for_early_clients, batcher_setup,
+            batcher_teardown),
         cmocka_unit_test_setup_teardown(gate_allows_more_uncommitted_entries_while_they_are_full,
                                         batcher_setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(full_log_refuses_client_entries_and_keeps_a_reserve,
