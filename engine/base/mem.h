@@ -35,9 +35,9 @@ struct mem {
  * -ENOMEM. */
 MUST_USE int mem_open(struct mem *mem, uint64_t bytes);
 
-/* The same in transparent huge pages, where the kernel offers them. For a replica: its log touches
- * a new page for each entry, which would miss the TLB. The call may wait until the kernel has
- * compacted memory. */
+/* The same in transparent huge pages, where the kernel offers them. For users that would miss the
+ * TLB, such as a replica, whose log touches a new page for each entry. The call may wait until the
+ * kernel has compacted memory. */
 MUST_USE int mem_open_huge(struct mem *mem, uint64_t bytes);
 
 /* Like mem_open(), but a page takes memory only from its first use on. For room that most programs

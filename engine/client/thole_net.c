@@ -98,6 +98,14 @@ static int choose_port(const char *net,
     return result;
 }
 
+bool thole_net_is_dpdk(const char *net, const struct thole_setup *setup)
+{
+    struct client_port_config port = {0};
+    struct fault fault; /* thole_net_open() reports it. */
+    return setup->port == NULL && choose_port(net, setup, &port, &fault) == 0 &&
+           port.spec.kind != NIC_UDP;
+}
+
 int thole_net_open(struct thole *client,
                    struct mem *mem,
                    const char *net,

@@ -393,7 +393,10 @@ static int open_plan(struct thole **out,
                      struct fault *fault)
 {
     struct mem mem;
-    int result = mem_open(&mem, plan_bytes(plan));
+    /* Without system calls, a thread that polls many clients mostly waits for misses of the TLB. */
+    int result = thole_net_is_dpdk(settings->net, plan->setup)
+                     ? mem_open_huge(&mem, plan_bytes(plan))
+                     : mem_open(&mem, plan_bytes(plan));
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client: %llu bytes are needed",
                   (unsigned long long)plan_bytes(plan));
