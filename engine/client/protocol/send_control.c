@@ -43,6 +43,16 @@ void send_control_restart(struct send_control *control)
     }
 }
 
+/* The age may include a failover. If every request so far was repeated, there is no shortest round
+ * trip, but the OPEN has given an estimate. */
+void send_control_bound_rtt(struct send_control *control, uint64_t age_ns)
+{
+    const bool needs_estimate =
+        control->shortest_ns == UINT64_MAX && control->trip.smoothed_ns != 0;
+    const uint64_t rtt_ns = needs_estimate ? control->trip.smoothed_ns : control->shortest_ns;
+    window_bound_rtt(&control->window, min_u64(age_ns, rtt_ns));
+}
+
 /* ---- The delay. ---- */
 
 uint64_t send_control_delay_ns(const struct send_control *control, uint64_t now_ns)

@@ -41,6 +41,9 @@ void send_control_init(struct send_control *control,
 /* Return to the initial window, because congestion did not cause the losses so far. */
 void send_control_restart(struct send_control *control);
 
+/* A request of this age has a reported loss. Give the window a bound of the path's round trip. */
+void send_control_bound_rtt(struct send_control *control, uint64_t age_ns);
+
 /* Note that the sender has made progress. `was_crowded`: the sender has waited for the same node
  * throughout, so the wait indicates load and sets the delay. */
 void send_control_progress(struct send_control *control, bool was_crowded, uint64_t now_ns);

@@ -33,8 +33,7 @@ void writer_count_lost(struct writer *writer,
                        uint32_t frames,
                        uint64_t sent_ns)
 {
-    window_bound_rtt(&writer->control.window,
-                     min_u64(writer->now_ns - request->begun_ns, writer->control.shortest_ns));
+    send_control_bound_rtt(&writer->control, writer->now_ns - request->begun_ns);
     request->gap.lost_frames += frames;
     if (request->gap.due_ns == 0) {
         (void)window_lost(&writer->control.window, frames, sent_ns, writer->now_ns);

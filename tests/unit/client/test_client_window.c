@@ -248,6 +248,21 @@ static void add_round_trips(struct round_trip *trip, uint64_t took_ns, uint32_t 
     }
 }
 
+static void age_of_a_first_request_does_not_set_the_slowest_pace(void **state)
+{
+    (void)state;
+    path_init(NS_PER_MS, BYTES_MAX);
+    struct window *window = &path.control.window;
+    round_trip_add(&path.control.trip, NS_PER_MS);
+    for (uint64_t now_ns = NS_PER_SEC; now_ns < 20 * NS_PER_SEC; now_ns += NS_PER_SEC) {
+        send_control_bound_rtt(&path.control, now_ns);
+        window_sent(window, 40, 0);
+        assert_true(window_lost(window, 39, now_ns, now_ns));
+    }
+    assert_int_equal(window->state, WINDOW_THROTTLED);
+    assert_int_equal(window->period_ns, 50 * NS_PER_MS);
+}
+
 static void timeout_follows_the_formula_of_tcp(void **state)
 {
     (void)state;
@@ -421,6 +436,7 @@ int main(void)
         cmocka_unit_test(congestion_halves_the_window_once_for_all_that_was_in_flight),
         cmocka_unit_test(window_grows_by_an_eighth_after_it_has_shrunk),
         cmocka_unit_test(window_does_not_double_while_round_trips_rise),
+        cmocka_unit_test(age_of_a_first_request_does_not_set_the_slowest_pace),
         cmocka_unit_test(timeout_follows_the_formula_of_tcp),
         cmocka_unit_test(timeout_lies_above_jitter_and_follows_a_change),
         cmocka_unit_test(pause_of_the_client_is_soon_forgotten),
