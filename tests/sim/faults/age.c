@@ -26,8 +26,24 @@ static bool all_keep_up(const struct sim *sim)
     return all;
 }
 
+/* A stall postpones requests beyond the end of the faults. The wait for progress usually outlasts
+ * them, but a full log excuses that wait. */
+static void await_requests(struct sim *sim, const struct sim_node *node)
+{
+    const uint64_t end_order = node->disk.order;
+    for (uint32_t i = 0; i < DISK_QUEUE_MAX; i++) {
+        const struct sim_io *io = &node->disk.ios[i];
+        while (node->state == SIM_UP && io->used && io->order < end_order) {
+            sim_step(sim);
+        }
+    }
+}
+
 static void verify(struct sim *sim)
 {
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        await_requests(sim, &sim->nodes[i]);
+    }
     if (!sim->is_live || !upgrade_is_done(sim) || !all_keep_up(sim)) {
         return;
     }
