@@ -87,6 +87,7 @@ struct batcher {
     uint64_t run_tail;        /* The next free place. */
     uint64_t run_early;       /* The runs before this one need no further early reply. */
     bool has_early;           /* The open entry has a run with `is_early`. */
+    bool disk_flushes;        /* As in struct replica_config. */
     struct staging staging;
     /* The leader refuses requests with another admission number. After it has refused a numbered
      * request as full, it raises the number before it accepts the next one. So a late copy of the
@@ -97,7 +98,6 @@ struct batcher {
     uint64_t small_gap_ns;
     uint64_t small_due_ns; /* The gate holds such an entry until then. */
     uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_check_pace(). */
-    bool disk_flushes;     /* As in struct replica_config. */
     struct gate gate;
     struct batcher_cutting cutting;
 };

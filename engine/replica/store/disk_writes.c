@@ -64,15 +64,16 @@ static bool disk_has_queue(const struct replica *r)
 /* Entries that are adjacent in memory are one write, as far as the log's window allows. */
 uint32_t replica_write_log(struct replica *r)
 {
+    struct store_state *store = r->store;
     uint32_t writes = 0;
-    while (r->store->write_first <= r->store->write_last) {
-        const struct log_entry *first = log_entry(&r->log, r->store->write_first);
+    while (store->write_first <= store->write_last) {
+        const struct log_entry *first = log_entry(&r->log, store->write_first);
         ASSERT(first != NULL);
         uint8_t *slot = log_slot(&r->log, first->position);
         uint32_t bytes = log_entry_bytes(first);
-        uint64_t last = r->store->write_first;
+        uint64_t last = store->write_first;
         const struct log_entry *at = first;
-        while (last < r->store->write_last) {
+        while (last < store->write_last) {
             const struct log_entry *next = log_entry(&r->log, last + 1);
             bool follows = log_slot(&r->log, next->position) == slot + bytes;
             uint32_t joined_bytes = bytes + log_entry_bytes(next);
@@ -84,7 +85,7 @@ uint32_t replica_write_log(struct replica *r)
             at = next;
             last++;
         }
-        if (UNLIKELY(disk_has_queue(r)) && last == r->store->write_last &&
+        if (UNLIKELY(disk_has_queue(r)) && last == store->write_last &&
             bytes < 2 * ENTRY_BYTES_MAX) {
             break;
         }
@@ -92,14 +93,14 @@ uint32_t replica_write_log(struct replica *r)
             .bytes = slot,
             .position = first->position,
             .byte_count = bytes,
-            .first = {.term = first->term, .index = r->store->write_first},
+            .first = {.term = first->term, .index = store->write_first},
             .last = {.term = at->term, .index = last},
         };
         if (!wal_write(r->wal, &write)) {
             break;
         }
-        r->store->write_first = last + 1;
-        r->store->in_flight_sum += wal_writes_in_flight(r->wal);
+        store->write_first = last + 1;
+        store->in_flight_sum += wal_writes_in_flight(r->wal);
         writes++;
     }
     return writes;
