@@ -107,6 +107,8 @@
     X(commit, stalled_ns, NUMBER, \
       "On a leader: for how long entries have waited without any commit; otherwise 0.", \
       .metric = "commit_stalled_seconds") \
+    X(commit, inherited, NUMBER, \
+      "1 on a leader that has not yet committed all entries of earlier terms; otherwise 0.") \
     X(peers, reached, NODES, "Members that answered the node's latest test of their path.") \
     X(peers, unreached, NODES, \
       "Members that did not answer the node's latest test of their path.") \

@@ -34,6 +34,17 @@ static void add_log(const struct replica *r, struct report *report)
     }
 }
 
+static bool leads(const struct replica *r)
+{
+    return r->opened && raft_is_leader(r->raft);
+}
+
+static bool has_inherited_entries(const struct replica *r)
+{
+    uint64_t index = raft_commit_index(r->raft) + 1;
+    return index <= r->log.last.index && raft_entry_term(r->raft, index) != raft_term(r->raft);
+}
+
 static void add_state(struct replica *r, struct report *report)
 {
     /* After a restart it may be unknown whether the newest configuration is committed. If it names
@@ -49,6 +60,7 @@ static void add_state(struct replica *r, struct report *report)
     replica_watch_overload(r); /* An idle loop may have slept for many intervals. */
     report_set(report, REPORT_overloaded, replica_is_overloaded(r));
     report_set(report, REPORT_commit_stalled_ns, replica_commit_stalled_ns(r));
+    report_set(report, REPORT_commit_inherited, leads(r) && has_inherited_entries(r));
     report_set(report, REPORT_election_write_ns,
                r->opened ? raft_state_write_ns(r->raft, r->context.now_ns) : 0);
     if (r->status->has_found_damage) {
@@ -70,11 +82,6 @@ static void add_readers(const struct replica *r, struct report *report)
     report_set_text(report, REPORT_readers_outdated,
                     is_recent ? nic_address_text(outdated->address, address) : NULL);
     report_set(report, REPORT_readers_outdated_offset, is_recent ? outdated->offset : 0);
-}
-
-static bool leads(const struct replica *r)
-{
-    return r->opened && raft_is_leader(r->raft);
 }
 
 static raft_set unheard_peers(const struct replica *r)

@@ -410,6 +410,17 @@ static void note_missing_facts(struct health *health, const struct health_nodes 
     }
 }
 
+/* Until then a read can lack acknowledged records. Any other note explains the wait better. */
+static void note_inherited_entries(struct health *health, const struct health_nodes *nodes)
+{
+    if (health->available && health->note_count == 0 && nodes->leader != NULL &&
+        answer_exceeds(nodes->leader, REPORT_commit_inherited, 0)) {
+        health_add(health, FINDING_leader_not_ready,
+                   "node %u leads, but has not yet committed the entries of earlier terms",
+                   health->leader);
+    }
+}
+
 /* Heartbeats keep a leader in place even while no entry reaches the disks of a quorum. */
 static void note_stall(struct health *health, const struct health_nodes *nodes)
 {
@@ -562,6 +573,7 @@ void health_judge(struct health *health,
     health_note_others(health, &nodes);
     note_missing_facts(health, &nodes);
     note_stall(health, &nodes);
+    note_inherited_entries(health, &nodes);
     health_warn_keys(health, &nodes);
     health_warn_time(health, &nodes);
     health_warn_lifelines(health, &voters);

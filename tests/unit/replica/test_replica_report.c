@@ -87,6 +87,23 @@ static void leader_reports_for_how_long_nothing_has_committed(void **state)
     world_begin_transfer(w, leader, RAFT_NO_NODE);
     world_run_by(w, 1000, WORLD_MS);
     assert_in_range(sum_of(w, REPORT_commit_stalled_ns) / WORLD_MS, 900, 1001);
+    assert_int_equal(sum_of(w, REPORT_commit_inherited), 0);
+    world_close(w);
+}
+
+static void restarted_leader_reports_that_earlier_entries_are_not_yet_committed(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    world_send_record(w, settled_leader(w), 0, 100);
+    (void)settled_leader(w);
+    w->net.lose = lose_entries;
+    world_restart(w, 0);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_int_equal(sum_of(w, REPORT_commit_inherited), 1);
+    w->net.lose = NULL;
+    (void)settled_leader(w);
+    assert_int_equal(sum_of(w, REPORT_commit_inherited), 0);
     world_close(w);
 }
 
@@ -218,6 +235,7 @@ int main(void)
         cmocka_unit_test(planned_elections_are_no_failovers),
         cmocka_unit_test(isolated_leader_causes_a_lost_quorum_and_a_failover),
         cmocka_unit_test(leader_reports_for_how_long_nothing_has_committed),
+        cmocka_unit_test(restarted_leader_reports_that_earlier_entries_are_not_yet_committed),
         cmocka_unit_test(only_heavy_and_lasting_loss_is_an_overload),
         cmocka_unit_test(pause_strains_one_interval_and_ends_an_overload),
         cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),

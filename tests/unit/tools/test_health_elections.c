@@ -1,4 +1,4 @@
-/* test_health_elections.c: what `thole check` says about slow votes and missing lifelines. */
+/* test_health_elections.c: what `thole check` says about slow votes, new leaders and lifelines. */
 #include "engine/base/report/lifeline_state.h"
 #include "tests/support/answers.h"
 #include "tests/support/cmocka.h"
@@ -49,6 +49,17 @@ static void line_names_the_disk_although_the_old_leader_is_silent(void **state)
     assert_false(has_note(&w, "disk of node 3"));
 }
 
+static void new_leader_is_available_but_not_healthy_until_it_commits_earlier_entries(void **state)
+{
+    (void)state;
+    struct world w = sound();
+    set_fact(&w.answers[1], REPORT_commit_inherited, 1);
+    judge(&w);
+    assert_true(w.health.available);
+    assert_false(w.health.healthy);
+    assert_true(w.health.found[FINDING_leader_not_ready]);
+}
+
 /* Node 2 leads. */
 static void missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy(void **state)
 {
@@ -89,6 +100,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(election_that_waits_for_a_disk_names_it_and_no_firewall),
         cmocka_unit_test(line_names_the_disk_although_the_old_leader_is_silent),
+        cmocka_unit_test(new_leader_is_available_but_not_healthy_until_it_commits_earlier_entries),
         cmocka_unit_test(
             missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy),
     };
