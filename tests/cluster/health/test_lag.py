@@ -48,11 +48,11 @@ class Lag(changing.Case):
                 client.append(b"small")
         return time.monotonic() - begin
 
-    def wait_warning(self, number: int, code: int) -> None:
+    def wait_warning(self, number: int) -> None:
         def warns() -> bool:
             done = self.made.command("check")
             return WARNING in done.stdout and f"node {number}" in done.stdout and \
-                "Its disk or CPU" in done.stdout and done.returncode == code
+                "Its disk or CPU" in done.stdout and done.returncode == 0
         self.made.wait(warns, "check warns")
 
         def persisting(found: dict[str, Any]) -> list[int]:
@@ -63,7 +63,7 @@ class Lag(changing.Case):
         self.begin()
         self.load()
         self.disk.set(max(0.2, self.seconds_for_commits(100)))
-        self.wait_warning(3, code=0)
+        self.wait_warning(3)
         self.disk.set(0)
         self.made.wait(lambda: WARNING not in self.made.command("check").stdout, "it keeps up")
 
@@ -71,7 +71,14 @@ class Lag(changing.Case):
         self.begin()
         self.load()
         self.disk.set(8)  # Even the writer of a busy machine must outrun this disk.
-        self.wait_warning(3, code=1)
+
+        def fails_for_the_lag(found: dict[str, Any]) -> bool:
+            """Such a disk also stalls, and the line of `check` has only the first failure."""
+            return found["exit"] == 1 and found["nodes"][2]["lag_persists"] and any(
+                finding["severity"] == "failure" and finding["text"].startswith("node 3") and
+                WARNING in finding["text"] and "Its disk or CPU" in finding["text"]
+                for finding in found["findings"])
+        self.made.wait(lambda: fails_for_the_lag(self.made.status()), "the lag is a failure")
 
     def test_a_learner_with_a_slow_disk_is_a_warning(self) -> None:
         self.begin()
@@ -82,7 +89,7 @@ class Lag(changing.Case):
         self.made.enlist(node)
         self.load()
         disk.set(max(0.2, self.seconds_for_commits(100)))
-        self.wait_warning(4, code=0)
+        self.wait_warning(4)
 
     def test_followers_that_keep_up_are_no_warning(self) -> None:
         self.begin()
