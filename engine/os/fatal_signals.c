@@ -14,13 +14,17 @@
 static void (*actions[ACTIONS_MAX])(void);
 static _Atomic uint32_t action_count;
 
-/* The signal has its default action again, and is not blocked. */
+/* The signal has its default action again. */
 static void die(int number, siginfo_t *cause, void *unused)
 {
     (void)unused;
     for (uint32_t i = action_count; i > 0; i--) {
         actions[i - 1]();
     }
+    sigset_t own; /* ThreadSanitizer blocks all signals in a handler, despite SA_NODEFER. */
+    (void)sigemptyset(&own);
+    (void)sigaddset(&own, number);
+    (void)pthread_sigmask(SIG_UNBLOCK, &own, NULL);
     (void)raise(number);
     /* The first process of a container is immune to that. If the signal came from a fault or from
      * abort(), these end it with a core dump after the return. */
