@@ -21,7 +21,7 @@
 #define REPORT_ROWS(LIST)    (sizeof(LIST(REPORT_ROW_MARK, REPORT_ROW_MARK)) - 1)
 
 /* Every new counter needs this option. Released programs accept only 256 items in the main list,
- * and its few free places are for facts. */
+ * and it is full. */
 #define IN_EXTRA_LIST .list = STATS_LIST_EXTRA
 
 /* clang-format off */

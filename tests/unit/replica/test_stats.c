@@ -267,6 +267,7 @@ static void the_host_is_asked_only_for_a_reply_that_reaches_its_item(void **stat
 static void no_item_follows_the_last_number(void **state)
 {
     (void)state;
+    sent.address_count--; /* With all items the list uses every number. */
     const struct wire_stats request = {.first = STATS_ITEMS_MAX - 1};
     struct wire_stats_reply reply;
     assert_int_equal(stats_write(&sent, &host, request, payload, &reply), 0);
