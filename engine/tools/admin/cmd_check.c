@@ -82,7 +82,8 @@ const struct command command_check = {
     .name = "check",
     .summary = "Check whether a cluster is healthy, for monitoring",
     .usage = "[-c FILE]",
-    .help = "Print in one line whether the cluster is healthy: a leader accepts appends; every "
+    .help = "Print in one line whether the cluster is healthy: a leader accepts appends and has "
+            "committed the entries of earlier terms; every "
             "member answers, follows the leader and has what is committed; and no "
             "node reports a fault. It also warns, for example about a lag that does not shrink. "
             "`thole status` shows every node. Several groups get a line "

@@ -39,7 +39,8 @@ const struct command command_status = {
     .summary = "Show the status of every node of a cluster",
     .usage = "[-c FILE]",
     .help = "Show the status of every node, and whether the cluster is healthy: a leader accepts "
-            "appends; every member answers, follows the leader and has what "
+            "appends and has committed the entries of earlier terms; every "
+            "member answers, follows the leader and has what "
             "is committed; and no node reports a fault. Exits with 0 when it is healthy, and "
             "otherwise with 1. The reasons are below the table, or with --json on stderr."
             "\vExample:\n  thole status -c cluster.ini",

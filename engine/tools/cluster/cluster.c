@@ -138,7 +138,7 @@ view_step *const plan_examination[] = {
     examine_election,
     examine_first_members,
     EXAMINE_DETAILS,
-    examine_unheard,
+    examine_leader,
     EXAMINE_TESTS,
     examine_silent,
     examine_marks,

@@ -90,8 +90,21 @@ bool examine_versions(struct cluster_view *view)
     return view->round > 0;
 }
 
-/* A leader hears such a node up to a heartbeat later than this command does. */
-bool examine_unheard(struct cluster_view *view)
+/* A leader hears a node that has just started up to a heartbeat later than this command does. */
+static bool awaits_node(const struct cluster_view *view, const struct node_answer *leader)
+{
+    raft_set reachable = view_select(view, answer_is_reachable);
+    return view_step_ns(view) < view->config.election_max_ns &&
+           (answer_number(leader, REPORT_peers_unheard) & reachable) != 0;
+}
+
+static bool awaits_commit(const struct cluster_view *view, const struct node_answer *leader)
+{
+    return view_step_ns(view) < EXAMINE_SETTLE_NS &&
+           answer_exceeds(leader, REPORT_commit_inherited, 0);
+}
+
+bool examine_leader(struct cluster_view *view)
 {
     uint32_t slot = view_leader_slot(view);
     if (slot == view->config.node_count) {
@@ -99,9 +112,7 @@ bool examine_unheard(struct cluster_view *view)
     }
     struct node_answer *leader = &view->answers[slot];
     leader->lacks_facts = !leader->report.is_complete;
-    if (leader->lacks_facts || view_step_ns(view) >= view->config.election_max_ns ||
-        (answer_number(leader, REPORT_peers_unheard) & view_select(view, answer_is_reachable)) ==
-            0) {
+    if (leader->lacks_facts || !(awaits_node(view, leader) || awaits_commit(view, leader))) {
         return true;
     }
     view_pause(view, EXAMINE_PAUSE_NS);

@@ -17,7 +17,7 @@ void examination_begin(struct sim *sim, struct sim_commands *commands)
         examine_members,
         examine_election,
         EXAMINE_DETAILS,
-        examine_unheard,
+        examine_leader,
         EXAMINE_TESTS,
         EXAMINE_TRENDS,
         NULL,
