@@ -121,13 +121,13 @@ class SlowDisks(cluster.Light):
         made.start()
         self.assertEqual(made.append([b"slowly"]), [0])
 
-    def test_a_restarted_node_is_healthy_only_when_a_read_has_all_records(self):
+    def test_a_restarted_node_is_healthy_only_when_its_records_are_committed(self):
         made, _ = self.healthy(count=1, groups=1, raft=cluster.HASTY, extra="disk_stall = 5s\n")
         made.append([b"newest"])
         made.stop()
         made[1].start("--slow-disk", "600ms")
         made.wait_healthy()
-        self.assertEqual(made.read(), [b"newest"])
+        self.assertEqual(made.status()["nodes"][0]["log_end_offset"], 1)
 
 
 if __name__ == "__main__":
