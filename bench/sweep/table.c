@@ -81,6 +81,9 @@ static void print_heading(const struct sweep *sweep)
     if (plan_varies(plan, AXIS_GROUPS) || sweep->runs[0].measurement.groups > 1) {
         printf("\neach group gets the load; achieved/s is the sum of the groups");
     }
+    if (plan_varies(plan, AXIS_CLIENTS)) {
+        printf("\nclients: the records in flight, not separate writers");
+    }
     if (has_spread(plan)) {
         printf("\nmedians of %u runs; spread: highest minus lowest p50, to the median",
                plan->repeat);
