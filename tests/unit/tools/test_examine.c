@@ -1,0 +1,74 @@
+/* test_examine.c: how long `thole check` waits for the first commit of a new leader. */
+#include "engine/tools/cluster/examine.h"
+#include "tests/support/answers.h"
+#include "tests/support/cmocka.h"
+#include "tests/unit/tools/health_fixture.h"
+
+#include <string.h>
+
+#define LEADER_SLOT 1u
+#define POLL_NS     1000000u
+#define COMMIT_NS   300000000u
+
+static struct cluster_view view;
+static uint64_t first_commit_ns;
+
+__typeof__(ask_report) answer_at_once __asm__("__wrap_ask_report");
+
+/* The leader answers without a network, so the ask never becomes pending. */
+void answer_at_once(struct ask *ask,
+                    struct ask_target target,
+                    enum report_scope scope,
+                    struct report *report)
+{
+    (void)ask;
+    (void)target;
+    (void)scope;
+    assert_ptr_equal(report, &view.answers[LEADER_SLOT].report);
+    report_set(report, REPORT_commit_inherited, view.resume_ns < first_commit_ns);
+}
+
+/* Examine a leader that first commits at `commit_ns`. Returns the virtual time of the verdict. */
+static uint64_t examine(uint64_t commit_ns)
+{
+    static view_step *const plan[] = {examine_leader, NULL};
+    const struct world w = sound();
+    view_init(&view, &w.config, NULL);
+    memcpy(view.answers, w.answers, sizeof view.answers);
+    first_commit_ns = commit_ns;
+    set_fact(&view.answers[LEADER_SLOT], REPORT_commit_inherited, commit_ns > 0);
+    view_begin(&view, plan);
+    uint64_t now_ns = 0;
+    while (view_is_running(&view) && now_ns < 2ull * EXAMINE_SETTLE_NS) {
+        now_ns += POLL_NS;
+        (void)view_poll(&view, now_ns);
+    }
+    return now_ns;
+}
+
+static void check_waits_only_until_the_leader_has_committed(void **state)
+{
+    (void)state;
+    assert_in_range(examine(0), 0, EXAMINE_PAUSE_NS - 1);
+    assert_true(view.health.healthy);
+    assert_in_range(examine(COMMIT_NS), COMMIT_NS, COMMIT_NS + 2 * EXAMINE_PAUSE_NS);
+    assert_true(view.health.healthy);
+}
+
+static void check_reports_a_leader_that_does_not_commit_in_time(void **state)
+{
+    (void)state;
+    assert_in_range(examine(UINT64_MAX), EXAMINE_SETTLE_NS,
+                    EXAMINE_SETTLE_NS + 2 * EXAMINE_PAUSE_NS);
+    assert_false(view.health.healthy);
+    assert_true(view.health.found[FINDING_leader_not_ready]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(check_waits_only_until_the_leader_has_committed),
+        cmocka_unit_test(check_reports_a_leader_that_does_not_commit_in_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
