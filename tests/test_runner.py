@@ -230,6 +230,12 @@ class Choosing(RunnerCase):
         with self.assertRaisesRegex(Failure, "some .*assan"):
             self.program("default", "assan")
 
+    def test_misspelt_mark_is_refused_although_its_program_is_not_wanted(self):
+        test = self.program("default", text=PROGRAM.replace("measure", "mesure"))
+        self.assertFalse(test.may_be_wanted({"measure"}, []))
+        with self.assertRaisesRegex(Failure, "some .*mesure"):
+            catalog.check_marks(test)
+
     def test_case_whose_name_or_part_is_not_in_its_file_is_refused(self):
         for old, new in [('"measure"', '"mea" + "sure"'), ("cases.main()", textwrap.dedent("""
                 setattr(Some, "test_hid" + "den", Some.test_passes)

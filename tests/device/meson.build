@@ -28,6 +28,9 @@ device_tests = {
   'disk_open': [[storage, uring, threads, assert_mock], ['disk_fixture.c']],
 }
 device_with_threads = ['disk', 'disk_open', 'inbox', 'nic_capture', 'nic_ring', 'nic_socket', 'nic_socket_open']
+foreach name : device_with_threads
+  assert(name in device_tests, 'device_with_threads names an unknown test: ' + name)
+endforeach
 
 foreach name, parts : device_tests
   test(

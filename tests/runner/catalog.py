@@ -18,6 +18,7 @@ from .parts import DEV, PARTS, TRAITS, suites_after_mark, suites_of
 # A macro that wraps a case has a name like CORE_TEST. report.py fails a case that is not found.
 CMOCKA_CASE = re.compile(r"(?:cmocka_unit_test\w*|_TEST)\(\s*(\w+)")
 IMPORT = re.compile(r"^(?:import|from) (\w+)", re.M)
+MARK = re.compile(r'^ *@[\w.]*\bpart\("([^"]*)"\)', re.M)
 # A program may compose a name from numbers and from words of its source: Logs_0_4_0_level5.
 PIECE_OF_NAME = re.compile(r"[a-z]+")
 
@@ -77,6 +78,8 @@ def read(scratch, parts, words):
         raise Failure(1, f"Meson cannot configure {DEV.folder}/:\n{job.output()}")
     targets = {target["id"]: target for target in builds.introspect(DEV, "targets")}
     tests = [test_of(entry, targets) for entry in builds.introspect(DEV, "tests")]
+    for test in tests:
+        check_marks(test)
     suites = suites_of(parts)
     wanted = [test for test in tests if test.may_be_wanted(suites, words)]
     list_cases([test for test in wanted if test.is_unittest], scratch)
@@ -90,6 +93,12 @@ def check_suites(name: str, suites: set) -> None:
     if suites - known:
         raise Failure(1, f"{name} names an unknown suite: {', '.join(sorted(suites - known))}. "
                          f"The suites are {', '.join(sorted(known))}")
+
+
+def check_marks(test: Test) -> None:
+    """A run of the intended part would not even list a program whose only mark is misspelt."""
+    if test.is_unittest:
+        check_suites(test.name, set(MARK.findall(test.source)))
 
 
 def test_of(entry, targets):

@@ -252,7 +252,9 @@ unit_tests = {
 # These also run under ThreadSanitizer.
 unit_with_threads = ['base_ring', 'client_wake', 'host_watch', 'messages', 'poll_loop']
 
+unit_names = []
 foreach folder, programs : unit_tests
+  unit_names += programs.keys()
   foreach name, needs : programs
     # The part `ci` would have to compile the benchmark and the DPDK ports once more for these.
     is_heavy = folder == 'bench' or name in ['doctor', 'net_card', 'net_netlink']
@@ -266,6 +268,9 @@ foreach folder, programs : unit_tests
       timeout: 120,
     )
   endforeach
+endforeach
+foreach name : unit_with_threads
+  assert(name in unit_names, 'unit_with_threads names an unknown test: ' + name)
 endforeach
 
 subdir('seal')
