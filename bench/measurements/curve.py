@@ -15,7 +15,7 @@ from .table import Figure, Table, numbers
 RATES, QUICK_RATES = [3000, 10000, 30000, 100000, 250000, 600000], [5000, 30000]
 CONDITIONS = "One writer, three processes on one disk, kernel UDP, MTU 1500, records of 256 B."
 ACKS = ["durable", "early"]
-ROUNDS, LENGTH_S = 5, 1
+ROUNDS, LENGTH_S = 9, 1
 
 Runs = dict[tuple[int, str], list[Json]]  # By rate and kind of answer.
 

@@ -10,7 +10,7 @@ from .setup import FLOOR, P50, P99, RATE, Setup, has_floor
 from .table import Figure, Table, gain, numbers
 
 ROUNDS = 9  # The fewest whose interval leaves out the best and the worst one.
-LENGTH_S, WARM_UP_S = 1, 0.5
+LENGTH_S, WARM_UP_S = 3, 0.5  # A p99 needs 1,000 records, and etcd may commit only 400 a second.
 
 
 def results_of(row: Json) -> list[Any]:
