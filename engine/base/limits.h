@@ -514,7 +514,7 @@
 /* How often a client requests the members (engine/client/protocol/client_discovery.c): from all
  * nodes while it looks for the leader, and else from the leader. After some rounds without a reply
  * the library looks up its host names again, with a pause between two lookups. An election takes
- * longer than MEMBERS_SEARCH_NS unless a lifeline starts it. No request waits for the others. */
+ * longer than MEMBERS_SEARCH_NS unless a lifeline starts it. The other times delay nothing. */
 #define MEMBERS_SEARCH_NS     50000000u
 #define MEMBERS_REFRESH_NS    250000000u
 #define MEMBERS_SILENT_ROUNDS 1u
