@@ -514,14 +514,15 @@
 /* How often a client requests the members (engine/client/protocol/client_discovery.c): from all
  * nodes while it looks for the leader, and else from the leader. After some rounds without a reply
  * the library looks up its host names again, with a pause between two lookups. An election takes
- * longer than MEMBERS_SEARCH_NS unless a lifeline starts it. The other times delay nothing. */
+ * longer than MEMBERS_SEARCH_NS unless a lifeline starts it. No request waits for the other
+ * times. */
 #define MEMBERS_SEARCH_NS     50000000u
 #define MEMBERS_REFRESH_NS    250000000u
 #define MEMBERS_SILENT_ROUNDS 1u
 #define MEMBERS_LOOKUP_NS     1000000000u
 
 /* The least time between two rounds of STATUS that look for a late leader's successor. A tailing
- * reader also waits this long for its next record, so it needs at least that for a failover. */
+ * reader also waits this long for its next record, before it asks its node. */
 #define MEMBERS_DOUBT_NS 10000000u
 
 /* A writer appends through a session (engine/client/writer/writer.h). */

@@ -63,7 +63,7 @@ PARTS = {
     "all": Part(
         "the same as --all", {},
         ("ci", "commands", "faults", "network", "measure", "key_cost", "compat", "tools", "peers",
-         "sanitizers", "sim", "modes", "mutants", "shallow_analyzer"), minutes=145),
+         "sanitizers", "sim", "modes", "mutants", "shallow_analyzer"), minutes=140),
     "platforms": Part(
         "not within --all: Debian 13, which needs root, and aarch64 under qemu-user",
         includes=("packages", "vm", "compilers", "analyzer")),
