@@ -53,6 +53,14 @@ uint64_t outage_so_far_ns(const struct ledger *ledger, uint64_t sent_ns, uint64_
     return max_u64(lasting_ns, ended_ns);
 }
 
+/* Return how long before the fault a timeline begins. The fault begins a step, so this shortens
+ * `before_ns` to whole steps. It never cuts off the start of the outage. */
+static uint64_t timeline_lead_ns(const struct outage *outage, uint64_t before_ns, uint64_t step_ns)
+{
+    uint64_t needed_ns = outage->start_ns < 0 ? (uint64_t)-outage->start_ns : 0;
+    return max_u64(before_ns, needed_ns + step_ns - 1) / step_ns * step_ns;
+}
+
 void outage_count(const struct ledger *ledger,
                   const struct outage_cause *cause,
                   uint64_t before_ns,
@@ -61,18 +69,22 @@ void outage_count(const struct ledger *ledger,
     ASSERT(ledger->count > 0);
     uint64_t end_ns = ledger->records[ledger->count - 1].acked_ns;
     ASSERT(before_ns <= cause->at_ns && cause->at_ns <= end_ns);
+    const struct outage outage = outage_longest(ledger, cause);
+    const uint64_t after_ns = end_ns - cause->at_ns;
     uint64_t step_ns = STEP_MIN_NS;
-    while ((end_ns - cause->at_ns + before_ns) / step_ns >= OUTAGE_STEPS_MAX) {
+    while ((timeline_lead_ns(&outage, before_ns, step_ns) + after_ns) / step_ns >=
+           OUTAGE_STEPS_MAX) {
         step_ns *= 2;
     }
-    uint64_t lead_ns = before_ns - before_ns % step_ns; /* The fault begins a step. */
-    uint64_t start_ns = cause->at_ns - lead_ns;
+    const uint64_t lead_ns = timeline_lead_ns(&outage, before_ns, step_ns);
     *timeline = (struct outage_timeline){
         .start_ns = -(int64_t)lead_ns,
         .step_ns = step_ns,
-        .step_count = (uint32_t)((end_ns - start_ns) / step_ns) + 1,
+        .step_count = (uint32_t)((lead_ns + after_ns) / step_ns) + 1,
     };
-    for (uint64_t i = ledger->count; i > 0 && ledger->records[i - 1].acked_ns >= start_ns; i--) {
-        timeline->acked[(ledger->records[i - 1].acked_ns - start_ns) / step_ns]++;
+    const struct ledger_record *records = ledger->records;
+    for (uint64_t i = ledger->count; i > 0 && records[i - 1].acked_ns + lead_ns >= cause->at_ns;
+         i--) {
+        timeline->acked[(records[i - 1].acked_ns + lead_ns - cause->at_ns) / step_ns]++;
     }
 }

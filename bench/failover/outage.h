@@ -42,7 +42,8 @@ struct outage outage_longest(const struct ledger *ledger, const struct outage_ca
  * that of the oldest record that waits, or `now_ns` if none does. */
 uint64_t outage_so_far_ns(const struct ledger *ledger, uint64_t sent_ns, uint64_t now_ns);
 
-/* Count the acknowledgements from about `before_ns` before the fault to the last one. */
+/* Count the acknowledgements from about `before_ns` before the fault to the last one. If the
+ * longest outage began earlier, the timeline begins with it. */
 void outage_count(const struct ledger *ledger,
                   const struct outage_cause *cause,
                   uint64_t before_ns,

@@ -42,7 +42,8 @@ class Failover(NodesCase):
         first = start // timeline["step_ns"]
         last = (start + repetition["outage_ns"]) // timeline["step_ns"]
         self.assertLessEqual(timeline["start_ns"], 0)
-        self.assertEqual(sum(timeline["acked"][max(first + 1, 0):last]), 0)
+        self.assertGreaterEqual(first, 0)
+        self.assertEqual(sum(timeline["acked"][first + 1:last]), 0)
         self.assertGreater(timeline["acked"][last], 0)
 
     def test_a_cut_drops_datagrams_and_causes_an_election(self):

@@ -176,6 +176,40 @@ static void the_timeline_widens_its_steps_to_fit(void **state)
     }
 }
 
+static void the_timeline_reaches_back_to_an_outage_before_the_fault(void **state)
+{
+    (void)state;
+    struct outage_timeline timeline;
+    acknowledge((const uint64_t[]){160, END});
+    outage_count(&ledger, &(struct outage_cause){153 * NS_PER_MS, 4}, 2 * NS_PER_MS, &timeline);
+    assert_int_equal(timeline.step_ns, 1 * NS_PER_MS);
+    assert_true(timeline.start_ns == -53 * (int64_t)NS_PER_MS); /* It lasts from 100 to 150. */
+    assert_int_equal(timeline.step_count, 61);
+    for (uint32_t i = 0; i < timeline.step_count; i++) {
+        assert_int_equal(timeline.acked[i], i == 0 || (i >= 50 && i <= 52) || i == 60);
+    }
+}
+
+static void the_timeline_has_the_whole_outage_and_every_record_with_any_step(void **state)
+{
+    (void)state;
+    const struct outage_cause cause = {153 * NS_PER_MS, 4};
+    acknowledge((const uint64_t[]){154, 155, END});
+    struct ledger_record *last = &ledger.records[5];
+    for (uint64_t end_ms = 155; end_ms < 40000; end_ms++) {
+        struct outage_timeline timeline;
+        last->sent_ns = last->acked_ns = end_ms * NS_PER_MS;
+        outage_count(&ledger, &cause, 2 * NS_PER_MS, &timeline);
+        assert_true(timeline.start_ns <= -53 * (int64_t)NS_PER_MS);
+        assert_in_range(timeline.step_count, 1, OUTAGE_STEPS_MAX);
+        uint64_t acked = 0;
+        for (uint32_t i = 0; i < timeline.step_count; i++) {
+            acked += timeline.acked[i];
+        }
+        assert_int_equal(acked, ledger.count);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +226,10 @@ int main(void)
         cmocka_unit_test_setup(the_longest_outage_may_come_before_or_after_the_failover,
                                with_four_records),
         cmocka_unit_test_setup(the_timeline_widens_its_steps_to_fit, with_four_records),
+        cmocka_unit_test_setup(the_timeline_reaches_back_to_an_outage_before_the_fault,
+                               with_four_records),
+        cmocka_unit_test_setup(the_timeline_has_the_whole_outage_and_every_record_with_any_step,
+                               with_four_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
