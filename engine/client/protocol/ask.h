@@ -13,8 +13,9 @@
 #include "engine/client/protocol/client.h"
 #include "engine/client/protocol/wait_limit.h"
 
-/* Probes find a lost frame earlier than ASK_RESEND_NS, and an election takes longer than
- * ASK_ELECTION_NS. ASK_TIMEOUT_NS allows for seven requests. No append waits for these times. */
+/* Probes find a lost frame earlier than ASK_RESEND_NS. An election takes longer than
+ * ASK_ELECTION_NS unless a lifeline starts it, and a new leader ends that wait. ASK_TIMEOUT_NS
+ * allows for seven requests. No append waits for these times. */
 #define ASK_RESEND_NS   100000000u /* After this time, an ask leaves a silent leader. */
 #define ASK_TIMEOUT_NS  500000000u /* The usual time after which a node counts as silent. */
 #define ASK_COMMIT_NS   1000000u   /* The interval of repeats while the leader works. */
