@@ -5,6 +5,8 @@ from .cluster import Cluster
 from .setup import P50, RATE, Setup, alternate
 from .table import Figure, Goal, Table, numbers, ratios
 
+ROUNDS, LENGTH_S = 12, 0.5
+
 
 class Load(NamedTuple):
     title: str
@@ -23,9 +25,9 @@ LOADS = {
 def compare(setup: Setup, cluster: Cluster, load: Load) -> list[Figure]:
     def turn(ack: str) -> Any:
         # In an open loop the sender's own delay can spoil the p99, which this table omits.
-        return setup.bench(0.5, f"{load.flags} --no-floor --ack {ack}", "-c", cluster.config,
+        return setup.bench(LENGTH_S, f"{load.flags} --no-floor --ack {ack}", "-c", cluster.config,
                            may_overload="--rate" in load.flags)
-    runs = alternate(setup.rounds(12), ["durable", "early"], turn)
+    runs = alternate(setup.rounds(ROUNDS), ["durable", "early"], turn)
     durable, early = (numbers(runs[ack], load.path, 1e3) for ack in runs)
     return [Figure(durable), Figure(early),
             Figure(ratios(early, durable), goal=load.goal, spread="confidence"),
@@ -42,4 +44,5 @@ def measure(setup: Setup) -> Table:
             for load in loads:
                 table.add(f"`{flags}`" if flags else "as they are", load.title,
                           *compare(setup, cluster, load))
+    table.notes.append(setup.describe_rounds(ROUNDS, LENGTH_S))
     return table
