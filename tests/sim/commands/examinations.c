@@ -94,6 +94,7 @@ struct lasting_faults {
     raft_set down;
     raft_set lost; /* They run with another log than the configuration names. */
     raft_set damaged;
+    raft_set latent;    /* They are damaged, but without a scrubber they need not find that. */
     raft_set shortened; /* They have a vote threshold. */
     raft_set behind;    /* They need a snapshot, which the feature level does not allow. */
 };
@@ -118,7 +119,8 @@ static struct lasting_faults find_faults(const struct sim *sim)
         /* With larger segments than theirs, a log keeps such entries although it does not lag. */
         bool keeps_lost = lost_index > node->disk.superblock.start_index &&
                           sim_disk_is_rotten(&node->disk, lost_index);
-        faults.damaged |= keeps_lost ? member : 0;
+        raft_set *keepers = sim->swarm.scrub_bytes_per_s != 0 ? &faults.damaged : &faults.latent;
+        *keepers |= keeps_lost ? member : 0;
     }
     return faults;
 }
@@ -141,7 +143,7 @@ has_cause(const struct sim *sim, const struct lasting_faults *faults, enum findi
     case FINDING_log_end_lost:
         return faults->shortened != 0;
     case FINDING_log_damaged:
-        return faults->damaged != 0;
+        return (faults->damaged | faults->latent) != 0;
     case FINDING_behind_log_start:
     case FINDING_follower_lags:
     case FINDING_not_following:
