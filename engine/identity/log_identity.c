@@ -302,6 +302,15 @@ static void note_claim(struct log_identity *identity, uint8_t node, const struct
     decide(identity);
 }
 
+void log_identity_note_answer(struct log_identity *identity, const struct log_report *report)
+{
+    const struct log_claim claim = log_claim_of(report->sender, report->reply);
+    if (may_be_same_log(&claim, &identity->log) &&
+        log_identity_names(identity, report->sender.node, claim.store)) {
+        identity->waited_ns = 0;
+    }
+}
+
 void log_identity_status(struct log_identity *identity,
                          struct log_sender sender,
                          const struct wire_status_reply *status)

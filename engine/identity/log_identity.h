@@ -98,6 +98,10 @@ void log_identity_init(struct log_identity *identity, raft_set listed);
  * are the newest of the log in use, or the only way to find a node that has a log. */
 bool log_identity_report(struct log_identity *identity, const struct log_report *report);
 
+/* A node has answered at an address that the caller does not use. Its claim is not noted. But if it
+ * is a member with the log in use, it delays the change to another log as any member does. */
+void log_identity_note_answer(struct log_identity *identity, const struct log_report *report);
+
 /* Note the claim of a node whose version does not answer MEMBERS. */
 void log_identity_status(struct log_identity *identity,
                          struct log_sender sender,

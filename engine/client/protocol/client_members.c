@@ -233,8 +233,11 @@ void client_members_receive(struct client *client,
     struct log_report report;
     log_report_read(reply, &report);
     if (token == PROBE_TOKEN) {
-        if (!nic_address_equal(from, client->members.reported[slot]) ||
-            !has_moved(client, &report, slot)) {
+        if (!nic_address_equal(from, client->members.reported[slot])) {
+            return;
+        }
+        if (!has_moved(client, &report, slot)) {
+            log_identity_note_answer(&client->log, &report);
             return;
         }
         client->config.nodes[slot].address = from;

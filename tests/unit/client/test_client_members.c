@@ -441,6 +441,64 @@ static void member_does_not_count_as_silent_while_its_reply_is_in_the_port(void 
     }
 }
 
+/* Nodes 1 and 2 serve another log, and node 3 is probed at host 5. The node there answers with this
+ * store, and with this log and list. Returns whether the client still uses its first log. */
+static bool keeps_log_beside(uint64_t store, struct wire_members_reply answer)
+{
+    const struct wire_members_reply own = list;
+    for (uint32_t round = 0; round < 2 * IDENTITY_PATIENCE_NS / IDENTITY_WAIT_MAX_NS; round++) {
+        now_ns += IDENTITY_WAIT_MAX_NS;
+        search();
+        list.log_id = 999;
+        reply(1, 1);
+        reply(2, 2);
+        (void)receive_requests(3);
+        if (receive_requests(5) != 0) {
+            list = answer;
+            replaced_store = store;
+            reply(3, 5);
+        }
+        list = own;
+    }
+    return client_log_number(client) == 1;
+}
+
+/* The nodes report that node 3 has moved to host 5. */
+static int open_with_moved_node(void **state)
+{
+    (void)open_confirmed(state);
+    hosts[3] = 5;
+    list.leader = 1;
+    reply(1, 1);
+    return 0;
+}
+
+static void lagging_member_at_a_new_address_keeps_the_client_at_its_log(void **state)
+{
+    (void)state;
+    struct wire_members_reply older = list;
+    older.index--;
+    assert_true(keeps_log_beside(stores[3], older));
+    assert_true(is_at(3, 3));
+    older.empty = true; /* Its disk was wiped. */
+    assert_false(keeps_log_beside(stores[3], older));
+}
+
+static void another_store_at_a_new_address_does_not_keep_the_client(void **state)
+{
+    (void)state;
+    assert_false(keeps_log_beside(stores[3] + 1000, list));
+}
+
+static void another_log_at_a_new_address_does_not_keep_the_client(void **state)
+{
+    (void)state;
+    struct wire_members_reply other = list;
+    other.index--;
+    other.log_id++;
+    assert_false(keeps_log_beside(stores[3], other));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,6 +541,12 @@ int main(void)
             close_client),
         cmocka_unit_test_setup_teardown(returning_member_counts_once_for_each_of_its_processes,
                                         open_confirmed, close_client),
+        cmocka_unit_test_setup_teardown(lagging_member_at_a_new_address_keeps_the_client_at_its_log,
+                                        open_with_moved_node, close_client),
+        cmocka_unit_test_setup_teardown(another_store_at_a_new_address_does_not_keep_the_client,
+                                        open_with_moved_node, close_client),
+        cmocka_unit_test_setup_teardown(another_log_at_a_new_address_does_not_keep_the_client,
+                                        open_with_moved_node, close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
