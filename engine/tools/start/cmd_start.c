@@ -34,6 +34,7 @@ struct start {
     struct capture_file pcap; /* Its path is empty: no capture. */
     struct option_words eal;
     struct slow_disk slow;
+    bool no_lifelines;
     struct node_config config; /* What all groups have in common. */
 };
 
@@ -95,6 +96,10 @@ static const struct option_row start_options[] = {
      OPTION_WITHIN(struct start, cpus, read_list, 0, CPU_SETSIZE - 1)},
     {"group", "LIST", "Run only these groups, such as 1 or 0,2-3 (all)",
      OPTION_WITHIN(struct start, groups, read_list, 0, GROUPS_MAX - 1)},
+    {"no-lifelines", NULL,
+     "Use no TCP port, as with `lifeline = off`, which programs before 0.7.0 refuse in a file. A "
+     "crash of the leader may then cost an election timeout",
+     OPTION_SWITCH(struct start, no_lifelines)},
     {"pcap", "FILE",
      "Capture the packets of the port in a new pcapng file, up to 64 MiB, or FILE,size=BYTES; with "
      "FILE,snap=BYTES only the beginning of each packet. With several groups, one FILE.G for each",
@@ -144,6 +149,7 @@ static int choose_node(struct start *start, struct fault *fault)
     if (config_load(&cluster, start->path, fault) != 0) {
         return fault_errno(fault);
     }
+    cluster.has_lifeline = cluster.has_lifeline && !start->no_lifelines;
     config->file = &cluster;
     config->file_path = start->path;
     config->self = config_node_of(&cluster, start->node, fault);
