@@ -99,10 +99,23 @@ static void wait_for_work(const struct appender *appender, uint64_t until_ns)
     (void)ppoll(sockets, count, &wait, NULL);
 }
 
+/* Read the clock. The watcher's samples tell whether a gap since the last reading was a pause. */
+static uint64_t watch(struct appender *appender)
+{
+    uint64_t now_ns = clock_now_ns();
+    if (now_ns - appender->watched_ns >= PAUSES_MIN_NS) {
+        pauses_gap(&appender->pauses, appender->watched_ns, now_ns);
+    }
+    appender->watched_ns = now_ns;
+    watcher_report(&appender->watcher, &appender->pauses, now_ns);
+    return now_ns;
+}
+
 static int step(struct appender *appender, uint64_t until_ns, struct fault *fault)
 {
+    (void)watch(appender);
     wait_for_work(appender, until_ns);
-    (void)load_step(&appender->load, clock_now_ns(), append, appender);
+    (void)load_step(&appender->load, watch(appender), append, appender);
     (void)thole_poll(appender->client, 0);
     if (appender->tail.reader != NULL) {
         tail_poll(&appender->tail, &appender->failure);
@@ -115,7 +128,15 @@ void appender_begin(struct appender *appender)
     ledger_next_repetition(&appender->ledger);
     appender->unread_offset = appender->read_end;
     load_forget(&appender->load);
-    load_begin(&appender->load, clock_now_ns(), LOAD_ENDLESS);
+    appender->paused.count = 0;
+    appender->watched_ns =
+        watcher_begin(&appender->watcher, &appender->pauses, &appender->load.effect);
+    load_begin(&appender->load, appender->watched_ns, LOAD_ENDLESS);
+}
+
+void appender_end(struct appender *appender)
+{
+    watcher_end(&appender->watcher, &appender->pauses, watch(appender));
 }
 
 int appender_run_for(struct appender *appender, uint64_t length_ns, struct fault *fault)
@@ -151,6 +172,7 @@ int appender_settle(struct appender *appender, struct fault *fault)
 {
     while (check(appender, fault) == 0 && thole_pending(appender->client) > 0) {
         (void)thole_poll(appender->client, WAIT_MAX_MS);
+        (void)watch(appender);
     }
     return fault_errno(&appender->failure);
 }
@@ -222,11 +244,16 @@ int appender_open(struct appender *appender,
         .outstanding_max = min_u32(records_max, LOAD_OUTSTANDING_MAX),
         .seed = config->seed,
     };
-    if (mem_open(&appender->mem,
-                 load_memory_bytes(&load) + log_count * verify_memory_bytes(&log)) != 0) {
+    if (mem_open(&appender->mem, load_memory_bytes(&load) + watcher_memory_bytes() +
+                                     pauses_memory_bytes() +
+                                     log_count * verify_memory_bytes(&log)) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the load");
     }
     load_init(&appender->load, &appender->mem, &load);
+    watcher_init(&appender->watcher, &appender->mem);
+    pauses_init(&appender->pauses, &appender->mem);
+    appender->pauses.beside_nodes = true; /* Shorter pauses do not matter to an outage. */
+    appender->load.effect.list = &appender->paused;
     for (uint32_t i = 0; i < log_count; i++) {
         verify_init(&appender->logs[i], &appender->mem, &log, NULL);
     }
@@ -251,7 +278,8 @@ int appender_open(struct appender *appender,
                                            .config_path = config->path,
                                            .group = config->group,
                                            .timeout_ns = 2 * config->timeout_ns};
-    if (tail_open(&appender->tail, &of_tail, fault) != 0) {
+    if (tail_open(&appender->tail, &of_tail, fault) != 0 ||
+        watcher_start(&appender->watcher, 0, fault) != 0) {
         return fault_errno(fault);
     }
     int result = thole_connect(appender->client, (int)(config->timeout_ns / NS_PER_MS));
@@ -263,6 +291,7 @@ int appender_open(struct appender *appender,
 
 void appender_close(struct appender *appender)
 {
+    watcher_stop(&appender->watcher);
     tail_close(&appender->tail);
     thole_close(appender->client);
     appender->client = NULL;

@@ -9,6 +9,7 @@
 #include "bench/failover/ledger.h"
 #include "bench/failover/tail.h"
 #include "bench/load/load.h"
+#include "bench/load/watcher.h"
 #include "engine/base/fault.h"
 #include "engine/raft/quorum.h"
 
@@ -34,6 +35,10 @@ struct appender {
     struct mem mem;
     struct load load;
     struct ledger ledger;
+    struct watcher watcher;
+    struct pauses pauses;
+    struct pauses_list paused;      /* In this repetition. Their sum is in the load's effect. */
+    uint64_t watched_ns;            /* The last reading of the clock that `pauses` knows. */
     struct verify logs[VOTERS_MAX]; /* Of `nodes`, by ascending id. */
     struct verify *reading;
     uint8_t payload[RECORD_BYTES_MAX];
@@ -50,8 +55,9 @@ MUST_USE int
 appender_open(struct appender *appender, const struct appender_config *config, struct fault *fault);
 void appender_close(struct appender *appender);
 
-/* Start the schedule of a repetition. */
+/* Start the schedule of a repetition, and watch for pauses of the machine until appender_end(). */
 void appender_begin(struct appender *appender);
+void appender_end(struct appender *appender);
 
 /* Append the records that become due for this time. */
 MUST_USE int appender_run_for(struct appender *appender, uint64_t length_ns, struct fault *fault);

@@ -4,6 +4,7 @@
 #include "bench/failover/user_cluster.h"
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/keys/port_keys.h"
 
 #include <string.h>
 
@@ -144,7 +145,6 @@ static int run_to_fault(struct failover *run,
                         struct fault *fault)
 {
     struct appender *appender = &run->appender;
-    appender_begin(appender);
     if (tail_begin(&appender->tail, fault) != 0 ||
         appender_run_for(appender, run->config.at_ns, fault) != 0 ||
         appender_run_until(appender, appender->ledger.first_number, fault) != 0 ||
@@ -190,30 +190,54 @@ wait_healthy(struct failover *run, struct failover_repetition *result, struct fa
     return error;
 }
 
+/* The time in which a record of a failed repetition has waited longest, and the same outside
+ * pauses.
+ */
+static void
+measure_unfinished(struct appender *appender, uint64_t now_ns, struct failover_repetition *result)
+{
+    const struct load_range *oldest = load_oldest(&appender->load);
+    const struct pauses_list *paused = &appender->paused;
+    uint64_t sent_ns = oldest != NULL ? oldest->sent_ns : now_ns;
+    result->outage.length_ns = outage_so_far_ns(&appender->ledger, sent_ns, now_ns);
+    outage_remove_pauses(&appender->ledger, &(struct outage_cause){0}, paused);
+    sent_ns -= pauses_list_overlap_ns(paused, (struct pauses_span){0, sent_ns});
+    now_ns -= pauses_list_overlap_ns(paused, (struct pauses_span){0, now_ns});
+    result->outage_outside_ns = outage_so_far_ns(&appender->ledger, sent_ns, now_ns);
+}
+
 int failover_repeat(struct failover *run, struct failover_repetition *result, struct fault *fault)
 {
     struct appender *appender = &run->appender;
     struct outage_cause cause = {0};
     *result = (struct failover_repetition){0};
-    if (run_to_fault(run, result, &cause, fault) != 0 ||
-        run_to_recovery(run, result, &cause, fault) != 0 ||
-        appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
-        appender_settle(appender, fault) != 0 || return_node(run, result, fault) != 0 ||
-        await_node(run, result->old_leader, fault) != 0 ||
-        appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
-        appender_settle(appender, fault) != 0 || wait_healthy(run, result, fault) != 0) {
-        const struct load_range *oldest = load_oldest(&appender->load);
-        uint64_t now_ns = clock_now_ns();
-        result->outage.length_ns =
-            outage_so_far_ns(&appender->ledger, oldest != NULL ? oldest->sent_ns : now_ns, now_ns);
-        result->acked = appender->ledger.count;
+    appender_begin(appender);
+    bool has_failed = run_to_fault(run, result, &cause, fault) != 0 ||
+                      run_to_recovery(run, result, &cause, fault) != 0 ||
+                      appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
+                      appender_settle(appender, fault) != 0 ||
+                      return_node(run, result, fault) != 0 ||
+                      await_node(run, result->old_leader, fault) != 0 ||
+                      appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
+                      appender_settle(appender, fault) != 0;
+    appender_end(appender);
+    result->pauses = appender->load.effect.sum;
+    result->acked = appender->ledger.count;
+    if (has_failed || wait_healthy(run, result, fault) != 0) {
+        measure_unfinished(appender, appender->watched_ns, result);
         return fault_errno(fault);
     }
     result->failover_ns = outage_find(&appender->ledger, &cause).length_ns;
     result->outage = outage_longest(&appender->ledger, &cause);
     uint64_t before_ns = min_u64(run->config.at_ns, aftermath_ns(run));
     outage_count(&appender->ledger, &cause, before_ns, &result->timeline);
-    result->acked = appender->ledger.count;
+    outage_remove_pauses(&appender->ledger, &cause, &appender->paused);
+    result->outage_outside_ns = outage_longest(&appender->ledger, &cause).length_ns;
+    uint64_t end_ns = appender->tail.gap_end_ns;
+    result->tail_outside_ns =
+        result->tail_ns -
+        pauses_list_overlap_ns(&appender->paused,
+                               (struct pauses_span){end_ns - result->tail_ns, end_ns});
     return appender_verify(appender, &result->errors, fault);
 }
 
@@ -234,6 +258,7 @@ int failover_open(struct failover *run, const struct failover_config *config, st
     if (appender_open(&run->appender, &load, fault) != 0) {
         return fault_errno(fault);
     }
+    run->config.frames = is_users(run) ? port_keys_mode(client_nic(run->view.client)) : "plain";
     if (config->kind == FAILOVER_CUT) {
         const int sockets[] = {thole_fd(run->appender.client), thole_fd(run->appender.tail.client)};
         return partition_open(&run->partition, &run->nodes, sockets, fault);

@@ -13,6 +13,7 @@
 #include "bench/processes/node_processes.h"
 
 #define FAILOVER_REPETITIONS_MAX 1000u
+#define FAILOVER_VERSIONS_BYTES  256u
 
 enum failover_kind {
     FAILOVER_KILL,
@@ -35,6 +36,8 @@ struct failover_config {
     /* With FAILOVER_COMMAND, for which failover_open() fills `nodes` from the user's file: */
     const char *fault_command;
     const char *heal_command;
+    char versions[FAILOVER_VERSIONS_BYTES]; /* Those that its nodes report, each once. */
+    const char *frames; /* port_keys_mode() of the client. failover_open() sets it. */
 };
 
 struct failover_repetition {
@@ -43,10 +46,13 @@ struct failover_repetition {
     uint64_t old_term;
     uint64_t new_term;
     uint64_t acked;
-    uint64_t dropped;     /* Datagrams, by a cut. */
-    uint64_t failover_ns; /* The outage that the fault itself caused. */
-    uint64_t tail_ns;     /* The same for a reader that follows the log. */
-    struct outage outage; /* The longest. */
+    uint64_t dropped;           /* Datagrams, by a cut. */
+    uint64_t failover_ns;       /* The outage that the fault itself caused. */
+    uint64_t tail_ns;           /* The same for a reader that follows the log. */
+    struct outage outage;       /* The longest. */
+    struct pauses_sum pauses;   /* Of the client's machine. */
+    uint64_t outage_outside_ns; /* The longest outage if paused time does not count. */
+    uint64_t tail_outside_ns;   /* `tail_ns` less its paused time. */
     struct outage_timeline timeline;
     struct verify_result errors; /* The sum over the logs of all nodes. */
 };

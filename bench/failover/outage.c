@@ -88,3 +88,36 @@ void outage_count(const struct ledger *ledger,
         timeline->acked[(records[i - 1].acked_ns + lead_ns - cause->at_ns) / step_ns]++;
     }
 }
+
+/* A clock that stands still during pauses. It is read at ascending times. */
+struct running_clock {
+    const struct pauses_list *pauses;
+    uint32_t passed_count;
+    uint64_t passed_ns; /* The length of these pauses. */
+};
+
+static uint64_t running_ns(struct running_clock *clock, uint64_t time_ns)
+{
+    for (; clock->passed_count < clock->pauses->count; clock->passed_count++) {
+        struct pauses_span next = clock->pauses->spans[clock->passed_count];
+        if (time_ns < next.end_ns) {
+            return min_u64(time_ns, next.begin_ns) - clock->passed_ns;
+        }
+        clock->passed_ns += next.end_ns - next.begin_ns;
+    }
+    return time_ns - clock->passed_ns;
+}
+
+void outage_remove_pauses(struct ledger *ledger,
+                          struct outage_cause *cause,
+                          const struct pauses_list *pauses)
+{
+    struct running_clock of_sends = {.pauses = pauses};
+    struct running_clock of_acks = {.pauses = pauses};
+    for (uint64_t i = 0; i < ledger->count; i++) {
+        struct ledger_record *record = &ledger->records[i];
+        record->sent_ns = running_ns(&of_sends, record->sent_ns);
+        record->acked_ns = running_ns(&of_acks, record->acked_ns);
+    }
+    cause->at_ns = running_ns(&(struct running_clock){.pauses = pauses}, cause->at_ns);
+}

@@ -8,6 +8,7 @@
 #define BENCH_FAILOVER_OUTAGE_H
 
 #include "bench/failover/ledger.h"
+#include "bench/result/pauses.h"
 
 #define OUTAGE_STEPS_MAX 256u
 #define OUTAGE_BOUND     3u /* The goal for the median, in longest election timeouts. */
@@ -48,5 +49,11 @@ void outage_count(const struct ledger *ledger,
                   const struct outage_cause *cause,
                   uint64_t before_ns,
                   struct outage_timeline *timeline);
+
+/* Change the times of the ledger and of the cause to those of a clock that stands still during the
+ * pauses. The functions above then find the outages outside pauses. */
+void outage_remove_pauses(struct ledger *ledger,
+                          struct outage_cause *cause,
+                          const struct pauses_list *pauses);
 
 #endif

@@ -25,22 +25,48 @@ struct totals {
     const struct failover_repetition *unfinished; /* NULL: none. It has `acked` and an outage. */
     bool ended_above_bound;                       /* Its outage is longer than the bound. */
     bool is_bound_met;
+    bool is_bound_unknown; /* Only with pauses of the machine are the outages above it. */
+    struct pauses_sum pauses;
+    uint32_t paused_count;    /* Repetitions whose times include pauses. */
+    struct spread outside_ns; /* Of the outages outside pauses. */
 };
+
+static bool includes_pauses(const struct failover_repetition *repetition)
+{
+    return pauses_are_included((double)repetition->outage.length_ns,
+                               (double)repetition->outage_outside_ns) ||
+           pauses_are_included((double)repetition->tail_ns, (double)repetition->tail_outside_ns);
+}
+
+static void add_pauses(struct totals *totals, const struct failover_repetition *repetition)
+{
+    totals->pauses.count += repetition->pauses.count;
+    totals->pauses.total_ns += repetition->pauses.total_ns;
+    totals->pauses.measured_ns += repetition->pauses.measured_ns;
+    totals->pauses.longest_ns = max_u64(repetition->pauses.longest_ns, totals->pauses.longest_ns);
+    totals->paused_count += includes_pauses(repetition);
+}
 
 static struct totals totals_of(const struct summary *summary)
 {
     struct totals totals = {.bound_ns = OUTAGE_BOUND * summary->config->nodes.election_max_ns};
     double lengths_ns[FAILOVER_REPETITIONS_MAX];
     double tails_ns[FAILOVER_REPETITIONS_MAX];
+    double outside_ns[FAILOVER_REPETITIONS_MAX];
     uint32_t count = summary->count;
     for (uint32_t i = 0; i < count; i++) {
         const struct failover_repetition *repetition = &summary->repetitions[i];
         lengths_ns[i] = (double)repetition->outage.length_ns;
         tails_ns[i] = (double)repetition->tail_ns;
+        outside_ns[i] = (double)repetition->outage_outside_ns;
+        add_pauses(&totals, repetition);
         totals.acked += repetition->acked;
         ledger_errors_add(&totals.errors, &repetition->errors);
     }
+    bool misses_outside = false; /* The bound. */
     if (count > 0) {
+        totals.outside_ns = spread_of(outside_ns, count);
+        misses_outside = totals.outside_ns.median > (double)totals.bound_ns;
         struct spread spread = spread_of(lengths_ns, count);
         totals.tail_ns = spread_of(tails_ns, count);
         totals.best_ns = (uint64_t)spread.min;
@@ -52,8 +78,11 @@ static struct totals totals_of(const struct summary *summary)
         uint64_t length_ns = totals.unfinished->outage.length_ns;
         totals.worst_ns = max_u64(length_ns, totals.worst_ns);
         totals.ended_above_bound = length_ns > totals.bound_ns;
+        misses_outside |= totals.unfinished->outage_outside_ns > totals.bound_ns;
+        add_pauses(&totals, totals.unfinished);
     }
     totals.is_bound_met = totals.median_ns <= totals.bound_ns && !totals.ended_above_bound;
+    totals.is_bound_unknown = !totals.is_bound_met && !misses_outside;
     return totals;
 }
 
@@ -132,7 +161,42 @@ void summary_print_last_row(const struct summary *summary, FILE *out)
                 "%12sthis outage began at %+.1f ms from the fault; the failover took %.1f ms\n", "",
                 (double)last->outage.start_ns / NS_PER_MS, (double)last->failover_ns / NS_PER_MS);
     }
+    if (includes_pauses(last)) {
+        fprintf(out,
+                "%12sthe machine paused; outside pauses %.1f ms without commits, and the tail "
+                "waits %.1f ms\n",
+                "", (double)last->outage_outside_ns / NS_PER_MS,
+                (double)last->tail_outside_ns / NS_PER_MS);
+    }
     (void)fflush(out);
+}
+
+static void print_verdicts(const struct summary *summary, const struct totals *totals, FILE *out)
+{
+    const struct pauses_sum *pauses = &totals->pauses;
+    char text[UNITS_TEXT_BYTES];
+    if (pauses->count == 0) {
+        fputs("pauses of the machine: none that held up the client\n", out);
+    } else {
+        fprintf(out, "pauses of the machine: %" PRIu64 ", longest %.1f ms, %.1f %% of the time\n",
+                pauses->count, (double)pauses->longest_ns / NS_PER_MS, 100 * pauses_share(pauses));
+    }
+    if (totals->paused_count == 0) {
+        fputs("TIMES: TRUSTED\n", out);
+    } else {
+        fprintf(out,
+                "TIMES: NOT TRUSTED: pauses are in %u of %u repetitions; outside pauses the median "
+                "is %.1f ms, and the worst %.1f ms\n",
+                totals->paused_count, summary->count + (totals->unfinished != NULL),
+                totals->outside_ns.median / NS_PER_MS, totals->outside_ns.max / NS_PER_MS);
+    }
+    bool met = totals->is_bound_met;
+    fprintf(out, "BOUND: %s the %s is %s %u times the longest election timeout of %s\n",
+            met                        ? "MET:"
+            : totals->is_bound_unknown ? "UNKNOWN: only with pauses"
+                                       : "NOT MET:",
+            totals->ended_above_bound ? "last outage" : "median", met ? "at most" : "more than",
+            OUTAGE_BOUND, units_exact_duration(summary->config->nodes.election_max_ns, text));
 }
 
 void summary_print_end(const struct summary *summary, FILE *out)
@@ -149,14 +213,10 @@ void summary_print_end(const struct summary *summary, FILE *out)
         fputc('\n', out);
         print_time(summary, "worst", totals.worst_ns, out);
         print_tail(totals.tail_ns.max, out);
-        bool met = totals.is_bound_met;
         fprintf(out, "\n\n%" PRIu64 " acknowledged records, read back from each of %u nodes:\n",
                 totals.acked, summary->config->nodes.node_count);
         fprintf(out, "  %s\n", errors_text(&totals.errors, text));
-        fprintf(out, "BOUND: %s: the %s is %s %u times the longest election timeout of %s\n",
-                met ? "MET" : "NOT MET", totals.ended_above_bound ? "last outage" : "median",
-                met ? "at most" : "more than", OUTAGE_BOUND,
-                units_exact_duration(summary->config->nodes.election_max_ns, text));
+        print_verdicts(summary, &totals, out);
     }
     if (verify_has_bad_records(&totals.errors)) {
         fprintf(out, "RESULT: INVALID: the logs differ from the acknowledgements\n");
@@ -185,6 +245,10 @@ static json_t *config_json(const struct failover_config *config)
         {"repeat", output_number(config->repetition_count)},
         {"nodes", output_number(config->nodes.node_count)},
         {"mtu", output_number_if(!is_users, ports_loopback_mtu())},
+        {"frames", json_string(config->frames)},
+        {"idle", is_users ? json_null() : json_string(idle_mode_names[config->nodes.idle])},
+        {"target_version", is_users ? result_printable(config->versions)
+                                    : json_sprintf("%s (%s)", build_version, build_commit)},
         {"rate_per_s", output_number(config->load.rate_per_s)},
         {"size_bytes", output_number(config->load.record_bytes)},
         {"election_min_ns", output_number(config->nodes.election_min_ns)},
@@ -226,6 +290,10 @@ static json_t *repetition_json(const struct failover_repetition *repetition, boo
         {"outage_start_ns", json_integer(repetition->outage.start_ns)},
         {"failover_ns", output_number(repetition->failover_ns)},
         {"tail_outage_ns", output_number(repetition->tail_ns)},
+        {"outage_outside_pauses_ns", output_number(repetition->outage_outside_ns)},
+        {"tail_outage_outside_pauses_ns", output_number(repetition->tail_outside_ns)},
+        {"times_trusted", json_boolean(!includes_pauses(repetition))},
+        {"pauses", result_pauses_json(&repetition->pauses)},
         {"old_leader", output_number(repetition->old_leader)},
         {"new_leader", output_number(repetition->new_leader)},
         {"old_term", output_number(repetition->old_term)},
@@ -250,6 +318,14 @@ static json_t *reasons_json(const struct summary *summary, const struct totals *
     return reasons;
 }
 
+static json_t *times_json(const struct spread *times_ns)
+{
+    return times_ns->count == 0
+               ? json_null()
+               : json_pack("{s:I, s:I, s:I}", "best", (json_int_t)times_ns->min, "median",
+                           (json_int_t)times_ns->median, "worst", (json_int_t)times_ns->max);
+}
+
 json_t *summary_json(const struct summary *summary, bool with_timelines)
 {
     struct totals totals = totals_of(summary);
@@ -271,12 +347,10 @@ json_t *summary_json(const struct summary *summary, bool with_timelines)
                   "bound_met", "verify", verify_json(totals.acked, &totals.errors), "repetitions",
                   repetitions, "env", result_env_json(&summary->machine));
     ASSERT(object != NULL);
-    json_object_set_new(object, "tail_outage_ns",
-                        summary->count == 0
-                            ? json_null()
-                            : json_pack("{s:I, s:I, s:I}", "best", (json_int_t)totals.tail_ns.min,
-                                        "median", (json_int_t)totals.tail_ns.median, "worst",
-                                        (json_int_t)totals.tail_ns.max));
+    json_object_set_new(object, "tail_outage_ns", times_json(&totals.tail_ns));
+    json_object_set_new(object, "outage_outside_pauses_ns", times_json(&totals.outside_ns));
+    json_object_set_new(object, "times_trusted", json_boolean(totals.paused_count == 0));
+    json_object_set_new(object, "pauses", result_pauses_json(&totals.pauses));
     if (totals.unfinished != NULL) {
         json_object_set_new(object, "unfinished",
                             json_pack("{s:I, s:I}", "outage_ns",
@@ -290,7 +364,9 @@ json_t *summary_json(const struct summary *summary, bool with_timelines)
                                       (json_int_t)totals.worst_ns));
         json_object_set_new(object, "median_in_election_timeouts",
                             json_real(in_timeouts(summary, totals.median_ns)));
-        json_object_set_new(object, "bound_met", json_boolean(totals.is_bound_met));
+        json_object_set_new(object, "bound_met",
+                            totals.is_bound_unknown ? json_null()
+                                                    : json_boolean(totals.is_bound_met));
     }
     return object;
 }

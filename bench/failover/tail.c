@@ -2,7 +2,6 @@
 #include "bench/failover/tail.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/min_max.h"
 
 #include <errno.h>
 
@@ -51,7 +50,10 @@ void tail_poll(struct tail *tail, struct fault *fault)
     (void)thole_poll(tail->client, 0);
     while ((result = thole_reader_next(tail->reader, &item, 0)) == 1) {
         uint64_t now_ns = clock_now_ns();
-        tail->longest_gap_ns = max_u64(now_ns - tail->record_ns, tail->longest_gap_ns);
+        if (now_ns - tail->record_ns > tail->longest_gap_ns) {
+            tail->longest_gap_ns = now_ns - tail->record_ns;
+            tail->gap_end_ns = now_ns;
+        }
         tail->record_ns = now_ns;
         tail->next_offset = item->offset + 1;
     }

@@ -16,6 +16,7 @@ struct tail {
     uint64_t next_offset;        /* 0: it has no record yet. */
     uint64_t record_ns;          /* When it got the last one. */
     uint64_t longest_gap_ns;     /* The caller may reset it. */
+    uint64_t gap_end_ns;         /* Of that gap. */
 };
 
 /* Returns 0, or -errno with `fault` set. */

@@ -1,6 +1,7 @@
 /* user_cluster.c: see user_cluster.h. */
 #include "bench/failover/user_cluster.h"
 
+#include "bench/systems/cost_cluster.h"
 #include "engine/base/clock.h"
 #include "engine/config/group.h"
 #include "engine/os/child.h"
@@ -136,6 +137,26 @@ int user_cluster_wait_healthy(struct failover *run, struct fault *fault)
     return wait_healthy(run, RETURN_WAIT_NS, "after --heal-command", fault);
 }
 
+static void read_versions(struct failover *run)
+{
+    static struct report reports[NODES_MAX]; /* Too large for the stack. */
+    char *all = run->config.versions;
+    cost_cluster_read_reports(&run->view, answers_all_nodes(&run->view.config), reports);
+    for (uint32_t i = 0; i < run->view.config.node_count; i++) {
+        const char *version = report_text(&reports[i], REPORT_program_version);
+        char own[FAILOVER_VERSIONS_BYTES] = "unknown";
+        if (version[0] != '\0') {
+            (void)snprintf(own, sizeof own, "%.32s (%.32s)", version,
+                           report_text(&reports[i], REPORT_program_commit));
+        }
+        if (strstr(all, own) == NULL) {
+            size_t bytes = strlen(all);
+            (void)snprintf(all + bytes, FAILOVER_VERSIONS_BYTES - bytes, "%s%s", i > 0 ? ", " : "",
+                           own);
+        }
+    }
+}
+
 int user_cluster_open(struct failover *run, struct fault *fault)
 {
     static struct config voters; /* Too large for the stack. */
@@ -161,9 +182,12 @@ int user_cluster_open(struct failover *run, struct fault *fault)
     nodes->election_min_ns = voters.election_min_ns;
     nodes->election_max_ns = voters.election_max_ns;
     nodes->heartbeat_ns = voters.heartbeat_ns;
-    return cluster_open(&run->view, &voters, NULL, fault) == 0
-               ? wait_healthy(run, 3 * voters.election_max_ns, "before a fault", fault)
-               : fault_errno(fault);
+    if (cluster_open(&run->view, &voters, NULL, fault) != 0 ||
+        wait_healthy(run, 3 * voters.election_max_ns, "before a fault", fault) != 0) {
+        return fault_errno(fault);
+    }
+    read_versions(run);
+    return 0;
 }
 
 void user_cluster_close(struct failover *run)

@@ -3,9 +3,7 @@
 
 #include "engine/base/clock.h"
 
-#define WATCHER_WAIT_NS 1000000000u /* Longest wait for the watcher's last sample. */
-#define WATCHER_NAP_NS  200000u
-#define WAKE_EARLY_NS   100000u
+#define WAKE_EARLY_NS 100000u
 
 uint64_t driver_memory_bytes(void)
 {
@@ -35,14 +33,6 @@ void driver_wait_for(struct driver *driver, int descriptor)
     idle_resume(&driver->idle, NULL);
 }
 
-static void collect_samples(struct driver *driver, uint64_t until_ns)
-{
-    struct pauses_sample sample;
-    while (watcher_next(&driver->watcher, until_ns, &sample)) {
-        pauses_sample(&driver->pauses, &sample);
-    }
-}
-
 /* The idle policy may have moved this thread to the replicas' CPU, or back. */
 static void follow_sender(struct driver *driver)
 {
@@ -64,7 +54,7 @@ static void watch(struct driver *driver, uint64_t before_ns, uint64_t now_ns)
             pauses_gap(&driver->pauses, before_ns, now_ns);
         }
     }
-    collect_samples(driver, now_ns);
+    watcher_report(&driver->watcher, &driver->pauses, now_ns);
     follow_sender(driver);
 }
 
@@ -84,36 +74,21 @@ wait_for_work(void *context, uint64_t before_ns, uint32_t work, uint64_t deadlin
     return now_ns;
 }
 
-/* Wait until the watcher has explained the last gap. */
-static void settle_pauses(struct driver *driver, uint64_t end_ns)
-{
-    uint64_t give_up_ns = clock_now_ns() + WATCHER_WAIT_NS;
-    while (!pauses_are_settled(&driver->pauses) && clock_now_ns() < give_up_ns) {
-        clock_sleep_ns(WATCHER_NAP_NS);
-        collect_samples(driver, UINT64_MAX);
-    }
-    pauses_end(&driver->pauses, end_ns);
-}
-
 int driver_run(struct driver *driver,
                const struct load_plan *plan,
                struct ticker *ticker,
                struct fault *fault)
 {
     struct load_host host = {driver, driver->config.interrupted, wait_for_work};
-    struct pauses_sample old;
-    while (watcher_next(&driver->watcher, UINT64_MAX, &old)) {
-    }
     driver->load = plan->load;
     driver->ticker = ticker;
     plan->load->pauses = &driver->pauses;
     follow_sender(driver);
     driver_wait_for(driver, plan->sender.descriptor);
-    uint64_t now_ns = clock_now_ns();
-    pauses_begin(&driver->pauses, &plan->load->effect, now_ns);
+    uint64_t now_ns = watcher_begin(&driver->watcher, &driver->pauses, &plan->load->effect);
     idle_prefer_sleep(&driver->idle, plan->sender.is_foreign);
     int result = load_loop_run(plan, &host, &now_ns, fault);
     idle_prefer_sleep(&driver->idle, false);
-    settle_pauses(driver, now_ns);
+    watcher_end(&driver->watcher, &driver->pauses, now_ns);
     return result;
 }

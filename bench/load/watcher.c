@@ -12,6 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#define LAST_SAMPLE_WAIT_NS 1000000000u
+#define LAST_SAMPLE_NAP_NS  200000u
+
 uint64_t watcher_memory_bytes(void)
 {
     return (uint64_t)WATCHER_SAMPLES_MAX * sizeof(struct pauses_sample) + PAGE_BYTES;
@@ -99,6 +102,34 @@ bool watcher_next(struct watcher *watcher, uint64_t until_ns, struct pauses_samp
     *sample = watcher->next;
     watcher->has_next = false;
     return true;
+}
+
+void watcher_report(struct watcher *watcher, struct pauses *pauses, uint64_t until_ns)
+{
+    struct pauses_sample sample;
+    while (watcher_next(watcher, until_ns, &sample)) {
+        pauses_sample(pauses, &sample);
+    }
+}
+
+uint64_t watcher_begin(struct watcher *watcher, struct pauses *pauses, struct pauses_effect *effect)
+{
+    struct pauses_sample old;
+    while (watcher_next(watcher, UINT64_MAX, &old)) {
+    }
+    uint64_t now_ns = clock_now_ns();
+    pauses_begin(pauses, effect, now_ns);
+    return now_ns;
+}
+
+void watcher_end(struct watcher *watcher, struct pauses *pauses, uint64_t end_ns)
+{
+    uint64_t give_up_ns = clock_now_ns() + LAST_SAMPLE_WAIT_NS;
+    while (!pauses_are_settled(pauses) && clock_now_ns() < give_up_ns) {
+        clock_sleep_ns(LAST_SAMPLE_NAP_NS);
+        watcher_report(watcher, pauses, UINT64_MAX);
+    }
+    pauses_end(pauses, end_ns);
 }
 
 void watcher_stop(struct watcher *watcher)

@@ -49,6 +49,16 @@ void watcher_follow(struct watcher *watcher);
 MUST_USE bool
 watcher_next(struct watcher *watcher, uint64_t until_ns, struct pauses_sample *sample);
 
+/* Pass these samples to `pauses`. */
+void watcher_report(struct watcher *watcher, struct pauses *pauses, uint64_t until_ns);
+
+/* Drop the samples so far, and begin to count pauses. Returns the time at which that began. */
+uint64_t
+watcher_begin(struct watcher *watcher, struct pauses *pauses, struct pauses_effect *effect);
+
+/* Wait until the samples have explained the last gap, and end the count at `end_ns`. */
+void watcher_end(struct watcher *watcher, struct pauses *pauses, uint64_t end_ns);
+
 /* Stop the thread, if it was started. */
 void watcher_stop(struct watcher *watcher);
 

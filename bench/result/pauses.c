@@ -49,6 +49,42 @@ static uint64_t subtract(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+/* ---- The list. ---- */
+
+/* Return the place of the shortest span. */
+static uint32_t find_shortest(const struct pauses_span *spans, uint32_t count)
+{
+    uint32_t shortest = 0;
+    for (uint32_t i = 1; i < count; i++) {
+        shortest = length_ns(spans[i]) < length_ns(spans[shortest]) ? i : shortest;
+    }
+    return shortest;
+}
+
+void pauses_list_add(struct pauses_list *list, struct pauses_span span)
+{
+    ASSERT(list->count == 0 || list->spans[list->count - 1].end_ns <= span.begin_ns);
+    if (list->count == PAUSES_LISTED_MAX) {
+        uint32_t shortest = find_shortest(list->spans, list->count);
+        if (length_ns(list->spans[shortest]) >= length_ns(span)) {
+            return;
+        }
+        list->count--;
+        memmove(&list->spans[shortest], &list->spans[shortest + 1],
+                (list->count - shortest) * sizeof(span));
+    }
+    list->spans[list->count++] = span;
+}
+
+uint64_t pauses_list_overlap_ns(const struct pauses_list *list, struct pauses_span span)
+{
+    uint64_t sum_ns = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        sum_ns += overlap_ns(list->spans[i], span);
+    }
+    return sum_ns;
+}
+
 /* ---- Pauses. ---- */
 
 static uint64_t recent_count(const struct pauses *pauses)
@@ -100,6 +136,9 @@ static void add_pause(struct pauses *pauses, struct pauses_pause pause)
         intervals_add_pause(pauses->effect->intervals, subtract(end_ns, new_ns), end_ns,
                             new_ns == whole_ns);
         sum->longest_ns = max_u64(whole_ns, sum->longest_ns);
+        if (pauses->effect->list != NULL) {
+            pauses_list_add(pauses->effect->list, (struct pauses_span){end_ns - new_ns, end_ns});
+        }
     }
     pauses->recent[pauses->recent_count++ & (PAUSES_RECENT - 1)] = pause;
 }
@@ -111,11 +150,7 @@ void pauses_gap(struct pauses *pauses, uint64_t begin_ns, uint64_t end_ns)
     struct pauses_span gap = {begin_ns, end_ns};
     ASSERT(length_ns(gap) >= PAUSES_GAP_MIN_NS);
     if (pauses->gap_count == PAUSES_GAPS_MAX) { /* The samples are late: drop the shortest gap. */
-        uint32_t shortest = 0;
-        for (uint32_t i = 1; i < PAUSES_GAPS_MAX; i++) {
-            bool shorter = length_ns(pauses->gaps[i]) < length_ns(pauses->gaps[shortest]);
-            shortest = shorter ? i : shortest;
-        }
+        uint32_t shortest = find_shortest(pauses->gaps, PAUSES_GAPS_MAX);
         if (length_ns(pauses->gaps[shortest]) >= length_ns(gap)) {
             return;
         }

@@ -39,6 +39,9 @@
 /* The begin of a pause is known to one period of the watcher. */
 #define PAUSES_REST_MAX_NS 2000000u
 
+#define PAUSES_INCLUDED_RATIO 1.10
+
+#define PAUSES_LISTED_MAX    4096u
 #define PAUSES_OF_RECORD_MAX 64u    /* Of one record, the latest that are taken out of it. */
 #define PAUSES_GAPS_MAX      256u   /* Gaps whose reason is not known yet. */
 #define PAUSES_RECENT        1024u  /* Pauses that a record is compared with. */
@@ -83,6 +86,24 @@ static inline double pauses_share(const struct pauses_sum *sum)
     return sum->measured_ns > 0 ? (double)sum->total_ns / (double)sum->measured_ns : 0;
 }
 
+/* When the counted pauses were, in order and without overlap. If there are more, the longest stay.
+ */
+struct pauses_list {
+    uint32_t count;
+    struct pauses_span spans[PAUSES_LISTED_MAX];
+};
+
+void pauses_list_add(struct pauses_list *list, struct pauses_span span);
+
+/* Return how much of `span` lies in the listed pauses. */
+uint64_t pauses_list_overlap_ns(const struct pauses_list *list, struct pauses_span span);
+
+/* Whether a time is so far above the same time without pauses that it includes them. */
+static inline bool pauses_are_included(double with_ns, double without_ns)
+{
+    return with_ns > PAUSES_INCLUDED_RATIO * without_ns;
+}
+
 /* What pauses did to one load. */
 struct pauses_effect {
     struct pauses_sum sum;
@@ -91,6 +112,7 @@ struct pauses_effect {
     struct histogram *response_measured;  /* Of the records that were in flight during a pause, */
     struct histogram *response_corrected; /* and without it, unless it explains all of them. */
     struct intervals *intervals;
+    struct pauses_list *list; /* NULL: none is kept. */
 };
 
 struct pauses_record {

@@ -28,10 +28,6 @@
     0.8 /* The paused share of the time, to the missing share of the rate.                         \
          */
 
-/* A percentile includes pauses if it is higher than the same percentile without them by this ratio.
- */
-#define PAUSED_RATIO 1.10
-
 const struct result_percentile result_percentiles[RESULT_PERCENTILES] = {
     {"p50", 50}, {"p90", 90}, {"p99", 99}, {"p99_9", 99.9}, {"p99_99", 99.99}};
 
@@ -299,8 +295,8 @@ bool result_includes_pauses(const struct result *result, double at)
     }
     /* `outside` still has the backlog that the pauses of a starved run have caused. */
     return result_is_starved(result) || !histogram_supports(result->outside, at) ||
-           (double)histogram_percentile(result->response, at) >
-               PAUSED_RATIO * (double)histogram_percentile(result->outside, at);
+           pauses_are_included((double)histogram_percentile(result->response, at),
+                               (double)histogram_percentile(result->outside, at));
 }
 
 void result_judge_latencies(struct result *result)

@@ -318,8 +318,9 @@ json_t *result_printable(const char *text);
 /* Return the JSON object of a judged result. The caller owns it. */
 json_t *result_json(const struct result *result);
 
-/* Return parts of the object that `thole floor` prints too. The caller owns them. */
+/* Return parts of the object that other commands print too. The caller owns them. */
 json_t *result_latency_json(const struct histogram *h);
+json_t *result_pauses_json(const struct pauses_sum *sum);
 json_t *result_env_json(const struct result_machine *machine);
 
 /* Print a value of the benchmark and a newline, and release the value. `flags` are those of

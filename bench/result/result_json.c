@@ -248,7 +248,7 @@ static json_t *writes_json(const struct result *result)
                      or_null(any && result->padding_bytes.known, json_real(padding / PAGE_BYTES)));
 }
 
-static json_t *pauses_sum_json(const struct pauses_sum *sum)
+json_t *result_pauses_json(const struct pauses_sum *sum)
 {
     return json_pack("{s:o, s:o, s:o, s:f}", "count", output_number(sum->count), "longest_ns",
                      output_number(sum->longest_ns), "total_ns", output_number(sum->total_ns),
@@ -257,7 +257,7 @@ static json_t *pauses_sum_json(const struct pauses_sum *sum)
 
 static json_t *pauses_json(const struct result *result)
 {
-    json_t *object = pauses_sum_json(&result->pauses);
+    json_t *object = result_pauses_json(&result->pauses);
     json_t *included = json_array();
     for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
         if (result_includes_pauses(result, result_percentiles[i].at)) {
@@ -267,7 +267,7 @@ static json_t *pauses_json(const struct result *result)
     json_object_set_new(object, "included_in", included);
     json_object_set_new(object, "replicas_watched", json_boolean(result->in_process));
     json_object_set_new(object, "cpu_waits_known", json_boolean(result->waits_known));
-    json_object_set_new(object, "floor", pauses_sum_json(&result->floor_pauses));
+    json_object_set_new(object, "floor", result_pauses_json(&result->floor_pauses));
     return object;
 }
 

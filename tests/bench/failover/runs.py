@@ -36,6 +36,12 @@ class NodesCase(CommandCase):
         self.assertEqual(self.nodes(), {})
         self.assertEqual(os.listdir(self.folder), [])
 
+    def assert_bound(self, result):
+        """Of `bench failover --json`. A bound that only pauses exceed is not judged."""
+        met, met_outside = (result[key]["median"] <= 3 * result["config"]["election_max_ns"]
+                            for key in ["outage_ns", "outage_outside_pauses_ns"])
+        self.assertIs(result["bound_met"], met or (None if met_outside else False))
+
     def assert_correct_logs(self, result):
         """Of `bench failover --json`."""
         self.assertTrue(result["valid"], result["invalid_reasons"])

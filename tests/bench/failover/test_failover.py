@@ -28,7 +28,7 @@ class Failover(NodesCase):
         median = int(statistics.median(outages))
         self.assertEqual(result["outage_ns"],
                          {"best": min(outages), "median": median, "worst": max(outages)})
-        self.assertEqual(result["bound_met"], median <= 3 * result["config"]["election_max_ns"])
+        self.assert_bound(result)
         with open(self.path("out", "kill", "failover.json"), encoding="ascii") as file:
             kept = json.load(file)
         for one in kept["repetitions"]:

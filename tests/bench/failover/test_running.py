@@ -22,6 +22,8 @@ class Running(Light):
         self.assert_exit(done, 0)
         found = json.loads(done.stdout)
         self.assertEqual(found["config"]["fault"], "command")
+        self.assertEqual((found["config"]["target_version"], found["config"]["frames"]),
+                         ("{version} ({commit})".format(**found["tool"]), "plain"))
         self.assertEqual(len(found["repetitions"]), 2)
         for repetition in found["repetitions"]:
             self.assertGreater(repetition["new_term"], repetition["old_term"])

@@ -143,6 +143,34 @@ static void the_longest_outage_may_come_before_or_after_the_failover(void **stat
     assert_int_equal(outage_longest(&ledger, &cause).length_ns, 50 * NS_PER_MS);
 }
 
+static void outside_pauses_the_failover_is_the_longest_outage_again(void **state)
+{
+    (void)state;
+    static struct pauses_list pauses;
+    struct outage_cause cause = {153 * NS_PER_MS, 4};
+    acknowledge((const uint64_t[]){280, 2300, END});
+    pauses_list_add(&pauses, (struct pauses_span){110 * NS_PER_MS, 140 * NS_PER_MS});
+    pauses_list_add(&pauses, (struct pauses_span){200 * NS_PER_MS, 208 * NS_PER_MS});
+    pauses_list_add(&pauses, (struct pauses_span){290 * NS_PER_MS, 2310 * NS_PER_MS});
+    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 2020 * NS_PER_MS);
+    outage_remove_pauses(&ledger, &cause, &pauses);
+    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 120 * NS_PER_MS);
+    assert_int_equal(outage_longest(&ledger, &cause).start_ns, -(int64_t)NS_PER_MS);
+}
+
+static void a_full_list_of_pauses_keeps_the_longest(void **state)
+{
+    (void)state;
+    static struct pauses_list pauses;
+    for (uint64_t i = 0; i < 3 * PAUSES_LISTED_MAX; i++) {
+        uint64_t length_ns = i % PAUSES_LISTED_MAX == 7 ? 50 : 1;
+        pauses_list_add(&pauses, (struct pauses_span){100 * i, 100 * i + length_ns});
+    }
+    assert_int_equal(pauses_list_overlap_ns(&pauses, (struct pauses_span){0, UINT64_MAX}),
+                     PAUSES_LISTED_MAX + 3 * 49);
+    assert_int_equal(pauses_list_overlap_ns(&pauses, (struct pauses_span){720, 760}), 30);
+}
+
 static void late_answers_of_the_old_leader_do_not_end_the_outage(void **state)
 {
     (void)state;
@@ -221,6 +249,9 @@ int main(void)
         cmocka_unit_test_setup(a_payload_that_was_never_sent_is_damaged, with_four_records),
         cmocka_unit_test_setup(late_answers_of_the_old_leader_do_not_end_the_outage,
                                with_four_records),
+        cmocka_unit_test_setup(outside_pauses_the_failover_is_the_longest_outage_again,
+                               with_four_records),
+        cmocka_unit_test(a_full_list_of_pauses_keeps_the_longest),
         cmocka_unit_test_setup(the_outage_begins_with_the_last_acknowledgement, with_four_records),
         cmocka_unit_test_setup(a_record_without_an_offset_must_be_there_too, with_four_records),
         cmocka_unit_test_setup(the_longest_outage_may_come_before_or_after_the_failover,
