@@ -39,6 +39,12 @@ MUST_USE int config_load_with(struct config *config,
                               struct host_search search,
                               struct fault *fault);
 
+/* Like config_load(), but look up no host. */
+MUST_USE int config_load_unresolved(struct config *config, const char *path, struct fault *fault);
+
+/* Forget the addresses of all hosts, and look them up side by side. Returns like the next. */
+MUST_USE int config_host_resolve_anew(struct config *config, const char *path, struct fault *fault);
+
 /* Resolve the host of every node that has no address yet. A host that is not found keeps the
  * address {0, 0}, to which no port sends. Returns 0, or -EINVAL with the fault set if two nodes
  * have the same address. */

@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* sem_clockwait() */
 #include "engine/config/host_watch.h"
 
+#include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/config/host_names.h"
 
 #include <errno.h>
@@ -13,88 +15,145 @@
 #include <string.h>
 #include <time.h>
 
-#define PAUSE_S 2 /* Between two rounds. */
+#define SELDOM_NS      10000000000ull
+#define OFTEN_FIRST_NS 100000000ull /* No host is looked up more often than this. */
+#define OFTEN_LAST_NS  2000000000ull
 
-/* The number of rounds between two lookups of a host; 0: it is never looked up. */
-static const uint32_t rounds_between[] = {
-    [HOST_WATCH_NEVER] = 0,
-    [HOST_WATCH_SELDOM] = 5,
-    [HOST_WATCH_OFTEN] = 1,
+/* When a host is looked up. The poll loop writes the atomic members, and the thread the others. */
+struct schedule {
+    _Atomic enum host_watch_rate rate;
+    atomic_bool has_risen; /* The rate. */
+    uint64_t looked_ns;    /* When the last lookup ended. */
+    uint64_t pause_ns;     /* From HOST_WATCH_OFTEN on. It doubles with each lookup. */
 };
 
 struct watched_host {
     bool watched;
     uint16_t port;
     char name[CONFIG_HOST_BYTES];
-    uint32_t known;          /* The newest address; only the thread uses it. */
-    _Atomic uint32_t rounds; /* One of rounds_between. */
-    _Atomic uint32_t found;  /* A new address for the poll loop; 0: none. */
+    uint32_t known;         /* The newest address; only the thread uses it. */
+    _Atomic uint32_t found; /* A new address for the poll loop; 0: none. */
+    struct schedule schedule;
 };
 
 struct member_host {
     char name[CONFIG_HOST_BYTES]; /* "": none. */
-    uint32_t rounds;
-    uint32_t ipv4;   /* 0: not found yet. */
+    struct schedule schedule;     /* The lock does not protect it. */
+    uint32_t ipv4;                /* 0: not found yet. */
     bool has_result; /* The host was found, or the system has said that there is none. */
 };
 
 /* It is never freed, because its thread may still resolve a name when the node stops. */
 struct host_watch {
     struct watched_host hosts[NODES_MAX];
-    bool active; /* The thread runs. */
-    sem_t wake;  /* A member has a new host. */
+    bool active;          /* The thread runs. */
+    sem_t wake;           /* A rate has risen, or a member has a new host. */
+    uint64_t hurry_count; /* Only the poll loop uses it. */
     pthread_mutex_t members_lock;
     struct member_host members[NODE_ID_MAX + 1];
 };
 
 static struct host_watch client_watch = {.members_lock = PTHREAD_MUTEX_INITIALIZER};
 
-static void resolve_listed(struct watched_host *host, uint32_t round)
+/* UINT64_MAX: never. A host is looked up at least at the rate `least`. */
+static uint64_t find_due_ns(struct schedule *schedule, enum host_watch_rate least)
 {
+    if (atomic_exchange(&schedule->has_risen, false) || schedule->pause_ns == 0) {
+        schedule->pause_ns = OFTEN_FIRST_NS;
+    }
+    enum host_watch_rate rate = atomic_load(&schedule->rate);
+    rate = rate > least ? rate : least;
+    if (rate == HOST_WATCH_NEVER) {
+        return UINT64_MAX;
+    }
+    return schedule->looked_ns + (rate == HOST_WATCH_SELDOM ? SELDOM_NS : schedule->pause_ns);
+}
+
+static void note_lookup(struct schedule *schedule)
+{
+    schedule->looked_ns = clock_now_ns();
+    schedule->pause_ns = min_u64(2 * schedule->pause_ns, OFTEN_LAST_NS);
+}
+
+/* Look the host up if that is due. Returns when to call this again, like the next function. */
+static uint64_t resolve_listed(struct watched_host *host)
+{
+    uint64_t due_ns = find_due_ns(&host->schedule, HOST_WATCH_NEVER);
+    if (due_ns > clock_now_ns()) {
+        return due_ns;
+    }
     uint32_t ipv4 = 0;
-    uint32_t rounds = atomic_load_explicit(&host->rounds, memory_order_relaxed);
-    if (rounds != 0 && round % rounds == 0 &&
-        config_host_resolve(host->name, host->known, &ipv4) == 0 && ipv4 != host->known) {
+    if (config_host_resolve(host->name, host->known, &ipv4) == 0 && ipv4 != host->known) {
         host->known = ipv4;
         atomic_store_explicit(&host->found, ipv4, memory_order_release);
     }
+    note_lookup(&host->schedule);
+    return 0;
 }
 
-static void resolve_member(struct host_watch *watch, struct member_host *host, uint32_t round)
+static uint64_t resolve_member(struct host_watch *watch, struct member_host *host)
 {
+    char name[CONFIG_HOST_BYTES];
     (void)pthread_mutex_lock(&watch->members_lock);
-    const struct member_host copy = *host;
+    memcpy(name, host->name, sizeof name);
+    uint32_t known = host->ipv4;
     (void)pthread_mutex_unlock(&watch->members_lock);
-    uint32_t ipv4 = 0;
-    bool is_due = copy.ipv4 == 0 || (copy.rounds != 0 && round % copy.rounds == 0);
-    if (copy.name[0] == '\0' || !is_due) {
-        return;
+    if (name[0] == '\0') {
+        return UINT64_MAX;
     }
-    int error = config_host_resolve(copy.name, copy.ipv4, &ipv4);
+    uint64_t due_ns =
+        find_due_ns(&host->schedule, known == 0 ? HOST_WATCH_OFTEN : HOST_WATCH_NEVER);
+    if (due_ns > clock_now_ns()) {
+        return due_ns;
+    }
+    uint32_t ipv4 = 0;
+    int error = config_host_resolve(name, known, &ipv4);
     (void)pthread_mutex_lock(&watch->members_lock);
-    if (error != EAI_AGAIN && strcmp(host->name, copy.name) == 0) {
+    if (error != EAI_AGAIN && strcmp(host->name, name) == 0) {
         host->ipv4 = error == 0 ? ipv4 : host->ipv4;
         host->has_result = true;
     }
     (void)pthread_mutex_unlock(&watch->members_lock);
+    note_lookup(&host->schedule);
+    return 0;
 }
 
 static void *watch_run(void *argument)
 {
     struct host_watch *watch = argument;
-    for (uint32_t round = 1;; round++) {
-        struct timespec until;
-        (void)clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec += PAUSE_S;
-        (void)sem_clockwait(&watch->wake, CLOCK_MONOTONIC, &until);
+    for (;;) {
+        uint64_t next_ns = clock_now_ns() + SELDOM_NS;
         for (uint32_t node = 1; node <= NODE_ID_MAX; node++) {
-            resolve_member(watch, &watch->members[node], round);
+            next_ns = min_u64(next_ns, resolve_member(watch, &watch->members[node]));
         }
         for (uint32_t i = 0; i < NODES_MAX; i++) {
-            resolve_listed(&watch->hosts[i], round);
+            next_ns = min_u64(next_ns, resolve_listed(&watch->hosts[i]));
         }
+        const struct timespec until = {(time_t)(next_ns / NS_PER_SEC),
+                                       (long)(next_ns % NS_PER_SEC)};
+        (void)sem_clockwait(&watch->wake, CLOCK_MONOTONIC, &until);
     }
     return NULL;
+}
+
+static void hurry(struct host_watch *watch, struct schedule *schedule)
+{
+    atomic_store(&schedule->has_risen, true);
+    watch->hurry_count++;
+    if (watch->active) {
+        (void)sem_post(&watch->wake);
+    }
+}
+
+static void set_rate(struct host_watch *watch, struct schedule *schedule, enum host_watch_rate rate)
+{
+    enum host_watch_rate before = atomic_load_explicit(&schedule->rate, memory_order_relaxed);
+    if (rate != before) {
+        atomic_store(&schedule->rate, rate);
+    }
+    if (rate > before) {
+        hurry(watch, schedule);
+    }
 }
 
 static int start_thread(struct host_watch *watch, struct fault *fault)
@@ -126,6 +185,7 @@ static bool add_host(const struct config_node *node, struct watched_host *host)
     host->watched = true;
     host->port = node->port;
     host->known = node->address.ipv4;
+    host->schedule.looked_ns = clock_now_ns();
     memcpy(host->name, node->host, sizeof host->name);
     return true;
 }
@@ -187,7 +247,14 @@ const char *host_watch_name(const struct host_watch *watch, uint32_t slot)
 
 void host_watch_set_rate(struct host_watch *watch, uint32_t slot, enum host_watch_rate rate)
 {
-    atomic_store_explicit(&watch->hosts[slot].rounds, rounds_between[rate], memory_order_relaxed);
+    if (watch->hosts[slot].watched) {
+        set_rate(watch, &watch->hosts[slot].schedule, rate);
+    }
+}
+
+uint64_t host_watch_hurry_count(const struct host_watch *watch)
+{
+    return watch->hurry_count;
 }
 
 bool host_watch_collect(struct host_watch *watch, uint32_t slot, struct nic_address *address)
@@ -219,12 +286,12 @@ enum host_watch_result host_watch_member(struct host_watch *watch,
         host->ipv4 = 0;
         host->has_result = false;
     }
-    host->rounds = rounds_between[rate];
     address->ipv4 = host->ipv4;
     bool has_result = host->has_result;
     (void)pthread_mutex_unlock(&watch->members_lock);
+    set_rate(watch, &host->schedule, is_host ? rate : HOST_WATCH_NEVER);
     if (is_new && is_host) {
-        (void)sem_post(&watch->wake);
+        hurry(watch, &host->schedule);
     }
     if (!has_result) {
         return HOST_WATCH_PENDING;

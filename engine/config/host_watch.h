@@ -15,11 +15,13 @@
 
 struct host_watch;
 
-/* How often a host is resolved. */
+/* How often a host is resolved. A rise to one of the last two rates causes a lookup at once. The
+ * pauses between the following ones grow from 0.1 s to 2 s. */
 enum host_watch_rate {
     HOST_WATCH_NEVER,
-    HOST_WATCH_SELDOM,
+    HOST_WATCH_SELDOM, /* Every 10 s. */
     HOST_WATCH_OFTEN,
+    HOST_WATCH_URGENT, /* The same, with a new sign that the host has moved. */
 };
 
 enum host_watch_result {
@@ -48,6 +50,9 @@ const char *host_watch_name(const struct host_watch *watch, uint32_t slot);
 
 /* Set how often the host of config->nodes[slot] is resolved. Never blocks. */
 void host_watch_set_rate(struct host_watch *watch, uint32_t slot, enum host_watch_rate rate);
+
+/* How often a rate has risen or a member has got a new host. A result may follow within moments. */
+uint64_t host_watch_hurry_count(const struct host_watch *watch);
 
 /* Whether the host of config->nodes[slot] has a new address since the last call. Never blocks. */
 MUST_USE bool

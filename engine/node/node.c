@@ -6,6 +6,7 @@
 #include "engine/node/internal.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/node/polling_thread.h"
 #include "engine/os/huge_pages.h"
 #include "engine/wire/wire.h"
@@ -41,8 +42,8 @@ static int task_open(void *context, uint64_t now_ns, struct fault *fault)
 
 __attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_ns)
 {
-    node->chores_ns = now_ns + CHORES_NS;
-    peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
+    uint64_t hosts_ns = peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
+    node->chores_ns = min_u64(now_ns + CHORES_NS, hosts_ns);
     node_report_changes(node, now_ns);
     node_port_report_arp(node);
     lifeline_exchange(&node->lifeline, node->replica, now_ns);

@@ -3,9 +3,14 @@
 
 #include "engine/replica/members/peer_address.h"
 
-#define POLL_NS 500000000u
+#define MEMBERS_NS 500000000u /* Between two searches for members with new hosts. */
+#define HURRY_NS   100000000u /* For this long after a rate has risen, ... */
+#define COLLECT_NS 2000000u   /* ... results are collected this often. */
+
+_Static_assert(NODE_ID_MAX == 63, "each bit of a set but the first is a node");
 
 static const enum host_watch_rate rates[] = {
+    [REPLICA_DOUBTED] = HOST_WATCH_URGENT,
     [REPLICA_LOST] = HOST_WATCH_OFTEN,
     [REPLICA_UNPROVEN] = HOST_WATCH_SELDOM,
     [REPLICA_REACHED] = HOST_WATCH_NEVER,
@@ -43,18 +48,24 @@ static void poll_host(struct peer_hosts *hosts, struct replica *replica, uint32_
     }
 }
 
-void peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint64_t now_ns)
+uint64_t peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint64_t now_ns)
 {
-    if (LIKELY(now_ns < hosts->next_ns)) {
-        return;
-    }
-    hosts->next_ns = now_ns + POLL_NS;
+    uint64_t hurry_count = host_watch_hurry_count(hosts->watch);
     for (uint32_t i = 0; i < hosts->config->node_count; i++) {
         if (host_watch_name(hosts->watch, i) != NULL) {
             poll_host(hosts, replica, i);
         }
     }
-    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
-        poll_member(hosts, replica, node);
+    raft_set members = hosts->members;
+    if (now_ns >= hosts->search_ns) {
+        hosts->search_ns = now_ns + MEMBERS_NS;
+        members = UINT64_MAX << 1;
     }
+    for (; members != 0; members &= members - 1) {
+        poll_member(hosts, replica, (uint8_t)__builtin_ctzll(members));
+    }
+    if (host_watch_hurry_count(hosts->watch) != hurry_count) {
+        hosts->hurry_ns = now_ns + HURRY_NS;
+    }
+    return now_ns < hosts->hurry_ns ? now_ns + COLLECT_NS : UINT64_MAX;
 }

@@ -53,7 +53,7 @@ tool_sources = view_sources + files(
   'records/record_reader.c',
   'start/cmd_key.c', 'start/cmd_key_forget.c', 'start/cmd_log_resize.c',
   'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
-  'start/start_log.c', 'start/start_serve.c',
+  'start/start_address.c', 'start/start_log.c', 'start/start_serve.c',
 )
 
 # Only thole-bench has these. thole has their names.

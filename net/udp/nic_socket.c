@@ -59,6 +59,9 @@ static const struct nic_ops socket_ops = {
 /* The MTU of the route to `peer`, or 0 if there is none. This sends nothing. */
 static uint32_t route_mtu(struct nic_address local, struct nic_address peer)
 {
+    if (peer.ipv4 == INADDR_ANY) {
+        return 0; /* Its name was not found. The kernel would route this address to loopback. */
+    }
     int probe = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (probe < 0) {
         return 0;

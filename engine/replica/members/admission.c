@@ -13,6 +13,7 @@ static void note_elsewhere(struct replica *r, uint8_t node, const struct nic_fra
         *heard = (struct elsewhere){node, received->from, .report_ns = now_ns + wait_ns};
     }
     heard->heard_ns = now_ns;
+    r->members->addresses[node].doubted_ns = now_ns;
     if (received->was_sealed) {
         replica_verify_addresses(r, node);
     }

@@ -68,6 +68,8 @@ struct node_addresses {
     bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
     bool is_own_host;            /* That text names this machine, by a loopback address. */
     uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
+    /* When a frame last came from an unknown address, or a test of `current` failed; 0: never. */
+    uint64_t doubted_ns;
 };
 
 /* The only voter waits for a learner that has reported later members; see own_log.c. */

@@ -7,9 +7,13 @@
 
 #define REPLICA_REACH_NS 1000000000u /* A leader hears every follower many times in this. */
 
+/* Name servers may repeat an old address for this long, as that of Kubernetes does. */
+#define REPLICA_STALE_NAME_NS 30000000000ull
+
 /* Whether the address that a replica has for a peer is right. */
 enum replica_reach {
-    REPLICA_LOST,     /* The replica needs the peer and receives nothing from there. */
+    REPLICA_DOUBTED, /* The peer has just sent from elsewhere, or failed a test of its path. */
+    REPLICA_LOST,    /* That was a while ago, or the replica needs the peer and does not hear it. */
     REPLICA_UNPROVEN, /* Unknown: a follower hears only its leader, and needs no other peer. */
     REPLICA_REACHED,  /* Frames arrive from there. */
 };

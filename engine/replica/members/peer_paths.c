@@ -152,6 +152,9 @@ uint32_t replica_paths_poll(struct replica *r)
         uint8_t peer = set_first(rest);
         struct peer_path *test = &paths->tests[peer];
         if (r->context.now_ns >= test->due_ns) {
+            if (test->silent_tries == PATH_TRIES_MAX) {
+                r->members->addresses[peer].doubted_ns = r->context.now_ns;
+            }
             if (!count_try(paths, peer)) {
                 paths->running &= ~set_of(peer);
                 continue;

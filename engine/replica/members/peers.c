@@ -78,6 +78,7 @@ static void use_address(struct replica *r, uint8_t node, struct nic_address addr
     }
     addresses->current = address;
     addresses->heard_ns = 0;
+    addresses->doubted_ns = 0;
     r->self.peers |= set_of(node);
     uint32_t slot = replica_peer_slot(r, node);
     if (slot < r->context.peer_count) {
@@ -345,21 +346,29 @@ void replica_peers_update(struct replica *r)
 
 /* ---- Host names: see peer_address.h. ---- */
 
+static bool is_recent(const struct replica *r, uint64_t time_ns, uint64_t within_ns)
+{
+    return time_ns != 0 && r->context.now_ns - time_ns < within_ns;
+}
+
+/* Followers seldom get a sign that another one has moved, but must know its address by the next
+ * election. So they go on looking after one such sign. */
 enum replica_reach replica_reach(const struct replica *replica, uint8_t peer)
 {
-    if (!replica->opened || raft_leader(replica->raft) == RAFT_NO_NODE) {
-        return REPLICA_LOST;
-    }
-    if (raft_leader(replica->raft) == peer) {
+    const struct node_addresses *addresses = &replica->members->addresses[peer];
+    uint8_t leader = replica->opened ? raft_leader(replica->raft) : RAFT_NO_NODE;
+    bool leads = leader == replica->config.self;
+    if (leader == peer || (leads && is_recent(replica, addresses->heard_ns, REPLICA_REACH_NS))) {
         return REPLICA_REACHED;
     }
-    if (!raft_is_leader(replica->raft) ||
-        replica_peer_slot(replica, peer) == replica->context.peer_count) {
-        return REPLICA_UNPROVEN;
+    if (is_recent(replica, addresses->doubted_ns, REPLICA_REACH_NS)) {
+        return REPLICA_DOUBTED;
     }
-    uint64_t heard_ns = replica->members->addresses[peer].heard_ns;
-    bool heard = heard_ns != 0 && replica->context.now_ns - heard_ns < REPLICA_REACH_NS;
-    return heard ? REPLICA_REACHED : REPLICA_LOST;
+    bool is_peer = replica_peer_slot(replica, peer) < replica->context.peer_count;
+    bool has_moved = addresses->current.port == 0 ||
+                     is_recent(replica, addresses->doubted_ns, REPLICA_STALE_NAME_NS);
+    bool is_needed = leader == RAFT_NO_NODE || (is_peer && (leads || has_moved));
+    return is_needed ? REPLICA_LOST : REPLICA_UNPROVEN;
 }
 
 void replica_move_peer(struct replica *replica, uint8_t peer, struct nic_address address)

@@ -7,6 +7,7 @@
 #include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 #include "engine/config/group.h"
+#include "engine/config/host_names.h"
 #include "engine/os/host.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -19,6 +20,10 @@
 #include <errno.h>
 #include <sched.h>
 #include <string.h>
+
+/* Kubernetes may repeat an old answer for 30 s. */
+#define NAME_WAIT_NS     40000000000ull
+#define NAME_WAIT_MAX_NS 3600000000000ull
 
 struct number_list {
     uint32_t count; /* 0: the flag was not given. */
@@ -35,6 +40,9 @@ struct start {
     struct option_words eal;
     struct slow_disk slow;
     bool no_lifelines;
+    uint64_t name_wait_ns;
+    bool has_name_wait;
+    struct config *file;
     struct node_config config; /* What all groups have in common. */
 };
 
@@ -100,6 +108,11 @@ static const struct option_row start_options[] = {
      "Use no TCP port, as with `lifeline = off`, which programs before 0.7.0 refuse in a file. A "
      "crash of the leader may then cost an election timeout",
      OPTION_SWITCH(struct start, no_lifelines)},
+    {"name-wait", "DURATION",
+     "How long to wait while the node's own host name is missing, or has an address that this "
+     "machine lacks (40s; 0 in a service, which systemd starts again)",
+     OPTION_DURATION(struct start, name_wait_ns, 0, NAME_WAIT_MAX_NS),
+     OPTION_GIVEN(struct start, has_name_wait)},
     {"pcap", "FILE",
      "Capture the packets of the port in a new pcapng file, up to 64 MiB, or FILE,size=BYTES; with "
      "FILE,snap=BYTES only the beginning of each packet. With several groups, one FILE.G for each",
@@ -146,10 +159,11 @@ static int choose_node(struct start *start, struct fault *fault)
 {
     static struct config cluster; /* Large. */
     struct node_config *config = &start->config;
-    if (config_load(&cluster, start->path, fault) != 0) {
+    if (config_load_unresolved(&cluster, start->path, fault) != 0) {
         return fault_errno(fault);
     }
     cluster.has_lifeline = cluster.has_lifeline && !start->no_lifelines;
+    start->file = &cluster;
     config->file = &cluster;
     config->file_path = start->path;
     config->self = config_node_of(&cluster, start->node, fault);
@@ -221,6 +235,13 @@ static int choose_port(struct start *start, struct fault *fault)
     config->eal_argc = (uint32_t)start->eal.count;
     config->eal_argv = start->eal.list;
     return fault_errno(fault);
+}
+
+static int find_addresses(struct start *start, struct fault *fault)
+{
+    uint64_t default_ns = notify_is_service() ? 0 : NAME_WAIT_NS;
+    uint64_t wait_ns = start->has_name_wait ? start->name_wait_ns : default_ns;
+    return start_find_addresses(start->file, &start->config, wait_ns, fault);
 }
 
 /* On a terminal the headline is red. */
@@ -343,7 +364,8 @@ static int start_run(void *arguments)
     ignore_discard_of_service(&start->config);
     if (choose_node(start, &fault) != 0 || choose_groups(start, &fault) != 0 ||
         check_cpus(start, &fault) != 0 || choose_port(start, &fault) != 0 ||
-        choose_disks(start, configs, &fault) != 0 || choose_captures(start, configs, &fault) != 0 ||
+        find_addresses(start, &fault) != 0 || choose_disks(start, configs, &fault) != 0 ||
+        choose_captures(start, configs, &fault) != 0 ||
         choose_disk_delay(start, configs, &fault) != 0 ||
         check_memory(configs, start->groups.count, &fault) != 0 ||
         start_serve(configs, start->groups.count, &fault) != 0) {

@@ -1,11 +1,20 @@
 /* start.h: the parts of `thole start`. cmd_start.c makes the configuration of each group of the
- * flags and the file, start_log.c looks at logs, and start_serve.c runs the node. */
+ * flags and the file, start_address.c waits for the node's name, start_log.c looks at logs, and
+ * start_serve.c runs the node. */
 #ifndef ENGINE_TOOLS_START_START_H
 #define ENGINE_TOOLS_START_START_H
 
 #include "engine/node/node.h"
 
 #include <limits.h>
+
+/* Look up the hosts of `file`, which `config` points to. Repeat that for up to `wait_ns` while the
+ * node's own name is missing or stale. If it stays so, the start fails later. Returns 0 or -errno.
+ */
+MUST_USE int start_find_addresses(struct config *file,
+                                  const struct node_config *config,
+                                  uint64_t wait_ns,
+                                  struct fault *fault);
 
 /* Set the path of a group's log and check whose log it is, as `find_log` of struct node_config. It
  * reads no log of another group, except that group 0 looks for groups which the file lacks. */

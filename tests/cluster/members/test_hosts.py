@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 import harness
-from harness import Place, cluster, library
+from harness import Place, cluster, library, network
 
 # Appends each line of its input through a client with a file, one with addresses, one that threads
 # share, and one on an event loop.
@@ -71,6 +71,13 @@ class Hosts(cluster.Light):
     def tell_all(self):
         self.tell({number: f"127.0.0.{number}" for number in [1, 2, 3]})
 
+    def move(self, node):
+        node.kill()
+        self.tell({number: "127.0.0.9" if number == node.number else f"127.0.0.{number}"
+                   for number in [1, 2, 3]})
+        node.address = "127.0.0.9:" + node.address.split(":")[1]
+        node.start()
+
     def move_all(self):
         """Every node ends, and starts again on a machine with another address."""
         for node in self.made.nodes:
@@ -116,11 +123,7 @@ class Hosts(cluster.Light):
         made.start()
         leader = made.wait_healthy()["leader"]
         moved = made[leader % 3 + 1]
-        moved.kill()
-        self.tell({number: "127.0.0.9" if number == moved.number else f"127.0.0.{number}"
-                   for number in [1, 2, 3]})
-        moved.address = "127.0.0.9:" + moved.address.split(":")[1]
-        moved.start()
+        self.move(moved)
         made.wait(lambda: all(f"node {moved.number} now has the address "
                               f"{group.address(moved.address)}" in made[leader].said()
                               for group in made.groups),
@@ -134,15 +137,32 @@ class Hosts(cluster.Light):
         made.start()
         leader = made.wait_healthy()["leader"]
         moved, other = (made[(leader + k) % 3 + 1] for k in [0, 1])
-        moved.kill()
-        self.tell({number: "127.0.0.9" if number == moved.number else f"127.0.0.{number}"
-                   for number in [1, 2, 3]})
-        moved.address = "127.0.0.9:" + moved.address.split(":")[1]
-        moved.start()
+        self.move(moved)
         made.wait(lambda: f"node {moved.number} now has the address {moved.address}"
                   in other.said(),
                   "the other follower finds it")
         made.wait_healthy()
+
+    def test_a_follower_looks_for_a_successor_that_has_moved_before_it_loses_its_leader(self):
+        made = self.made
+        self.tell_all()
+        self.format()
+        made.start()
+        leader = made.wait_healthy()["leader"]
+        moved, other = (made[(leader + k) % 3 + 1] for k in [0, 1])
+        self.move(moved)
+        made.wait(lambda: moved.said().count(" follows node ") >= len(made.groups), "it follows")
+        before = self.pre_votes(other)
+        done = harness.thole("leader", "transfer", str(moved.number), "-c", made.watched.path,
+                             place=made.place)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        made.wait_healthy()
+        self.assertEqual(self.pre_votes(other), before, other.said())
+
+    def pre_votes(self, node):
+        done = harness.thole("net", "stat", "--json", "--node", str(node.number),
+                             "-c", self.made.watched.path, place=self.made.place)
+        return json.loads(done.stdout)["nodes"][0]["counters"]["raft.pre_votes_started"]
 
     def test_numbers_in_the_files_replace_names_in_the_log_that_are_gone(self):
         made = self.made
@@ -251,10 +271,39 @@ class Hosts(cluster.Light):
         self.tell_all()
         self.format()
         self.tell({2: "127.0.0.2", 3: "127.0.0.3"})
-        done = harness.thole("start", "-c", self.made.path, "--node", "1", place=self.made.place)
+        done = harness.thole("start", "-c", self.made.path, "--node", "1", "--name-wait", "300ms",
+                             place=self.made.place)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("the host db1.test of [node 1], line 4 of the configuration, is not found",
                       done.stderr)
+
+    def test_a_node_waits_while_its_own_name_is_missing_or_stale(self):
+        self.tell_all()
+        self.format()
+        node = self.made[1]
+        # The last one is also the stale address of a peer.
+        for names in [{}, {1: "192.0.2.77"}, {1: "192.0.2.77", 2: "192.0.2.77"}]:
+            self.tell(names)
+            node.start(waits=False)
+            self.made.wait(lambda: "waits up to" in node.said() or node.process.poll(), "it waits")
+            self.tell_all()
+            node.wait_serving()
+            self.assertEqual(node.stop(), 0)
+
+    def test_a_node_that_knows_no_peer_has_the_mtu_of_its_interface(self):
+        network.need()
+        net = network.Network(["a", "b"])
+        self.addCleanup(net.close)
+        net.do(net["a"], ["ip", "link", "set", "eth0", "mtu", "1450"], "")
+        node = self.made[1]
+        node.place = Place([*net["a"].prefix, *node.place.prefix])
+        node.address = f"{net.address('a')}:{node.address.split(':')[1]}"
+        self.tell({1: net.address("a")})
+        node.format(place=node.place)
+        node.start()
+        done = harness.thole("net", "stat", "--json", "--node", "1", "-c", self.made.watched.path,
+                             place=node.place)
+        self.assertEqual(json.loads(done.stdout)["nodes"][0]["facts"]["port.mtu"], 1450)
 
     def test_a_service_whose_own_name_comes_late_is_started_again(self):
         self.format()

@@ -1,5 +1,6 @@
 /* test_host_watch.c: what the lookups of the members' host names report. This program replaces the
  * resolver of the C library, so no test asks a name server. */
+#include "engine/base/clock.h"
 #include "engine/config/host_watch.h"
 #include "tests/support/cmocka.h"
 
@@ -9,11 +10,13 @@
 #include <string.h>
 #include <time.h>
 
-#define FOUND_IPV4 0x0a000007u
-#define POLLS_MAX  30000u
+#define FOUND_IPV4        0x0a000007u
+#define SHORTEST_PAUSE_NS 100000000u
+#define POLLS_MAX         30000u
 
 static atomic_bool is_server_down = true; /* The name server of "late.test". */
 static atomic_bool was_late_asked;
+static atomic_uint gone_count; /* The lookups of "listed.test". */
 
 int getaddrinfo(const char *host,
                 const char *service,
@@ -24,6 +27,7 @@ int getaddrinfo(const char *host,
     static struct addrinfo found;
     (void)service;
     (void)hints;
+    atomic_fetch_add(&gone_count, strcmp(host, "listed.test") == 0);
     if (strcmp(host, "late.test") != 0) {
         return EAI_NONAME;
     }
@@ -61,12 +65,7 @@ wait_for_result(uint8_t node, const char *text, struct nic_address *address)
 static void silent_name_server_is_no_result_and_is_asked_again(void **state)
 {
     (void)state;
-    /* A file without a host name would start no thread. */
-    static const struct config config = {.node_count = 1,
-                                         .nodes = {{.id = 1, .host = "gone.test"}}};
-    struct fault fault = {0};
     struct nic_address address;
-    assert_int_equal(host_watch_follow(&config, &fault), 0);
     for (uint32_t i = 0; i < POLLS_MAX && !atomic_load(&was_late_asked); i++) {
         assert_int_equal(host_watch_member(host_watch_of_client(), 1, "late.test:7001",
                                            HOST_WATCH_NEVER, &address),
@@ -89,10 +88,52 @@ static void silent_name_server_is_no_result_and_is_asked_again(void **state)
     assert_int_equal(wait_for_result(2, "late.test:7002", &address), HOST_WATCH_FOUND);
 }
 
+/* The thread looks up the members first, so it has ended a whole round after two of them. */
+static void wait_for_round(void)
+{
+    static uint8_t node = 20;
+    struct nic_address address;
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(wait_for_result(node--, "gone.test:7002", &address), HOST_WATCH_NOT_FOUND);
+    }
+}
+
+static void rise_of_the_rate_causes_a_lookup_but_many_rises_do_not_cause_many(void **state)
+{
+    (void)state;
+    struct host_watch *watch = host_watch_of_client();
+    host_watch_set_rate(watch, 0, HOST_WATCH_NEVER);
+    wait_for_round();
+    clock_sleep_ns(SHORTEST_PAUSE_NS);
+    uint32_t before = atomic_load(&gone_count);
+    uint64_t begin_ns = clock_now_ns();
+    host_watch_set_rate(watch, 0, HOST_WATCH_OFTEN);
+    wait_for_round();
+    assert_true(atomic_load(&gone_count) > before);
+
+    for (uint32_t i = 0; i < 50; i++) {
+        host_watch_set_rate(watch, 0, HOST_WATCH_OFTEN);
+        host_watch_set_rate(watch, 0, HOST_WATCH_URGENT);
+        pause_briefly();
+    }
+    uint32_t count = atomic_load(&gone_count) - before;
+    assert_true(count <= 1 + (clock_now_ns() - begin_ns) / SHORTEST_PAUSE_NS);
+}
+
+static int start_watch(void **state)
+{
+    (void)state;
+    /* A file without a host name would start no thread. */
+    static const struct config config = {.node_count = 1,
+                                         .nodes = {{.id = 1, .host = "listed.test"}}};
+    return host_watch_follow(&config, &(struct fault){0});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(silent_name_server_is_no_result_and_is_asked_again),
+        cmocka_unit_test(rise_of_the_rate_causes_a_lookup_but_many_rises_do_not_cause_many),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, start_watch, NULL);
 }

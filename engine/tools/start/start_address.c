@@ -1,0 +1,73 @@
+/* start_address.c: `thole start` waits until the node's own host name is right; see start.h.
+ *
+ * A container often starts before the name server has its new address. An exit would cost more than
+ * this wait, because Kubernetes delays each restart longer than the one before.
+ */
+#include "engine/tools/start/start.h"
+
+#include "engine/base/clock.h"
+#include "engine/config/host_names.h"
+#include "net/spec.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define PAUSE_NS 250000000u /* Between two lookups. */
+
+/* Any other error is left to the port, which explains it. */
+static bool machine_lacks(uint32_t ipv4)
+{
+    const struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(ipv4)}};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    bool lacks =
+        bind(fd, (const struct sockaddr *)&address, sizeof address) != 0 && errno == EADDRNOTAVAIL;
+    (void)close(fd);
+    return lacks;
+}
+
+/* A node behind a NAT or on a DPDK port may rightly have an address that the kernel lacks. */
+static bool is_name_unusable(const struct node_config *config)
+{
+    const struct config_node *self = config->self;
+    bool binds_address = config->spec->kind == NIC_UDP && self->listen.port == 0;
+    return self->host[0] != '\0' &&
+           (self->address.port == 0 || (binds_address && machine_lacks(self->address.ipv4)));
+}
+
+static void print_wait(const struct config_node *self, uint64_t wait_ns)
+{
+    char address[NIC_ADDRESS_BYTES];
+    fprintf(stderr, "node %u waits up to %llu s for its host name %s, which ", self->id,
+            (unsigned long long)((wait_ns + NS_PER_SEC - 1) / NS_PER_SEC), self->host);
+    if (self->address.port == 0) {
+        fprintf(stderr, "is not found\n");
+    } else {
+        fprintf(stderr, "stands for %s, an address that this machine does not have\n",
+                nic_address_text(self->address, address));
+    }
+}
+
+int start_find_addresses(struct config *file,
+                         const struct node_config *config,
+                         uint64_t wait_ns,
+                         struct fault *fault)
+{
+    uint64_t end_ns = clock_now_ns() + wait_ns;
+    for (bool is_first = true;; is_first = false) {
+        /* A stale name may also have the address of a peer. */
+        int result = config_host_resolve_anew(file, config->file_path, fault);
+        if (!is_name_unusable(config) || clock_now_ns() >= end_ns) {
+            return result;
+        }
+        if (is_first) {
+            print_wait(config->self, wait_ns);
+        }
+        *fault = (struct fault){0};
+        clock_sleep_ns(PAUSE_NS);
+    }
+}
