@@ -3,9 +3,12 @@
 #ifndef ENGINE_BASE_REPORT_LIFELINE_STATE_H
 #define ENGINE_BASE_REPORT_LIFELINE_STATE_H
 
+/* The last of two voters cannot be elected, so fewer than these need no lifelines. */
+#define LIFELINE_VOTERS_MIN 3u
+
 enum lifeline_state {
     LIFELINE_WORKS,
-    LIFELINE_OFF,         /* By the setting, or in a version before 0.7.0. */
+    LIFELINE_OFF,         /* By setting or flag, or in a version before 0.7.0. */
     LIFELINE_OWN_ADDRESS, /* Of a DPDK port, so the kernel cannot answer for the node. */
     LIFELINE_NO_LISTENER,
     LIFELINE_NO_CONNECTION, /* To the leader. */

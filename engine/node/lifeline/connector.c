@@ -27,6 +27,14 @@ void connector_follow(struct lifeline_connector *connector,
     connector->due_ns = to.port != 0 ? 0 : UINT64_MAX;
 }
 
+/* Whether a program has accepted the attempt that ends with this errno. */
+static bool was_accepted(const struct lifeline_connector *connector, int error)
+{
+    struct sockaddr_in peer;
+    return error == 0 || error == EPROTO || error == ECONNRESET ||
+           getpeername(connector->fd, (struct sockaddr *)&peer, &(socklen_t){sizeof peer}) == 0;
+}
+
 /* The connection or the attempt has ended with this errno, or in order with 0. Returns whether that
  * is evidence. A dying process may close its listener last, which then resets or drops a new
  * connection. So the connector repeats that attempt at once. */
@@ -37,10 +45,16 @@ static bool end(struct lifeline_connector *connector, int error, uint64_t now_ns
         connector->is_closed && !is_evidence && connector->patience_ns < CONNECTOR_RETRY_NS;
     bool repeats =
         (connector->is_greeted || is_undecided) && connector->burst_count < BURST_ATTEMPTS_MAX;
+    if (!repeats && !connector->is_greeted && was_accepted(connector, error)) {
+        connector->pause_ns =
+            min_u64(2 * max_u64(connector->pause_ns, CONNECTOR_RETRY_NS), CONNECTOR_PAUSE_MAX_NS);
+    }
+    uint64_t retry_ns =
+        max_u64(connector->attempt_ns + CONNECTOR_RETRY_NS, now_ns + connector->pause_ns);
     connector->is_closed = repeats && (is_undecided || error == 0);
     connector->is_greeted = false;
     connector->has_failed = !repeats;
-    connector->due_ns = repeats ? now_ns : connector->attempt_ns + CONNECTOR_RETRY_NS;
+    connector->due_ns = repeats ? now_ns : retry_ns;
     tcp_close(connector->fd);
     connector->fd = -1;
     return is_evidence;
@@ -87,6 +101,7 @@ bool connector_step(struct lifeline_connector *connector, uint64_t now_ns)
     connector->is_greeted = true;
     connector->is_closed = false;
     connector->has_failed = false;
+    connector->pause_ns = 0;
     connector->due_ns = UINT64_MAX;
     /* The greeting took two round trips, or waited for a pause of the node. */
     connector->patience_ns =

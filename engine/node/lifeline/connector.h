@@ -12,6 +12,10 @@
 /* The wait for a greeting, and the time between two attempts that fail. */
 #define CONNECTOR_RETRY_NS 1000000000ull
 
+/* A connection without the greeting may occupy another program. Each doubles the pause before the
+ * next attempt, up to this. */
+#define CONNECTOR_PAUSE_MAX_NS (60 * CONNECTOR_RETRY_NS)
+
 struct lifeline_connector {
     uint32_t own_ipv4;
     struct nic_address to; /* Port 0: it watches no node. */
@@ -23,13 +27,15 @@ struct lifeline_connector {
     bool has_failed; /* An attempt since the last greeting has. */
     uint64_t attempt_ns;
     uint64_t patience_ns; /* For the next attempt while `is_closed`. */
+    uint64_t pause_ns;    /* After an attempt that fails; 0: no connection lacked the greeting. */
     uint64_t burst_ns;    /* When the first of `burst_count` attempts began. */
     uint32_t burst_count;
 };
 
 void connector_init(struct lifeline_connector *connector, uint32_t own_ipv4);
 
-/* Watch this node from now on, or none. A greeted connection to the same node stays. */
+/* Watch this node from now on, or none. A greeted connection to the same node stays. Otherwise the
+ * next attempt is due at once, because a node that was paused also greets late. */
 void connector_follow(struct lifeline_connector *connector,
                       struct nic_address to,
                       uint64_t greeting);

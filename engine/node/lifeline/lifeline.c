@@ -39,16 +39,21 @@ static void report(struct lifeline *line, int error)
     line->state = error != 0                   ? LIFELINE_NO_LISTENER
                   : line->connector.has_failed ? LIFELINE_NO_CONNECTION
                                                : LIFELINE_WORKS;
-    if (error != line->printed_error && error != 0) {
+    bool is_ceded = line->listener.is_ceded;
+    if (error != 0 && (error != line->printed_error || is_ceded != line->printed_ceded)) {
         fprintf(line->config.out,
                 "node %u does not listen on TCP port %u: %s. If it crashes as the leader, the "
                 "others wait for the election timeout\n",
-                line->config.self, line->config.address.port, strerror(-error));
-    } else if (error != line->printed_error) {
+                line->config.self, line->config.address.port,
+                is_ceded ? "another program has listened there, and keeps the port until this "
+                           "node restarts"
+                         : strerror(-error));
+    } else if (error != line->printed_error && line->listener.fd >= 0) {
         fprintf(line->config.out, "node %u now listens on TCP port %u\n", line->config.self,
                 line->config.address.port);
     }
     line->printed_error = error;
+    line->printed_ceded = is_ceded;
 }
 
 /* ---- The thread. ---- */
@@ -66,10 +71,11 @@ static void *run(void *context)
 {
     struct lifeline *line = context;
     uint8_t watched = RAFT_NO_NODE;
+    bool is_needed = false;
     uint64_t renew_ns = clock_now_ns() + NODE_MARK_LOOK_NS;
     while (line->runs) {
         struct pollfd fds[FD_COUNT];
-        report(line, line->listener.fd < 0 ? line->listener.fd : 0);
+        report(line, is_needed && line->listener.fd < 0 ? line->listener.fd : 0);
         await_work(line, fds, min_u64(renew_ns, line->connector.due_ns));
         uint64_t now_ns = clock_now_ns();
         if (fds[FD_WAKE].revents != 0) {
@@ -85,9 +91,10 @@ static void *run(void *context)
             (void)eventfd_write(line->loop_fd, 1);
         }
         listener_step(&line->listener, &fds[FD_LISTENER]);
-        if (now_ns >= renew_ns) {
+        if (now_ns >= renew_ns || is_needed != line->is_needed) {
+            is_needed = line->is_needed;
             renew_ns = now_ns + NODE_MARK_LOOK_NS;
-            listener_renew(&line->listener);
+            listener_renew(&line->listener, is_needed);
         }
     }
     return NULL;
@@ -105,15 +112,20 @@ void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t 
     if (line->gone != RAFT_NO_NODE && eventfd_read(line->loop_fd, &(eventfd_t){0}) == 0) {
         replica_note_gone(replica, atomic_exchange(&line->gone, RAFT_NO_NODE), now_ns);
     }
-    if (line->leader == RAFT_NO_NODE) {
+    const struct raft_configuration *members = raft_configuration(replica_raft(replica));
+    bool is_needed = (uint32_t)__builtin_popcountll(members->voters) >= LIFELINE_VOTERS_MIN;
+    if (is_needed != line->is_needed) {
+        line->is_needed = is_needed;
+        (void)eventfd_write(line->thread_fd, 1);
+    }
+    if (is_needed && line->leader == RAFT_NO_NODE) {
         return; /* The connection stays, because the same leader may be heard again. */
     }
     union target target = {.word = 0};
-    if (line->leader != line->config.self) {
+    if (is_needed && line->leader != line->config.self) {
         const struct nic_address address = replica_peer_address(replica, line->leader);
         target = (union target){{address.ipv4, address.port, line->leader}};
     }
-    const struct raft_configuration *members = raft_configuration(replica_raft(replica));
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         bool is_peer = i < members->member_count && members->members[i].id != line->config.self;
         uint32_t ipv4 = is_peer ? replica_peer_address(replica, members->members[i].id).ipv4 : 0;
@@ -153,12 +165,14 @@ int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
         return -1;
     }
     raise_descriptor_limit();
-    connector_init(&line->connector, config->address.ipv4);
-    listener_open(&line->listener, config->address, greeting_of(line, config->self));
-    if (line->listener.fd == -EADDRNOTAVAIL) {
+    int probe = tcp_open((struct nic_address){.ipv4 = config->address.ipv4});
+    tcp_close(probe);
+    if (probe == -EADDRNOTAVAIL) {
         line->state = LIFELINE_OWN_ADDRESS;
         return -1;
     }
+    connector_init(&line->connector, config->address.ipv4);
+    listener_open(&line->listener, config->address, greeting_of(line, config->self));
     line->thread_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->loop_fd = line->thread_fd < 0 ? -1 : eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->runs = true;

@@ -3,7 +3,7 @@
  * A *lifeline* is an idle TCP connection to the leader, whose kernel closes it with the process.
  * Each group listens on the TCP port with the number of its UDP port (listener.h), and connects to
  * that of its leader (connector.h). A thread of its own does both, so the poll loop only compares
- * two bytes in an iteration.
+ * two bytes in an iteration. A group with too few voters for a failover does neither.
  *
  * The evidence is only a hint (rule B13). So no failure here stops a node: it reports the failure,
  * and the election timeout applies.
@@ -29,9 +29,10 @@ struct lifeline_config {
 
 /* It begins as zeros. */
 struct lifeline {
-    uint8_t leader;       /* When the poll loop last looked. */
-    _Atomic uint8_t gone; /* Evidence that waits for the loop; RAFT_NO_NODE: none. */
-    _Atomic bool runs;    /* The thread and the descriptors exist. */
+    uint8_t leader;         /* When the poll loop last looked. */
+    _Atomic uint8_t gone;   /* Evidence that waits for the loop; RAFT_NO_NODE: none. */
+    _Atomic bool runs;      /* The thread and the descriptors exist. */
+    _Atomic bool is_needed; /* The group has LIFELINE_VOTERS_MIN voters. */
     _Atomic enum lifeline_state state;
     _Atomic uint64_t target; /* The node to watch, with its address. */
     struct lifeline_config config;
@@ -39,6 +40,7 @@ struct lifeline {
     int thread_fd; /* Wakes the thread. */
     int loop_fd;   /* Wakes the poll loop. */
     int printed_error;
+    bool printed_ceded;
     struct lifeline_listener listener;
     struct lifeline_connector connector;
 };

@@ -2,10 +2,19 @@
 #define _GNU_SOURCE /* accept4() */
 #include "engine/node/lifeline/listener.h"
 
+#include "engine/base/clock.h"
 #include "engine/identity/node_mark.h"
 #include "engine/node/lifeline/tcp.h"
+#include "engine/os/file.h"
 
-#define BACKLOG 128
+#include <string.h>
+
+#define BACKLOG      128
+#define STATE_LISTEN "0A" /* In the tables of /proc/net. */
+
+/* The kernel may still be closing the descriptors of the node's previous process. */
+#define PREDECESSOR_LOOKS   10u
+#define PREDECESSOR_LOOK_NS 25000000u
 
 static int listen_at(struct nic_address address)
 {
@@ -18,13 +27,47 @@ static int listen_at(struct nic_address address)
     return fd;
 }
 
-void listener_renew(struct lifeline_listener *listener)
+/* Whether a table of /proc/net has a listener that keeps others from this address. A row shows the
+ * address as words in memory order, of which the last is zero or that of IPv4. */
+static bool table_has_listener(const char *table, struct nic_address address)
+{
+    char own[16];
+    char any[16];
+    (void)snprintf(own, sizeof own, "%08X:%04X ", htonl(address.ipv4), address.port);
+    (void)snprintf(any, sizeof any, "00000000:%04X ", address.port);
+    const char *wanted = address.ipv4 != 0 ? own : strchr(own, ':');
+    struct file_lines lines;
+    bool found = false;
+    file_lines_open(&lines, "/proc/self/net/%s", table);
+    /* Listeners come first, before a machine's many connections. */
+    while (!found && file_lines_next(&lines) &&
+           (lines.count == 1 || strstr(lines.line, ":0000 " STATE_LISTEN " ") != NULL)) {
+        found = strstr(lines.line, wanted) != NULL || strstr(lines.line, any) != NULL;
+    }
+    file_lines_close(&lines);
+    return found;
+}
+
+/* The port may also be in use as the source of a connection, which says nothing about its future.
+ * A connection to the port would tell the two apart too, but would disturb the program there. */
+static bool has_other_listener(struct nic_address address)
+{
+    int fd = tcp_open(address); /* The tables do not show whether IPv6 accepts IPv4 too. */
+    tcp_close(fd);
+    return fd == -EADDRINUSE &&
+           (table_has_listener("tcp", address) || table_has_listener("tcp6", address));
+}
+
+void listener_renew(struct lifeline_listener *listener, bool is_needed)
 {
     listener->rests = false;
-    if (node_mark_port_is_wanted(listener->address.port)) {
+    listener->had_port = is_needed && (listener->had_port || listener->fd >= 0);
+    if (!is_needed || listener->is_ceded || node_mark_port_is_wanted(listener->address.port)) {
         tcp_close(atomic_exchange(&listener->fd, -EADDRINUSE));
     } else if (listener->fd < 0) {
         listener->fd = listen_at(listener->address);
+        listener->is_ceded = listener->fd == -EADDRINUSE && !listener->had_port &&
+                             has_other_listener(listener->address);
     }
 }
 
@@ -36,7 +79,11 @@ void listener_open(struct lifeline_listener *listener,
     for (uint32_t i = 0; i < LISTENER_CONNECTIONS_MAX; i++) {
         listener->connections[i].fd = -1;
     }
-    listener_renew(listener);
+    listener->is_ceded = has_other_listener(address);
+    for (uint32_t i = 0; i < PREDECESSOR_LOOKS && listener->is_ceded; i++) {
+        clock_sleep_ns(PREDECESSOR_LOOK_NS);
+        listener->is_ceded = has_other_listener(address);
+    }
 }
 
 void listener_close(struct lifeline_listener *listener)

@@ -2,6 +2,8 @@
  *
  * It reads no input. It accepts any host, because a NAT may hide a member's address. But when it is
  * full, a host that is no member loses a connection first. It must not know threads or Raft.
+ *
+ * A port on which another program has listened stays that program's, also while it restarts.
  */
 #ifndef ENGINE_NODE_LIFELINE_LISTENER_H
 #define ENGINE_NODE_LIFELINE_LISTENER_H
@@ -27,20 +29,23 @@ struct lifeline_listener {
     uint64_t greeting;
     _Atomic int fd; /* Or the negative errno for which it does not listen. */
     bool rests;     /* accept() lacks resources, and waits for listener_renew(). */
+    bool had_port;  /* It has listened, so only the exporter, which can ask again, has the port. */
+    bool is_ceded;  /* The port is that of another program. */
     uint64_t accepted_count;
     struct listener_connection connections[LISTENER_CONNECTIONS_MAX];
     _Atomic uint32_t members[NODES_MAX]; /* Their addresses; any thread may set them. */
 };
 
-/* Begin to listen, if that is possible. */
+/* Find out whether the port is another program's, which can take a moment. It does not listen yet.
+ */
 void listener_open(struct lifeline_listener *listener,
                    struct nic_address address,
                    uint64_t greeting);
 void listener_close(struct lifeline_listener *listener);
 
-/* Call this once in NODE_MARK_LOOK_NS. It takes a port that has become free, or releases one that
- * the exporter wants. The connections stay, so that is no evidence. */
-void listener_renew(struct lifeline_listener *listener);
+/* Call this once in NODE_MARK_LOOK_NS. It takes the port if that is needed and free, and releases
+ * it if not needed, or if the exporter wants it. The connections stay, so that is no evidence. */
+void listener_renew(struct lifeline_listener *listener, bool is_needed);
 
 /* What to wait for, and then what poll() has found. */
 void listener_fill(const struct lifeline_listener *listener, struct pollfd fds[LISTENER_FDS]);

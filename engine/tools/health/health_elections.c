@@ -37,13 +37,13 @@ bool health_note_slow_votes(struct health *health, const struct health_nodes *no
 void health_warn_lifelines(struct health *health, const struct health_nodes *nodes)
 {
     static const char *const causes[LIFELINE_STATES] = {
-        [LIFELINE_OFF] = "`lifeline = off`, or a version before 0.7.0",
+        [LIFELINE_OFF] = "--no-lifelines, `lifeline = off`, or a version before 0.7.0",
         [LIFELINE_OWN_ADDRESS] = "the DPDK port has its own address",
         [LIFELINE_NO_LISTENER] = "cannot listen: see the node's messages",
         [LIFELINE_NO_CONNECTION] = "no connection to the leader: let firewalls and NATs pass TCP",
     };
-    if (nodes->leader == NULL || nodes->count < 3) {
-        return; /* The last of two voters cannot be elected anyway. */
+    if (nodes->leader == NULL || nodes->count < LIFELINE_VOTERS_MIN) {
+        return;
     }
     raft_set in[LIFELINE_STATES] = {0};
     for (uint32_t i = 0; i < nodes->count; i++) {
@@ -59,7 +59,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
         bool is_off = in[LIFELINE_OFF] != 0 && answer_has(nodes->leader, REPORT_lifeline);
         health->no_lifelines = in[LIFELINE_OWN_ADDRESS] != 0
                                    ? "the DPDK ports have their own addresses"
-                               : is_off ? "`lifeline = off`"
+                               : is_off ? "--no-lifelines or `lifeline = off`"
                                         : NULL;
         return;
     }

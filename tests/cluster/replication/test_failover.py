@@ -52,11 +52,12 @@ class Lifelines(cluster.Light):
 
     def test_a_fatal_signal_ends_the_lifelines_before_the_core_dump(self):
         harness.need_programs("strace")
-        made = self.cluster(count=1, groups=1, durability="memory")
+        made = self.cluster(groups=1, durability="memory")
         calls = pathlib.Path(self.path("calls"))
         made[1].place = harness.Place(["strace", "-D", "-f", "--seccomp-bpf", "-o", str(calls),
                                        "-e", "trace=shutdown"])
-        made.start()
+        made[1].start()
+        made.wait(lambda: count_sockets(made[1].address, LISTENING) == 1, "it listens")
         with socket.create_connection(("127.0.0.1", port_of(made[1].address))) as lifeline:
             self.assertEqual(len(lifeline.recv(100)), 8)
             resource.prlimit(made[1].process.pid, resource.RLIMIT_CORE, (0, 0))
@@ -65,7 +66,7 @@ class Lifelines(cluster.Light):
         lines = calls.read_text("ascii").splitlines()
         self.assertEqual(sum(line.endswith("= 0") for line in lines), 2)  # Listener and connection.
 
-    def test_a_node_starts_without_its_port_and_takes_it_when_it_is_free(self):
+    def test_a_node_starts_without_its_port_and_takes_it_only_after_a_restart(self):
         made = self.cluster(groups=1)
         made.format()
         with socket.create_server(("127.0.0.1", port_of(made[1].address))):
@@ -75,6 +76,9 @@ class Lifelines(cluster.Light):
             self.assert_exit(done, 0)
             self.assertRegex(done.stdout, "TCP.* node 1 ")
             self.assertIn(f"TCP port {port_of(made[1].address)}", made[1].said())
+        self.assertIn("until this node restarts", made[1].said())
+        made[1].stop()
+        made[1].start()
         made.wait_status(lambda found: found["healthy"] and not misses_lifeline(found), "its end")
 
     def test_the_exporter_gets_the_port_of_a_leader_without_an_election(self):
@@ -86,11 +90,30 @@ class Lifelines(cluster.Light):
         self.assertEqual(samples.one("finding", finding="lifeline_missing"), 1)
         self.assertEqual(made.status()["nodes"][0]["term"], before["nodes"][0]["term"])
 
-    def test_the_setting_turns_the_listener_off(self):
-        made, _ = self.healthy(count=1, groups=1, raft=cluster.HASTY, extra="lifeline = Off\n")
-        self.assertEqual(count_sockets(made[1].address, LISTENING), 0)
-        done = thole("net", "stat", "-c", made.path, "--json")
-        self.assertEqual(json.loads(done.stdout)["nodes"][0]["facts"]["lifeline"], 1)
+    def test_the_setting_and_the_flag_turn_the_listener_off(self):
+        for extra, flags in ("lifeline = Off\n", []), ("", ["--no-lifelines"]):
+            made = self.cluster(groups=1, durability="memory", raft=cluster.HASTY, extra=extra)
+            for node in made.nodes:
+                node.flags += flags
+            made.start()
+            self.assertFalse(misses_lifeline(made.wait_healthy()))
+            self.assertEqual(count_sockets(made[1].address, LISTENING), 0)
+            done = thole("net", "stat", "-c", made.path, "--json")
+            self.assertEqual(json.loads(done.stdout)["nodes"][0]["facts"]["lifeline"], 1)
+
+    def test_only_a_group_of_three_voters_has_lifelines(self):
+        made, _ = self.healthy(groups=1, raft=cluster.HASTY)
+        follower = made[self.watched_leader(made).number % 3 + 1]
+        self.assert_exit(thole("member", "remove", str(follower.number), "-c", made.path), 0)
+        follower.kill()
+        made.wait(lambda: not any(count_sockets(node.address, state) for node in made.nodes
+                                  for state in (LISTENING, ESTABLISHED)),
+                  "the two voters close their sockets")
+        follower.start()
+        for words in ("add", f"{follower.number}={follower.address}"), \
+                ("promote", str(follower.number), "--wait", "30s"):
+            self.assert_exit(thole("member", *words, "-c", made.path), 0)
+        self.watched_leader(made)
 
     def test_a_survivor_with_evidence_gets_a_leader_after_two_voters_were_under_repair(self):
         made, _ = self.healthy(groups=1, raft=cluster.HASTY)

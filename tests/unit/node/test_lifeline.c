@@ -1,4 +1,5 @@
 /* test_lifeline.c: both ends of a lifeline over loopback, in one thread and in virtual time. */
+#include "engine/base/min_max.h"
 #include "engine/identity/node_mark.h"
 #include "engine/node/lifeline/connector.h"
 #include "engine/node/lifeline/listener.h"
@@ -64,12 +65,21 @@ static int open_both(void **state)
     (void)state;
     struct sockaddr_in bound = {0};
     listener_open(&listener, (struct nic_address){.ipv4 = INADDR_LOOPBACK + 200}, GREETING);
+    listener_renew(&listener, true);
     assert_int_equal(
         getsockname(listener.fd, (struct sockaddr *)&bound, &(socklen_t){sizeof bound}), 0);
     listener.address.port = ntohs(bound.sin_port);
     listener.members[0] = MEMBER_IPV4;
     connect_from(&follower, MEMBER_IPV4);
     return 0;
+}
+
+/* Listen as another program would. */
+static int serve(struct nic_address address)
+{
+    int fd = tcp_open(address);
+    assert_true(fd >= 0 && listen(fd, 1) == 0);
+    return fd;
 }
 
 static int close_both(void **state)
@@ -180,12 +190,111 @@ static void listener_releases_a_wanted_port_and_keeps_its_connections(void **sta
 {
     (void)state;
     int mark = node_mark_want_port(listener.address.port);
-    listener_renew(&listener);
+    listener_renew(&listener, true);
     assert_int_equal(listener.fd, -EADDRINUSE);
     assert_true(listener.connections[0].fd >= 0);
+    int exporter = serve(listener.address);
     assert_int_equal(close(mark), 0);
-    listener_renew(&listener);
+    listener_renew(&listener, true);
+    tcp_close(exporter);
+    listener_renew(&listener, true);
     assert_true(listener.fd >= 0);
+}
+
+/* The service is there when the node starts, or when its group grows. */
+static void listener_leaves_the_port_to_a_service_that_restarts(void **state)
+{
+    (void)state;
+    const struct nic_address address = listener.address;
+    for (uint32_t run = 0; run < 2; run++) {
+        listener_renew(&listener, false);
+        int service = serve(address);
+        if (run == 0) {
+            listener_renew(&listener, true);
+        } else {
+            listener_close(&listener);
+            listener_open(&listener, address, GREETING);
+        }
+        tcp_close(service);
+        listener_renew(&listener, true);
+        tcp_close(serve(address));
+    }
+}
+
+static void listener_takes_a_port_that_was_only_the_source_of_a_connection(void **state)
+{
+    (void)state;
+    struct nic_address address = listener.address;
+    const struct sockaddr_in from = tcp_address(address);
+    listener_close(&listener);
+    address.ipv4++;
+    int neighbour = serve(address); /* The same port, at another address. */
+    const struct sockaddr_in to = tcp_address(address);
+    int source = socket(AF_INET, SOCK_STREAM, 0);
+    tcp_set(source, SOL_SOCKET, SO_REUSEADDR, 1);
+    assert_int_equal(bind(source, (const struct sockaddr *)&from, sizeof from), 0);
+    tcp_set(source, SOL_SOCKET, SO_REUSEADDR, 0);
+    assert_int_equal(connect(source, (const struct sockaddr *)&to, sizeof to), 0);
+    listener_open(&listener, listener.address, GREETING);
+    listener_renew(&listener, true);
+    assert_int_equal(listener.fd, -EADDRINUSE);
+    tcp_close(neighbour); /* This resets the connection. */
+    assert_int_equal(poll(&(struct pollfd){source, POLLIN, 0}, 1, PATIENCE_MS), 1);
+    tcp_close(source);
+    listener_renew(&listener, true);
+    assert_true(listener.fd >= 0);
+}
+
+enum service { SERVICE_WAITS, SERVICE_SPEAKS, SERVICE_CLOSES, SERVICE_RESETS, SERVICES };
+
+/* Let the next attempt meet such a service. Returns the pause that follows. */
+static uint64_t pause_after(enum service service)
+{
+    now_ns = max_u64(follower.due_ns, now_ns);
+    assert_false(step(&follower));
+    assert_int_equal(poll(&(struct pollfd){listener.fd, POLLIN, 0}, 1, PATIENCE_MS), 1);
+    int fd = accept(listener.fd, NULL, NULL);
+    const struct linger linger = {.l_onoff = service == SERVICE_RESETS};
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger), 0);
+    if (service == SERVICE_WAITS) {
+        now_ns = follower.due_ns;
+        assert_false(connector_step(&follower, now_ns));
+    } else if (service == SERVICE_SPEAKS) {
+        assert_int_equal(send(fd, "220 ready\r\n", 11, 0), 11);
+    }
+    tcp_close(fd);
+    assert_false(follower.fd >= 0 && step(&follower));
+    return follower.due_ns - now_ns;
+}
+
+static void follower_backs_off_from_another_program_until_the_leader_changes(void **state)
+{
+    (void)state;
+    static const uint64_t pauses_s[] = {2, 4, 8, 16, 32, 60, 60};
+    for (enum service service = 0; service < SERVICES; service++) {
+        connector_follow(&follower, listener.address, GREETING + 1);
+        assert_true(follower.due_ns <= now_ns);
+        for (uint32_t i = 0; i < sizeof pauses_s / sizeof pauses_s[0]; i++) {
+            assert_int_equal(pause_after(service), pauses_s[i] * CONNECTOR_RETRY_NS);
+        }
+    }
+}
+
+static void greeting_ends_the_back_off_and_refusals_cause_none(void **state)
+{
+    (void)state;
+    connector_follow(&follower, listener.address, GREETING + 1);
+    connector_follow(&follower, listener.address, GREETING);
+    (void)pause_after(SERVICE_WAITS);
+    now_ns = follower.due_ns;
+    attempt(&follower);
+    listener_close(&listener);
+    assert_true(finds_evidence());
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(follower.due_ns, now_ns + CONNECTOR_RETRY_NS);
+        now_ns = follower.due_ns;
+        assert_false(finds_evidence());
+    }
 }
 
 int main(void)
@@ -206,6 +315,15 @@ int main(void)
                                         open_both, close_both),
         cmocka_unit_test_setup_teardown(input_ends_its_connection, open_both, close_both),
         cmocka_unit_test_setup_teardown(listener_releases_a_wanted_port_and_keeps_its_connections,
+                                        open_both, close_both),
+        cmocka_unit_test_setup_teardown(listener_leaves_the_port_to_a_service_that_restarts,
+                                        open_both, close_both),
+        cmocka_unit_test_setup_teardown(
+            listener_takes_a_port_that_was_only_the_source_of_a_connection, open_both, close_both),
+        cmocka_unit_test_setup_teardown(
+            follower_backs_off_from_another_program_until_the_leader_changes, open_both,
+            close_both),
+        cmocka_unit_test_setup_teardown(greeting_ends_the_back_off_and_refusals_cause_none,
                                         open_both, close_both),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
