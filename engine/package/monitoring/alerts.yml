@@ -66,10 +66,12 @@ groups:
           summary: "Group {{ $labels.group }} is not healthy: {{ $labels.finding }}."
           description: "`thole status` on the exporter's machine names the nodes and the remedy."
 
+      # A missing lifeline only leaves a failover to the election timeout.
       - alert: TholeCheckWarns
         expr: |
-          max by (cluster_id, group, finding) (thole_finding{kind="warning"} == 1
-            or avg_over_time(thole_finding{kind="warning"}[2m]) > 0.7)
+          max by (cluster_id, group, finding)
+            (thole_finding{kind="warning", finding!="lifeline_missing"} == 1
+            or avg_over_time(thole_finding{kind="warning", finding!="lifeline_missing"}[2m]) > 0.7)
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -2,7 +2,7 @@
  *
  * A name never changes, because `status --json`, the metric thole_finding and alerts carry it. A
  * failure makes the cluster unhealthy; a warning will, if nothing is done. Tests check that each
- * finding has an alert, and a row in docs/reference/findings.md, which says what it means.
+ * finding has a row in docs/reference/findings.md, and all but lifeline_missing an alert.
  */
 #ifndef ENGINE_TOOLS_HEALTH_FINDINGS_H
 #define ENGINE_TOOLS_HEALTH_FINDINGS_H

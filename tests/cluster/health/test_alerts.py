@@ -48,7 +48,7 @@ class Alerts(cluster.Light):
             self.assertTrue(names)
             inputs += [series("finding", often, finding=name, kind=kind) for name in names]
             fired += [f'alertname="{alert}",finding="{name}"'
-                      for name in names - {"node_silent", "learner_silent"}]
+                      for name in names - {"node_silent", "learner_silent", "lifeline_missing"}]
         self.assertEqual(len(inputs) - 1, len(found.by("finding", "finding")))
         self.assert_fired((inputs, fired))
 
