@@ -30,6 +30,7 @@ struct layer {
     const char *root;
     char path[PATH_MAX]; /* In /sys/devices. */
     char stopped_at[DURABILITY_NAME_BYTES];
+    bool has_fua; /* So have all devices above it. md offers FUA, and flushes members without it. */
 };
 
 static const char *base_name(const char *path)
@@ -131,9 +132,10 @@ static enum cache reported_cache(const char *disk)
 /* ---- From the filesystem down ---- */
 
 /* Add the device at this path in /sys, or the disk of which it is a partition. */
-static bool layer_add(struct layer *layer, const char *path, const char *stopped_at)
+static bool layer_add(struct layer *layer, const char *path, const struct layer *above)
 {
     char partition[SYS_BYTES];
+    char fua[DURABILITY_NAME_BYTES];
     if (realpath(path, layer->path) == NULL) {
         return false;
     }
@@ -141,7 +143,9 @@ static bool layer_add(struct layer *layer, const char *path, const char *stopped
     if (access(partition, F_OK) == 0) {
         *strrchr(layer->path, '/') = '\0';
     }
-    (void)snprintf(layer->stopped_at, sizeof layer->stopped_at, "%.63s", stopped_at);
+    (void)snprintf(layer->stopped_at, sizeof layer->stopped_at, "%.63s", above->stopped_at);
+    read_file(layer->path, "queue/fua", fua);
+    layer->has_fua = above->has_fua && fua[0] == '1';
     return true;
 }
 
@@ -153,15 +157,14 @@ static uint32_t layers_add_below(struct layer *layers, uint32_t count, const str
     while (count < DURABILITY_LAYERS_MAX && folder_next(&slaves)) {
         char slave[SYS_BYTES];
         (void)snprintf(slave, sizeof slave, "%s/slaves/%s", layer->path, slaves.name);
-        count += layer_add(&layers[count], slave, layer->stopped_at);
+        count += layer_add(&layers[count], slave, layer);
     }
     folder_close(&slaves);
     return count;
 }
 
 /* What makes a write durable on one disk, if the filesystem requests flushes. */
-static enum durability_means
-disk_means(const struct layer *layer, enum cache kernels_view, bool has_fua)
+static enum durability_means disk_means(const struct layer *layer, enum cache kernels_view)
 {
     enum cache cache = reported_cache(layer->path);
     cache = cache == CACHE_UNKNOWN ? kernels_view : cache;
@@ -179,7 +182,7 @@ disk_means(const struct layer *layer, enum cache kernels_view, bool has_fua)
     if (layer->stopped_at[0] != '\0') {
         return DURABILITY_NOTHING;
     }
-    return has_fua ? DURABILITY_FUA : DURABILITY_FLUSH;
+    return layer->has_fua ? DURABILITY_FUA : DURABILITY_FLUSH;
 }
 
 /* The worst of several disks counts. */
@@ -203,12 +206,10 @@ static void disks_examine(struct durability *found, const char *root, const char
 {
     struct layer layers[DURABILITY_LAYERS_MAX];
     char text[DURABILITY_NAME_BYTES];
-    uint32_t count = layer_add(&layers[0], path, "");
+    uint32_t count = layer_add(&layers[0], path, &(struct layer){.has_fua = true});
     if (count == 0) {
         return;
     }
-    read_file(layers[0].path, "queue/fua", text);
-    bool has_fua = text[0] == '1';
     found->means = DURABILITY_WRITE;
     for (uint32_t i = 0; i < count; i++) {
         struct layer *layer = &layers[i];
@@ -221,7 +222,7 @@ static void disks_examine(struct durability *found, const char *root, const char
         }
         uint32_t with_below = layers_add_below(layers, count, layer);
         if (with_below == count) {
-            disk_count(found, layer, disk_means(layer, kernels_view, has_fua));
+            disk_count(found, layer, disk_means(layer, kernels_view));
         }
         count = with_below;
     }

@@ -192,6 +192,27 @@ static void a_flush_must_pass_every_device_of_a_stack(void **state)
     assert_int_equal(means(0, NULL), DURABILITY_WRITE);
 }
 
+static void fua_counts_only_if_every_device_above_a_volatile_cache_has_it(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"dm-0", "md0", "sda", "sdb"};
+    for (uint32_t i = 0; i < 4; i++) {
+        device_put(names[i], i, "write back\n", "1\n");
+    }
+    device_stack("dm-0", "md0");
+    device_stack("md0", "sda");
+    device_stack("md0", "sdb");
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(means(0, NULL), DURABILITY_FUA);
+        file_put(names[i], "/queue/fua", "0\n");
+        assert_int_equal(means(0, NULL), DURABILITY_FLUSH);
+        file_put(names[i], "/queue/fua", "1\n");
+    }
+    file_put("sdb", "/queue/fua", "0\n");
+    file_put("sdb", "/queue/write_cache", "write through\n");
+    assert_int_equal(means(0, NULL), DURABILITY_FUA);
+}
+
 static void a_cache_that_is_not_flushed_is_refused_unless_it_is_protected(void **state)
 {
     (void)state;
@@ -229,6 +250,9 @@ int main(void)
                                         root_folder_remove),
         cmocka_unit_test_setup_teardown(
             a_cache_that_is_not_flushed_is_refused_unless_it_is_protected, root_folder_make,
+            root_folder_remove),
+        cmocka_unit_test_setup_teardown(
+            fua_counts_only_if_every_device_above_a_volatile_cache_has_it, root_folder_make,
             root_folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
