@@ -125,6 +125,14 @@ static int queue_count_check(const struct start *start, struct fault *fault)
     const struct nic_spec *spec = start->plan->spec;
     uint32_t most =
         info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
+    /* Unlike vmxnet3, mana accepts no table that would keep packets from spare queues. */
+    if (strcmp(info->driver_name, "net_mana") == 0 && !rte_is_power_of_2(start->pair_count)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "`pci:%s` needs a power of two of queues, and each of the %u groups needs one. "
+                  "Run such a number of groups on it (`--group LIST`), or use `--net udp`",
+                  spec->device, start->count);
+        return -ENOSPC;
+    }
     if (start->pair_count == 1 || start->pair_count <= most) {
         return 0;
     }

@@ -1,4 +1,5 @@
 /* pci_nic.c: see pci_nic.h. */
+#define _GNU_SOURCE /* strcasestr() */
 #include "net/kernel/pci_nic.h"
 
 #include "engine/base/text/units.h"
@@ -28,36 +29,73 @@ static bool has_upper_interface(const char *root, const char *bdf, const char *n
     return folder_count("upper_", PCI_PATH "/net/%.15s", root, bdf, name) > 0;
 }
 
-static int
-interface_use_check(const char *root, const char *bdf, const char *name, struct fault *fault)
+static bool is_used(const char *root, const char *bdf, const char *name)
 {
     char holder[INTERFACE_NAME_BYTES];
     char address[INTERFACE_ADDRESS_BYTES];
-    if (!interface_has_default_route(name) && !interface_has_ipv6(name) &&
-        !has_upper_interface(root, bdf, name) &&
-        interface_kernel_address(0, name, holder, address) == 0) {
-        return 0;
-    }
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "the machine itself uses the NIC %s as %.15s, and DPDK would receive all packets to "
-              "its MAC address. Use `pci:%s,force` if that is fine, or choose another NIC or a "
-              "virtual function:",
-              bdf, name, bdf);
-    fault_remedy(fault, "dpdk-devbind.py --status");
-    return -EBUSY;
+    return interface_has_default_route(name) || interface_has_ipv6(name) ||
+           has_upper_interface(root, bdf, name) ||
+           interface_kernel_address(0, name, holder, address) != 0;
 }
 
-/* The kernel keeps its interfaces of a NIC whose driver it shares with DPDK. */
-static int shared_check(const char *root, const struct nic_spec *spec, struct fault *fault)
+/* Whether an argument `mac` of the driver names this interface. */
+static bool is_selected(const char *root, const struct nic_spec *spec, const char *name)
+{
+    char argument[32] = ",mac=";
+    size_t at = strlen(argument);
+    return file_read_line(argument + at, sizeof argument - at, PCI_PATH "/net/%.15s/address", root,
+                          spec->device, name) &&
+           strcasestr(spec->arguments, argument) != NULL;
+}
+
+static bool selects_an_interface(const char *root, const struct nic_spec *spec)
 {
     struct folder interfaces;
-    int result = 0;
+    bool found = false;
     folder_open(&interfaces, PCI_PATH "/net", root, spec->device);
-    while (!spec->force && result == 0 && folder_next(&interfaces)) {
-        result = interface_use_check(root, spec->device, interfaces.name, fault);
+    while (!found && folder_next(&interfaces)) {
+        found = is_selected(root, spec, interfaces.name);
     }
     folder_close(&interfaces);
-    return result;
+    return found;
+}
+
+/* The kernel keeps its interfaces of a NIC whose driver it shares with DPDK. All mana NICs of a
+ * machine have one PCI address, and DPDK selects among them by MAC address (its mana.rst). */
+static int
+shared_check(const char *root, const struct nic_spec *spec, bool is_mana, struct fault *fault)
+{
+    const char *bdf = spec->device;
+    bool has_selection = is_mana && selects_an_interface(root, spec);
+    char used[INTERFACE_NAME_BYTES] = "";
+    struct folder interfaces;
+    folder_open(&interfaces, PCI_PATH "/net", root, bdf);
+    while (!spec->force && used[0] == '\0' && folder_next(&interfaces)) {
+        if ((!has_selection || is_selected(root, spec, interfaces.name)) &&
+            is_used(root, bdf, interfaces.name)) {
+            (void)snprintf(used, sizeof used, "%.15s", interfaces.name);
+        }
+    }
+    folder_close(&interfaces);
+    if (used[0] == '\0') {
+        return 0;
+    }
+    if (is_mana && !has_selection) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the machine itself uses the NIC %s as %s. All its mana NICs have this PCI "
+                  "address, and DPDK would take the first. Select one that the machine does not "
+                  "need with `pci:%s,arg=mac=MAC`. List their MAC addresses with",
+                  bdf, used, bdf);
+        fault_remedy(fault, "ip -brief link");
+        return -EBUSY;
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "the machine itself uses the NIC %s as %s, and DPDK would receive all packets to its "
+              "MAC address. Add `,force` to the port if that is fine, or choose another NIC or a "
+              "virtual function:",
+              bdf, used);
+    fault_remedy(fault, "dpdk-devbind.py --status");
+    return -EBUSY;
 }
 
 int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *fault)
@@ -83,16 +121,17 @@ int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *f
         return 0;
     }
     if (is_one_of(name, shared_drivers)) {
-        return shared_check(root, spec, fault);
+        return shared_check(root, spec, strcmp(name, "mana") == 0, fault);
     }
     (void)snprintf(path, sizeof path, PCI_PATH "/iommu_group", root, bdf);
     if (access(path, F_OK) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "the PCI device %s is bound to %.40s, which DPDK cannot use, and has no IOMMU, "
-                  "as in most guests. "
-                  "Turn one on, or use uio_pci_generic, or vfio's no-IOMMU mode. Both let the NIC "
-                  "write all memory. If the machine does not need the device:",
-                  bdf, name);
+        /* ena needs interrupts that uio_pci_generic lacks, unless it polls (DPDK's ena.rst). */
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "the PCI device %s is bound to %.40s, which DPDK cannot use, and has no IOMMU, "
+            "as in most guests. Turn one on, or use vfio's no-IOMMU mode%s, which lets the NIC "
+            "write all memory. If the machine does not need the device:",
+            bdf, name, strcmp(name, "ena") == 0 ? "" : " or uio_pci_generic");
         fault_remedy(
             fault,
             "modprobe vfio-pci && echo 1 >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode "

@@ -64,6 +64,29 @@ static void shared_card_with_an_address_is_refused(void **state)
     assert_int_equal(check("pci:" BDF), -EBUSY);
 }
 
+static void mana_card_is_selected_by_its_mac_address(void **state)
+{
+    (void)state;
+    root_folder_link(CARD "/driver", "../../drivers/mana");
+    root_folder_put(CARD "/net/lo/address", "02:00:00:00:00:0a\n");
+    root_folder_put(CARD "/net/absent0/address", "02:00:00:00:00:0b\n");
+    assert_int_equal(check("pci:" BDF), -EBUSY);
+    assert_true(strstr(fault.text, "arg=mac=") != NULL && strstr(fault.text, "force") == NULL);
+    assert_int_equal(check("pci:" BDF ",arg=mac=02:00:00:00:00:0B"), 0);
+    assert_int_equal(check("pci:" BDF ",arg=mac=02:00:00:00:00:0c"), -EBUSY);
+    assert_int_equal(check("pci:" BDF ",arg=mac=02:00:00:00:00:0a"), -EBUSY);
+    assert_non_null(strstr(fault.text, "force"));
+}
+
+static void ena_card_is_not_sent_to_a_driver_without_its_interrupts(void **state)
+{
+    (void)state;
+    root_folder_link(CARD "/driver", "../../drivers/ena");
+    assert_int_equal(check("pci:" BDF), -ENODEV);
+    assert_null(strstr(fault.text, "uio_pci_generic"));
+    assert_non_null(strstr(fault.remedy, "noiommu"));
+}
+
 static void numa_node_is_that_of_the_card(void **state)
 {
     (void)state;
@@ -152,6 +175,10 @@ int main(void)
                                         root_folder_make, root_folder_remove),
         cmocka_unit_test_setup_teardown(shared_card_with_an_address_is_refused, root_folder_make,
                                         root_folder_remove),
+        cmocka_unit_test_setup_teardown(mana_card_is_selected_by_its_mac_address, root_folder_make,
+                                        root_folder_remove),
+        cmocka_unit_test_setup_teardown(ena_card_is_not_sent_to_a_driver_without_its_interrupts,
+                                        root_folder_make, root_folder_remove),
         cmocka_unit_test_setup_teardown(numa_node_is_that_of_the_card, root_folder_make,
                                         root_folder_remove),
         cmocka_unit_test(cloud_cards_get_generic_xdp_with_a_remedy),
