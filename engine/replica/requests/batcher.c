@@ -99,6 +99,13 @@ static bool is_small(const struct batcher *batcher)
     return batcher->body_bytes < PAGE_BYTES / 2;
 }
 
+/* Whether at most an eighth of the open entry's pages would be padding. */
+static bool fills_its_pages(const struct batcher *batcher)
+{
+    uint32_t pages = entry_pages(batcher->body_bytes);
+    return entry_body_bytes_max(pages) - batcher->body_bytes <= pages * PAGE_BYTES / 8;
+}
+
 static bool is_over_half_full(const struct batcher *batcher)
 {
     return batcher->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
@@ -148,9 +155,10 @@ batcher_check_pace(struct batcher *batcher, const struct replica_context *contex
         return PACE_WAITS;
     }
     const struct pipeline pipeline = pipeline_of(batcher, context);
-    /* The kernel sends one flush at a time to a disk's queue, so a further write would wait for the
-     * next one. Only an early client gains from such a write. */
-    const bool may_overlap = batcher->has_early || !batcher->disk_flushes;
+    /* Overlap saves a durable client only a fraction of a commit, which is not worth padding. It
+     * saves nothing on a disk that flushes, because the kernel sends one flush at a time. */
+    const bool may_overlap =
+        batcher->has_early || (!batcher->disk_flushes && fills_its_pages(batcher));
     uint64_t busy_ns =
         may_overlap ? gate_overlap_ns(&batcher->gate, pipeline, unanswered_count(batcher, context))
                     : UINT64_MAX;
@@ -665,6 +673,8 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     header.record_count = batcher->record_count;
     header.session_record_count = (uint16_t)batcher->session_record_count;
     entry_seal(batcher->slot, &header);
+    /* The core may have committed entries that are not applied yet. They are no overlap. */
+    gate_note_commit(&batcher->gate, raft_commit_index(context->raft), context->now_ns);
     gate_note_sealed(&batcher->gate, header.index, context->now_ns);
     if (is_over_half_full(batcher)) {
         gate_note_bulk(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,

@@ -1,6 +1,7 @@
 /* gate.c: see gate.h. */
 #include "engine/replica/requests/gate.h"
 
+#include "engine/base/assert.h"
 #include "engine/base/min_max.h"
 
 /* The depth is this multiple of the bytes that the measured rate needs. So the depth doubles in
@@ -103,11 +104,9 @@ uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns)
     return 0;
 }
 
-/* The ring can be full, because the core may have committed entries before gate_note_commit()
- * reports them. The oldest entry is then dropped. */
 void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns)
 {
-    gate->head += gate->tail - gate->head == GATE_TIMED_MAX;
+    ASSERT(gate->tail - gate->head < GATE_TIMED_MAX);
     bool overlaps = gate->tail - gate->head >= UNCOMMITTED_MIN;
     gate->entries[gate->tail++ % GATE_TIMED_MAX] =
         (struct gate_entry){index, now_ns, .overlaps = overlaps};

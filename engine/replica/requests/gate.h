@@ -96,8 +96,8 @@ gate_overlap_ns(const struct gate *gate, struct pipeline pipeline, uint64_t unan
  */
 uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns);
 
-/* A client entry was sealed. For a bulk entry, also call gate_note_bulk(). For any other whose
- * clients get early replies, call gate_note_early(). */
+/* A client entry was sealed; note all commits first. For a bulk entry, also call gate_note_bulk().
+ * For any other whose clients get early replies, call gate_note_early(). */
 void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns);
 void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead);
 void gate_note_early(struct gate *gate);

@@ -154,9 +154,13 @@ static void overlap_on_disks_of_250us(struct sim *sim)
     struct application_config steady = light_load(THOLE_ACK_DURABLE);
     steady.records_per_s = 20000.0 / CROWD_WRITERS;
     sample = measure(sim, CROWD_WRITERS, steady);
-    latency_expect_ns(sim, "durable p50 at 20,000 records/s", sample.p50_ns, 330 * NS_PER_US);
+    latency_expect_ns(sim, "durable p50 at 20,000 records/s", sample.p50_ns, 360 * NS_PER_US);
     latency_expect_max(sim, "bytes of log for a durable record", sample.log_bytes / sample.count,
-                       2700);
+                       1600);
+    struct application_config busy = steady; /* Two entries in a commit time take 440 bytes. */
+    busy.records_per_s = 100000.0 / CROWD_WRITERS;
+    sample = measure(sim, CROWD_WRITERS, busy);
+    latency_expect_max(sim, "the same at 100,000 records/s", sample.log_bytes / sample.count, 440);
     steady.ack = THOLE_ACK_EARLY;
     sample = measure(sim, CROWD_WRITERS, steady);
     latency_expect_max(sim, "bytes of log for an early record", sample.log_bytes / sample.count,

@@ -61,16 +61,54 @@ static void open_entry_grows_while_the_gate_is_closed(void **state)
     assert_int_equal(log_entry(&f->log, f->log.last.index)->record_count, 50);
 }
 
-static void disk_that_flushes_gets_overlapping_writes_only_for_early_clients(void **state)
+/* Seal as many entries as need no overlap, and let one commit time pass. */
+static void occupy_disks(struct batcher_fixture *f)
 {
-    struct batcher_fixture *f = *state;
     for (uint32_t i = 0; i < UNCOMMITTED_MIN; i++) {
         assert_true(append(f, 100));
         assert_true(batcher_seal_if_allowed(f));
     }
-    assert_true(append(f, 100));
     f->batcher.gate.commit_ns = 1000000;
     f->context.now_ns += f->batcher.gate.commit_ns;
+}
+
+static void durable_entry_overlaps_only_while_it_has_little_padding(void **state)
+{
+    struct batcher_fixture *f = *state;
+    occupy_disks(f);
+    assert_true(append(f, 100));
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_true(append(f, 2900));
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_true(append(f, 700));
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+    assert_true(append(f, 700)); /* It begins a second page. */
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_true(append(f, 3000));
+    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+}
+
+/* The replica seals the next entry before it applies what the core has just committed. */
+static void entry_does_not_overlap_those_that_the_core_has_committed(void **state)
+{
+    struct batcher_fixture *f = *state;
+    occupy_disks(f);
+    batcher_drain(f, false);
+    const struct raft_event durable = {.kind = RAFT_EVENT_LOG_DURABLE,
+                                       .now_ns = f->now_ns,
+                                       .log_durable = {.epoch = 1, .index = f->log.last.index}};
+    assert_int_equal(raft_step(f->raft, &durable), RAFT_ACCEPTED);
+    assert_true(append(f, 100));
+    assert_true(batcher_seal_if_allowed(f));
+    const struct gate *gate = &f->batcher.gate;
+    assert_false(gate->entries[(gate->tail - 1) % GATE_TIMED_MAX].overlaps);
+}
+
+static void disk_that_flushes_gets_overlapping_writes_only_for_early_clients(void **state)
+{
+    struct batcher_fixture *f = *state;
+    occupy_disks(f);
+    assert_true(append(f, 3700));
     assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
     f->batcher.disk_flushes = true;
     assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
@@ -194,6 +232,10 @@ int main(void)
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(open_entry_grows_while_the_gate_is_closed, batcher_setup,
                                         batcher_teardown),
+        cmocka_unit_test_setup_teardown(durable_entry_overlaps_only_while_it_has_little_padding,
+                                        batcher_setup, batcher_teardown),
+        cmocka_unit_test_setup_teardown(entry_does_not_overlap_those_that_the_core_has_committed,
+                                        batcher_setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(
             disk_that_flushes_gets_overlapping_writes_only_for_early_clients, batcher_setup,
             batcher_teardown),
