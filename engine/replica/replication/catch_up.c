@@ -344,6 +344,9 @@ catch_up_entry(struct stream_out *out, const struct replica_context *context, ui
     if (index <= context->log->start.last.index || fetch->state == FETCH_READING || is_waiting) {
         return NULL;
     }
+    if (fetch->position < context->start.position) {
+        fetch->state = FETCH_NONE; /* A trim has overtaken the fetch, so its bytes mean nothing. */
+    }
     if (fetch->state == FETCH_READY && !begins_with_entry(fetch, context)) {
         return fail_fetch(fetch, context, 0);
     }

@@ -145,7 +145,7 @@ static void start_repair_reads(struct replica *r)
         if (job->state != REPAIR_WANTED || !repair_may_read(&r->repair, &r->context)) {
             continue;
         }
-        if (job->position < r->log.start.position ||
+        if (job->position < r->context.start.position ||
             job->position + job->bytes > r->context.durable_position) {
             job->state = REPAIR_FREE; /* The entry was trimmed or truncated meanwhile. */
         } else if (wal_read(r->wal, job->position, job->bytes, job->buffer,

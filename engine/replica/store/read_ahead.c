@@ -63,6 +63,7 @@ static bool start_read(struct read_ahead *ahead,
                        uint32_t cookie)
 {
     ASSERT(ahead->flights[cookie].bytes == 0);
+    ASSERT(span.begin >= context->start.position);
     if (!ahead->disk.start(ahead->disk.owner, span, cookie)) {
         return false;
     }
@@ -211,7 +212,8 @@ bool read_ahead_request(struct read_ahead *ahead,
     bool uses_chunks = request.is_sequential &&
                        request.span.end <= replica_context_settled_position(context) &&
                        find_chunk(ahead, request.span) != NULL;
-    if (!uses_chunks && !start_read(ahead, context, request.span, number)) {
+    bool is_trimmed = request.span.begin < context->start.position; /* See fill(). */
+    if (!uses_chunks && !is_trimmed && !start_read(ahead, context, request.span, number)) {
         return false;
     }
     request.is_urgent |= uses_chunks; /* It would be, without them. */

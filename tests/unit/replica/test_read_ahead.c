@@ -343,6 +343,17 @@ static void request_outlasts_a_full_queue_and_reads_nothing_trimmed(void **state
     assert_false(f.consumers[0].waits);
 }
 
+/* The writes of the ring's next generation may be in flight at a trimmed place. */
+static void request_that_begins_below_the_start_reads_only_the_rest(void **state)
+{
+    (void)state;
+    f.context.start.position = 3 * PAGE_BYTES;
+    ask(0, 0, CHUNK);
+    drain();
+    assert_false(f.consumers[0].waits);
+    assert_int_equal(f.direct_bytes, CHUNK - 3 * PAGE_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -362,6 +373,7 @@ int main(void)
         cmocka_unit_test_setup(repeated_request_reaches_the_disk, setup),
         cmocka_unit_test_setup(repaired_page_is_read_again, setup),
         cmocka_unit_test_setup(request_outlasts_a_full_queue_and_reads_nothing_trimmed, setup),
+        cmocka_unit_test_setup(request_that_begins_below_the_start_reads_only_the_rest, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

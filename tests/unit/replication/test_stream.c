@@ -382,6 +382,24 @@ static void second_catch_up_does_not_read_what_the_follower_has(void **state)
     assert_true(pair.fetched_bytes - fetched_bytes <= 70 * ENTRY_BYTES_MAX);
 }
 
+/* A trimmed place on the disk may have any bytes, such as those of the ring's next generation. */
+static void fetch_that_a_trim_has_overtaken_is_no_damage(void **state)
+{
+    (void)state;
+    struct stream_fetch *fetch = &pair.out.fetch;
+    pair.leader.context.start.position = log_entry(&pair.leader.log, fall_behind())->position;
+    fetch->state = FETCH_READING;
+    fetch->position = pair.leader.context.start.position - PAGE_BYTES;
+    fetch->bytes = PAGE_BYTES;
+    pair_run(&pair, 500, NS_PER_MS / 10);
+    memset(fetch->buffer, 0x55, fetch->bytes);
+    fetch->state = FETCH_READY;
+    pair_run(&pair, 1000, NS_PER_MS / 10);
+    assert_int_equal(pair.leader.counters.fetches_failed, 0);
+    assert_int_equal(pair.leader.damaged_ranges.count, 0);
+    pair_assert_same(&pair);
+}
+
 static void leader_never_sends_an_entry_that_is_damaged_on_its_disk(void **state)
 {
     (void)state;
@@ -491,6 +509,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(follower_far_behind_gets_entries_from_the_leaders_disk,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(second_catch_up_does_not_read_what_the_follower_has, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(fetch_that_a_trim_has_overtaken_is_no_damage, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(leader_never_sends_an_entry_that_is_damaged_on_its_disk,
                                         setup, teardown),
