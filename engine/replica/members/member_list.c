@@ -184,8 +184,9 @@ static void send_committed(struct replica *r,
     }
 }
 
-/* Damage may hide this node's later configurations. A former only voter on an old disk would take
- * what is left for a report that nothing has changed, and would lead this node. */
+/* Damage may hide this node's later configurations, and a crash may have taken a committed one. A
+ * former only voter on an old disk would take what is left for a report that nothing has changed,
+ * and would lead this node. So the node answers only when a peer has reported later members. */
 static bool would_mislead(const struct replica *r,
                           const struct member_list *list,
                           const struct wire_frame *frame,
@@ -193,8 +194,11 @@ static bool would_mislead(const struct replica *r,
 {
     static const struct raft_configuration none;
     const struct raft_configuration *members = list != NULL ? list->members : &none;
-    return !r->opened && members->index < r->members->kept.index &&
-           set_count(members->voters | members->outgoing) <= 1 &&
+    const struct kept_members *kept = &r->members->kept;
+    bool is_same_log = list == NULL || list->log_id == kept->log_id;
+    bool is_outdated = r->opened ? is_same_log && members->index < kept->committed_index
+                                 : members->index < kept->index;
+    return is_outdated && set_count(members->voters | members->outgoing) <= 1 &&
            is_from_node(r, members, frame->header.from_store, from);
 }
 

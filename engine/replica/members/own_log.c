@@ -156,11 +156,21 @@ static void keep_history(struct replica *r)
     }
 }
 
+/* A node may learn of a commit before it writes the entry, so a crash can take a committed
+ * configuration that the superblock knows. An only voter lacks one only after --discard-damaged. */
+static bool awaits_committed_members(const struct replica *r, uint64_t log_id)
+{
+    const struct kept_members *kept = &r->members->kept;
+    return kept->log_id == log_id && kept->committed_index > r->log.last.index &&
+           kept->committed_voters != set_of(r->config.self);
+}
+
 void replica_keep_members(struct replica *r)
 {
     const struct configuration *last = replicated_configuration(&r->replicated);
     const struct configuration *applied = replicated_configuration_applied(&r->replicated);
-    if (last->log_id == 0 || replica_is_superseded(r) || replica_has_lost_voters(r)) {
+    if (last->log_id == 0 || replica_is_superseded(r) || replica_has_lost_voters(r) ||
+        awaits_committed_members(r, last->log_id)) {
         return;
     }
     struct kept_members *kept = &r->members->kept;

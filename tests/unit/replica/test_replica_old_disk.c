@@ -4,7 +4,10 @@
  * Node 1 must not replicate to a node 2 that has followed later leaders. */
 #include "engine/raft/quorum.h"
 #include "engine/wire/layout.h"
+#include "storage/layout/layout.h"
 #include "tests/support/log_space.h"
+
+#include <string.h>
 
 #define PATIENCE_MS (IDENTITY_PATIENCE_NS / WORLD_MS)
 
@@ -15,6 +18,7 @@ static struct traffic {
     uint32_t append_count; /* From node 1. */
     uint32_t list_count;   /* Lists of members that have reached node 1, ... */
     uint32_t list_max;     /* ... and how many may. */
+    bool lacks_third;      /* Node 3 reaches no node. */
 } traffic;
 
 static bool
@@ -23,6 +27,9 @@ watch_frames(void *context, struct nic_address from, struct nic_address to, cons
     const struct world *w = context;
     const struct nic_address first = w->net.ports[0].nic.self;
     uint8_t kind = data[offsetof(struct header_layout, kind)];
+    if (traffic.lacks_third && nic_address_equal(from, w->net.ports[2].nic.self)) {
+        return true;
+    }
     traffic.append_count += kind == WIRE_APPEND && nic_address_equal(from, first);
     bool is_list = kind == WIRE_MEMBERS_REPLY && nic_address_equal(to, first);
     bool is_lost = is_list && traffic.list_count == traffic.list_max;
@@ -140,6 +147,48 @@ static void learner_whose_damage_hides_later_members_is_not_led(void **state)
     assert_int_equal(traffic.append_count, 0);
 }
 
+/* Add node 3, and cut the power. Node 2 has learned of the commit, and has written its superblock
+ * but not the entry. */
+static void lose_committed_change(struct world *w)
+{
+    static _Alignas(PAGE_BYTES) uint8_t before[WORLD_DISK_BYTES];
+    static _Alignas(PAGE_BYTES) uint8_t after[WORLD_DISK_BYTES];
+    world_copy_disk(w, 1, DISK_READ, before);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    world_copy_disk(w, 1, DISK_READ, after);
+    for (uint32_t i = 0; i < 4; i++) {
+        uint64_t at = layout_superblock_at(i / 2, i % 2);
+        memcpy(before + at, after + at, PAGE_BYTES);
+    }
+    world_copy_disk(w, 1, DISK_WRITE, before);
+    traffic = (struct traffic){.list_max = UINT32_MAX, .lacks_third = true};
+    w->net.lose = watch_frames;
+    w->net.context = w;
+}
+
+static void learner_whose_crash_has_taken_committed_members_is_not_led(void **state)
+{
+    struct world *w = *state;
+    lose_committed_change(w);
+    world_copy_disk(w, 0, DISK_WRITE, old_disk);
+    for (uint32_t start = 0; start < 2; start++) { /* The superblock must keep what it knows. */
+        world_restart(w, 0);
+        world_run_by(w, 3 * PATIENCE_MS, WORLD_MS);
+        assert_int_equal(traffic.append_count, 0);
+    }
+}
+
+static void such_a_learner_is_led_by_an_only_voter_that_has_those_members(void **state)
+{
+    struct world *w = *state;
+    lose_committed_change(w);
+    world_restart(w, 0);
+    world_run_by(w, 3 * PATIENCE_MS, WORLD_MS);
+    assert_int_equal(raft_configuration(replica_raft(w->replica[1]))->learners,
+                     set_of(2) | set_of(3));
+    assert_int_equal(world_commit_index(w, 1), world_commit_index(w, 0));
+}
+
 /* The disk lacks only a write that had not completed, as after a power cut. */
 static void learner_is_led_again_after_a_crash_has_taken_its_promotion(void **state)
 {
@@ -201,6 +250,11 @@ int main(void)
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_is_led_again_after_a_crash_has_taken_its_promotion,
                                         open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(learner_whose_crash_has_taken_committed_members_is_not_led,
+                                        open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(
+            such_a_learner_is_led_by_an_only_voter_that_has_those_members, open_with_a_learner,
+            close_world),
         cmocka_unit_test_setup_teardown(learner_whose_damage_hides_later_members_is_not_led,
                                         open_with_a_learner, close_world),
     };
