@@ -4,6 +4,7 @@
 #include "bench/failover/user_cluster.h"
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/client/thole_embed.h"
 #include "engine/keys/port_keys.h"
 
 #include <string.h>
@@ -258,7 +259,7 @@ int failover_open(struct failover *run, const struct failover_config *config, st
     if (appender_open(&run->appender, &load, fault) != 0) {
         return fault_errno(fault);
     }
-    run->config.frames = is_users(run) ? port_keys_mode(client_nic(run->view.client)) : "plain";
+    run->config.frames = port_keys_mode(client_nic(thole_core(run->appender.client)));
     if (config->kind == FAILOVER_CUT) {
         const int sockets[] = {thole_fd(run->appender.client), thole_fd(run->appender.tail.client)};
         return partition_open(&run->partition, &run->nodes, sockets, fault);
