@@ -57,3 +57,6 @@ node_sources = files(
   'node/node_stats.c', 'node/node_watch.c',
   'node/peer_hosts.c',
 )
+if host_machine.cpu_family() == 'x86_64'
+  node_sources += files('os/cpu_check.c')
+endif
