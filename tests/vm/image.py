@@ -1,8 +1,8 @@
 """The guest's kernel and its first filesystem, made of Debian's packages and the program's files.
 
 The kernel and busybox are unpacked from their packages, not installed. The filesystem also has the
-program, the libraries and drivers that it needs, and `init` of this folder. It is kept in the
-cache, and made anew when the program or this folder has changed."""
+program, the libraries and drivers that it needs, the client library, the user's files, and `init`
+of this folder. It is kept in the cache, and made anew when one of these has changed."""
 import gzip
 import hashlib
 import lzma
@@ -11,6 +11,7 @@ import pathlib
 import re
 import shutil
 import stat
+import subprocess
 import tempfile
 
 from harness.platforms import debian_packages
@@ -26,13 +27,25 @@ LIBSODIUM = "/usr/lib/x86_64-linux-gnu/libsodium.so.23"  # A node with keys load
 MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic", "vfio_pci",
            "vfio_iommu_type1", "nvme", "ext4", "e1000e", "igb", "vmxnet3", "bonding", "macvlan",
            "8021q", "veth"]
+CLIENT_LIBRARIES = ["libthole.so.0", "libthole-dpdk.so.0"]
 IMAGES_KEPT = 2
+
+
+def client_libraries(thole: pathlib.Path) -> list[pathlib.Path]:
+    """Those in the program's build folder, or below the prefix where it is installed."""
+    folders = [thole.parent / "engine/client", thole.parent.parent / "lib/x86_64-linux-gnu"]
+    for folder in folders:
+        if (folder / CLIENT_LIBRARIES[0]).is_file():
+            return [folder / name for name in CLIENT_LIBRARIES if (folder / name).is_file()]
+    return []
 
 
 def needed_libraries(files):
     """The libraries that these files load, and theirs. ldd prints `NAME => PATH (ADDRESS)`."""
     paths = set()
-    for line in output("ldd", *map(str, files)).splitlines():
+    # It fails for a script or a static program, which need none.
+    listed = subprocess.run(["ldd", *map(str, files)], text=True, capture_output=True)
+    for line in listed.stdout.splitlines():
         words = line.split()
         paths.update(word for word in words if word.startswith("/") and not word.endswith(":"))
     return sorted(paths)
@@ -69,7 +82,7 @@ def copy_file(path, root):
         shutil.copy(path, target)
 
 
-def fill(root, kernel_root, thole):
+def fill(root, kernel_root, thole, copies):
     for folder in ["dev", "proc", "sys", "run", "tmp", "etc", "bin", "usr/lib", "usr/bin"]:
         (root / folder).mkdir(parents=True)
     for link, target in [("lib", "usr/lib"), ("lib64", "usr/lib64"), ("sbin", "bin")]:
@@ -78,25 +91,32 @@ def fill(root, kernel_root, thole):
     busybox = debian_packages.unpack(debian_packages.Selection(
         (debian_packages.own_release(),), ("busybox-static",), whole=False))
     shutil.copy(next(busybox.glob("**/bin/busybox")), root / "bin/busybox")
-    programs = [thole, f"{thole}-bench"]
+    programs = [thole, f"{thole}-bench", *copies]
     for program in programs:
         shutil.copy(program, root / "bin")
     shutil.copy(HERE / "init", root / "init")
     (root / "init").chmod(0o755)
     drivers = [path for name in DRIVER_NAMES for path in DRIVERS.glob(f"pmds-*/librte_{name}.so*")]
-    for path in [*drivers, LIBSODIUM, *needed_libraries([*programs, *drivers])]:
-        copy_file(path, root)
+    clients = client_libraries(thole)
+    for path in [*drivers, LIBSODIUM, *needed_libraries([*programs, *drivers, *clients])]:
+        if os.path.basename(path) not in CLIENT_LIBRARIES:
+            copy_file(path, root)
+    for path in clients:
+        shutil.copy(path, root / "usr/lib/x86_64-linux-gnu")
+    if clients:
+        (root / "usr/lib/x86_64-linux-gnu/libthole.so").symlink_to(CLIENT_LIBRARIES[0])
     copy_modules(kernel_root, root)
 
 
-def make(thole, selection, folder):
+def make(thole, copies, selection, folder):
     """Returns the paths of the kernel and of the compressed filesystem. They lie in `folder`,
     because a later run may replace those in the cache."""
     kernel_root = debian_packages.unpack(selection)
     kernel = next(path for path in kernel_root.glob("**/vmlinuz*") if path.is_file())
     digest = hashlib.sha256(str(kernel_root).encode())
-    for path in [thole, f"{thole}-bench", HERE / "init", HERE / "image.py"]:
-        digest.update(pathlib.Path(path).read_bytes())
+    for path in map(pathlib.Path, [thole, f"{thole}-bench", *client_libraries(thole), *copies,
+                                   HERE / "init", HERE / "image.py"]):
+        digest.update(os.fsencode(f"{path.name} {path.stat().st_mode}") + path.read_bytes())
     made = CACHE / f"guest-{digest.hexdigest()[:16]}.cpio.gz"
     if not made.exists():
         for old in sorted(CACHE.glob("guest-*.cpio.gz"), key=os.path.getmtime)[:1 - IMAGES_KEPT]:
@@ -104,7 +124,7 @@ def make(thole, selection, folder):
         with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
             root = pathlib.Path(scratch, "root")
             root.mkdir()
-            fill(root, kernel_root, thole)
+            fill(root, kernel_root, thole, copies)
             write_archive(root, scratch + "/archive")
             os.rename(scratch + "/archive", made)
     return shutil.copy(kernel, folder / "kernel"), shutil.copy(made, folder / "filesystem")
@@ -126,6 +146,7 @@ def write_archive(root, path):
 
 
 def write_member(archive, name, number, mode, content):
-    fields = [number, mode, 0, 0, 1, 0, len(content), 0, 0, 0, 0, len(name) + 1, 0]
-    head = b"070701" + b"".join(b"%08X" % field for field in fields) + name.encode() + b"\0"
+    name = os.fsencode(name) + b"\0"
+    fields = [number, mode, 0, 0, 1, 0, len(content), 0, 0, 0, 0, len(name), 0]
+    head = b"070701" + b"".join(b"%08X" % field for field in fields) + name
     archive.write(head + b"\0" * (-len(head) % 4) + content + b"\0" * (-len(content) % 4))

@@ -8,7 +8,8 @@ source tests/packages.sh
 build_program() {
     local output
     [ -x build/thole ] || echo "building into build/" >&2
-    if ! output=$({ [ -f build/build.ninja ] || meson setup build; } && ninja -C build thole); then
+    if ! output=$({ [ -f build/build.ninja ] || meson setup build; } &&
+        meson compile -C build thole:executable thole:shared_library thole-dpdk); then
         tail -n 50 <<<"$output" >&2
         return 1
     fi

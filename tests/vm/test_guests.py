@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import harness
@@ -122,6 +123,23 @@ class Guests(unittest.TestCase):
         said = self.run_guests("--up", "--guests", "1", "--net", "af_packet",
                                typed="echo hello | thole append && thole read\n")
         self.assertRegex(said, r"\n0\nhello\n")
+
+    def test_console_runs_a_program_of_ones_own_across_a_fault(self):
+        source = os.path.join(harness.REPOSITORY, "engine")
+        libraries = os.path.join(os.path.dirname(harness.THOLE), "engine/client")
+        with tempfile.TemporaryDirectory() as folder:
+            program = os.path.join(folder, "example")
+            subprocess.run(["cc", f"{source}/examples/example.c", f"-I{source}/client",
+                            f"-L{libraries}", "-lthole", "-o", program], check=True)
+            said = self.run_guests("--up", "--guests", "1", "--net", "af_packet", "--copy", program,
+                                   typed=f"""
+                thole lab cut vm1 home; thole status >/dev/null; echo cut: $?; thole lab heal
+                echo 'example $THOLE_CONFIG guest 2 >/dev/null; printf "a\tb"; exit 7' | console vm1
+                echo " console: $?"; console vm2; echo wrong: $?
+                {program} $THOLE_CONFIG host 1 >/dev/null; thole read
+                """)
+        self.assertIn("cut: 1\n", said)
+        self.assertIn("\na\tb console: 7\nwrong: 2\nguest 1\nguest 2\nhost 1\n", said)
 
     def test_power_cut_of_the_only_node(self):
         said = self.run_guests("--guests", "1", "--no-measure", "--cut", "all")

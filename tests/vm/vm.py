@@ -12,15 +12,13 @@ import os
 import pathlib
 import re
 import select
+import shlex
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
-import termios
 import time
-import tty
 
 import harness
 import image
@@ -32,7 +30,6 @@ from one_card import OneCardCluster
 REPOSITORY = pathlib.Path(harness.REPOSITORY)
 EMULATED = "tcg,thread=multi"
 STOP_SECONDS = 120
-LEAVE = b"\x1d"  # Ctrl-]
 
 
 def say(text):
@@ -124,44 +121,28 @@ def up(cluster):
     tools = cluster.folder / "tools"
     tools.mkdir()
     console = tools / "console"
-    console.write_text(f'#!/bin/sh\nexec "{sys.executable}" "{pathlib.Path(__file__).resolve()}" '
-                       f'console "{cluster.folder}/$1-guest/console"\n')
+    command = [sys.executable, str(image.HERE / "console.py"), str(cluster.folder)]
+    console.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
     console.chmod(0o755)
-    say("This shell is a client of the cluster: `thole status`, `thole append`, ... `console vm1` "
-        "connects to a guest, and Ctrl-] leaves it. The guests end with this shell.")
-    environment = {**os.environ, "THOLE_CONFIG": str(cluster.config),
-                   "PATH": f"{tools}:{os.environ['PATH']}"}
+    say("This shell is a client of the cluster, and the guests end with it. Try:\n"
+        "  thole status          or any other command or program of a client\n"
+        "  console vm1           a shell in that guest; Ctrl-] leaves it\n"
+        "  thole lab cut vm1     a partition, until `thole lab heal`")
+    environment = {**os.environ, "THOLE_CONFIG": str(cluster.config)}
+    paths = {"PATH": tools, "PYTHONPATH": REPOSITORY / "engine/python"}
+    for library in image.client_libraries(cluster.thole):
+        paths["LD_LIBRARY_PATH"] = library.parent
+    for name, path in paths.items():
+        environment[name] = ":".join(filter(None, [str(path), os.environ.get(name)]))
     return subprocess.run(cluster.segment.enter("home")[:-1], env=environment).returncode
-
-
-def connect_console(path):
-    guest = socket.socket(socket.AF_UNIX)
-    try:
-        guest.connect(path)
-    except OSError as error:
-        print(f"console: no such guest, or its console is in use: {error}", file=sys.stderr)
-        return 3
-    guest.sendall(b"\n")
-    before = termios.tcgetattr(0)
-    try:
-        tty.setraw(0)
-        while True:
-            for ready in select.select([0, guest], [], [])[0]:
-                data = guest.recv(4096) if ready is guest else os.read(0, 4096)
-                if not data or ready == 0 and LEAVE in data:
-                    return 0
-                if ready is guest:
-                    os.write(1, data)
-                else:
-                    guest.sendall(data)
-    finally:
-        termios.tcsetattr(0, termios.TCSADRAIN, before)
 
 
 def parse():
     parser = argparse.ArgumentParser(prog="tests/vm", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--up", action="store_true", help="open a shell as a client")
+    parser.add_argument("--copy", type=pathlib.Path, action="append", default=[], metavar="FILE",
+                        help="put this program or file into /bin of each guest; may be repeated")
     parser.add_argument("--guests", type=int, default=3, metavar="N", help="nodes in guests (3)")
     parser.add_argument("--hosts", type=int, default=0, metavar="N",
                         help="more nodes, as processes of this machine (0)")
@@ -198,8 +179,10 @@ def parse():
         options.net, options.no_measure = "af_xdp", True
     if options.guests < 1 or options.hosts < 0 or options.guests + options.hosts > 7:
         parser.error("1 to 7 nodes, and at least one guest")
-    if not options.thole.is_file():
-        parser.error(f"{options.thole} does not exist")
+    options.copy = [path.absolute() for path in options.copy]
+    for path in [options.thole, *options.copy]:
+        if not path.is_file():
+            parser.error(f"{path} does not exist, or is not a file")
     if not 1280 <= options.mtu <= 9000:
         parser.error("--mtu: 1280 to 9000")
     if options.groups > 1 and (options.card not in ("virtio", "vmxnet3") or
@@ -214,8 +197,6 @@ def parse():
 
 
 def main():
-    if sys.argv[1:2] == ["console"]:
-        return connect_console(sys.argv[2])
     options = parse()
     for number in [signal.SIGTERM, signal.SIGHUP]:
         signal.signal(number, lambda number, _: sys.exit(128 + number))
@@ -223,7 +204,9 @@ def main():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="thole-vm-"))
     cluster = None
     try:
-        made = image.make(thole, options.machine.kernel(), folder)
+        if options.up and not image.client_libraries(thole):
+            say(f"The guests lack libthole, because it is not built or installed beside {thole}.")
+        made = image.make(thole, options.copy, options.machine.kernel(), folder)
         options.accel = {"tcg": EMULATED, "kvm": "kvm", None: None}[options.accel] or \
             choose_accel(made)
         kind = OneCardCluster if options.one_card else GuestCluster
