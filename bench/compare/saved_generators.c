@@ -139,7 +139,7 @@ static void judge_starts(const struct generators *set, struct result *result)
     double own_count = (double)result->counts.acked / set->count /
                        fmax(input_number(first->object, "config.groups"), 1);
     double burst_count =
-        result->config.closed ? input_number(first->object, "config.outstanding") : 0;
+        input_number(first->object, result->config.closed ? "config.outstanding" : "config.burst");
     if (late_s > APART_SHARE_MAX * result->load_s) {
         result_invalid(result,
                        "a generator began %.3f s late, so the rates do not add: lower the load, "

@@ -74,6 +74,7 @@ void floor_run_init(struct floor_run *floor,
                     struct port_set *ports)
 {
     struct load_config config = without_intervals(load);
+    config.whole_bursts = true; /* The floor may be shorter than the time between two. */
     uint64_t bytes = (uint64_t)config.outstanding_max * record_body_bytes(record_bytes);
     if (!config.closed || bytes > PACKED_BYTES_MAX) {
         config.outstanding_max = floor_outstanding_max(config.outstanding_max, record_bytes);

@@ -34,6 +34,8 @@ struct load_config {
     bool closed;
     bool early;        /* Records may be acknowledged before they are durable. */
     bool uniform;      /* Open loop: equal gaps instead of Poisson arrivals. */
+    uint32_t burst;    /* With `uniform`: this many records are due together; 0: one. */
+    bool whole_bursts; /* The last burst is complete too, although that exceeds the rate. */
     double rate_per_s; /* Open loop. */
     double phase;      /* With `uniform`: the part of a gap before the first record, from 0 to 1. */
     uint32_t outstanding_max; /* Records in flight at once; in a closed loop, its clients. */
@@ -67,6 +69,7 @@ struct load {
     uint64_t end_ns;       /* No record becomes due from then on. */
     double next_due_ns;    /* Since `begin_ns`. */
     uint64_t left;         /* Records of the schedule that are not sent yet. */
+    uint32_t burst_sent;   /* Records of the present burst. */
     uint64_t unblocked_ns; /* When there was room for another record again. */
     bool blocked;          /* A lack of room delays records. */
     uint64_t busy_ns;      /* The part of the schedule in which the loop had work. */

@@ -7,8 +7,10 @@
 #include "engine/tools/common/command.h"
 
 #include <libgen.h>
+#include <math.h>
 #include <sched.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/statvfs.h>
 
 #define LARGE_BYTES_PER_S (50u << 20) /* The default load of large records. */
@@ -41,6 +43,27 @@ int options_read_cpus(const struct option_row *row,
 static const char *const durability_names[] = {[false] = "dsync", [true] = "memory", NULL};
 static const char *const arrival_names[] = {[false] = "poisson", [true] = "uniform", NULL};
 
+static int
+read_arrivals(const struct option_row *row, const char *text, void *member, struct fault *fault)
+{
+    struct options_arrivals *arrivals = member;
+    char kind[UNITS_TEXT_BYTES];
+    const char *colon = text + strcspn(text, ":");
+    uint64_t count = 0;
+    (void)snprintf(kind, sizeof kind, "%.*s", (int)(colon - text), text);
+    if (*colon == ':' && option_is_word(kind, "burst") && units_parse_rate(colon + 1, &count) &&
+        count >= 1 && count <= row->max) {
+        *arrivals = (struct options_arrivals){.is_uniform = true, .burst = (uint32_t)count};
+        return 0;
+    }
+    *arrivals = (struct options_arrivals){.is_uniform = option_is_word(text, arrival_names[true])};
+    if (arrivals->is_uniform || option_is_word(text, arrival_names[false])) {
+        return 0;
+    }
+    return option_refuse(fault, "is not poisson, uniform, or burst:N with N from 1 to %u",
+                         (uint32_t)row->max);
+}
+
 const struct option_row options_load_table[] = {
     {"nodes", "N", "Replicas, " OPTIONS_NODES " (3)",
      OPTION_NUMBER(struct options, nodes, 1, VOTERS_MAX)},
@@ -63,8 +86,10 @@ const struct option_row options_load_table[] = {
      OPTION_SIZE(struct options, retention_bytes, 0, UINT64_MAX)},
     {"outstanding", "N", "Most records in flight (1024 or more, by --rate and --size)",
      OPTION_NUMBER(struct options, outstanding, 1, LOAD_OUTSTANDING_MAX)},
-    {"arrivals", "KIND", "Open loop: poisson or uniform (poisson)",
-     OPTION_CHOICE(struct options, uniform, arrival_names), .void_with = {"closed"}},
+    {"arrivals", "KIND",
+     "Open loop: poisson; uniform; or burst:N, for N records at once at equal intervals (poisson)",
+     OPTION_WITHIN(struct options, arrivals, read_arrivals, 1, LOAD_OUTSTANDING_MAX),
+     .choices = arrival_names, .void_with = {"closed"}},
     {"net", "SPEC",
      "Ports (ring): " PORTS_FORM ". With -c: the port of the generator, such as af_xdp:eth1 (udp)",
      OPTION_TEXT(struct options, net_given)},
@@ -162,6 +187,13 @@ int options_apply(struct options *options, struct fault *fault)
     if (options->size_bytes > RECORD_BYTES_MAX) {
         scale_to_large(options);
     }
+    double due_count = (double)options->rate_per_s * (double)options->duration_ns / 1e9;
+    if (!options_load(options).closed && options->arrivals.burst > ceil(due_count)) {
+        return flags_refuse(flags, "arrivals", "rate", fault,
+                            "--arrivals burst:%u is more than the whole load (%.0f): "
+                            "raise --rate or --duration",
+                            options->arrivals.burst, ceil(due_count));
+    }
     if (!options_has(options, "clients")) {
         options->clients = options->writers;
     }
@@ -213,11 +245,13 @@ struct load_config options_load(const struct options *options)
 {
     const struct result_generator *generator = &options->generator;
     bool closed = options->closed || options->rate_per_s == UNITS_RATE_MAX;
+    bool interleaves = generator->count > 1 && options->arrivals.burst == 0;
     return (struct load_config){
         .closed = closed,
-        .uniform = options->uniform,
+        .uniform = options->arrivals.is_uniform,
+        .burst = closed ? 0 : options->arrivals.burst,
         .early = options->early,
-        .phase = generator->count > 1 ? (double)(generator->number - 1) / generator->count : 0,
+        .phase = interleaves ? (double)(generator->number - 1) / generator->count : 0,
         .rate_per_s = closed ? 0 : (double)options->rate_per_s,
         .outstanding_max = options->closed ? options->clients : options->outstanding,
         .seed = options->seed,
@@ -258,7 +292,8 @@ void options_describe(const struct options *options, const char *command, struct
     config->size_bytes = options->size_bytes;
     config->closed = load.closed;
     config->rate_max = options->rate_per_s == UNITS_RATE_MAX;
-    config->arrivals = arrival_names[options->uniform];
+    config->arrivals = arrival_names[load.uniform];
+    config->burst = load.burst;
     config->rate_per_s = load.rate_per_s;
     config->outstanding = load.outstanding_max;
     config->writers = options->writers;

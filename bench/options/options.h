@@ -24,6 +24,11 @@ struct options_cpus {
     int list[OPTIONS_CPUS_MAX];
 };
 
+struct options_arrivals {
+    bool is_uniform;
+    uint32_t burst; /* Of burst:N, which is uniform too; otherwise 0. */
+};
+
 struct options {
     struct flags flags; /* As they were given. options_apply() stores them in the other members. */
     uint32_t nodes;
@@ -31,7 +36,7 @@ struct options {
     bool closed;
     uint32_t clients;
     uint32_t writers; /* Clients of the library that share the load of one group. */
-    bool uniform;
+    struct options_arrivals arrivals;
     uint32_t size_bytes;
     uint64_t duration_ns;
     uint64_t warmup_ns;

@@ -158,7 +158,9 @@ static void print_load(const struct result *result, FILE *out)
     if (config->closed) {
         fprintf(out, "closed loop, %u in flight", config->outstanding);
     } else {
-        fprintf(out, "open loop, %.0f/s (%s)", config->rate_per_s, config->arrivals);
+        char arrivals[RESULT_TEXT_BYTES];
+        fprintf(out, "open loop, %.0f/s (%s)", config->rate_per_s,
+                result_arrivals_text(config, arrivals));
     }
     fprintf(out, ", %.1f s\n", result->load_s);
     print_writers(config, out);

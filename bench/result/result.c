@@ -444,6 +444,12 @@ const char *result_placement_text(const struct result *result, char text[RESULT_
     return text;
 }
 
+const char *result_arrivals_text(const struct result_config *config, char text[RESULT_TEXT_BYTES])
+{
+    (void)snprintf(text, RESULT_TEXT_BYTES, "burst:%u", config->burst);
+    return config->burst > 0 ? text : config->arrivals;
+}
+
 const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES])
 {
     time_t seconds = (time_t)result->began_s;

@@ -61,6 +61,7 @@ struct result_config {
     bool closed;
     bool rate_max; /* `--rate max`: a closed loop of --outstanding. */
     const char *arrivals;
+    uint32_t burst; /* Records that are due together; 0: `arrivals` applies. */
     const char *client;
     double rate_per_s;
     uint32_t outstanding;
@@ -293,6 +294,9 @@ int result_code(const struct result *result);
 
 /* Read the facts of this machine, and of the disk below `folder`. */
 void result_machine(struct result_machine *machine, const char *folder);
+
+/* Return the arrivals of an open loop as --arrivals takes them. */
+const char *result_arrivals_text(const struct result_config *config, char text[RESULT_TEXT_BYTES]);
 
 /* Write when the load began, as "2026-12-26T20:04:01Z". Returns `text`. */
 #define RESULT_DATE_BYTES 32u

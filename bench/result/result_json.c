@@ -98,6 +98,7 @@ static json_t *config_json(const struct result *result)
 {
     const struct result_config *config = &result->config;
     bool is_thole = config->target == NULL;
+    char arrivals[RESULT_TEXT_BYTES];
     bool is_this_program = is_thole && config->target_version == NULL;
     int interrupt_cpu = result->machine.device.interrupt_cpu;
     json_t *object = output_object((struct output_member[]){
@@ -127,7 +128,8 @@ static json_t *config_json(const struct result *result)
         {"disk_irq_cpu", or_null(interrupt_cpu >= 0, json_integer(interrupt_cpu))},
         {"rate_per_s", or_null(!config->closed, json_real(config->rate_per_s))},
         {"rate_max", json_boolean(config->rate_max)},
-        {"arrivals", or_null(!config->closed, json_string(config->arrivals))},
+        {"arrivals", or_null(!config->closed, json_string(result_arrivals_text(config, arrivals)))},
+        {"burst", output_number_if(config->burst > 0, config->burst)},
         {"outstanding", output_number(config->outstanding)},
         {"duration_s", json_real(config->duration_s)},
         {"warmup_s", json_real(config->warmup_s)},

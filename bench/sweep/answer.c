@@ -168,6 +168,9 @@ static void print_setup(const struct measurement *run, FILE *out)
     double nodes = input_number(run->config, "nodes");
     double writers = input_number(run->config, "writers");
     fprintf(out, ", with records of %.0f B", input_number(run->config, "size_bytes"));
+    if (input_at(run->config, "burst") != NULL) {
+        fprintf(out, " in bursts of %.0f", input_number(run->config, "burst"));
+    }
     if (writers > 1) {
         fprintf(out, " from %.0f writers", writers);
     }

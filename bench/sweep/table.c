@@ -69,6 +69,9 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     } else if (!plan_varies(plan, AXIS_RATE)) {
         printf(", %s/s", plan_value_text(AXIS_RATE, (uint64_t)options->rate_per_s, text));
     }
+    if (input_at(first->config, "burst") != NULL) {
+        printf(", bursts of %.0f", input_number(first->config, "burst"));
+    }
     printf(", %s a run\n", units_exact_duration(options->duration_ns, text));
 }
 

@@ -136,7 +136,9 @@ class Usage(CommandCase):
                             ("--size", "-1"), ("--duration", "5"), ("--duration", "0s"),
                             ("--durability", "maybe"), ("--idle", "never"), ("--cpu", "a"),
                             ("--outstanding", "0"), ("--outstanding", "1000000"),
-                            ("--arrivals", "regular"), ("--seed", "x"), ("--retention", "1TiB")]:
+                            ("--arrivals", "regular"), ("--arrivals", "burst:0"),
+                            ("--arrivals", "burst"), ("--arrivals", "burst:65537"),
+                            ("--seed", "x"), ("--retention", "1TiB")]:
             process = thole("demo", flag, value)
             self.assert_exit(process, 2)
             self.assertIn(flag, process.stderr)

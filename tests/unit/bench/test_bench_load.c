@@ -116,6 +116,54 @@ static void rate_far_above_the_capacity_is_counted_whole(void **state)
     assert_in_range(histogram_percentile(load.response, 50), 29900 * NS_PER_MS, 30100 * NS_PER_MS);
 }
 
+static void bursts_are_due_together_and_keep_the_rate(void **state)
+{
+    (void)state;
+    for (uint32_t whole = 0; whole <= 1; whole++) {
+        open_load((struct load_config){.uniform = true,
+                                       .burst = 40,
+                                       .whole_bursts = whole,
+                                       .rate_per_s = 1000,
+                                       .outstanding_max = 256});
+        struct sent sent = {0};
+        load_begin(&load, 0, 100 * NS_PER_MS);
+        assert_int_equal(load_step(&load, 0, count_send, &sent), 40);
+        assert_int_equal(load_step(&load, 40 * NS_PER_MS - 1, count_send, &sent), 0);
+        assert_int_equal(load_step(&load, 41 * NS_PER_MS, count_send, &sent), 40);
+        assert_int_equal(load_find(&load, 79)->due_ns, 40 * NS_PER_MS);
+        assert_int_equal(load_step(&load, 80 * NS_PER_MS, count_send, &sent), whole ? 40 : 20);
+        assert_int_equal(load_deadline_ns(&load), UINT64_MAX);
+        (void)close_load(NULL);
+    }
+}
+
+/* The system serves one record after the other, so the waiting records rise and fall. */
+static bool backlog_of_bursts_grows(uint32_t burst, uint64_t service_ns)
+{
+    open_load((struct load_config){
+        .uniform = true, .burst = burst, .rate_per_s = 10000, .outstanding_max = 16384});
+    struct sent sent = {0};
+    load_begin(&load, 0, NS_PER_SEC);
+    for (uint64_t now_ns = 0; load.counts.acked < 10000; now_ns += service_ns) {
+        if (load.outstanding > 0) {
+            load_answered(&load, load_oldest(&load)->sequence, 1, WIRE_OK, now_ns);
+        }
+        (void)load_step(&load, now_ns, count_send, &sent);
+    }
+    bool grows = backlog_grows(&load.backlog, 10000);
+    (void)close_load(NULL);
+    return grows;
+}
+
+static void a_backlog_grows_only_if_bursts_exceed_the_capacity(void **state)
+{
+    (void)state;
+    for (uint32_t burst = 100; burst < 5000; burst += 190) {
+        assert_false(backlog_of_bursts_grows(burst, 95 * NS_PER_US));
+        assert_true(backlog_of_bursts_grows(burst, 130 * NS_PER_US));
+    }
+}
+
 static void poisson_gaps_are_exponential_in_a_schedule_with_an_end(void **state)
 {
     (void)state;
@@ -325,6 +373,8 @@ int main(void)
         cmocka_unit_test_teardown(closed_loop_counts_answers_to_any_ranges_exactly, close_load),
         cmocka_unit_test(closed_loop_continues_with_the_writer_that_was_answered),
         cmocka_unit_test(open_loop_gives_each_writer_one_record_in_turn),
+        cmocka_unit_test(bursts_are_due_together_and_keep_the_rate),
+        cmocka_unit_test(a_backlog_grows_only_if_bursts_exceed_the_capacity),
         cmocka_unit_test_teardown(poisson_gaps_are_exponential_in_a_schedule_with_an_end,
                                   close_load),
         cmocka_unit_test(step_in_the_delay_is_no_growing_backlog),
