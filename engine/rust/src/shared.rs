@@ -92,7 +92,8 @@ impl Shared {
     }
 
     /// Like [`send`](Self::send), but it fails with [`Error::would_block`] if the queue is full. A
-    /// later record may then succeed.
+    /// later record may then succeed. The first poll of the future returns that error, and that of
+    /// a closed client.
     pub fn append(&self, data: &[u8]) -> Append {
         self.push(Payload::Record(data.into()), None, IfFull::Refuse)
     }
@@ -172,6 +173,9 @@ impl Shared {
         let (promise, reply) = promise();
         let losses = Arc::clone(&self.losses);
         let caller = Caller { promise, losses };
+        if if_full == IfFull::Refuse {
+            reply.make_prompt();
+        }
         let id = self.push_job(Job::Append(payload, offset, caller), if_full);
         Append {
             reply,

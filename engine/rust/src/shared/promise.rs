@@ -15,11 +15,12 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// So many errors in a row are ready at their first poll, for programs that poll only once.
+/// After so many errors in a row, a future that may wait yields before it returns a further one.
 const PROMPT_ERRORS_MAX: u32 = 32;
 
 thread_local! {
-    /// How many of the last results that this thread has got were errors.
+    /// How many of the last results that this thread has got were errors. Those of a full queue
+    /// do not count, because a program that sheds load may never see a success.
     static ERROR_COUNT: Cell<u32> = Cell::new(0);
 }
 
@@ -35,6 +36,8 @@ pub enum Notice {
 struct Slot<T> {
     result: Option<Result<T>>,
     waker: Option<Waker>,
+    /// A program may poll the reply only once, and take `Pending` for acceptance.
+    is_prompt: bool,
     was_pending: bool,
     notice: Notice,
 }
@@ -59,6 +62,7 @@ pub fn promise<T>() -> (Promise<T>, Reply<T>) {
     let slot = Arc::new(Mutex::new(Slot {
         result: None,
         waker: None,
+        is_prompt: false,
         was_pending: false,
         notice: Notice::Possible,
     }));
@@ -94,6 +98,11 @@ impl<T> Drop for Promise<T> {
 }
 
 impl<T> Reply<T> {
+    /// Its first poll returns any error that it has, however many came before.
+    pub fn make_prompt(&self) {
+        lock(&self.0).is_prompt = true;
+    }
+
     /// `get` takes or copies the result. A repeated error yields first, or a task that retries at
     /// once would never return to its executor.
     pub fn poll_with(
@@ -104,13 +113,14 @@ impl<T> Reply<T> {
         let mut slot = lock(&self.0);
         let was_pending = mem::replace(&mut slot.was_pending, true);
         let error_count = ERROR_COUNT.with(Cell::get);
-        if matches!(slot.result, Some(Err(_))) && !was_pending && error_count >= PROMPT_ERRORS_MAX {
+        let counts = matches!(&slot.result, Some(Err(error)) if !error.would_block());
+        if counts && !slot.is_prompt && !was_pending && error_count >= PROMPT_ERRORS_MAX {
             drop(slot);
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
         if let Some(result) = get(&mut slot.result) {
-            let raised = error_count.saturating_add(1);
+            let raised = error_count.saturating_add(counts.into());
             ERROR_COUNT.with(|count| count.set(if result.is_err() { raised } else { 0 }));
             slot.was_pending = false;
             slot.notice = Notice::Seen;

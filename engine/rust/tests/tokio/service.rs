@@ -166,6 +166,37 @@ async fn a_repeated_error_leaves_the_executor_free() -> Result<()> {
     Ok(())
 }
 
+/// What a program that polls once learns of an append.
+async fn refusal(append: thole::Append) -> Option<Error> {
+    tokio::select! {
+        biased;
+        result = append => result.err(),
+        _ = async {} => None,
+    }
+}
+
+#[tokio::test]
+async fn one_poll_sees_each_refusal_of_a_full_queue_and_of_a_closed_client() {
+    let node = Node::new();
+    let log = patient(&node);
+    let _waiting = Vec::from_iter((0..70).map(|number| log.send(&part(number))));
+    for _ in 0..100 {
+        let error = refusal(log.append(b"shed")).await;
+        assert!(error.expect("a refusal").would_block());
+    }
+    let _closed = log.close();
+    assert!(refusal(log.send(b"late")).await.is_some());
+    for _ in 0..50 {
+        for append in [
+            log.append(b"late"),
+            log.append_at(b"late", 0),
+            log.append_batch(&[b"late"], None),
+        ] {
+            assert_eq!(refusal(append).await.unwrap().errno(), ESHUTDOWN);
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_standby_with_a_tick_takes_over_from_a_dead_holder() -> Result<()> {
     let node = Node::running();
