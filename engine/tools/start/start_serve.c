@@ -18,8 +18,8 @@
 
 #define WAKE_SIGNAL SIGUSR1 /* Wakes the main thread when the node's state has changed. */
 #define DISK_ADVICE                                                                                \
-    "What it acknowledged stays valid. Check the kernel's log (`dmesg`) and the disk before you "  \
-    "start it again"
+    "Committed records stay valid. Check the kernel's log (`dmesg`) and the disk before you "      \
+    "start the node again"
 
 static void wake_main(void)
 {
