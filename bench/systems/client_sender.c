@@ -112,6 +112,7 @@ static enum wire_status refusal_of(enum thole_reason reason)
     case THOLE_GAP:
     case THOLE_UNSUPPORTED:
     case THOLE_MOVED:
+    case THOLE_UNCONFIRMED:
         break;
     }
     ASSERT(false); /* The sender uses no conditions, sequence numbers or batches. */

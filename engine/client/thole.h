@@ -138,8 +138,17 @@ enum thole_reason {
     THOLE_DENIED,
 
     /* Only with THOLE_ACK_EARLY: the cluster has lost a replicated record. The client has sent it
-     * again, and it has committed at another offset than its outcome named. */
+     * again, and it has committed at another offset than its outcome named. `detail` is the
+     * offset of that outcome. */
     THOLE_MOVED,
+
+    /* Only with THOLE_ACK_EARLY: the client has given up replicated records, so the log may lack
+     * them. `detail` is the offset of the first one whose outcome is not confirmed. Read the log
+     * from there before you reopen the session. This reason replaces the cause of the stop, such as
+     * THOLE_TIMED_OUT or THOLE_FULL, unless that is THOLE_FENCED.
+     *
+     * A program whose settings.size is that of version 0.7.0 gets THOLE_UNSUPPORTED instead. */
+    THOLE_UNCONFIRMED,
 };
 
 /* A `detail` of THOLE_EXPIRED. It is not a separate reason, because the bindings of earlier
@@ -151,7 +160,7 @@ struct thole_completion {
     uint64_t tag;      /* The tag of the append. */
     uint64_t sequence; /* The record's number in the session, from 1; 0: it got none. */
     uint64_t offset;   /* If committed or replicated: the record's offset, or THOLE_NO_OFFSET. */
-    uint64_t detail;   /* See THOLE_CONDITION, THOLE_EXPIRED, THOLE_FULL and THOLE_GAP. */
+    uint64_t detail;   /* A number that belongs to some reasons: see enum thole_reason. */
     enum thole_outcome outcome;
     enum thole_reason reason;
 };
@@ -168,7 +177,8 @@ enum thole_ack {
     /* Also when every voter has the record in memory, if that comes first. The outcome is then
      * THOLE_REPLICATED. Such a record is lost only if a majority of the voters fail before their
      * writes end. The client keeps it until it is committed, and sends it again if needed, as long
-     * as the program polls. So call thole_flush() before thole_close().
+     * as the program polls and settings.timeout_ns has not passed. So call thole_flush() before
+     * thole_close(), and see THOLE_UNCONFIRMED.
      *
      * Records with a condition or under a lock, and large batches, always wait for their commit. A
      * new reader, a lock, and a request for a position, a trim or the end of a session first wait
@@ -251,6 +261,9 @@ struct thole_settings {
 
     /* An enum thole_ack. No file or variable changes it. */
     uint64_t ack;
+
+    /* Leave it 0. A `size` that includes it shows that the program knows THOLE_UNCONFIRMED. */
+    uint64_t reserved;
 };
 
 /* A value of settings.group_count. */
@@ -279,8 +292,8 @@ uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_co
  * 0; -EINVAL, -ENOTSUP or -ENOMEM, and nothing has changed; or -EBUSY in a callback. */
 int thole_set_key(struct thole *client, const char *key);
 
-/* Close the client at once. Appends without an outcome stay unknown, so call thole_flush() first.
- * NULL is ignored. */
+/* Close the client at once. Appends without an outcome stay unknown, and replicated records stay
+ * unconfirmed, so call thole_flush() first. NULL is ignored. */
 void thole_close(struct thole *client);
 
 /* ---- Appending ---- */
@@ -376,7 +389,7 @@ struct thole_early {
     uint64_t replicated;
     uint64_t confirmed; /* These are committed at their offsets. */
     uint64_t failed;    /* These may be lost, or at other offsets. */
-    /* The first record that failed in the latest such stop of the session, and the cause. */
+    /* The first record that failed in the latest such stop of the session, and the reason. */
     uint64_t failed_sequence;
     enum thole_reason reason;
     uint32_t reserved;
@@ -385,6 +398,10 @@ struct thole_early {
 /* Get these counts without waiting. An event loop uses them in place of thole_flush(): it notes
  * `replicated`, and polls until `confirmed` and `failed` add up to that. Returns 0 or -EINVAL. */
 int thole_get_early(struct thole *client, struct thole_early *early);
+
+/* The offset that the outcome of the record `failed_sequence` has named. From there on the log may
+ * differ from the client's outcomes. THOLE_NO_OFFSET: no replicated record has failed. */
+uint64_t thole_unconfirmed_offset(const struct thole *client);
 
 /* The number of appends without an outcome. */
 uint32_t thole_pending(const struct thole *client);
@@ -504,6 +521,7 @@ int thole_reopen(struct thole *client);
  *     -ENOSPC        the log is full, or the cluster remembers no further session name
  *     -ENOLCK        the client held the lock already, and has just lost it
  *     -EBUSY         the client uses another lock, or some appends have no outcome
+ *     -EIO           the session has stopped with THOLE_UNCONFIRMED, and was not reopened
  *     -EINVAL, -EINTR
  *
  * After -EAGAIN, -EINPROGRESS and -EINTR the client still contends, also during thole_poll(). Call

@@ -16,8 +16,14 @@ int thole_get_early(struct thole *client, struct thole_early *early)
                                       .confirmed = own->confirmed,
                                       .failed = own->failed,
                                       .failed_sequence = own->failed_sequence,
-                                      .reason = thole_reason_of(own->failed_state)};
+                                      .reason = thole_reason_of(client, own->failed_state)};
     return thole_struct_out("early", early, &known, sizeof known, &client->fault);
+}
+
+uint64_t thole_unconfirmed_offset(const struct thole *client)
+{
+    const struct writer_early *early = writer_early(client->writer);
+    return early->failed_state == WRITER_IDLE ? THOLE_NO_OFFSET : early->failed_offset;
 }
 
 static bool early_finished(const struct thole *client, uint64_t events_before)
@@ -32,23 +38,34 @@ int thole_await_early(struct thole *client, int timeout_ms)
     return thole_run_for(client, early_finished, &count, timeout_ms);
 }
 
+bool thole_stopped_at_early(const struct thole *client)
+{
+    const enum writer_state state = writer_state(client->writer);
+    return state == WRITER_UNCONFIRMED || state == WRITER_MOVED;
+}
+
+int thole_fail_early(struct thole *client, int code, const char *cause)
+{
+    const struct writer_early *early = writer_early(client->writer);
+    return thole_fail(client, code,
+                      "the replicated records from offset %" PRIu64 " (sequence number %" PRIu64
+                      ") on may be lost or at other offsets. Read the log from there, and continue "
+                      "with thole_reopen(). The cause: %s",
+                      early->failed_offset, early->failed_sequence, cause);
+}
+
 int thole_report_early(struct thole *client)
 {
     const struct writer_early *early = writer_early(client->writer);
-    const uint64_t count = early->failed - client->early_cleared;
-    if (count == 0) {
+    if (early->failed == client->early_cleared) {
         return 0;
     }
     client->early_flushed = early->failed;
     if (!writer_is_stopped(client->writer)) {
         client->early_cleared = early->failed;
     }
-    return thole_fail(client, -EIO,
-                      "%" PRIu64 " replicated records are not confirmed at their offsets, most "
-                      "recently those from sequence number %" PRIu64 " on: %s. Read the log to see "
-                      "which it has, and continue with thole_reopen()",
-                      count, early->failed_sequence,
-                      early->failed_state == WRITER_COPIED
-                          ? "they have stayed with the parent of this process"
-                          : thole_reason_name(thole_reason_of(early->failed_state)));
+    const char *cause = early->failed_cause == WRITER_COPIED
+                            ? "they have stayed with the parent of this process"
+                            : thole_reason_name(thole_reason_of(client, early->failed_cause));
+    return thole_fail_early(client, -EIO, cause);
 }

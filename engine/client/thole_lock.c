@@ -115,6 +115,10 @@ static int begin(struct thole *client, const char *name, uint64_t lease_ns)
     if (writer_pending(client->writer) > 0) {
         return thole_fail(client, -EBUSY, "some records have no outcome: call thole_flush() first");
     }
+    if (writer_state(client->writer) == WRITER_UNCONFIRMED) { /* A lock would reopen the writer. */
+        (void)thole_fail_stopped(client);
+        return -EIO;
+    }
     const struct lock_config config = {
         .client = client->core,
         .writer = client->writer,

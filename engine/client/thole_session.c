@@ -11,10 +11,10 @@ _Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what
 
 enum thole_reason thole_stop_reason(const struct thole *client)
 {
-    return thole_reason_of(writer_state(client->writer));
+    return thole_reason_of(client, writer_state(client->writer));
 }
 
-enum thole_reason thole_reason_of(enum writer_state state)
+enum thole_reason thole_reason_of(const struct thole *client, enum writer_state state)
 {
     switch (state) {
     case WRITER_IDLE:
@@ -41,6 +41,10 @@ enum thole_reason thole_reason_of(enum writer_state state)
         return THOLE_DENIED;
     case WRITER_MOVED:
         return THOLE_MOVED;
+    case WRITER_UNCONFIRMED:
+        /* The Python package of 0.7.0 fails on a reason that it does not know. No program continues
+         * after this one, and that package prints our text for it. */
+        return client->lacks_unconfirmed ? THOLE_UNSUPPORTED : THOLE_UNCONFIRMED;
     }
     ASSERT(false);
     return THOLE_NONE;
@@ -105,6 +109,12 @@ int thole_fail_stopped(struct thole *client)
 {
     struct thole_session session;
     thole_session(client, &session);
+    if (thole_stopped_at_early(client) || (writer_state(client->writer) == WRITER_FENCED &&
+                                           writer_early_has_failed(client->writer))) {
+        const enum writer_state cause = writer_early(client->writer)->failed_cause;
+        return thole_fail_early(client, -ESHUTDOWN,
+                                thole_reason_name(thole_reason_of(client, cause)));
+    }
     if (session.stopped == THOLE_DENIED) {
         (void)thole_fail_denied(client);
         return -ESHUTDOWN;
@@ -165,6 +175,12 @@ int thole_fail_stopped(struct thole *client)
 
 int thole_fail_just_stopped(struct thole *client)
 {
+    if (thole_stopped_at_early(client) &&
+        writer_early(client->writer)->failed_cause == WRITER_TIMED_OUT) {
+        fail_writer_unavailable(client, client->timeout_ns);
+        const struct fault cause = client->fault;
+        return thole_fail_early(client, -ESHUTDOWN, cause.text);
+    }
     if (writer_state(client->writer) != WRITER_TIMED_OUT) {
         return thole_fail_stopped(client);
     }

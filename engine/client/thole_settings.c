@@ -11,7 +11,7 @@
 
 /* A caller need not zero padding, and a later version would find a new member there. */
 _Static_assert(sizeof(struct thole_settings) ==
-                   offsetof(struct thole_settings, ack) + sizeof(uint64_t),
+                   offsetof(struct thole_settings, reserved) + sizeof(uint64_t),
                "the settings end without padding");
 
 _Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,
@@ -71,12 +71,16 @@ int thole_struct_out(
 
 struct thole *thole_client_open(const struct thole_settings *settings, struct thole_error *error)
 {
-    struct thole_settings known;
+    struct thole_settings known = {0};
     struct fault fault = {0};
     struct thole *client = NULL;
-    int result = thole_struct_in("settings", settings, &known, sizeof known, &fault);
+    const size_t used_bytes = offsetof(struct thole_settings, reserved);
+    int result = thole_struct_in("settings", settings, &known, used_bytes, &fault);
     result =
         result != 0 ? result : thole_open_with(&known, &(struct thole_setup){0}, &client, &fault);
+    if (result == 0) {
+        client->lacks_unconfirmed = known.size <= used_bytes;
+    }
     if (error != NULL) {
         _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
         error->code = -result;

@@ -42,6 +42,9 @@ enum writer_state {
     WRITER_COPIED,      /* writer_abandon() could not continue. */
     WRITER_OVERTAKEN,   /* A copy of this writer has used its numbers. */
     WRITER_MOVED,       /* A record has committed at another offset than its early outcome named. */
+    /* The writer has given up records with an early outcome. This state and WRITER_MOVED replace
+     * any other after which a caller might continue: see writer_early(). */
+    WRITER_UNCONFIRMED,
 };
 
 enum writer_result {
@@ -199,9 +202,11 @@ struct writer_early {
     uint64_t replicated;
     uint64_t confirmed; /* They have committed at their offsets. */
     uint64_t failed;    /* The writer has stopped without that confirmation. */
-    /* The first such record of the latest stop, and the cause of that stop. */
+    /* The first such record of the latest stop, and the state of that stop. */
     uint64_t failed_sequence;
+    uint64_t failed_offset; /* That of its early outcome. */
     enum writer_state failed_state;
+    enum writer_state failed_cause; /* The state that `failed_state` has replaced, or the same. */
 };
 const struct writer_early *writer_early(const struct writer *writer);
 

@@ -49,7 +49,9 @@ __attribute__((noinline)) void writer_compare_early(struct writer *writer,
     }
     if (reply->status != WIRE_OK || reply->first_offset - reply->first_sequence !=
                                         request->early_offset - request->first_sequence) {
-        writer->failed_number = min_u64(request->first_number, writer->failed_number);
+        writer_fail_early(writer, request, request->first_number);
+        writer->early.failed_state = WRITER_MOVED;
+        writer->early.failed_cause = WRITER_MOVED;
         writer_stop_when_answered(writer, WRITER_MOVED, WIRE_OK, 0);
     }
 }

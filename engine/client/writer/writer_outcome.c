@@ -74,6 +74,50 @@ uint32_t writer_stopped_large_bytes(const struct writer *writer)
     return writer->uploads.stopped_bytes;
 }
 
+void writer_fail_early(struct writer *writer, const struct writer_request *request, uint64_t number)
+{
+    if (number < writer->failed_number) {
+        writer->failed_number = number;
+        writer->early.failed_sequence = request->first_sequence + (number - request->first_number);
+        writer->early.failed_offset = request->early_offset + (number - request->first_number);
+    }
+}
+
+/* Returns whether a record with an early outcome is not known to be committed. */
+static bool give_up_uncommitted(struct writer *writer)
+{
+    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+        const struct writer_request *request = writer_request_at(writer, at);
+        const uint64_t end = min_u64(request->first_number + request->count, writer->early_end);
+        for (uint64_t number = request->first_number; number < end;) {
+            const struct writer_span *span = writer_span_at(writer, number);
+            if (span->result != WRITER_COMMITTED) {
+                writer_fail_early(writer, request, number);
+                return true;
+            }
+            number += span->count;
+        }
+    }
+    return false;
+}
+
+/* Programs reopen after a timeout or a full log, and would then append behind a hole. The states in
+ * which another writer has the session stay, because reopening would fence that writer. */
+static enum writer_state state_of_stop(struct writer *writer, enum writer_state cause)
+{
+    const bool gives_up = give_up_uncommitted(writer);
+    if (writer->failed_number == UINT64_MAX) {
+        return cause;
+    }
+    const bool has_successor =
+        cause == WRITER_FENCED || cause == WRITER_COPIED || cause == WRITER_OVERTAKEN;
+    writer->early.failed_cause = cause;
+    writer->early.failed_state = has_successor ? cause
+                                 : gives_up    ? WRITER_UNCONFIRMED
+                                               : WRITER_MOVED;
+    return writer->early.failed_state;
+}
+
 void writer_stop(struct writer *writer,
                  enum writer_state state,
                  enum wire_status status,
@@ -93,8 +137,8 @@ void writer_stop(struct writer *writer,
         number += span->count;
     }
     queue->sent = queue->tail;
+    writer->state = state_of_stop(writer, state);
     writer->request_head = writer->request_tail;
-    writer->state = state;
     writer->stop_status = status;
     writer->stop_detail = detail;
     ASSERT(writer_is_stopped(writer));
@@ -180,17 +224,13 @@ __attribute__((noinline)) static uint32_t confirm(struct writer *writer)
 {
     const uint64_t number = writer->queue.head;
     const struct writer_span *span = writer_span_at(writer, number);
-    if (span->result == WRITER_COMMITTED && number < writer->failed_number) {
+    if (number < writer->failed_number) {
+        ASSERT(span->result == WRITER_COMMITTED);
         writer->early.confirmed += span->count;
         writer->durable_sequence = span->sequence + span->count - 1;
-        return writer_queue_pop(&writer->queue);
+    } else {
+        writer->early.failed += span->count;
     }
-    if (number <= writer->failed_number) {
-        writer->early.failed_sequence = span->sequence;
-        writer->early.failed_state = number == writer->failed_number ? WRITER_MOVED : writer->state;
-        writer->failed_number = number;
-    }
-    writer->early.failed += span->count;
     return writer_queue_pop(&writer->queue);
 }
 

@@ -242,7 +242,10 @@ class AsyncClient:
     async def reopen(self) -> None:
         """Continue after the session has stopped. If it has not, nothing changes, so each task
         whose append has failed may call this."""
+        opened = self._get_driver().connection
+        failed_before = 0 if opened is None else opened.early.counts.failed
         connection = await self._flushed()
+        connection.early.check_wait(failed_before)
         if connection.uses_lock or connection.session().stopped != "none":
             connection.reopen()
 

@@ -334,10 +334,15 @@ class Client:
 
     def reopen(self) -> None:
         """Continue after the session has stopped. Each thread whose append has failed may call
-        this: nothing changes if another one has continued already."""
+        this: nothing changes if another one has continued already.
+
+        It first waits until early records are durable, and raises Unconfirmed if they fail during
+        that wait. A second call then continues."""
         connection = self._connection
+        failed_before = connection.early.counts.failed
         self._await_confirmations(NO_LIMIT)
         with connection.exclusive():
+            connection.early.check_wait(failed_before)
             is_in_use = (self._reopener not in (None, threading.current_thread()) or
                          (len(connection.threads) > 1 and self.pending > 0))
             if not is_in_use or connection.uses_lock or self.session.stopped != "none":

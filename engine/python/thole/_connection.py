@@ -156,6 +156,8 @@ class Connection:
     def count_early(self) -> int:
         """The number of early outcomes so far."""
         self.call_held(library.thole_get_early, self.early.counts)
+        if self.early.counts.failed > 0:
+            self.early.failed_offset = self.call_held(library.thole_unconfirmed_offset)
         return int(self.early.counts.replicated)
 
     def has_ended_early(self, count: int) -> bool:
@@ -252,7 +254,7 @@ class Connection:
     def _remedy(self, reason: str, detail: int) -> str:
         if (reason, detail) == ("expired", FORGOTTEN):
             return "the session has forgotten whether the condition held, read the expected offset"
-        if reason in ("denied", "full", "unsupported"):
+        if reason in ("denied", "full", "unsupported", "moved", "unconfirmed"):
             return str(self.error(-errno.ESHUTDOWN).strerror)
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         texts = ["the session has stopped, continue with reopen()"] if needs_reopen else []

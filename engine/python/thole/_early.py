@@ -14,6 +14,7 @@ class Confirmations:
 
     def __init__(self) -> None:
         self.counts = _native.Early(ctypes.sizeof(_native.Early))  # As of the last poll.
+        self.failed_offset = 0  # Of the record counts.failed_sequence.
         # These are earlier values of counts.failed.
         self._reported = 0
         self._cleared = 0
@@ -44,8 +45,17 @@ class Confirmations:
         if not is_stopped:
             self._cleared = counts.failed
         if count > 0:
-            raise Unconfirmed(
-                "unconfirmed", REASONS[counts.reason], 0, counts.failed_sequence,
-                f"{count} replicated records may be lost or at other offsets, most recently those "
-                f"from sequence number {counts.failed_sequence} on. Read the log to see which it "
-                "has, and continue with reopen()")
+            raise self._error(count)
+
+    def check_wait(self, failed_before: int) -> None:
+        """reopen() must not pass records that the client has given up while that call waited."""
+        if self.counts.failed > failed_before:
+            raise self._error(self.counts.failed - failed_before)
+
+    def _error(self, count: int) -> Unconfirmed:
+        counts = self.counts
+        return Unconfirmed(
+            "unknown", REASONS[counts.reason], self.failed_offset, counts.failed_sequence,
+            f"{count} replicated records may be lost or at other offsets, most recently those from "
+            f"offset {self.failed_offset} (sequence number {counts.failed_sequence}) on. Read "
+            "the log from there, and continue with reopen()")

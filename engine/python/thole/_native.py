@@ -38,7 +38,8 @@ class Settings(ctypes.Structure):
                 ("timeout_ns", ctypes.c_uint64), ("records_max", ctypes.c_uint32),
                 ("group", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
                 ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p),
-                ("group_count", ctypes.c_uint64), ("ack", ctypes.c_uint64)]
+                ("group_count", ctypes.c_uint64), ("ack", ctypes.c_uint64),
+                ("reserved", ctypes.c_uint64)]
 
 
 class Early(ctypes.Structure):
@@ -192,6 +193,7 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_release": (None, [Handle, ctypes.c_uint64]),
     "thole_pending": (ctypes.c_uint32, [Handle]),
     "thole_get_early": (ctypes.c_int, [Handle, ctypes.POINTER(Early)]),
+    "thole_unconfirmed_offset": (ctypes.c_uint64, [Handle]),
     "thole_fd": (ctypes.c_int, [Handle]),
     "thole_timeout_ms": (ctypes.c_int, [Handle]),
     "thole_withdraw": (ctypes.c_int, [Handle, ctypes.c_uint32]),

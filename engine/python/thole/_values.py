@@ -14,7 +14,7 @@ NODE_ID_MAX = 63
 OUTCOMES = ("committed", "refused", "unknown", "replicated")  # The values of Append.outcome.
 # Why an append has failed, as in `enum thole_reason` of the C interface.
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
-           "denied", "moved")
+           "denied", "moved", "unconfirmed")
 ROLES = ("follower", "candidate", "leader", "learner")  # The values of Node.role.
 GROUPS_MAX = 64  # The most Raft groups that a cluster can have.
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
@@ -131,7 +131,10 @@ class Unnoticed(RuntimeWarning):
 class NotCommitted(Error):
     """An append is not known to be committed. `reason` is one of REASONS. `sequence` is the
     record's number in its session; 0: it got none, or the `timeout` of the call or close() has
-    ended the wait before the number was known."""
+    ended the wait before the number was known.
+
+    With the reasons `unconfirmed` and `moved`, earlier records with an early acknowledgement may be
+    lost or at other offsets. `detail` is the offset that the first of them had got."""
 
     def __init__(self, outcome: str, reason: str, detail: int, sequence: int = 0,
                  remedy: str = "") -> None:
@@ -164,7 +167,8 @@ class Unknown(NotCommitted):
 
 class Unconfirmed(Unknown):
     """Records that were acknowledged early are not known to be durable at their offsets, from the
-    number `sequence` on. With the reason `moved` the first of them is at another offset."""
+    number `sequence` and the offset `detail` on. With the reason `moved` the first of them is at
+    another offset."""
 
 
 class Abandoned(Unknown, InvalidValue):

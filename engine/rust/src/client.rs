@@ -42,7 +42,8 @@ pub struct Session {
 
 /// A client of one log. It starts no thread, and its calls go on after a signal.
 ///
-/// Dropping it leaves submitted records without an outcome unknown, so [flush](Self::flush) first.
+/// Dropping it leaves submitted records without an outcome unknown, and early ones unconfirmed. So
+/// [flush](Self::flush) first.
 ///
 /// It can move to another thread. Several threads need [`share`](Self::share):
 ///
@@ -146,12 +147,13 @@ impl Client {
     /// Waits until every record has an outcome, which may be a failure.
     ///
     /// It also waits until all [early](crate::Ack::Early) records are durable at their offsets. If
-    /// the session has stopped before that, the error has the sequence number of the first one.
+    /// the session has stopped before that, the error has the sequence number of the first one, and
+    /// its offset as the [detail](Error::detail).
     pub fn flush(&self) -> Result<()> {
         self.handle
             .wait(None, |_| unsafe { sys::thole_flush(self.handle.raw) })
             .map_err(|error| match error.errno() {
-                Some(sys::EIO) => Error::unconfirmed(&self.early()),
+                Some(sys::EIO) => Error::unconfirmed(&self.early(), self.unconfirmed_offset()),
                 _ => error,
             })
             .map(drop)
@@ -219,7 +221,9 @@ impl Client {
 
     pub(crate) fn explain_stop(&self, error: Error) -> Error {
         match error.errno() {
-            Some(sys::ESHUTDOWN) => error.with_reason(self.session().stopped),
+            Some(sys::ESHUTDOWN) => {
+                error.stopped(self.session().stopped, self.unconfirmed_offset())
+            }
             _ => error,
         }
     }
@@ -283,6 +287,10 @@ impl Client {
             0
         );
         early
+    }
+
+    pub(crate) fn unconfirmed_offset(&self) -> u64 {
+        unsafe { sys::thole_unconfirmed_offset(self.handle.raw) }
     }
 
     /// Waits like a flush, but leaves the report of a failure to the program's own flush.

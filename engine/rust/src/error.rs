@@ -30,7 +30,11 @@ pub enum Reason {
     /// Only a later version of this crate knows the reason.
     Other,
     /// An [early](crate::Ack::Early) record was lost, and has committed at another offset.
+    /// [`Error::detail`] is the offset that it had got first.
     Moved,
+    /// The client has given up [early](crate::Ack::Early) records, so the log may lack them.
+    /// [`Error::detail`] is the offset of the first. Read the log from there before you reopen.
+    Unconfirmed,
 }
 
 impl Reason {
@@ -46,6 +50,7 @@ impl Reason {
             sys::THOLE_UNSUPPORTED => Self::Unsupported,
             sys::THOLE_DENIED => Self::Denied,
             sys::THOLE_MOVED => Self::Moved,
+            sys::THOLE_UNCONFIRMED => Self::Unconfirmed,
             _ => Self::Other,
         })
     }
@@ -121,24 +126,35 @@ impl Error {
         }
     }
 
-    pub(crate) fn unconfirmed(early: &sys::thole_early) -> Self {
+    pub(crate) fn unconfirmed(early: &sys::thole_early, offset: u64) -> Self {
         let first = sys::thole_completion {
             outcome: sys::THOLE_UNKNOWN,
             reason: early.reason,
             sequence: early.failed_sequence,
+            detail: offset,
             ..Default::default()
         };
         let text = format!(
-            "the early records from sequence number {} on may be lost or at other offsets ({:?}). \
-             Read the log to see which it has, and continue with reopen()",
+            "the early records from offset {} (sequence number {}) on may be lost or at other \
+             offsets ({:?}). Read the log from there, and continue with reopen()",
+            first.detail,
             first.sequence,
             Reason::from_raw(first.reason).unwrap_or(Reason::Other)
         );
         Self::of_outcome(&first, text)
     }
 
-    pub(crate) fn with_reason(self, reason: Option<Reason>) -> Self {
-        Self { reason, ..self }
+    /// The session has stopped for this reason.
+    pub(crate) fn stopped(self, reason: Option<Reason>, unconfirmed_offset: u64) -> Self {
+        let detail = match reason {
+            Some(Reason::Moved | Reason::Unconfirmed) => unconfirmed_offset,
+            _ => self.detail,
+        };
+        Self {
+            reason,
+            detail,
+            ..self
+        }
     }
 
     /// This failure of a call leaves the outcome of `append` unknown.
@@ -188,7 +204,8 @@ impl Error {
         (self.sequence != 0).then_some(self.sequence)
     }
 
-    /// The number that belongs to some [reasons](Reason).
+    /// The number that belongs to some [reasons](Reason). After a flush that has failed for early
+    /// records, it is the offset of the first.
     pub fn detail(&self) -> u64 {
         self.detail
     }

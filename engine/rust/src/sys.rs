@@ -78,6 +78,7 @@ header! {
     const THOLE_UNSUPPORTED: u32 = 7;
     const THOLE_DENIED: u32 = 8;
     const THOLE_MOVED: u32 = 9;
+    const THOLE_UNCONFIRMED: u32 = 10;
 
     const THOLE_GET_GROUP_COUNT: u32 = 2;
     const THOLE_GET_POSITION: u32 = 3;
@@ -108,6 +109,7 @@ header! {
         net: *const c_char,
         group_count: u64,
         ack: u64,
+        reserved: u64,
     }
 
     struct thole_early {
@@ -234,6 +236,7 @@ extern "C" {
     pub fn thole_wake(client: *mut thole);
     pub fn thole_flush(client: *mut thole) -> c_int;
     pub fn thole_get_early(client: *mut thole, early: *mut thole_early) -> c_int;
+    pub fn thole_unconfirmed_offset(client: *mut thole) -> u64;
     pub fn thole_fd(client: *mut thole) -> c_int;
     pub fn thole_timeout_ns(client: *mut thole) -> i64;
     pub fn thole_look_up_hosts(client: *mut thole) -> bool;

@@ -101,8 +101,11 @@ fn an_append_precedes_the_disks_and_a_flush_needs_them() {
     let error = log.flush().unwrap_err();
     assert_eq!(
         (error.is_unknown(), error.reason(), error.sequence()),
-        (true, Some(Reason::TimedOut), Some(5))
+        (true, Some(Reason::Unconfirmed), Some(5))
     );
+    let refusal = log.append(b"behind a hole").unwrap_err();
+    assert_eq!(refusal.reason(), Some(Reason::Unconfirmed));
+    assert_eq!((error.detail(), refusal.detail()), (4, 4));
 }
 
 #[test]
@@ -132,5 +135,6 @@ fn close_fails_for_an_unconfirmed_record() {
     let log = pair.client().share();
     pair.hold(true);
     assert_eq!(log.send(b"never confirmed").wait().unwrap(), 1);
-    assert_eq!(log.close().wait().unwrap_err().sequence(), Some(2));
+    let error = log.close().wait().unwrap_err();
+    assert_eq!((error.sequence(), error.detail()), (Some(2), 1));
 }

@@ -224,6 +224,7 @@ void append_fault(const struct append *append, struct fault *fault)
     }
     switch (outcome->reason) {
     case THOLE_MOVED: /* The command never asks for early outcomes. */
+    case THOLE_UNCONFIRMED:
     case THOLE_NONE:
         input_fault(append, where, fault);
         return;

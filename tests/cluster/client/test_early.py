@@ -56,12 +56,64 @@ class Crashes(Three):
         self.assertEqual(self.made.append([b"intruder"]), [1])
         for _ in range(2):
             error = other.submit(log.flush).exception()
-            self.assertEqual((type(error), error.reason, error.sequence),
-                             (thole.Unconfirmed, "moved", 2))
+            self.assertEqual((type(error), error.reason, error.sequence, error.detail),
+                             (thole.Unconfirmed, "moved", 2, 1))
         log.reopen()
         self.assertEqual(other.submit(log.flush).result(), 0)
         self.assertRaises(thole.Unconfirmed, log.close)
         self.assertEqual(self.made.read(), [b"first", b"intruder", b"early"])
+
+
+@harness.part("faults")
+class GivenUp(Three):
+    """The nodes lose the record at offset 1, and stay down for longer than the timeout."""
+
+    def lose_a_record(self):
+        log = self.early_client(session="worker", timeout=3)
+        with self.held():
+            self.assertEqual(log.append(b"early"), 1)
+            self.kill_all()
+        return log
+
+    def assert_names_it(self, caught):
+        self.assertEqual((caught.exception.reason, caught.exception.detail), ("unconfirmed", 1))
+        self.assertIn("offset 1 ", str(caught.exception))
+
+    def test_the_next_append_and_the_flush_name_the_first_offset(self):
+        log = self.lose_a_record()
+        for call in lambda: log.append(b"next"), log.flush:
+            with self.assertRaises(thole.NotCommitted) as caught:
+                call()
+            self.assert_names_it(caught)
+        self.assertEqual(log.session.stopped, "unconfirmed")
+        log.reopen()
+        self.made.start()
+        self.made.wait_healthy()
+        self.assertEqual(log.append(b"early"), 1)
+        log.close()
+
+    def test_reopen_after_the_timeout_of_a_call_does_not_pass_it(self):
+        log = self.lose_a_record()
+        with self.assertRaises(thole.Unknown) as caught:
+            log.append(b"next", timeout=0.01)
+        self.assertEqual(caught.exception.reason, "timed_out")
+        with self.assertRaises(thole.Unconfirmed) as caught:
+            log.reopen()
+        self.assert_names_it(caught)
+        log.reopen()
+        self.assertRaises(thole.Unconfirmed, log.close)
+
+    @on_a_loop
+    async def test_reopen_of_asyncio_does_not_pass_it(self):
+        log = thole.AsyncClient(self.made.path, ack="early", timeout=3)
+        await log.append(b"first", expect=0)
+        with self.held():
+            self.assertEqual(await log.append(b"early"), 1)
+            self.kill_all()
+        for call in log.reopen, log.close:
+            with self.assertRaises(thole.Unconfirmed) as caught:
+                await call()
+            self.assert_names_it(caught)
 
 
 class Python(Three):

@@ -25,5 +25,9 @@ const char *early_outcomes_note(struct sim_writing *writing,
 /* The oldest one that awaits its confirmation, or NULL. */
 const struct sim_replicated *early_outcomes_oldest(const struct sim_writing *writing);
 void early_outcomes_check(struct sim *sim, struct sim_program *program);
+/* A writer that has just stopped must show whether an early outcome has failed. */
+void early_outcomes_check_stop(struct sim *sim, const struct sim_program *program);
+/* The writer's state, or the cause that such a failure has replaced. */
+enum writer_state writing_stop_cause(const struct sim_writing *writing);
 
 #endif

@@ -70,7 +70,7 @@ static bool
 is_rightly_full(const struct sim *sim, const struct sim_program *program, uint32_t bytes)
 {
     return sim->swarm.retention_bytes == 0 &&
-           writer_state(program->writing.writer) == WRITER_FULL &&
+           writing_stop_cause(&program->writing) == WRITER_FULL &&
            room_bytes(sim) / ENTRY_BYTES_MAX * RECORD_BYTES_MAX < bytes + RECORD_BYTES_MAX;
 }
 

@@ -42,9 +42,32 @@ static void check_first_failure(struct sim *sim, struct sim_program *program)
                          ? !is_in_place(sim, record)
                          : writer_is_stopped(program->writing.writer);
     if (!has_cause || early->failed_sequence != record->sequence ||
+        early->failed_offset != record->offset ||
         writer_durable(program->writing.writer) >= record->sequence) {
         sim_violation(sim, "program %u gets a wrong report of the failure of record %" PRIu64,
                       program->number, record->sequence);
+    }
+}
+
+static bool reports_failure(enum writer_state state)
+{
+    return state == WRITER_MOVED || state == WRITER_UNCONFIRMED;
+}
+
+enum writer_state writing_stop_cause(const struct sim_writing *writing)
+{
+    const enum writer_state state = writer_state(writing->writer);
+    return reports_failure(state) ? writer_early(writing->writer)->failed_cause : state;
+}
+
+void early_outcomes_check_stop(struct sim *sim, const struct sim_program *program)
+{
+    const enum writer_state state = writer_state(program->writing.writer);
+    const bool has_failed = program->writing.failed_incarnation == program->incarnation;
+    if (state != WRITER_FENCED && state != WRITER_OVERTAKEN &&
+        reports_failure(state) != has_failed) {
+        sim_violation(sim, "the writer of program %u stops in state %d, although %s has failed",
+                      program->number, (int)state, has_failed ? "an early outcome" : "none");
     }
 }
 

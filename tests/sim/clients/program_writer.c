@@ -505,8 +505,9 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     struct writer *writer = writing->writer;
     struct sim_cover_counters *covers = &sim->totals->covers;
     const struct sim_stream *stream = ledger_session(sim, writer_session(writer));
+    const enum writer_state cause = writing_stop_cause(writing);
     bool has_reason = true;
-    switch (writer_state(writer)) {
+    switch (cause) {
     case WRITER_FENCED:
         has_reason = stream != NULL && stream->epoch > writer_epoch(writer);
         covers->writers_fenced++;
@@ -534,6 +535,9 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         has_reason = writing->failed_incarnation == program->incarnation;
         covers->writers_moved++;
         break;
+    case WRITER_UNCONFIRMED: /* It is never a cause. */
+        has_reason = false;
+        break;
     case WRITER_DENIED:
     case WRITER_COPIED:
     case WRITER_OVERTAKEN:
@@ -544,6 +548,7 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     case WRITER_OPEN:
         break;
     }
+    early_outcomes_check_stop(sim, program);
     SIM_TRACE(sim, "program %u: its writer stops in state %d", program->number,
               (int)writer_state(writer));
     if (!has_reason || writing->reported != writing->accepted) {

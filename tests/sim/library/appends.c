@@ -86,8 +86,12 @@ static void withdraw(struct library *library)
 
 /* ---- Outcomes. ---- */
 
-static enum wire_status status_of(const struct thole_completion *completion)
+static enum wire_status status_of(const struct sim_writing *writing,
+                                  const struct thole_completion *completion)
 {
+    if (completion->reason == THOLE_UNCONFIRMED || completion->reason == THOLE_MOVED) {
+        return writing_stop_cause(writing) == WRITER_FULL ? WIRE_FULL : WIRE_OK;
+    }
     if (completion->reason == THOLE_EXPIRED && completion->detail == THOLE_FORGOTTEN) {
         return WIRE_FORGOTTEN;
     }
@@ -99,13 +103,20 @@ static enum wire_status status_of(const struct thole_completion *completion)
 /* A failure concerns the record itself, or has the reason for which the session has stopped. */
 static bool has_right_reason(const struct library *library, const struct thole_completion *done)
 {
+    const struct sim_writing *writing = &library->program->writing;
+    const enum wire_status status = status_of(writing, done);
     struct thole_session session;
     thole_session(library->client, &session);
     if (done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED) {
         return done->reason == THOLE_NONE;
     }
+    if (session.stopped == THOLE_UNCONFIRMED || session.stopped == THOLE_MOVED) {
+        return status == WIRE_CONDITION || status == WIRE_FORGOTTEN ||
+               (done->reason == session.stopped &&
+                done->detail == writer_early(writing->writer)->failed_offset);
+    }
     return (done->reason != THOLE_DENIED || library_has_wrong_groups(library)) &&
-           (status_of(done) != WIRE_OK || done->reason == session.stopped);
+           (status != WIRE_OK || done->reason == session.stopped);
 }
 
 static void check_completion(struct library *library, const struct thole_completion *done)
@@ -121,7 +132,7 @@ static void check_completion(struct library *library, const struct thole_complet
         .first_sequence = done->sequence,
         .count = 1,
         .result = results[done->outcome],
-        .status = status_of(done),
+        .status = status_of(writing, done),
         .first_offset = done->offset,
         .offset_known = done->offset != THOLE_NO_OFFSET,
         .detail = done->detail,
@@ -136,7 +147,7 @@ static void check_completion(struct library *library, const struct thole_complet
     covers->library_committed += done->outcome == THOLE_COMMITTED;
     covers->library_refused += done->outcome == THOLE_REFUSED;
     covers->library_unknown += done->outcome == THOLE_UNKNOWN;
-    library->met_full_log |= library->has_goals && done->reason == THOLE_FULL;
+    library->met_full_log |= library->has_goals && outcome.status == WIRE_FULL;
 }
 
 static void on_completion(void *context, const struct thole_completion *done)

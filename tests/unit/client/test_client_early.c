@@ -2,7 +2,7 @@
  * disks the test holds. */
 #define _DEFAULT_SOURCE /* clockid_t */
 #include "engine/base/time/units.h"
-#include "engine/client/thole_embed.h"
+#include "engine/client/thole_internal.h"
 #include "engine/client/writer/writer_internal.h"
 #include "engine/replica/shared/shared.h"
 #include "engine/wire/layout.h"
@@ -10,6 +10,7 @@
 #include "tests/support/replica_world.h"
 
 #include <errno.h>
+#include <string.h>
 #include <time.h>
 
 #define STEP_NS    50000u
@@ -419,6 +420,7 @@ static void changed_offset_fails_each_flush_until_the_session_is_reopened(void *
     assert_int_equal(early_counts().failed, 2);
     assert_int_equal(early_counts().failed_sequence, 1);
     assert_int_equal(early_counts().reason, THOLE_MOVED);
+    assert_int_equal(thole_unconfirmed_offset(client), 0);
     assert_int_equal(append_from_another_client(), 3);
     assert_int_equal(thole_reopen(client), 0);
     assert_int_equal(thole_flush(client), 0);
@@ -450,10 +452,94 @@ static void reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush(void 
     (void)state;
     (void)append_early(1);
     run_ms(TIMEOUT_MS + 10);
-    assert_int_equal(early_counts().reason, THOLE_TIMED_OUT);
+    assert_int_equal(early_counts().reason, THOLE_UNCONFIRMED);
     assert_int_equal(thole_reopen(client), 0);
     assert_int_equal(thole_flush(client), -EIO);
     assert_int_equal(thole_flush(client), 0);
+}
+
+/* ---- Records that the client gives up. ---- */
+
+static enum thole_reason stop_reason(void)
+{
+    struct thole_session session;
+    thole_session(client, &session);
+    return session.stopped;
+}
+
+/* Record 0 is durable, record 1 has an early outcome, and the next one waits for the disks. */
+static void append_behind_an_early_record(void)
+{
+    expect_durable(thole_append_at(client, payload, 1, 0, 0));
+    assert_int_equal(append_early(1), 1);
+    run_ms(21);
+    assert_int_equal(thole_append(client, payload, 1, 0), 0);
+    run_ms(5);
+    assert_int_equal(thole_unconfirmed_offset(client), THOLE_NO_OFFSET);
+}
+
+static void expect_stop(enum thole_reason reason)
+{
+    struct thole_completion done;
+    assert_int_equal(stop_reason(), reason);
+    assert_int_equal(thole_flush(client), -EIO);
+    assert_non_null(strstr(thole_error_text(client), "offset 1 "));
+    assert_int_equal(thole_next(client, &done, 1), 1);
+    assert_int_equal(done.reason, reason);
+    assert_int_equal(done.detail, reason == THOLE_FENCED ? 0 : 1);
+    assert_non_null(strstr(thole_error_text(client), "offset 1 "));
+    assert_int_equal(thole_append(client, payload, 1, 0), -ESHUTDOWN);
+    assert_non_null(strstr(thole_error_text(client), "offset 1 "));
+    assert_int_equal(early_counts().reason, reason);
+    assert_int_equal(thole_unconfirmed_offset(client), 1);
+}
+
+static void timeout_is_ordinary_only_without_an_unconfirmed_record(void **state)
+{
+    (void)state;
+    append_behind_an_early_record();
+    run_ms(TIMEOUT_MS);
+    expect_stop(THOLE_UNCONFIRMED);
+    assert_int_equal(thole_lock(client, "job", 0, 0), -EIO);
+    assert_int_equal(thole_reopen(client), 0);
+    assert_int_equal(thole_append(client, payload, 1, 0), 0);
+    assert_int_equal(thole_flush(client), 0);
+    assert_int_equal(stop_reason(), THOLE_TIMED_OUT);
+}
+
+static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **state)
+{
+    (void)state;
+    struct thole_settings settings = {.addresses = "127.0.0.1:1", .cluster = 1};
+    for (size_t bytes = 0; bytes <= sizeof settings.reserved; bytes += sizeof settings.reserved) {
+        settings.size = offsetof(struct thole_settings, reserved) + bytes;
+        struct thole *opened = thole_client_open(&settings, NULL);
+        assert_int_equal(opened->lacks_unconfirmed, bytes == 0);
+        thole_close(opened);
+    }
+    client->lacks_unconfirmed = true;
+    append_behind_an_early_record();
+    run_ms(TIMEOUT_MS);
+    expect_stop(THOLE_UNSUPPORTED);
+}
+
+static void no_cause_but_a_fence_hides_an_unconfirmed_record(void **state)
+{
+    const struct {
+        enum writer_state cause;
+        enum wire_status status;
+        enum thole_reason reason;
+    } stops[] = {{WRITER_FULL, WIRE_FULL, THOLE_UNCONFIRMED},
+                 {WRITER_EXPIRED, WIRE_NO_SESSION, THOLE_UNCONFIRMED},
+                 {WRITER_DENIED, WIRE_OK, THOLE_UNCONFIRMED},
+                 {WRITER_FENCED, WIRE_FENCED, THOLE_FENCED}};
+    for (size_t i = 0; i < sizeof stops / sizeof stops[0]; i++) {
+        (void)end(state);
+        (void)begin(state);
+        append_behind_an_early_record();
+        writer_stop(client->writer, stops[i].cause, stops[i].status, 0);
+        expect_stop(stops[i].reason);
+    }
 }
 
 #define EARLY_TEST(test, setup) ((struct CMUnitTest){#test, test, setup, end, NULL})
@@ -480,6 +566,9 @@ int main(void)
         EARLY_TEST(changed_offset_fails_each_flush_until_the_session_is_reopened, begin),
         EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened, begin),
         EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush, begin),
+        EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record, begin),
+        EARLY_TEST(program_of_an_earlier_version_gets_a_reason_that_it_knows, begin),
+        EARLY_TEST(no_cause_but_a_fence_hides_an_unconfirmed_record, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

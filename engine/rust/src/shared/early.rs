@@ -21,13 +21,13 @@ pub struct Early {
 
 impl Early {
     /// Removes the appends that have ended. Returns a new failure, which their clones get too.
-    pub fn advance(&mut self, counts: &sys::thole_early) -> Option<Error> {
+    pub fn advance(&mut self, counts: &sys::thole_early, failed_offset: u64) -> Option<Error> {
         self.remove(counts.confirmed + self.failed_count);
         if counts.failed == self.failed_count {
             return None;
         }
         self.failed_count = counts.failed;
-        let error = Error::unconfirmed(counts);
+        let error = Error::unconfirmed(counts, failed_offset);
         for append in &self.waiting {
             lock(&append.losses)
                 .unconfirmed

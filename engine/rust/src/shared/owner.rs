@@ -194,7 +194,10 @@ impl<'client> Owner<'client> {
                 }
             }
         }
-        if let Some(error) = self.early.advance(&counts) {
+        if let Some(error) = self
+            .early
+            .advance(&counts, self.client.unconfirmed_offset())
+        {
             self.unconfirmed = Some(error);
             self.note_unconfirmed();
         }
