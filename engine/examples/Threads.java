@@ -4,8 +4,8 @@
 //     javac Threads.java
 //     java --enable-native-access=ALL-UNNAMED Threads CONFIG THREADS COUNT
 //
-// It prints OFFSET RECORD for each committed record. A thread ends at a record that is refused or
-// unknown, and names it on stderr. The program then exits with 1.
+// It prints OFFSET RECORD for each acknowledged record. A thread ends at a record that is refused
+// or unknown, and names it on stderr. The program then exits with 1.
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -118,7 +118,15 @@ final class SharedLog implements AutoCloseable {
         isClosing = true;
         Thole.call(Thole.WAKE, client);
         owner.join();
+        int result;
+        do { // With THOLE_ACK_EARLY an acknowledged record can be lost until a flush has succeeded.
+            result = (int) Thole.call(Thole.FLUSH, client);
+        } while (result == -Thole.EINTR);
+        String cause = Thole.errorText(client);
         Thole.call(Thole.CLOSE, client);
+        if (result != 0) {
+            throw new UnknownOutcomeException(cause);
+        }
         if (hasFailed) {
             throw new IOException("some records are refused or unknown");
         }
@@ -158,7 +166,7 @@ final class SharedLog implements AutoCloseable {
     private void handOut(MemorySegment done) {
         while ((int) Thole.call(Thole.NEXT, client, done, 1) == 1) {
             int outcome = done.get(JAVA_INT, Thole.COMPLETION_OUTCOME);
-            if (outcome == Thole.COMMITTED) {
+            if (outcome == Thole.COMMITTED || outcome == Thole.REPLICATED) {
                 sent.remove().offset().complete(done.get(JAVA_LONG, Thole.COMPLETION_OFFSET));
             } else {
                 fail(sent.remove(), outcome);
@@ -181,7 +189,7 @@ final class Thole {
     static final long SETTINGS_BYTES = 104, SETTINGS_CONFIG_PATH = 8;
     static final long ERROR_BYTES = 516, ERROR_TEXT = 4;
     static final long COMPLETION_BYTES = 40, COMPLETION_OFFSET = 16, COMPLETION_OUTCOME = 32;
-    static final int COMMITTED = 0, REFUSED = 1, EAGAIN = 11;
+    static final int COMMITTED = 0, REFUSED = 1, REPLICATED = 3, EINTR = 4, EAGAIN = 11;
 
     static final SymbolLookup LIBRARY = SymbolLookup.libraryLookup("libthole.so.0", Arena.global());
     static final MethodHandle OPEN = bind("thole_client_open", ADDRESS, ADDRESS, ADDRESS);
@@ -189,6 +197,7 @@ final class Thole {
     static final MethodHandle APPEND =
         bind("thole_append", JAVA_INT, ADDRESS, ADDRESS, JAVA_LONG, JAVA_LONG);
     static final MethodHandle SERVE = bind("thole_serve", JAVA_INT, ADDRESS, JAVA_INT);
+    static final MethodHandle FLUSH = bind("thole_flush", JAVA_INT, ADDRESS);
     static final MethodHandle WAKE = bind("thole_wake", null, ADDRESS);
     static final MethodHandle NEXT = bind("thole_next", JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
     static final MethodHandle TEXT = bind("thole_error_text", ADDRESS, ADDRESS);

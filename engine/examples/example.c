@@ -27,7 +27,7 @@ struct tally {
 static void count_outcome(void *context, const struct thole_completion *done)
 {
     struct tally *tally = context;
-    if (done->outcome == THOLE_COMMITTED) {
+    if (done->reason == THOLE_NONE) { /* thole_flush() confirms an early outcome. */
         tally->committed++;
         return;
     }

@@ -195,7 +195,7 @@ static const char *append_once(struct thole *log, const char *line, uint64_t num
         thole_next(log, &done, 1) != 1) {
         errx(1, "%s", thole_error_text(log));
     }
-    if (done.outcome != THOLE_COMMITTED) {
+    if (done.reason != THOLE_NONE) {
         errx(1, "%s: %s", thole_outcome_name(done.outcome), thole_error_text(log));
     }
     return "ok";

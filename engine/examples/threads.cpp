@@ -3,8 +3,8 @@
 //     c++ -std=c++20 -pthread threads.cpp $(pkg-config --cflags --libs libthole) -o threads
 //     ./threads CONFIG THREADS COUNT
 //
-// It prints OFFSET RECORD for each committed record. A thread ends at a record that is refused or
-// unknown, and names it on stderr. The program then exits with 1.
+// It prints OFFSET RECORD for each acknowledged record. A thread ends at a record that is refused
+// or unknown, and names it on stderr. The program then exits with 1.
 #include <thole.h>
 
 #include <atomic>
@@ -81,10 +81,23 @@ class SharedLog
             bool is_last = is_closing; // Before the queue, so that no job comes in between.
             submit_queue();
             if (is_last && sent.empty()) {
-                return;
+                return flush();
             }
             thole_serve(client.get(), -1); // -EINTR only means a wake or a signal.
             hand_out();
+        }
+    }
+
+    // With THOLE_ACK_EARLY an acknowledged record can be lost until a flush has succeeded.
+    void flush()
+    {
+        int result;
+        do {
+            result = thole_flush(client.get());
+        } while (result == -EINTR);
+        if (result != 0) {
+            std::fprintf(stderr, "threads: %s\n", thole_error_text(client.get()));
+            has_failed = true;
         }
     }
 
@@ -109,7 +122,7 @@ class SharedLog
     void hand_out()
     {
         for (thole_completion done; thole_next(client.get(), &done, 1) == 1; sent.pop_front()) {
-            if (done.outcome == THOLE_COMMITTED) {
+            if (done.reason == THOLE_NONE) {
                 sent.front().set_value(done.offset);
             } else {
                 fail(sent.front(), done.outcome);

@@ -3,8 +3,8 @@
 //	go build -o threads threads.go
 //	./threads CONFIG THREADS COUNT
 //
-// It prints OFFSET RECORD for each committed record. A thread ends at a record that is refused or
-// unknown, and names it on stderr. The program then exits with 1.
+// It prints OFFSET RECORD for each acknowledged record. A thread ends at a record that is refused
+// or unknown, and names it on stderr. The program then exits with 1.
 package main
 
 // #cgo pkg-config: libthole
@@ -39,7 +39,7 @@ type SharedLog struct {
 	queue     []*job
 	isClosing bool
 	sent      []*job // Outcomes come in this order.
-	ended     chan struct{}
+	ended     chan error
 }
 
 // Open opens a client of the cluster in a configuration file.
@@ -52,12 +52,12 @@ func Open(config string) (*SharedLog, error) {
 	if client == nil {
 		return nil, errors.New(C.GoString(&failure.text[0]))
 	}
-	log := &SharedLog{client: client, ended: make(chan struct{})}
+	log := &SharedLog{client: client, ended: make(chan error)}
 	go log.serve()
 	return log, nil
 }
 
-// Append returns the offset of the record when it is committed.
+// Append returns the offset of the record when it is acknowledged.
 func (log *SharedLog) Append(data []byte) (uint64, error) {
 	job := &job{data: data, done: make(chan error, 1)}
 	log.mutex.Lock()
@@ -68,14 +68,16 @@ func (log *SharedLog) Append(data []byte) (uint64, error) {
 	return job.offset, err
 }
 
-// Close must follow the return of every Append, because no wake may meet a closed client.
-func (log *SharedLog) Close() {
+// Close must follow the return of every Append, because no wake may meet a closed client. It fails
+// if an acknowledged record may be lost.
+func (log *SharedLog) Close() error {
 	log.mutex.Lock()
 	log.isClosing = true
 	log.mutex.Unlock()
 	C.thole_wake(log.client)
-	<-log.ended
+	err := <-log.ended
 	C.thole_close(log.client)
+	return err
 }
 
 func (log *SharedLog) serve() {
@@ -83,7 +85,20 @@ func (log *SharedLog) serve() {
 		C.thole_serve(log.client, -1) // -EINTR only means a wake, or a signal of the runtime.
 		log.handOut()
 	}
-	close(log.ended)
+	log.ended <- log.flush()
+}
+
+// With THOLE_ACK_EARLY an acknowledged record can be lost until a flush has succeeded.
+func (log *SharedLog) flush() error {
+	for {
+		switch C.thole_flush(log.client) {
+		case 0:
+			return nil
+		case -C.EINTR:
+		default:
+			return log.failure(C.THOLE_UNKNOWN)
+		}
+	}
 }
 
 // submitQueue returns false when the owner may end.
@@ -117,7 +132,7 @@ func (log *SharedLog) submit(data []byte) C.int {
 func (log *SharedLog) handOut() {
 	var done C.struct_thole_completion
 	for ; C.thole_next(log.client, &done, 1) == 1; log.sent = log.sent[1:] {
-		if job := log.sent[0]; done.outcome == C.THOLE_COMMITTED {
+		if job := log.sent[0]; done.reason == C.THOLE_NONE {
 			job.offset = uint64(done.offset)
 			job.done <- nil
 		} else {
@@ -151,7 +166,6 @@ func run(config string, threads, count int) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close()
 	results := make(chan error)
 	for thread := 0; thread < threads; thread++ {
 		go func(thread int) { results <- writeRecords(log, thread, count) }(thread)
@@ -161,6 +175,9 @@ func run(config string, threads, count int) error {
 			fmt.Fprintln(os.Stderr, "threads:", result)
 			err = errors.New("some records are refused or unknown")
 		}
+	}
+	if lost := log.Close(); lost != nil {
+		return lost
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 """The long-running examples of the manual, as processes for test_bad_days.py.
 
-Each comes from the manual's text or from its file. Only its timeouts and its pace are changed.
+Each comes from the manual's text or from its file. Only its timeouts, its pace and its kind of
+acknowledgement are changed.
 """
 import contextlib
 import json
@@ -21,14 +22,14 @@ TIMEOUT_NS = TIMEOUT_S * 10**9
 PYTHON = f"""
 import asyncio, functools, runpy, sys, thole
 for kind in thole.Client, thole.AsyncClient:
-    kind.__init__ = functools.partialmethod(kind.__init__, timeout={TIMEOUT_S})
+    kind.__init__ = functools.partialmethod(kind.__init__, timeout={TIMEOUT_S}, ack=ACK)
 thole.Client.connect = functools.partialmethod(thole.Client.connect, timeout={TIMEOUT_S})
 thole.Client.lock = functools.partialmethod(thole.Client.lock, lease={TIMEOUT_S})
 """
 RUST = """
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> std::io::Result<()> {
-    let settings = thole::Settings::file("cluster.ini").session("worker");
+    let settings = thole::Settings::file("cluster.ini").session("worker").ack(thole::Ack::%s);
     let log = thole::Client::open(settings.timeout(std::time::Duration::from_secs(%d)))?.share();
     %s
 }
@@ -42,18 +43,24 @@ def block(page, word):
     return found
 
 
-def python(code):
-    return shlex.join(["env", f"PYTHONPATH={CLIENT}", sys.executable, "-uc", PYTHON + code])
+def python(case, code):
+    code = f'ACK = "{case.ack}"{PYTHON}{code}'
+    return shlex.join(["env", f"PYTHONPATH={CLIENT}", sys.executable, "-uc", code])
 
 
-def python_file(name):
-    return python(f"runpy.run_path('{ENGINE}/examples/{name}', run_name='__main__')")
+def python_file(case, name):
+    return python(case, f"runpy.run_path('{ENGINE}/examples/{name}', run_name='__main__')")
 
 
 def rust(case, function, main):
-    case.write_tokio_package(block("rust.md", f"fn {function}(") + RUST % (TIMEOUT_S, main))
+    case.write_tokio_package(block("rust.md", f"fn {function}(") +
+                             RUST % (case.ack.title(), TIMEOUT_S, main))
     case.shell("cargo build --offline")
     return "target/debug/service"
+
+
+def ack_of(case):
+    return f"THOLE_ACK_{case.ack.upper()}"
 
 
 def compiled(case, name, insertions):
@@ -72,6 +79,7 @@ class Program:
     """It works by itself, and prints a line for each step. Its output outlasts a restart."""
 
     trims = False
+    appends = True  # Without a lock, so it can get early acknowledgements.
 
     def __init__(self, case, command):
         self.case, self.command, self.job_count = case, command, 0
@@ -111,6 +119,8 @@ class Program:
 
 
 class Standby(Program):
+    appends = False
+
     def check(self, records):
         """Fencing tokens only grow, or begin anew in a restored cluster."""
         tokens = [int(line) for line in self.lines() if line != "1"]
@@ -123,7 +133,9 @@ class Threads(Program):
 
     def check(self, records):
         stored = [f"{one.offset} {one.data.decode()}" for one in records]
-        self.case.assertLessEqual(set(self.lines()), set(stored))
+        end = min(map(int, re.findall(r"from offset (\d+)", self.errors.read_text())), default=None)
+        kept = [line for line in self.lines() if end is None or int(line.split()[0]) < end]
+        self.case.assertLessEqual(set(kept), set(stored))
         self.case.assertEqual(len({(one.session, one.data) for one in records}), len(records))
         if self.process.returncode > 0:
             failed = dict(re.findall(r"record (\S+) is (\w+)", self.errors.read_text()))
@@ -147,6 +159,8 @@ class Writer(Program):
 
 class Tail(Program):
     """It prints each offset, from that in its argument on."""
+
+    appends = False
 
     def arguments(self):
         return len(self.lines())
@@ -182,6 +196,7 @@ class Service(Program):
     """Each write has an account of its own."""
 
     trims = True
+    appends = False
 
     def __init__(self, case, command):
         super().__init__(case, command)
@@ -222,19 +237,20 @@ class Service(Program):
 
 
 def service(case):
-    return Service, python_file("example_service.py")
+    return Service, python_file(case, "example_service.py")
 
 
 def map_in_python(case):
-    return Map, python_file("example_kv.py")
+    return Map, python_file(case, "example_kv.py")
 
 
 def map_in_c(case):
-    return Map, compiled(case, "example_kv.c", {".config_path": f".timeout_ns = {TIMEOUT_NS}, "})
+    return Map, compiled(case, "example_kv.c", {
+        ".config_path": f".timeout_ns = {TIMEOUT_NS}, .ack = {ack_of(case)}, "})
 
 
 def standby_in_python(case):
-    return Standby, python(block("locks.md", "def stand_by") + """
+    return Standby, python(case, block("locks.md", "def stand_by") + """
 log = thole.Client("cluster.ini")
 while lock := stand_by(log, lambda: False):
     while log.lease_left():
@@ -244,7 +260,7 @@ while lock := stand_by(log, lambda: False):
 
 
 def worker_in_python(case):
-    return Writer, python("lines = map(bytes.strip, sys.stdin.buffer)\n" +
+    return Writer, python(case, "lines = map(bytes.strip, sys.stdin.buffer)\n" +
                           block("python.md", "def work"))
 
 
@@ -259,7 +275,7 @@ def append_command(case):
 
 
 def tail_in_python(case):
-    return Tail, python(block("python.md", "def follow") + """
+    return Tail, python(case, block("python.md", "def follow") + """
 log = thole.AsyncClient("cluster.ini")
 asyncio.run(follow(log, int(sys.argv[1]), lambda record: print(record.offset)))
 """)
@@ -274,12 +290,13 @@ def tail_in_rust(case):
 def threads_in_cpp(case):
     return Threads, compiled(case, "threads.cpp", {
         "settings.config_path": f"settings.timeout_ns = {TIMEOUT_NS};",
+        "thole_error error;": f"settings.ack = {ack_of(case)};",
         "std::string record": "std::this_thread::sleep_for(std::chrono::milliseconds(200));"})
 
 
 def threads_in_go(case):
     return Threads, compiled(case, "threads.go", {
-        "config_path:": f"timeout_ns: {TIMEOUT_NS}, ", '"unsafe"': '"time";',
+        "config_path:": f"timeout_ns: {TIMEOUT_NS}, ack: C.{ack_of(case)}, ", '"unsafe"': '"time";',
         "record :=": "time.Sleep(200 * time.Millisecond);"})
 
 
@@ -287,4 +304,6 @@ def threads_in_java(case):
     case.need_java()
     return Threads, compiled(case, "Threads.java", {
         "var error =": f"settings.set(JAVA_LONG, 48, {TIMEOUT_NS}L);",  # timeout_ns
+        "104, SETTINGS_CONFIG_PATH": "8 + ",  # The settings then include `ack`.
+        "client = (": f"settings.set(JAVA_LONG, 104, {int(case.ack == 'early')});",
         "String record =": "java.util.concurrent.locks.LockSupport.parkNanos(200_000_000);"})

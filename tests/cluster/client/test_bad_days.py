@@ -1,9 +1,12 @@
-"""Each long-running example of the manual meets each bad day.
+"""Each long-running example of the manual meets each bad day, with durable and with early
+acknowledgements.
 
 Afterwards it works again, or it has ended with a message that names the remedy. It never spins, and
 never applies a record twice.
 """
+import contextlib
 import os
+import re
 import signal
 import time
 from pathlib import Path
@@ -11,6 +14,8 @@ from pathlib import Path
 import harness
 import long_programs as programs
 from harness.cluster import CLUSTER_ID, HASTY
+from harness.disks.sick import SlowDisk
+from harness.early import HOLD_S
 from harness.languages import Language
 from harness.library import thole
 from harness.processes import stat_fields
@@ -22,30 +27,55 @@ ROOM = "thole (trim|check)"
 SKIP = "Continue from there"
 STATE = "state file of a current copy"
 BACKUP = "thole restore"
+LOST = r"from offset \d+ .* Read the log from there"  # After a power cut, if it appends early.
 
-DAYS = ["outage", "killed_holder", "full_log", "trim_past_the_reader", "restored_cluster"]
+DAYS = ["outage", "killed_holder", "full_log", "trim_past_the_reader", "restored_cluster",
+        "power_cut"]
 TABLE = {
-    programs.service:           [WORKS, WORKS, WORKS, BACKUP, WORKS],
-    programs.map_in_c:          [START, WORKS, ROOM, STATE, WORKS],
-    programs.map_in_python:     [START, WORKS, ROOM, STATE, WORKS],
-    programs.standby_in_python: [WORKS, WORKS, ROOM, WORKS, WORKS],
-    programs.worker_in_python:  [WORKS, WORKS, ROOM, WORKS, WORKS],
-    programs.worker_in_rust:    [WORKS, WORKS, ROOM, WORKS, WORKS],
-    programs.append_command:    [START, WORKS, ROOM, WORKS, WORKS],
-    programs.tail_in_python:    [WORKS, WORKS, WORKS, SKIP, WORKS],
-    programs.tail_in_rust:      [WORKS, WORKS, WORKS, SKIP, WORKS],
-    programs.threads_in_cpp:    [START, WORKS, ROOM, WORKS, WORKS],
-    programs.threads_in_go:     [START, WORKS, ROOM, WORKS, WORKS],
-    programs.threads_in_java:   [START, WORKS, ROOM, WORKS, WORKS],
+    programs.service:           [WORKS, WORKS, WORKS, BACKUP, WORKS, WORKS],
+    programs.map_in_c:          [START, WORKS, ROOM, STATE, WORKS, START],
+    programs.map_in_python:     [START, WORKS, ROOM, STATE, WORKS, START],
+    programs.standby_in_python: [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
+    programs.worker_in_python:  [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
+    programs.worker_in_rust:    [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
+    programs.append_command:    [START, WORKS, ROOM, WORKS, WORKS, START],
+    programs.tail_in_python:    [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
+    programs.tail_in_rust:      [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
+    programs.threads_in_cpp:    [START, WORKS, ROOM, WORKS, WORKS, START],
+    programs.threads_in_go:     [START, WORKS, ROOM, WORKS, WORKS, START],
+    programs.threads_in_java:   [START, WORKS, ROOM, WORKS, WORKS, START],
 }
 FILLER = b"x" * 50000
 
 
 class BadDays(Language):
+    ack, node_count = "durable", 1
+
     def outage(self):
-        self.made[1].pause()
+        for node in self.made.nodes:
+            node.pause()
         self.endure(3.5)
-        self.made[1].resume()
+        for node in self.made.nodes:
+            node.resume()
+
+    def power_cut(self):
+        """It takes the writes in progress, and outlasts the timeout."""
+        with self.program_stopped():
+            self.records()  # The read waits for the writes of earlier records.
+            reply_count = self.count_early_replies()
+            for disk in self.disks:
+                disk.set(HOLD_S)
+        self.program.give_work()
+        if self.ack == "early" and self.program.appends:
+            self.remedy = LOST
+            self.wait(lambda: self.count_early_replies() > reply_count, "it gets an early reply")
+        for node in self.made.nodes:
+            node.kill()
+        self.endure(2.5)
+        for disk in self.disks:
+            disk.set(0)
+        self.made.start()
+        self.made.wait_healthy()
 
     def killed_holder(self):
         """A successor takes over its lock, its session or its offset."""
@@ -64,24 +94,34 @@ class BadDays(Language):
             self.trim(middle)
 
     def trim_past_the_reader(self):
-        self.program.process.send_signal(signal.SIGSTOP)
-        self.wait(lambda: harness.thread_states(self.program.process.pid) == {"T"}, "it stops")
-        self.trim(self.made.append([FILLER] * 80)[-1])
-        self.program.process.send_signal(signal.SIGCONT)
+        with self.program_stopped():
+            self.trim(self.made.append([FILLER] * 80)[-1])
 
     def restored_cluster(self):
         """It has a new id, so a running program sees an outage until the operator restarts it."""
         if self.program.trims:
             self.made.append([FILLER] * 20)
             self.wait(lambda: self.made.read("--count", 1, offsets=True)[0][0] > 0, "it trims")
-        self.made[1].kill()
+        for node in self.made.nodes:
+            node.kill()
         text = Path(self.made.path).read_text()
-        Path(self.made.path).write_text(text.replace(CLUSTER_ID, "77").replace("= n1", "= new"))
-        self.run_command("recover", "n1", "--node", "1")
+        Path(self.made.path).write_text(text.replace(CLUSTER_ID, "77").replace("= n", "= new"))
+        self.run_command("recover", "n1")
         self.made.start()
         self.made.wait_healthy()
         self.assert_calm(1.5)
         self.killed_holder()
+
+    @contextlib.contextmanager
+    def program_stopped(self):
+        self.program.process.send_signal(signal.SIGSTOP)
+        self.wait(lambda: harness.thread_states(self.program.process.pid) == {"T"}, "it stops")
+        yield
+        self.program.process.send_signal(signal.SIGCONT)
+
+    def count_early_replies(self):
+        metrics = harness.thole("metrics", "-c", self.made.path).stdout
+        return sum(map(int, re.findall(r"early_replies_total.*} (\d+)", metrics)))
 
     def run_command(self, *words):
         self.assert_exit(harness.thole(*words, cwd=self.made.folder), 0)
@@ -135,11 +175,20 @@ class BadDays(Language):
         self.program.kill()
         self.program.check(self.records())
 
+    def start_cluster(self):
+        self.made = self.cluster(self.node_count, size="16MiB", segment="256KiB",
+                                 raft=HASTY + "disk_stall = 5s\n")
+        self.made.format()
+        self.disks = [SlowDisk(node) for node in self.made.nodes]
+        for node, disk in zip(self.made.nodes, self.disks):
+            node.flags = [*node.flags, *disk.flag]
+        self.made.start()
+        self.made.wait_healthy()
+
     def check_row(self, build):
         kind, command = build(self)
         for day, self.remedy in zip(DAYS, TABLE[build], strict=True):
-            self.made, _ = self.healthy(count=1, size="16MiB", segment="256KiB",
-                                        raft=HASTY + "disk_stall = 5s\n")
+            self.start_cluster()
             os.symlink(self.made.path, self.path("cluster.ini"))
             self.program, self.seen = kind(self, command), {}
             with self.subTest(day):
@@ -183,6 +232,11 @@ class BadDays(Language):
 
     def test_threads_in_java_meets_each_bad_day(self):
         self.check_row(programs.threads_in_java)
+
+
+class EarlyBadDays(BadDays):
+    ack, node_count = "early", 2  # An only voter gives no early answers.
+    test_append_command_meets_each_bad_day = None  # It always waits for the disks.
 
 
 if __name__ == "__main__":
