@@ -78,8 +78,7 @@ static void drain_log(struct raft *r, struct drain *drain)
     r->submitted_index = last_index;
 }
 
-/* Requests of a leader, a candidate or a pre-candidate: a change of role clears those of the last
- * role. */
+/* Requests of a leader or a candidate: a change of role clears those of the last role. */
 static void drain_requests(struct raft *r, struct drain *drain)
 {
     for (; r->append_due != 0 && !drain_full(drain); r->append_due &= r->append_due - 1) {
@@ -96,11 +95,16 @@ static void drain_requests(struct raft *r, struct drain *drain)
         send->vote.last = terms_last(&r->terms);
         send->vote.transfer = r->campaign_for_transfer;
     }
+}
+
+static void drain_pre_votes(struct raft *r, struct drain *drain)
+{
     for (; r->pre_vote_due != 0 && !drain_full(drain); r->pre_vote_due &= r->pre_vote_due - 1) {
         struct raft_message *send =
             drain_add_send(r, drain, RAFT_PRE_VOTE, set_first(r->pre_vote_due));
-        send->term = r->state.term + 1;
-        send->token = r->attempt_token;
+        bool is_candidate = r->role == RAFT_CANDIDATE;
+        send->term = is_candidate ? r->state.term : r->state.term + 1;
+        send->token = is_candidate ? CANDIDATE_TOKEN : r->attempt_token;
         send->vote.last = terms_last(&r->terms);
     }
 }
@@ -173,7 +177,10 @@ uint32_t raft_drain(struct raft *r, struct raft_effect *effects, uint32_t effect
     drain_log(r, &drain);
     if (LIKELY(r->state_durable.term == r->state.term)) {
         drain_requests(r, &drain);
+        drain_pre_votes(r, &drain);
         drain_replies(r, &drain);
+    } else if (r->role == RAFT_CANDIDATE) {
+        drain_pre_votes(r, &drain); /* They name the same term as before, and promise nothing. */
     }
     if (r->commit_index > r->commit_drained && !drain_full(&drain)) {
         drain_add(&drain, RAFT_EFFECT_COMMIT)->commit.index = r->commit_index;

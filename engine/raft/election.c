@@ -7,7 +7,8 @@
  *
  * Three rules only decide when a node asks for votes, so safety does not depend on them: a term
  * waits for slow disks (B11), the first round of pre-votes has one winner (B12), and evidence of
- * the leader's end replaces the timeout (B13).
+ * the leader's end replaces the timeout (B13). A fourth only drops messages, as a network may: a
+ * voter ignores a leader that returns during the election (B14).
  */
 #include "engine/raft/internal.h"
 
@@ -15,6 +16,8 @@
 #define VOTE_WRITES_MAX 4u
 /* A failed term lasts as long as the slow writes, however short the wait. So it grows fast. */
 #define PATIENCE_GROWTH 4u
+/* A node repeats its PRE_VOTE with each heartbeat interval. One of these may be lost. */
+#define AWAITED_HEARTBEATS 3u
 
 /* How long a term without a leader waits for votes (rule B11). The voters' disks are probably as
  * slow as this node's. In case they are slower, each term that has failed lengthens the wait. */
@@ -102,6 +105,8 @@ static void election_new_term(struct raft *r, uint64_t term)
     r->state.vote = RAFT_NO_NODE; /* A vote is cleared only here (rule A2). */
     r->term_leader = RAFT_NO_NODE;
     r->leader_gone_ns = 0;
+    r->awaits_until_ns = 0;
+    r->leader_back_ns = 0;
     follower_new_term(r);
 }
 
@@ -122,6 +127,7 @@ void election_become_follower(struct raft *r, uint64_t term, uint8_t leader)
     if (leader != RAFT_NO_NODE) {
         ASSERT(r->term_leader == RAFT_NO_NODE || r->term_leader == leader);
         r->term_leader = leader;
+        r->leader_back_ns = 0;
     }
 }
 
@@ -182,6 +188,41 @@ static void election_pre_campaign(struct raft *r)
     if (election_is_granted(r)) {
         election_campaign(r);
     }
+}
+
+/* ---- A leader that returns during the election (rule B14). ----
+ *
+ * The candidate's term will depose that leader. A voter that followed it meanwhile would ignore the
+ * VOTE (rule B4), or have a longer log than the candidate. No node would win the term. */
+
+/* Ignore the leader for some time. Without a leader, the caller also drops its entries. */
+static void election_await_vote(struct raft *r, uint64_t until_ns)
+{
+    r->leader = RAFT_NO_NODE;
+    r->awaits_until_ns = max_u64(until_ns, r->awaits_until_ns);
+}
+
+/* This node has granted the pre-vote `m`. A pre-candidate that hears no replies repeats it for
+ * ever, so it must not hold this node until a leader that is back has lost its quorum (rule B5). A
+ * candidate repeats it only while it writes its vote. */
+static void election_await_sender(struct raft *r, const struct raft_message *m)
+{
+    uint64_t until_ns = r->now_ns + AWAITED_HEARTBEATS * r->config.heartbeat_ns;
+
+    if (r->leader_back_ns != 0 && m->token != CANDIDATE_TOKEN) {
+        until_ns = min_u64(r->leader_back_ns + r->config.election_min_ns / 2, until_ns);
+    }
+    election_await_vote(r, until_ns);
+}
+
+/* The leader of this term has sent a new APPEND. Returns whether this node ignores it. */
+bool election_ignores_leader(struct raft *r)
+{
+    if (LIKELY(r->now_ns >= r->awaits_until_ns)) {
+        return false;
+    }
+    r->leader_back_ns = r->leader_back_ns != 0 ? r->leader_back_ns : r->now_ns;
+    return true;
 }
 
 /* ---- The first round (rule B12). ---- */
@@ -247,6 +288,7 @@ static void election_on_pre_vote_quorum(struct raft *r)
         uint64_t took_ns = min_u64(r->now_ns - r->pre_vote_begin_ns, r->config.election_min_ns / 2);
         r->first_round = FIRST_ROUND_GRANTED;
         r->election_due_ns = r->now_ns + r->config.heartbeat_ns + took_ns;
+        election_await_vote(r, r->election_due_ns);
     }
 }
 
@@ -291,6 +333,7 @@ void election_state_durable(struct raft *r)
     }
     r->granted |= set_of(r->config.self);
     r->attempt_token = ++r->token;
+    r->pre_vote_due = 0;
     r->vote_due = membership_other_voters(r);
     r->resend_due_ns = r->now_ns + r->config.heartbeat_ns;
     if (election_is_granted(r)) {
@@ -332,15 +375,18 @@ void election_tick(struct raft *r)
         return;
     }
     /* Requests may be lost: repeat those that were not answered, with the same token. A voter that
-     * has refused in the first round may have lost the leader since. */
-    raft_set open =
-        membership_other_voters(r) & ~(election_is_ranked(r) ? r->granted : r->answered);
+     * has refused in the first round may have lost the leader since. One that has granted the
+     * pre-vote waits for the VOTE only while the repeats go on (rule B14). */
+    const raft_set voters = membership_other_voters(r);
     r->resend_due_ns = r->now_ns + r->config.heartbeat_ns;
     r->dirty = true;
     if (r->role == RAFT_PRE_CANDIDATE) {
-        r->pre_vote_due = open;
+        raft_set refused = election_is_ranked(r) ? 0 : r->answered & ~r->granted;
+        r->pre_vote_due = voters & ~refused;
     } else if (set_has(r->granted, r->config.self)) {
-        r->vote_due = open;
+        r->vote_due = voters & ~r->answered;
+    } else if (!r->campaign_for_transfer) {
+        r->pre_vote_due = voters;
     }
 }
 
@@ -379,6 +425,7 @@ void election_on_pre_vote(struct raft *r, const struct raft_message *m)
         }
     } else if (granted) {
         election_yield(r);
+        election_await_sender(r, m);
     }
     peer->pre_vote_reply = (struct reply_due){m->token, m->term, 0, granted};
     r->pre_vote_reply_due |= set_of(m->from);

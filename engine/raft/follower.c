@@ -144,6 +144,9 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
         r->counters.stale_token++;
         return;
     }
+    if (election_ignores_leader(r)) {
+        return;
+    }
     election_follow(r, m->from);
     election_leader_heard(r);
     rolled_back_adopt_report(r, m);

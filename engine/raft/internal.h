@@ -80,6 +80,10 @@ enum first_round {
     FIRST_ROUND_GRANTED, /* It has a quorum, and waits for the voters of a higher rank. */
 };
 
+/* The token of a PRE_VOTE that a candidate repeats while it writes its vote (rule B14). No other
+ * request has it, so a reply counts for nothing. */
+#define CANDIDATE_TOKEN 0u
+
 struct raft {
     struct raft_config config;
     struct prng prng;
@@ -123,6 +127,8 @@ struct raft {
     uint64_t pre_vote_begin_ns;
     uint32_t leaderless_terms; /* Terms that this node has entered since it last knew a leader. */
     uint64_t leader_gone_ns;   /* When LEADER_GONE came; 0: there is no such evidence. */
+    uint64_t awaits_until_ns;  /* So long it expects a VOTE, and ignores the leader (rule B14). */
+    uint64_t leader_back_ns;   /* When it first ignored the lost leader; 0: it has not. */
 
     /* The log. commit_index <= verified_index <= last index; durable_index <= submitted_index. */
     struct entry_id start;    /* The last trimmed entry. */
@@ -235,6 +241,7 @@ void election_become_follower(struct raft *r, uint64_t term, uint8_t leader);
 void election_follow(struct raft *r, uint8_t leader);
 void election_leader_heard(struct raft *r);
 void election_leader_gone(struct raft *r);
+bool election_ignores_leader(struct raft *r);
 bool election_sticky(const struct raft *r);
 void election_state_durable(struct raft *r);
 void election_on_pre_vote(struct raft *r, const struct raft_message *m);

@@ -21,6 +21,7 @@ foreach script : [
   'joint_configuration_votes',
   'late_completion_after_a_truncation',
   'leader_of_two_restarts_during_its_removal',
+  'leader_wakes_during_an_election',
   'learner_joins_and_is_promoted',
   'learner_stays_a_learner_after_a_snapshot',
   'learner_that_never_catches_up',

@@ -1,9 +1,12 @@
-/* test_raft_failover.c: when a node asks for votes after the loss of a leader (rules B11 to B13).
+/* test_raft_failover.c: when a node asks for votes after the loss of a leader (rules B11 to B14).
  */
 #include "tests/unit/raft/core_fixture.h"
 
 #define LEADER   5u
 #define STALL_NS UINT64_C(5000)
+#define AWAITED_NS                                                                                 \
+    (UINT64_C(3) * HEARTBEAT_NS) /* A voter waits so long for a repeat (rule B14).                 \
+                                  */
 
 static int start(void **state)
 {
@@ -141,8 +144,9 @@ static void quorum_waits_for_a_silent_voter_only_if_that_has_the_higher_rank(voi
     for (uint64_t term = 2; term < 42; term += 2) {
         lose_leader(term);
         bool is_higher = grants_pre_vote(4, id(2, 3));
+        core.now_ns += AWAITED_NS;
         hear_leader(UINT32_MAX);
-        core_elapse(0);
+        core_elapse(AWAITED_NS);
         core_settle();
         core_grant(RAFT_PRE_VOTE, 2);
         core_grant(RAFT_PRE_VOTE, 3);
@@ -196,6 +200,125 @@ static void evidence_does_not_count_against_the_next_leader(void **state)
     assert_false(grants_pre_vote(3, id(2, 3)));
 }
 
+static bool follows_leader(void)
+{
+    static uint64_t token = 1000;
+    hear_leader(token++);
+    return core_sent(RAFT_APPEND_REPLY, LEADER) != NULL;
+}
+
+/* The leader is silent, and node 2 has got this node's pre-vote. */
+static void grant_pre_vote(void)
+{
+    core_follow(LEADER, 2);
+    core.now_ns += ELECTION_MIN_NS;
+    assert_true(grants_pre_vote(2, id(2, 3)));
+}
+
+/* B14 */
+static void voter_follows_the_leader_again_when_the_repeats_stop(void **state)
+{
+    (void)state;
+    grant_pre_vote();
+    assert_int_equal(raft_leader(core.raft), RAFT_NO_NODE); /* So the caller drops entries. */
+    core.now_ns += AWAITED_NS - 1;
+    assert_false(follows_leader());
+    core.now_ns++;
+    assert_true(follows_leader());
+    assert_false(grants_pre_vote(2, id(2, 3)));
+    assert_true(follows_leader());
+}
+
+/* How long the voter ignores a leader that is back, while node 2 repeats its PRE_VOTE. */
+static uint64_t ignored_ns(uint64_t token)
+{
+    struct raft_message repeat = core_message(RAFT_PRE_VOTE, 2, 3);
+    repeat.token = token;
+    repeat.vote.last = id(2, 3);
+    const uint64_t back_ns = core.now_ns;
+    while (!follows_leader() && core.now_ns - back_ns < STALL_NS) {
+        core.now_ns += HEARTBEAT_NS;
+        core_receive(&repeat);
+    }
+    return core.now_ns - back_ns;
+}
+
+/* B14: otherwise a node that only sends would cost the leader its quorum. */
+static void pre_candidate_holds_a_voter_for_half_a_timeout_after_each_loss(void **state)
+{
+    (void)state;
+    grant_pre_vote();
+    assert_int_equal(ignored_ns(7), ELECTION_MIN_NS / 2);
+    core.now_ns += ELECTION_MIN_NS;
+    assert_true(grants_pre_vote(2, id(2, 3)));
+    assert_int_equal(ignored_ns(7), ELECTION_MIN_NS / 2);
+}
+
+/* B14 */
+static void candidate_holds_a_voter_while_it_writes_but_not_against_the_next_leader(void **state)
+{
+    (void)state;
+    grant_pre_vote();
+    assert_int_equal(ignored_ns(0), STALL_NS);
+    core_follow(3, 3);
+    assert_non_null(core_sent(RAFT_APPEND_REPLY, 3));
+}
+
+/* B14 */
+static void node_repeats_its_pre_vote_until_its_own_vote_is_durable(void **state)
+{
+    (void)state;
+    lose_leader(2);
+    core_grant(RAFT_PRE_VOTE, 2);
+    core_elapse(HEARTBEAT_NS);
+    core_drain();
+    assert_non_null(core_sent(RAFT_PRE_VOTE, 2));
+    core_grant(RAFT_PRE_VOTE, 3);
+    core_grant(RAFT_PRE_VOTE, 4);
+    core_elapse(HEARTBEAT_NS);
+    core_drain();
+    assert_int_equal(raft_role(core.raft), RAFT_CANDIDATE);
+    assert_int_equal(core_sent(RAFT_PRE_VOTE, 2)->term, 3);
+    assert_int_equal(core_sent(RAFT_PRE_VOTE, 2)->token, 0);
+    assert_null(core_sent(RAFT_VOTE, 2));
+    core_elapse(HEARTBEAT_NS);
+    core_state_durable();
+    core_drain();
+    assert_null(core_sent(RAFT_PRE_VOTE, 2));
+    assert_non_null(core_sent(RAFT_VOTE, 2));
+}
+
+/* B14: its voters ignore the leader, so it must not give up. */
+static void pre_candidate_with_a_quorum_ignores_the_leader(void **state)
+{
+    (void)state;
+    for (uint64_t term = 2; raft_role(core.raft) != RAFT_PRE_CANDIDATE; term += 2) {
+        lose_leader(term);
+        core_grant(RAFT_PRE_VOTE, 2);
+        core_grant(RAFT_PRE_VOTE, 3);
+    }
+    assert_false(follows_leader());
+    core_elapse(HEARTBEAT_NS);
+    assert_int_equal(raft_role(core.raft), RAFT_CANDIDATE);
+}
+
+/* B12: that voter may have been sticky only because its last heartbeat came later. */
+static void first_round_asks_a_voter_that_has_refused_again_and_later_rounds_do_not(void **state)
+{
+    (void)state;
+    lose_leader(2);
+    for (uint32_t round = 0; round < 2; round++) {
+        struct raft_message refusal = core_reply(core_sent(RAFT_PRE_VOTE, 2), false);
+        refusal.term = 2;
+        core_receive(&refusal);
+        core_elapse(HEARTBEAT_NS);
+        core_drain();
+        assert_int_equal(core_sent(RAFT_PRE_VOTE, 2) != NULL, round == 0);
+        core_elapse(ELECTION_MAX_NS);
+        core_drain();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -208,6 +331,12 @@ int main(void)
         CORE_TEST(only_the_first_grant_restarts_the_timeout, start),
         CORE_TEST(evidence_outlasts_the_last_messages_but_not_a_leader_that_lives, start),
         CORE_TEST(evidence_does_not_count_against_the_next_leader, start),
+        CORE_TEST(voter_follows_the_leader_again_when_the_repeats_stop, start),
+        CORE_TEST(pre_candidate_holds_a_voter_for_half_a_timeout_after_each_loss, start),
+        CORE_TEST(candidate_holds_a_voter_while_it_writes_but_not_against_the_next_leader, start),
+        CORE_TEST(node_repeats_its_pre_vote_until_its_own_vote_is_durable, start),
+        CORE_TEST(pre_candidate_with_a_quorum_ignores_the_leader, start),
+        CORE_TEST(first_round_asks_a_voter_that_has_refused_again_and_later_rounds_do_not, start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -257,6 +257,8 @@ static void receive_report(uint64_t token, raft_set rolled_back)
     struct raft_message append = core_append(2, id(2, 3));
     append.token = token;
     append.append.rolled_back = rolled_back;
+    core.now_ns +=
+        UINT64_C(3) * HEARTBEAT_NS; /* The node may have granted a pre-vote (rule B14). */
     core_receive(&append);
     core_settle();
     assert_int_equal(raft_rolled_back(core.raft), rolled_back);
