@@ -57,6 +57,9 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
         client_note_probe(client, &swap->probes, now_ns);
         return 1;
     }
+    if (swap->silences > 0) { /* After a stall, the round trip may be too long for any probe. */
+        client_doubt_leader(client, now_ns);
+    }
     client_flush(client);
     swap->probes = swap->silences == 0 ? client_begin_probes(client, now_ns) : (struct probes){0};
     swap->successors = client_counters(client)->successors;

@@ -288,14 +288,14 @@ void client_request_leader_status(struct client *client)
 
 /* ---- Replies. ---- */
 
-/* A search has found a node that names itself as the leader. A claim has no term, so request the
+/* A node names itself as the leader, and that is news. A claim has no term, so request the
  * node's STATUS. If that shows a newer term, client_leader_receive() follows the node, which ends
  * the waits of writer and readers. The request is skipped if the first round has merely confirmed
  * the presumed leader. */
-static void note_leading(struct client *client, uint32_t slot)
+static void note_leading(struct client *client, uint32_t slot, bool has_begun)
 {
     struct claim_requests *claims = &client->claims;
-    client->news.is_awaited = claims->leaderless_rounds > 1;
+    client->news.is_awaited = claims->leaderless_rounds > 1 || has_begun;
     claims->leaderless_rounds = 0;
     if ((client->news.is_awaited || slot != client->leader_slot) &&
         !client->versions[slot].lacks_members) {
@@ -315,9 +315,12 @@ void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         round_trip_add(&client->claims.trip, now_ns - client->claims.round_ns);
     }
     client_follow_successor(client);
-    if (client->claims.leaderless_rounds > 0 && client->log.claims[node].leader == node &&
-        set_has(client->log.current, node)) {
-        note_leading(client, slot);
+    /* The old leader may have ended the search, or named its successor, before that answers. */
+    bool leads = client->log.claims[node].leader == node;
+    bool has_begun = client_note_role(client, node, leads);
+    bool is_news = client->claims.leaderless_rounds > 0 || has_begun || slot != client->leader_slot;
+    if (leads && is_news && set_has(client->log.current, node)) {
+        note_leading(client, slot, has_begun);
     } else if (log_identity_is_deciding(&client->log)) {
         /* Only rounds advance the time that log_identity.h waits, so they must not slow down. */
         client->claims.leaderless_rounds = 0;

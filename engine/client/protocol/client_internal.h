@@ -66,6 +66,9 @@ struct leader_news {
     /* The client has waited for an election, so even the presumed leader counts as a successor. */
     bool is_awaited;
     uint64_t request_ns; /* When the client may ask all voters for their STATUS again. */
+    raft_set followers;  /* Nodes that have said that they do not lead, and nothing else since. */
+    uint8_t busy_leader; /* The last one whose refusal made the client ask the other voters, ... */
+    uint64_t busy_ns;    /* ... and when it did. */
 };
 
 /* What is known about the program that a node runs. */
@@ -171,6 +174,12 @@ void client_choose_next_leader(struct client *client, uint64_t now_ns);
  * arrives. */
 void client_leader_receive(struct client *client, const struct wire_frame *frame);
 void client_follow_successor(struct client *client);
+
+/* Note whether a node says that it leads. Returns true if it has just begun to. */
+bool client_note_role(struct client *client, uint8_t node, bool leads);
+
+/* A node has refused a request as busy. */
+void client_note_busy(struct client *client, uint8_t node, uint64_t now_ns);
 
 /* ---- client_members.c ---- */
 

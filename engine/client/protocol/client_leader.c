@@ -89,19 +89,44 @@ void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_n
  * another node leads already. The client can find that node without waiting for timeouts. ---- */
 
 /* A voter that does not lead yet answers again when it does, so one request to each suffices. */
-void client_doubt_leader(struct client *client, uint64_t now_ns)
+static void ask_voters(struct client *client, raft_set except)
 {
-    if (!client->config.watches_log || now_ns < client->news.request_ns) {
-        return;
-    }
-    client->news.request_ns = client_repeat_ns(client, now_ns, MEMBERS_DOUBT_NS);
-    raft_set others = client->members.retired | client->members.learners;
+    raft_set others = client->members.retired | client->members.learners | except;
     for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
         if (!set_has(others, client->config.nodes[slot].id)) {
             client_request_status(client, slot);
         }
     }
     client_flush(client);
+}
+
+void client_doubt_leader(struct client *client, uint64_t now_ns)
+{
+    if (client->config.watches_log && now_ns >= client->news.request_ns) {
+        client->news.request_ns = client_repeat_ns(client, now_ns, MEMBERS_DOUBT_NS);
+        ask_voters(client, 0);
+    }
+}
+
+/* A leader that hands over is busy too, and may be gone when the client's backoff ends. The voters
+ * remember a request for longer than BACKOFF_MAX_NS, so an overload causes few of them. */
+void client_note_busy(struct client *client, uint8_t node, uint64_t now_ns)
+{
+    struct leader_news *news = &client->news;
+    bool has_asked = node == news->busy_leader && now_ns - news->busy_ns < BACKOFF_MAX_NS;
+    if (client->config.watches_log && node == client_leader(client) && !has_asked) {
+        news->busy_leader = node;
+        news->busy_ns = now_ns;
+        ask_voters(client, set_of(node));
+    }
+}
+
+bool client_note_role(struct client *client, uint8_t node, bool leads)
+{
+    raft_set *followers = &client->news.followers;
+    bool has_begun = leads && set_has(*followers, node);
+    *followers = leads ? *followers & ~set_of(node) : *followers | set_of(node);
+    return has_begun;
 }
 
 /* A client that has just heard the leader asks the voters only with its last probe, so that jitter
@@ -120,11 +145,15 @@ void client_leader_receive(struct client *client, const struct wire_frame *frame
 {
     struct leader_news *news = &client->news;
     if (news->log != client_log_number(client)) {
-        *news =
-            (struct leader_news){.log = client_log_number(client), .is_awaited = news->is_awaited};
+        *news = (struct leader_news){.log = client_log_number(client),
+                                     .is_awaited = news->is_awaited,
+                                     .followers = news->followers};
     }
-    if (client->config.watches_log && frame->status_reply.role == WIRE_LEADER &&
-        frame->status_reply.term > news->term && client_has_node(client, frame->header.from)) {
+    bool leads = frame->status_reply.role == WIRE_LEADER;
+    bool has_begun = client_note_role(client, frame->header.from, leads);
+    if (client->config.watches_log && leads && frame->status_reply.term > news->term &&
+        client_has_node(client, frame->header.from)) {
+        news->is_awaited |= has_begun;
         news->successor = frame->header.from;
         news->successor_term = frame->status_reply.term;
         client_follow_successor(client);

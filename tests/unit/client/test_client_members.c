@@ -21,6 +21,7 @@ static uint64_t replaced_store;        /* If not 0, the next reply comes from th
 static const char *logged;             /* The address that a node's log has for it. */
 static struct wire_members_reply list; /* What nodes report, ... */
 static uint8_t hosts[HOSTS + 1];       /* ... with the host of each node. */
+static uint32_t statuses_due;          /* STATUS requests, for the term of a new leader. */
 
 static struct nic *nic_of(uint8_t host)
 {
@@ -39,7 +40,9 @@ static raft_set receive_requests(uint8_t host)
         struct wire_counters counters = {0};
         struct wire_frame frame;
         assert_int_equal(wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &counters), 0);
-        if (frame.header.kind != WIRE_STATS) {
+        if (frame.header.kind == WIRE_STATUS && statuses_due > 0) {
+            statuses_due--;
+        } else if (frame.header.kind != WIRE_STATS) {
             assert_int_equal(frame.header.kind, WIRE_MEMBERS);
             tokens[host] = frame.header.token;
             asked |= 1ull << frame.header.to;
@@ -243,14 +246,23 @@ static void client_finds_a_member_although_the_node_that_it_replaced_answers_las
     assert_true(is_at(3, 5));
 }
 
+/* No search is running, but the client still asks the new leader for its term. */
+static void elect_node_1(void)
+{
+    list.leader = 1;
+    statuses_due = 1;
+    reply(1, 1);
+    (void)receive_requests(1);
+    assert_int_equal(statuses_due, 0);
+    client_set_leader(client, 1);
+}
+
 static void client_looks_for_a_follower_that_has_moved_while_the_leader_answers(void **state)
 {
     (void)state;
     reply(3, 3);
     hosts[3] = 5;
-    list.leader = 1;
-    reply(1, 1);
-    client_set_leader(client, 1);
+    elect_node_1();
     for (uint32_t i = 0; i < 2; i++) {
         now_ns += MEMBERS_REFRESH_NS;
         (void)client_poll(client, now_ns);
@@ -387,9 +399,7 @@ static void addresses_count_only_from_a_node_that_runs_where_its_log_expects_it(
 static void idle_client_asks_the_leader_and_all_nodes_when_that_is_silent(void **state)
 {
     (void)state;
-    list.leader = 1;
-    reply(1, 1);
-    client_set_leader(client, 1);
+    elect_node_1();
     for (uint32_t i = 0; i < 60; i++) { /* The backoff stretches the later waits. */
         now_ns += i < 4 ? MEMBERS_REFRESH_NS : BACKOFF_MAX_NS;
         (void)client_poll(client, now_ns);

@@ -1,4 +1,5 @@
 /* test_client_probes.c: what a client does about a late reply, and after a pause of its own. */
+#include "engine/client/lock/epoch_swap.h"
 #include "engine/client/protocol/ask.h"
 #include "engine/client/reader/fetch.h"
 #include "tests/support/client/client_world.h"
@@ -266,6 +267,75 @@ static void client_that_begins_during_an_election_counts_the_winner_as_a_success
     client_world_close(c);
 }
 
+/* Returns the id of the successor. */
+static uint8_t begin_handover(struct world *w)
+{
+    const uint8_t successor = (uint8_t)((world_leader(w) + 1) % WORLD_NODES + 1);
+    assert_int_equal(replica_transfer(w->replica[world_leader(w)], successor), RAFT_TRANSFER_OK);
+    return successor;
+}
+
+/* The old leader's hint has come first, and the writer may have begun a pause with it. */
+static void presumed_leader_that_announces_itself_counts_as_a_successor(void **state)
+{
+    (void)state;
+    struct client_world *c = open_warm();
+    struct client *client = c->clients[0].client;
+    client_doubt_leader(client, c->w->now_ns);
+    run(c, WORLD_MS);
+    const uint64_t successors = client_counters(client)->successors;
+    client_set_leader(client, begin_handover(c->w));
+    run(c, 2 * WORLD_MS);
+    assert_int_equal(client_counters(client)->successors, successors + 1);
+    client_world_close(c);
+}
+
+/* The writer sends nothing after the refusal, as during a long backoff. */
+static void client_that_a_stopping_leader_refuses_hears_of_the_successor(void **state)
+{
+    (void)state;
+    struct client_world *c = open_warm();
+    struct world *w = c->w;
+    const uint32_t leader = world_leader(w);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        w->disk[i].held = true;
+    }
+    replica_stop(w->replica[leader]);
+    const uint64_t successors = client_counters(c->clients[0].client)->successors;
+    struct wire_frame open = {.header = {.kind = WIRE_OPEN, .token = 1}};
+    (void)client_post(c->clients[0].client, &open, 0);
+    client_flush(c->clients[0].client);
+    run(c, WORLD_MS);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        w->disk[i].held = false;
+    }
+    run(c, 2 * WORLD_MS);
+    assert_int_equal(client_leader(c->clients[0].client), world_leader(w) + 1);
+    assert_int_equal(client_counters(c->clients[0].client)->successors, successors + 1);
+    client_world_close(c);
+}
+
+static void lock_without_probes_finds_a_successor_with_its_first_timeout(void **state)
+{
+    (void)state;
+    struct client_world *c = open_warm();
+    struct client *client = c->clients[0].client;
+    struct epoch_swap swap = {.name = "job", .expected = EPOCH_READ, .owner = 1};
+    round_trip_add(&swap.trip, CLIENT_RETRY_MAX_NS);
+    const uint8_t successor = begin_handover(c->w);
+    run(c, 2 * WORLD_MS);
+    c->w->apart = client_leader(client) - 1u;
+    c->w->net.lose = lose_apart;
+    c->w->net.context = c->w;
+    while (swap.sends < 2) {
+        client_world_step(c);
+        (void)epoch_swap_poll(&swap, client, c->w->now_ns);
+    }
+    run(c, WORLD_MS);
+    assert_int_equal(client_leader(client), successor);
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +348,9 @@ int main(void)
         cmocka_unit_test(read_needs_no_timeout_after_a_lost_frame_or_a_new_leader),
         cmocka_unit_test(ask_reaches_a_new_leader_at_once_and_ends_its_backoff),
         cmocka_unit_test(client_that_begins_during_an_election_counts_the_winner_as_a_successor),
+        cmocka_unit_test(presumed_leader_that_announces_itself_counts_as_a_successor),
+        cmocka_unit_test(client_that_a_stopping_leader_refuses_hears_of_the_successor),
+        cmocka_unit_test(lock_without_probes_finds_a_successor_with_its_first_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
