@@ -39,7 +39,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(rot_serving) X(scrub_passes) X(scrub_bad) X(scrub_waited) X(repairs) X(crash_in_repair)      \
     X(checkpoints) X(quick_starts) X(unread_damage) X(sessions_saved_early)                        \
     X(went_back) X(lacking) X(regressions) X(regressed_ignored) X(regained)                      \
-    X(true_evidence) X(false_evidence) X(slow_elections) \
+    X(true_evidence) X(false_evidence) X(slow_elections) X(woke_in_election) \
     X(clocks_slowed) X(links_kept_broken) X(short_recoveries) X(short_recoveries_with_bad_pages)   \
     X(kept_down) X(needs_snapshot) X(quota_pauses) X(snapshots_installed) X(crash_in_install)      \
     X(levels_begun) X(levels_raised) X(levels_refused) X(restated) X(tables_partial)               \

@@ -66,6 +66,17 @@ uint32_t faults_choose_victim(struct sim *sim)
     return prng_below(&sim->random_chaos, 2) == 0 ? sim_newest_leader(sim, number) : number;
 }
 
+bool sim_has_role(const struct sim *sim, enum raft_role role)
+{
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        if (node->state == SIM_UP && raft_role(replica_raft(node->replica)) == role) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void faults_pause(struct sim *sim)
 {
     sim->calm = true;

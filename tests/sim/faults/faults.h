@@ -13,6 +13,7 @@
 #define TESTS_SIM_FAULTS_FAULTS_H
 
 #include "engine/base/prng.h"
+#include "engine/raft/raft.h"
 
 #include <stdbool.h>
 
@@ -101,6 +102,8 @@ extern const struct sim_fault *const sim_faults[FAULT_KINDS];
 void faults_pause(struct sim *sim);
 /* The node for the next fault: half of the time a leader, because most known bugs need that. */
 uint32_t faults_choose_victim(struct sim *sim);
+/* Whether a running node has this role. */
+bool sim_has_role(const struct sim *sim, enum raft_role role);
 /* A random time, in percent of the longest election timeout. */
 uint64_t faults_draw_ns(struct sim *sim, uint64_t least_percent, uint64_t most_percent);
 uint64_t faults_down_ns(struct sim *sim);

@@ -56,21 +56,59 @@ const struct sim_fault stall_fault = {
     .act = stall,
 };
 
+/* A frozen leader that wakes as soon as another node has this role (rule B14). */
+static struct {
+    uint32_t number; /* SIM_NODES_MAX: none. */
+    enum raft_role role;
+} sleeper;
+
+static void begin_freezes(struct sim *sim)
+{
+    (void)sim;
+    sleeper.number = SIM_NODES_MAX;
+}
+
 static void freeze(struct sim *sim)
 {
+    struct prng *prng = &sim->random_chaos;
     uint32_t number = faults_choose_victim(sim);
+    bool is_aimed = number == sim_newest_leader(sim, SIM_NODES_MAX) &&
+                    !sim_has_role(sim, RAFT_PRE_CANDIDATE) && prng_below(prng, 2) == 0;
     sim->totals->faults.freeze++;
-    sim->nodes[number].frozen_until_ns = sim->now_ns + faults_draw_ns(sim, 5, 300);
+    sim->nodes[number].frozen_until_ns = sim->now_ns + faults_draw_ns(sim, is_aimed ? 150 : 5, 300);
     SIM_TRACE(sim, "node %u freezes", number + 1);
+    if (is_aimed) {
+        sleeper.number = number;
+        sleeper.role = prng_below(prng, 2) == 0 ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE;
+    }
+}
+
+static void wake_sleeper(struct sim *sim)
+{
+    if (sleeper.number == SIM_NODES_MAX || !sim_has_role(sim, sleeper.role)) {
+        return;
+    }
+    struct sim_node *node = &sim->nodes[sleeper.number];
+    if (node->state == SIM_UP && sim->now_ns < node->frozen_until_ns) {
+        sim->totals->covers.woke_in_election++;
+        node->frozen_until_ns =
+            sim->now_ns + prng_below(&sim->random_chaos, 2 * sim->swarm.delay_max_ns + 1);
+        SIM_TRACE(sim, "node %u wakes during an election", sleeper.number + 1);
+        node_wake(sim, sleeper.number);
+    }
+    sleeper.number = SIM_NODES_MAX;
 }
 
 const struct sim_fault freeze_fault = {
     .flag = "--freeze",
-    .help = "a node does not run for a while",
+    .help = "a node does not run for a while, and a leader may wake during the election",
     .percent = 40,
     .weight_min = 1,
     .weight_max = 6,
+    .begin = begin_freezes,
     .act = freeze,
+    .watch = wake_sleeper,
+    .states = (const char *const[]){"woke_in_election", NULL},
 };
 
 /* Draw how the nodes pause. Nodes on one host pause together, for any time. Otherwise each node has

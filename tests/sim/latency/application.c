@@ -163,6 +163,10 @@ static void keep_lock(struct application *application)
             thole_lock(application->client, "job", application->config.lease_ns, 0) == 0;
     } else if (thole_lock_left_ms(application->client) < 0) {
         sim_violation(application->sim, "%s", thole_error_text(application->client));
+    } else { /* A renewal is due when three quarters of the lease are left. */
+        const uint64_t left_ns = (uint64_t)thole_lock_left_ms(application->client) * NS_PER_MS;
+        const uint64_t due_ns = application->config.lease_ns / 4 * 3;
+        histogram_record(application->latency, due_ns - min_u64(left_ns, due_ns));
     }
 }
 

@@ -7,6 +7,7 @@
  *     events.c       the list, and the hardware        layers.c       the keys of the hosts
  *     of_nodes.c     events that happen to nodes       of_clients.c   events that clients cause
  *     of_failovers.c the loss of a leader, again and again
+ *     of_timers.c    leaders that stop or wake at a bad moment, and short election timeouts
  *     of_crowds.c    thousands of writers              of_pipeline.c  zones and bulk writers
  *     application.c  writers, readers and locks        measure.c      what the events share
  *     of_large.c     records and batches of 1 MiB      of_paths.c     loss, distance and pauses
@@ -34,6 +35,7 @@ struct latency_event {
 /* Each list ends with an event without a name. */
 extern const struct latency_event latency_events_of_nodes[];
 extern const struct latency_event latency_events_of_failovers[];
+extern const struct latency_event latency_events_of_timers[];
 extern const struct latency_event latency_events_of_clients[];
 extern const struct latency_event latency_events_of_crowds[];
 extern const struct latency_event latency_events_of_pipeline[];
@@ -93,7 +95,7 @@ struct application {
     uint64_t oldest_ns;   /* Its records without an outcome were not due before. */
     bool holds_lock;
     /* Since latency_begin(): records or sessions, and the time from when each record was due until
-     * its outcome, or until it was read. */
+     * its outcome, or until it was read. A lock records how long its renewal is overdue. */
     uint64_t count;
     struct histogram *latency;
 };
