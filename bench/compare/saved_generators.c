@@ -172,6 +172,7 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
         "latency_trusted",
         "latency_why",
         "warmup_too_short",
+        "sender_late",
         "ends_refusing",
         "pauses",
         "floors_ns",

@@ -599,6 +599,10 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     print_verify(result, out);
     print_readers(&result->readers, out);
     print_pauses(result, out);
+    if (result->reason_count == 0 && result_has_notable_delay(result)) {
+        fprintf(out, "note: the sender was %.1f us late at p99, and the response includes that\n",
+                (double)histogram_percentile(result->delay, 99) / 1e3);
+    }
     for (uint32_t i = 0; i < result->lack_count; i++) {
         result_print_text(out, "LACKS ", result->lacks[i], "\n");
     }

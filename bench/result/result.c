@@ -14,11 +14,13 @@
 #define ACKED_MIN        0.99 /* Of the scheduled records. */
 #define DELAY_RATIO_MAX  0.10 /* Delay p99 of the sender to response p99. */
 #define DELAY_P99_MAX_NS 1000000u
-#define UNREAD_MAX       0.01 /* Of the acknowledged records. */
-#define FLOOR_RATIO_MIN  0.95
-#define UNQUEUED_RATIO   0.9 /* Shortest service to its median, above which there is no queue. */
-#define LONG_PAUSE_NS    100000000u /* Of the machine. It can cause an election. */
-#define TIME_SLICE_NS    1e7        /* Shorter pauses of a node are those of a crowded CPU. */
+/* A sender that keeps its rate is late by this much, however fast the system is. */
+#define DELAY_USUAL_NS  50000u
+#define UNREAD_MAX      0.01 /* Of the acknowledged records. */
+#define FLOOR_RATIO_MIN 0.95
+#define UNQUEUED_RATIO  0.9 /* Shortest service to its median, above which there is no queue. */
+#define LONG_PAUSE_NS   100000000u /* Of the machine. It can cause an election. */
+#define TIME_SLICE_NS   1e7        /* Shorter pauses of a node are those of a crowded CPU. */
 /* A node that pauses for this long, and for half of the load, is absent. */
 #define ABSENCE_MIN_S   1.0
 #define RATE_LOAD_MIN_S 0.5 /* A shorter load can fall into one pause of the machine. */
@@ -173,6 +175,13 @@ static void judge_load(struct result *result)
     }
 }
 
+bool result_has_notable_delay(const struct result *result)
+{
+    return !result->config.closed &&
+           (double)histogram_percentile(result->delay, 99) >
+               DELAY_RATIO_MAX * (double)histogram_percentile(result->response, 99);
+}
+
 static void judge_pace(struct result *result)
 {
     const struct load_counts *counts = &result->counts;
@@ -190,8 +199,7 @@ static void judge_pace(struct result *result)
     }
     judge_schedule(result);
     uint64_t delay_ns = histogram_percentile(result->delay, 99);
-    uint64_t response_ns = histogram_percentile(result->response, 99);
-    if ((double)delay_ns > DELAY_RATIO_MAX * (double)response_ns) {
+    if (delay_ns > DELAY_USUAL_NS && result_has_notable_delay(result)) {
         result_invalid(result,
                        "the sender's own delay p99, %.1f us, is above %g %% of response p99",
                        (double)delay_ns / 1e3, 100.0 * DELAY_RATIO_MAX);

@@ -280,6 +280,9 @@ static inline double result_catch_up_per_s(const struct result_catch_up *catch_u
  * pauses. Returns false if one of them is unknown, or the floor is not valid. */
 MUST_USE bool result_ratio(const struct result *result, double at, bool outside, double *ratio);
 
+/* Whether the sender's own delay is more than a tenth of the response, at p99. */
+bool result_has_notable_delay(const struct result *result);
+
 /* Whether pauses raised this percentile of the response. */
 bool result_includes_pauses(const struct result *result, double at);
 

@@ -419,6 +419,7 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
     json_object_set_new(object, "latency_why", text(result->latency_why));
     json_object_set_new(object, "warmup_too_short", json_boolean(result->warmup_too_short));
+    json_object_set_new(object, "sender_late", json_boolean(result_has_notable_delay(result)));
     json_object_set_new(object, "pauses", pauses_json(result));
     json_object_set_new(object, "stages_ns", stages_json(result));
     json_object_set_new(object, "floors_ns", floors_json(result));

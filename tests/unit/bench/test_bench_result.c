@@ -100,16 +100,16 @@ static void run_without_acknowledged_records_is_invalid(void **state)
     assert_int_equal(reasons(), 1);
 }
 
-/* Values below 2048 ns are exact in the histogram, larger ones within a thousandth. */
+/* The histogram is exact to a thousandth. */
 static void sender_delay_up_to_a_tenth_of_response_is_valid_and_above_is_not(void **state)
 {
     (void)state;
     histogram_reset(&response);
-    histogram_record_many(&response, 2000, 10000);
-    histogram_record_many(&delay, 200, 10000);
+    histogram_record_many(&response, 2000 * NS_PER_US, 10000);
+    histogram_record_many(&delay, 200 * NS_PER_US, 10000);
     assert_int_equal(reasons(), 0);
     histogram_reset(&delay);
-    histogram_record_many(&delay, 201, 10000);
+    histogram_record_many(&delay, 201 * NS_PER_US, 10000);
     assert_int_equal(reasons(), 1);
     assert_non_null(strstr(result.reasons[0], "10 %"));
 }
@@ -441,6 +441,20 @@ static void assert_report(const char *const *words, const char *absent)
     free(text);
 }
 
+static void sender_delay_of_a_fast_run_is_only_noted_up_to_50_us(void **state)
+{
+    (void)state;
+    histogram_reset(&response);
+    histogram_record_many(&response, 69 * NS_PER_US, 10000);
+    histogram_record_many(&delay, 6 * NS_PER_US, 10000);
+    assert_report((const char *[]){"RESULT: VALID", NULL}, "note: ");
+    histogram_record_many(&delay, 50 * NS_PER_US, 10000);
+    assert_int_equal(reasons(), 0);
+    assert_report((const char *[]){"note: the sender was 50.0 us late", NULL}, "INVALID");
+    histogram_record_many(&delay, 51 * NS_PER_US, 10000);
+    assert_int_equal(reasons(), 1);
+}
+
 static void describe_another_system(void)
 {
     result.config = (struct result_config){.command = "bench run",
@@ -636,6 +650,7 @@ static void floor_that_the_system_beats_gives_no_ratio(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(sender_delay_of_a_fast_run_is_only_noted_up_to_50_us, reset_result),
         cmocka_unit_test_setup(run_is_valid_with_up_to_one_percent_unread, reset_result),
         cmocka_unit_test_setup(election_is_invalid_unless_the_machine_explains_it, reset_result),
         cmocka_unit_test_setup(node_that_stands_still_alone_for_most_of_the_load_is_absent,
