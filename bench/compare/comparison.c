@@ -178,7 +178,15 @@ static bool b_is_invalid_more_often(const struct pair *pair)
 
 /* ---- Notes. ---- */
 
-enum { DOUBT_LATENCIES, DOUBT_RECORDS, DOUBT_RATE, DOUBT_CPU, DOUBT_SENDER, DOUBT_COUNT };
+enum {
+    DOUBT_LATENCIES,
+    DOUBT_RECORDS,
+    DOUBT_RATE,
+    DOUBT_CPU,
+    DOUBT_SENDER,
+    DOUBT_STALL,
+    DOUBT_COUNT
+};
 
 static void note_side(const struct saved_group *group, enum side side, json_t *notes)
 {
@@ -192,6 +200,7 @@ static void note_side(const struct saved_group *group, enum side side, json_t *n
         [DOUBT_RATE] = {"rate", "is the generator's limit"},
         [DOUBT_CPU] = {"nodes", "moved to one CPU to avoid the host's pauses"},
         [DOUBT_SENDER] = {"sender", "was late by more than 10 % of the p99"},
+        [DOUBT_STALL] = {"p99", "was set by stalled writes"},
     };
     for (uint32_t i = 0; i < group->run_count; i++) {
         const json_t *result = group->runs[i].object;
@@ -201,6 +210,7 @@ static void note_side(const struct saved_group *group, enum side side, json_t *n
                                            input_number(result, "verify.unread") > 0;
             doubts[DOUBT_CPU].count += json_is_true(input_at(result, "moved_to_one_cpu"));
             doubts[DOUBT_SENDER].count += json_is_true(input_at(result, "sender_late"));
+            doubts[DOUBT_STALL].count += input_at(result, "p99_set_by.stall") != NULL;
             doubts[DOUBT_RATE].count += json_is_true(input_at(result, "generator_limited"));
         }
     }

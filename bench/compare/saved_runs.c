@@ -45,6 +45,8 @@ static const struct input_rule result_rules[] = {
     {"latency_ns.response", INPUT_OBJECT, true},
     {"counts.scheduled", INPUT_AMOUNT, false},
     {"stages_ns", INPUT_OBJECT, false},
+    {"stages_by_records_ns", INPUT_OBJECT, false},
+    {"p99_set_by", INPUT_OBJECT, false},
     {"floors_ns", INPUT_OBJECT, false},
     {"pauses", INPUT_OBJECT, false},
     {"env", INPUT_OBJECT, false},

@@ -279,7 +279,8 @@ function stageSpans(group) {
     /** @type {Record<string, number>} */
     const ends = {"": 0};
     return STAGES.map((stage) => {
-        const measured = shownResult(group).stages_ns[stage.key];
+        const {stages_ns: byEntries, stages_by_records_ns: byRecords} = shownResult(group);
+        const measured = (byRecords ?? byEntries)[stage.key];
         ends[stage.key] = ends[stage.after] + (Number(measured?.p50) || 0);
         return {...stage, measured, from: ends[stage.after], to: ends[stage.key]};
     });
@@ -302,7 +303,10 @@ function stagesCard(groups) {
                 formatKnown(span.measured?.p99, formatNs)];
         }));
         made.querySelectorAll("th")[1].classList.add("track");
-        return element("div", element("h3", dot(colorOf(group.system)), seriesName(group)), made);
+        const {stages_by_records_ns: byRecords, p99_set_by: cause} = shownResult(group);
+        return element("div", element("h3", dot(colorOf(group.system)), seriesName(group)), made,
+            element("p.caption", byRecords ? "By records. " : "By entries. ",
+                cause ? `The p99 is set by ${cause.text}.` : null));
     });
     return card("stages", "Stages of a commit",
         "On the leader, at their medians. The pale stages run in parallel",

@@ -106,6 +106,15 @@ function trustBanner() {
         untrusted.length > 1 ? "All reasons are under Runs." : null);
 }
 
+/** Null if no stall of a disk has set the p99 of a run that the figures count. */
+function stallNote() {
+    const runs = data.groups.flatMap(countedRuns);
+    const stalled = runs.filter((run) => run.content.p99_set_by?.stall);
+    return stalled.length === 0 ? null : element("p.alert.mild",
+        `Stalled writes have set the p99 in ${stalled.length} of ${counted(runs.length, "run")}. ` +
+        `In ${stalled[0].path} it was ${stalled[0].content.p99_set_by.text}.`);
+}
+
 /** What the reader must know before the figures: invalid runs, and unequal circumstances. */
 function alerts() {
     const runs = data.groups.flatMap((group) => group.runs);
@@ -127,6 +136,7 @@ function alerts() {
             `${counted(data.unfinished.length, "run")} without a result (failed, killed or still ` +
             `running): ${data.unfinished.join(", ")}.`),
         moveNote(data.groups),
+        stallNote(),
         ...notes.map((note) => element("p.alert.mild", note)),
         ...distinct(runs.flatMap((run) => run.content.lacks ?? []))
             .map((lack) => element("p.alert.mild", `A result lacks ${lack}.`)),

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define BOLD   "\033[1m"
@@ -19,15 +20,6 @@
 #define SECONDS_FROM_NS 999e6 /* More microseconds do not fit into a column. */
 
 typedef const char *cost_format(uint64_t value, char *text);
-
-static const char *const stage_titles[STAGE_COUNT] = {
-    [STAGE_RECEIVE] = "received -> sealed",
-    [STAGE_SUBMIT] = "sealed -> submitted",
-    [STAGE_LOCAL_DURABLE] = "submitted -> durable",
-    [STAGE_FOLLOWER_DURABLE] = "submitted -> first ack",
-    [STAGE_QUORUM] = "submitted -> committed",
-    [STAGE_REPLY] = "committed -> reply sent",
-};
 
 const char *result_cpu_text(int cpu, char text[RESULT_CPU_BYTES])
 {
@@ -330,11 +322,24 @@ static void print_latencies(const struct result *result, FILE *out)
     if (result->readers.tail_count > 0) {
         print_row(out, "arrival at tail -f", result->readers.tail_latency);
     }
-    if (result->stages != NULL) {
-        print_head(out, "stages of a commit, us");
+}
+
+static void print_stages(const struct result *result, FILE *out)
+{
+    if (result->stages == NULL) {
+        return;
     }
-    for (uint32_t i = 0; i < STAGE_COUNT && result->stages != NULL; i++) {
-        print_row(out, stage_titles[i], &result->stages[i]);
+    struct histogram *by_records = malloc(sizeof *by_records);
+    ASSERT(by_records != NULL);
+    print_head(out, result->config.closed ? "stages of a commit, us" : "stages, by records, us");
+    for (uint32_t i = 0; i < STAGE_COUNT; i++) {
+        stages_by_records(result, i, by_records);
+        print_row(out, stages_titles[i], by_records);
+    }
+    free(by_records);
+    if (result->tail.is_found) {
+        char text[STAGES_TEXT_BYTES];
+        fprintf(out, "the p99 is set by %s\n", stages_tail_text(&result->tail, text));
     }
 }
 
@@ -579,6 +584,19 @@ static void print_pauses(const struct result *result, FILE *out)
     }
 }
 
+static void print_latency_verdict(const struct result *result, FILE *out, bool colors)
+{
+    bool is_trusted = result->latency_why[0] == '\0';
+    enum stages_stall stall = result->tail.stall;
+    fprintf(out, "\n%sLATENCY: %s%s",
+            color(colors, is_trusted && stall == STAGES_NO_STALL ? GREEN : YELLOW),
+            is_trusted ? "TRUSTED up to p99" : "NOT TRUSTED: ", result->latency_why);
+    if (stall != STAGES_NO_STALL) {
+        fprintf(out, "; %s has set the p99", stages_stall_names[stall]);
+    }
+    fprintf(out, "%s\n", color(colors, PLAIN));
+}
+
 int result_print_report(const struct result *result, FILE *out, bool colors)
 {
     const char *plain = color(colors, PLAIN);
@@ -590,6 +608,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     print_config(result, out, colors);
     print_groups(result, out);
     print_latencies(result, out);
+    print_stages(result, out);
     print_floor(result, out);
     print_node_counts(&result->nodes, out);
     print_counts(result, out);
@@ -606,12 +625,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     for (uint32_t i = 0; i < result->lack_count; i++) {
         result_print_text(out, "LACKS ", result->lacks[i], "\n");
     }
-    if (result->latency_why[0] != '\0') {
-        fprintf(out, "\n%sLATENCY: NOT TRUSTED: %s%s\n", color(colors, YELLOW), result->latency_why,
-                plain);
-    } else {
-        fprintf(out, "\n%sLATENCY: TRUSTED up to p99%s\n", color(colors, GREEN), plain);
-    }
+    print_latency_verdict(result, out, colors);
     if (result->reason_count == 0) {
         fprintf(out, "%sRESULT: VALID%s%s%s\n", color(colors, GREEN),
                 result->verify.unread > 0 ? " (not all records were verified)" : "",

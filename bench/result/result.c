@@ -311,6 +311,7 @@ void result_judge_latencies(struct result *result)
 {
     result->latency_why[0] = '\0';
     result->warmup_too_short = false;
+    result->tail = stages_find_tail(result);
     if (result->reason_count > 0) {
         (void)snprintf(result->latency_why, sizeof(result->latency_why), "the run is %s",
                        result_is_overloaded(result) ? "overloaded" : "invalid");

@@ -10,6 +10,7 @@
 #include "bench/result/counts.h"
 #include "bench/result/pauses.h"
 #include "bench/result/result_nodes.h"
+#include "bench/result/stages.h"
 #include "engine/base/histogram.h"
 #include "engine/os/host.h"
 #include "engine/replica/replica.h"
@@ -162,6 +163,8 @@ struct result {
     /* The replicas ran in this process. Otherwise their buffers are unknown. */
     bool in_process;
     const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together; or NULL. */
+    const struct histogram *disk_writes; /* Of all nodes in other processes; or NULL. */
+    struct stages_tail tail;             /* Found with the verdict on the latencies. */
     struct result_floors floors;
     char floors_why[RESULT_TEXT_BYTES]; /* Why the run has no floor; empty: it has one. */
     bool verified;                      /* False: nothing was read. */

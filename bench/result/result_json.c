@@ -174,6 +174,39 @@ static json_t *stages_json(const struct result *result)
     return object;
 }
 
+static json_t *stages_by_records_json(const struct result *result)
+{
+    if (result->stages == NULL || result->config.closed) {
+        return json_null();
+    }
+    struct histogram *by_records = malloc(sizeof *by_records);
+    ASSERT(by_records != NULL);
+    json_t *object = json_object();
+    for (uint32_t i = 0; i < STAGE_COUNT; i++) {
+        stages_by_records(result, i, by_records);
+        json_t *stage = result_latency_json(by_records);
+        json_object_del(stage, "count");
+        json_object_set_new(object, replica_stage_names[i], stage);
+    }
+    free(by_records);
+    return object;
+}
+
+static json_t *tail_json(const struct stages_tail *tail)
+{
+    static const char *const stalls[] = {
+        [STAGES_DISK] = "disk", [STAGES_DISK_OR_NODE] = "disk_or_node"};
+    char words[STAGES_TEXT_BYTES];
+    if (!tail->is_found) {
+        return json_null();
+    }
+    return json_pack("{s:s?, s:s?, s:o, s:s}", "stage",
+                     tail->stage < STAGE_COUNT ? replica_stage_names[tail->stage] : NULL, "stall",
+                     stalls[tail->stall], "longest_write_ns",
+                     output_number_if(tail->stall != STAGES_NO_STALL, tail->longest_write_ns),
+                     "text", stages_tail_text(tail, words));
+}
+
 static json_t *floors_json(const struct result *result)
 {
     const struct result_floors *floors = &result->floors;
@@ -376,6 +409,13 @@ static json_t *lacks_json(const struct result *result)
     return texts;
 }
 
+static void add_stages(json_t *object, const struct result *result)
+{
+    json_object_set_new(object, "stages_ns", stages_json(result));
+    json_object_set_new(object, "stages_by_records_ns", stages_by_records_json(result));
+    json_object_set_new(object, "p99_set_by", tail_json(&result->tail));
+}
+
 static json_t *one_json(const struct result *result)
 {
     json_t *reasons = json_array();
@@ -421,7 +461,7 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "warmup_too_short", json_boolean(result->warmup_too_short));
     json_object_set_new(object, "sender_late", json_boolean(result_has_notable_delay(result)));
     json_object_set_new(object, "pauses", pauses_json(result));
-    json_object_set_new(object, "stages_ns", stages_json(result));
+    add_stages(object, result);
     json_object_set_new(object, "floors_ns", floors_json(result));
     json_object_set_new(object, "floors_why", text(result->floors_why));
     json_object_set_new(object, "ratio_to_floor", ratio_json(result, false));

@@ -50,6 +50,7 @@ static const struct field result_fields[] = {
     {RULE_HISTOGRAM, 1, POINTER(until_durable), true},
     {RULE_HISTOGRAM, 1, POINTER(delay)},
     {RULE_HISTOGRAM, STAGE_COUNT, POINTER(stages)},
+    {RULE_HISTOGRAM, 1, POINTER(disk_writes), true},
     {RULE_HISTOGRAM, 1, POINTER(floors.disk)},
     {RULE_HISTOGRAM, 1, POINTER(floors.client_echo)},
     {RULE_HISTOGRAM, 1, POINTER(floors.peer_echo)},

@@ -51,11 +51,13 @@ static void read_stages(struct cost_cluster *cost,
     struct stats_histogram *answers = cost->buckets;
     sample->has_stages = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        bool has_stages = report_number_or(&offers[i], REPORT_histograms, 0) >= STAGE_COUNT;
+        bool has_stages =
+            report_number_or(&offers[i], REPORT_histograms, 0) >= REPLICA_HISTOGRAM_DISK_WRITE;
         sample->has_stages |= has_stages ? set_of(cluster->nodes[i].id) : 0;
     }
-    for (uint32_t stage = 0; stage < STAGE_COUNT; stage++) {
-        uint8_t number = (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage);
+    for (uint32_t stage = 0; stage < COST_HISTOGRAMS; stage++) {
+        uint8_t number = stage < STAGE_COUNT ? (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage)
+                                             : REPLICA_HISTOGRAM_DISK_WRITE;
         for (uint32_t i = 0; i < cluster->node_count; i++) {
             if (view_has(view, sample->has_stages, i)) {
                 ask_histogram(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), number,
@@ -318,6 +320,18 @@ static void add_stages(struct cost_cluster *cost, struct result *result)
     }
 }
 
+static void add_disk_writes(struct cost_cluster *cost, struct result *result)
+{
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        if (set_has(cost->before.has_stages & cost->after.has_stages, cost->cluster->nodes[i].id) &&
+            has_run_on(&cost->first.stats[i], &cost->after.stats[i])) {
+            add_latency(&cost->stages[STAGE_COUNT], &cost->before.stages[i][STAGE_COUNT],
+                        &cost->after.stages[i][STAGE_COUNT]);
+            result->disk_writes = &cost->stages[STAGE_COUNT];
+        }
+    }
+}
+
 void cost_cluster_result(struct cost_cluster *cost,
 
                          struct result *result)
@@ -333,4 +347,5 @@ void cost_cluster_result(struct cost_cluster *cost,
     add_costs(cost, result);
     add_writes(cost, result);
     add_stages(cost, result);
+    add_disk_writes(cost, result);
 }

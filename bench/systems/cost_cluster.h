@@ -13,6 +13,8 @@
 #include "engine/tools/cluster/cluster.h"
 #include "engine/wire/stats_latency.h"
 
+#define COST_HISTOGRAMS (STAGE_COUNT + 1u) /* The stages, and then the writes to the disk. */
+
 /* What the nodes have reported at one time, in the order of the configuration. */
 struct cost_sample_of_nodes {
     struct report stats[NODES_MAX];
@@ -21,7 +23,7 @@ struct cost_sample_of_nodes {
     uint64_t client_rx_bytes;
     uint64_t query_bytes; /* Of the requests for `stats`. */
     raft_set has_stages;
-    struct latency stages[VOTERS_MAX][STAGE_COUNT];
+    struct latency stages[VOTERS_MAX][COST_HISTOGRAMS];
 };
 
 /* It begins as zeros. Too large for the stack. */
@@ -35,7 +37,7 @@ struct cost_cluster {
     struct cost_sample_of_nodes after;
     struct report latest[NODES_MAX];
     struct stats_histogram buckets[NODES_MAX];
-    struct histogram stages[STAGE_COUNT];
+    struct histogram stages[COST_HISTOGRAMS];
 };
 
 /* Returns 0, or -errno with `fault` set. */

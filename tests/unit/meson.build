@@ -61,6 +61,7 @@ unit_tests = {
     'bench_load': [bench],
     'bench_pauses': [bench],
     'bench_result': [bench, declare_dependency(sources: output_sources)],
+    'bench_stages': [bench, declare_dependency(sources: output_sources)],
     'bench_search': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
     'bench_tally': [bench],
     'bench_verify': [bench],
