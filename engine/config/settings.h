@@ -1,7 +1,7 @@
 /* settings.h: the numbers of a configuration that a replica gets unchanged.
  *
- * Each has a member here, and a row in schema.c with its default and limits. This file must not
- * know how they are parsed or used.
+ * Each has a member here, and a row in schema.c with its default and limits. Only the founding
+ * delay comes from flags instead. This file must not know how they are parsed or used.
  */
 #ifndef ENGINE_CONFIG_SETTINGS_H
 #define ENGINE_CONFIG_SETTINGS_H
@@ -12,6 +12,7 @@
     uint64_t retention_bytes;     /* Of the node's file; 0: no limit. */                           \
     uint64_t retention_age_ns;    /* Likewise. */                                                  \
     uint64_t small_entries_per_s; /* That a leader seals at most; 0: no limit. */                  \
+    uint64_t founding_delay_ns;   /* No new log begins so soon after the start. */                 \
     uint64_t election_min_ns;                                                                      \
     uint64_t election_max_ns;                                                                      \
     uint64_t heartbeat_ns;                                                                         \

@@ -49,6 +49,7 @@ static const struct {
     {&command_member_promote},
     {&command_member_remove},
     {&command_member_replace},
+    {&command_member_join},
     {&command_member_move},
     {&command_trim},
     {&command_log_resize},

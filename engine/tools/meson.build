@@ -29,6 +29,7 @@ tool_sources = view_sources + files(
   'cmd_version.c', 'main.c',
   'admin/cmd_check.c', 'admin/cmd_leader.c', 'admin/cmd_member.c', 'admin/cmd_net_stat.c',
   'admin/cmd_status.c', 'admin/cmd_trim.c', 'admin/cmd_upgrade.c', 'admin/member_refusal.c',
+  'admin/check_node.c', 'admin/cmd_member_join.c', 'cluster/standing.c', 'common/own_node.c',
   'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
   'common/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c', 'backup/backup_verify.c',
   'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',
@@ -53,7 +54,8 @@ tool_sources = view_sources + files(
   'records/record_reader.c',
   'start/cmd_key.c', 'start/cmd_key_forget.c', 'start/cmd_log_resize.c',
   'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
-  'start/start_address.c', 'start/start_log.c', 'start/start_serve.c',
+  'start/start_address.c', 'start/start_format.c', 'start/start_join.c',
+  'start/start_log.c', 'start/start_serve.c',
 )
 
 # Only thole-bench has these. thole has their names.

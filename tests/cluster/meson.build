@@ -26,6 +26,7 @@ python_tests += {
   'cluster_bench': ['tools/test_bench.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
   'cluster_change_refusals': ['members/test_change_refusals.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_changes': ['members/test_changes.py', ['default', 'asan'], {'priority': 20}],
+  'cluster_check_node': ['health/test_check_node.py', ['faults', 'asan']],
   'cluster_checkpoints': ['storage/test_checkpoints.py', ['default', 'asan'], {'priority': 10}],
   'cluster_devices': ['storage/test_devices.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_disk': ['storage/test_disk.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
@@ -78,6 +79,7 @@ python_tests += {
   'cluster_strays': ['members/test_strays.py', ['default', 'asan'], {'priority': 10}],
   'cluster_times': ['client/test_times.py', ['default', 'asan'], {'priority': 10}],
   'cluster_tunnels': ['net/test_tunnels.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_unattended': ['members/test_unattended.py', ['faults', 'asan'], {'priority': 10}],
   'cluster_wire': ['net/test_wire.py', ['default', 'asan', 'tsan'], {'priority': 10}],
 
   'cluster_client_ports': ['client/test_client_ports.py', ['default'], {'depends': [file_copy, libthole_dpdk]}],

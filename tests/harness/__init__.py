@@ -6,6 +6,7 @@ This file has the names that most tests use. The other modules are imported by n
     help_texts               the commands and flags that `--help` shows
     cluster, changing        nodes as processes, with append() and read(); members that change
     keys                     key files, and clusters with keys
+    pods                     nodes that start unattended, with names and changing addresses
     records, library         commands that keep running; the Python binding
     early                    nodes whose writes a test holds, for early acknowledgements
     languages                programs in Rust, C++, Go and Java

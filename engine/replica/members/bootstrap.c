@@ -14,6 +14,9 @@
  * while a voter with a log that is not empty replies. If that voter has a leader, the node may
  * campaign in vain: this shows its new address to a leader that has a wrong one.
  *
+ * Nodes that format their disks unattended may all be empty while members that their files lack
+ * survive. They wait for the founding delay, in which such a member's frames make them join.
+ *
  * A cluster of one has no peer to query. If nodes that it does not know send to it as to a member,
  * their clients expect more than one disk, so it accepts no appends. From LEVEL_MEMBERS on that
  * holds only before its first record: later such nodes are waiting to be added (discovery.c).
@@ -38,7 +41,9 @@ bool replica_joins_late(const struct replica *r)
 
 bool replica_voters_agree(const struct replica *r)
 {
-    if (r->members->bootstrap.started != 0 || own_voters(r) == 0) {
+    bool is_early =
+        r->context.now_ns - r->members->bootstrap.opened_ns < r->config.founding_delay_ns;
+    if (r->members->bootstrap.started != 0 || own_voters(r) == 0 || is_early) {
         return false;
     }
     for (uint32_t i = 0; i < r->context.peer_count; i++) {

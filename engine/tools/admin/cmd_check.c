@@ -1,10 +1,12 @@
 /* cmd_check.c: `thole check`: the health of a cluster as one line and an exit code, for monitoring
  * and for scripts that wait. */
 #include "engine/base/clock.h"
+#include "engine/tools/admin/check_node.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/common/own_node.h"
 
 #include <stdio.h>
 
@@ -12,6 +14,7 @@
 
 struct check {
     struct cluster_flags flags;
+    uint8_t node;     /* 0: the whole cluster. */
     uint64_t wait_ns; /* 0: query once. */
     /* By group: the last time at which the nodes' files did not contradict each other. */
     uint64_t agreed_ns[GROUPS_MAX];
@@ -21,7 +24,9 @@ struct check {
 static const struct option_row check_options[] = {
     OPTION_CONFIG(struct check, flags.path),
     OPTION_GROUP,
-    {"wait", "DURATION", "Wait up to DURATION for the cluster to be healthy",
+    {"node", "N", "Check only that this node counts in the quorum; `auto` as with `thole start`",
+     OPTION_READ(struct check, node, own_node_read)},
+    {"wait", "DURATION", "Wait up to DURATION for the check to pass",
      OPTION_DURATION(struct check, wait_ns, 0, UINT64_MAX)},
     {0},
 };
@@ -75,6 +80,9 @@ static int print_verdict(struct cluster_view *cluster, void *context)
 static int check_run(void *arguments)
 {
     struct check *check = arguments;
+    if (check->node != 0) {
+        return check_node_run(check->flags.path, check->node, check->wait_ns);
+    }
     return cluster_run(&check->flags, NULL, print_verdict, check);
 }
 
@@ -87,11 +95,15 @@ const struct command command_check = {
             "member answers, follows the leader and has what is committed; and no "
             "node reports a fault. It also warns, for example about a lag that does not shrink. "
             "`thole status` shows every node. Several groups get a line "
-            "each; they must have the same members, and all files the same number of groups."
+            "each; they must have the same members, and all files the same number of groups.\n\n"
+            "With --node it passes if the leader of each group has the log that this node runs "
+            "on as a voter, hears it, and sees little lag. Other nodes may be down. That suits "
+            "readiness probes and rolling restarts."
             "\vExit codes: 0 healthy; 1 not healthy, also after --wait; 2 the file is wrong, or "
             "with --wait: the nodes' configuration files contradict each other, which waiting "
             "cannot end.\n\n"
-            "Examples:\n  thole check -c cluster.ini\n  thole check -c cluster.ini --wait 30s",
+            "Examples:\n  thole check -c cluster.ini\n  thole check -c cluster.ini --wait 30s\n"
+            "  thole check -c cluster.ini --node 1",
     .options = check_options,
     .arguments = &(struct check){.flags.look = wait_healthy},
     .run = check_run,

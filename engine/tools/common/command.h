@@ -89,6 +89,7 @@ extern const struct command command_log_ls;
 extern const struct command command_log_resize;
 extern const struct command command_log_verify;
 extern const struct command command_member_add;
+extern const struct command command_member_join;
 extern const struct command command_member_list;
 extern const struct command command_member_move;
 extern const struct command command_member_promote;

@@ -2,6 +2,7 @@
 #include "engine/base/clock.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/common/own_node.h"
 #include "engine/tools/metrics/collector.h"
 #include "engine/tools/metrics/exposition.h"
 #include "engine/tools/metrics/http.h"
@@ -26,7 +27,8 @@ struct metrics {
 static const struct option_row metrics_options[] = {
     OPTION_CONFIG(struct metrics, path),
     OPTION_GROUP,
-    {"node", "N", "Leave out the figures of the other nodes", OPTION_NODE(struct metrics, node)},
+    {"node", "N", "Leave out the figures of the other nodes; `auto` as with `thole start`",
+     OPTION_READ(struct metrics, node, own_node_read)},
     {"listen", "ADDRESS", "Serve /metrics over HTTP at HOST:PORT or :PORT, until interrupted",
      OPTION_READ(struct metrics, address, http_read_address),
      OPTION_GIVEN(struct metrics, listens)},
@@ -76,6 +78,10 @@ static int metrics_run(void *arguments)
 {
     struct metrics *metrics = arguments;
     struct fault fault = {0};
+    if (groups_load(metrics->path, &fault) != 0 ||
+        own_node_resolve(groups_file(), &metrics->node, &fault) != 0) {
+        return command_fail(&fault);
+    }
     int code = collector_open(&metrics->collector, metrics->path, metrics->node, &fault);
     if (code == 0) {
         code = metrics->listens ? serve(metrics, &fault)

@@ -3,6 +3,7 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/start/start.h"
 
 #include "engine/base/text/units.h"
 #include "engine/config/config.h"
@@ -60,6 +61,28 @@ static void print_formatted(const struct config *config,
     }
 }
 
+int format_node_log(const struct config *group,
+                    const struct config_node *node,
+                    struct format_flags flags,
+                    struct fault *fault)
+{
+    const struct format_config log = {
+        .cluster = group->cluster,
+        .store = random_id(),
+        .node = node->id,
+        .segment_bytes = group->segment_bytes,
+        .quick = flags.quick,
+        .protection = key_file_initial_protection(group),
+    };
+    uint64_t bytes = group->size_bytes / PAGE_BYTES * PAGE_BYTES;
+    if (disk_durability_check(node->data, group->cache_protected, fault) != 0 ||
+        create_log(node->data, bytes, &log, flags.force, fault) != 0) {
+        return fault_errno(fault);
+    }
+    print_formatted(group, node, bytes, flags.quick);
+    return 0;
+}
+
 /* With several groups only the missing logs are created. */
 static bool is_kept(const struct format *format, const struct config *config)
 {
@@ -94,21 +117,8 @@ static int format_group(void *arguments)
         fprintf(stderr, "kept the log in %s\n", node->data);
         return 0;
     }
-    const struct format_config log = {
-        .cluster = config.cluster,
-        .store = random_id(),
-        .node = node->id,
-        .segment_bytes = config.segment_bytes,
-        .quick = format->quick,
-        .protection = key_file_initial_protection(&config),
-    };
-    uint64_t bytes = config.size_bytes / PAGE_BYTES * PAGE_BYTES;
-    if (disk_durability_check(node->data, config.cache_protected, &fault) != 0 ||
-        create_log(node->data, bytes, &log, format->force, &fault) != 0) {
-        return command_fail(&fault);
-    }
-    print_formatted(&config, node, bytes, format->quick);
-    return 0;
+    const struct format_flags flags = {format->force, format->quick};
+    return format_node_log(&config, node, flags, &fault) != 0 ? command_fail(&fault) : 0;
 }
 
 static bool lacks_log(const struct format *format)

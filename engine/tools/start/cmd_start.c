@@ -11,11 +11,13 @@
 #include "engine/os/host.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/own_node.h"
 #include "engine/tools/common/slow_disk.h"
 #include "engine/tools/start/messages.h"
 #include "engine/tools/start/notify.h"
 #include "engine/tools/start/start.h"
 #include "net/spec.h"
+#include "storage/disks/disk_uring.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -25,14 +27,22 @@
 #define NAME_WAIT_NS     40000000000ull
 #define NAME_WAIT_MAX_NS 3600000000000ull
 
+/* Enough for a node that the file lacks to look up this one's name, and to send to it. */
+#define FOUNDING_DELAY_NS 5000000000ull
+
 struct number_list {
     uint32_t count; /* 0: the flag was not given. */
     int numbers[GROUPS_MAX];
 };
 
+enum io_choice { IO_URING, IO_POSIX, IO_AUTO };
+
 struct start {
     const char *path;
-    uint32_t node;
+    uint8_t node;
+    bool formats;
+    bool joins;
+    enum io_choice io;
     struct number_list groups;
     struct number_list cpus;
     const char *net;          /* NULL: the configuration's `spec`. */
@@ -85,12 +95,22 @@ read_slow_disk(const struct option_row *row, const char *text, void *slow, struc
     return slow_disk_parse(text, slow) ? 0 : option_refuse(fault, "is not " SLOW_DISK_FORM);
 }
 
-static const char *const io_names[] = {[false] = "io_uring", [true] = "posix", NULL};
+static const char *const io_names[] = {
+    [IO_URING] = "io_uring", [IO_POSIX] = "posix", [IO_AUTO] = "auto", NULL};
 
 static const struct option_row start_options[] = {
     OPTION_CONFIG(struct start, path),
-    {"node", "N", "Run this node of the configuration", OPTION_NODE(struct start, node),
-     .required = true},
+    {"node", "N",
+     "Run this node of the configuration. `auto` is the node whose address has this machine's host "
+     "name, or else the one with the number at the end of that name, as in thole-2",
+     OPTION_READ(struct start, node, own_node_read), .required = true},
+    {"format", NULL,
+     "First create the logs that are missing, if their folders or devices are empty. Nothing is "
+     "ever replaced",
+     OPTION_SWITCH(struct start, formats)},
+    {"join", NULL,
+     "If the node is new or has lost its log, make it a voter, as `thole member join` does",
+     OPTION_SWITCH(struct start, joins)},
     {"net", "SPEC",
      "Network port instead of the configuration's `spec`: udp, af_packet:IF, af_xdp:IF, tap:NAME, "
      "virtio:PATH, memif:PATH, vhost:PATH, pci:BDF or vdev:RAW",
@@ -117,10 +137,11 @@ static const struct option_row start_options[] = {
      "Capture the packets of the port in a new pcapng file, up to 64 MiB, or FILE,size=BYTES; with "
      "FILE,snap=BYTES only the beginning of each packet. With several groups, one FILE.G for each",
      OPTION_READ(struct start, pcap, read_pcap)},
-    {"io", "io_uring|posix",
+    {"io", "io_uring|posix|auto",
      "How the log is written (io_uring). posix makes one write at a time, on a thread, and is for "
-     "systems without io_uring; `thole status` and results of benchmarks mention it",
-     OPTION_CHOICE(struct start, config.posix, io_names)},
+     "systems without io_uring; `thole status` and results of benchmarks mention it. auto "
+     "chooses posix where io_uring is denied",
+     OPTION_CHOICE(struct start, io, io_names)},
     {"slow-disk", "TIME[,share=PERCENT][,seed=N][,file=PATH][,group=G]",
      "For tests: delay the writes of the log, all or a share of them. The settings in the file can "
      "be changed while the node runs; `thole status` and results of benchmarks mention it",
@@ -159,10 +180,12 @@ static int choose_node(struct start *start, struct fault *fault)
 {
     static struct config cluster; /* Large. */
     struct node_config *config = &start->config;
-    if (config_load_unresolved(&cluster, start->path, fault) != 0) {
+    if (config_load_unresolved(&cluster, start->path, fault) != 0 ||
+        own_node_resolve(&cluster, &start->node, fault) != 0) {
         return fault_errno(fault);
     }
     cluster.has_lifeline = cluster.has_lifeline && !start->no_lifelines;
+    cluster.founding_delay_ns = start->formats || start->joins ? FOUNDING_DELAY_NS : 0;
     start->file = &cluster;
     config->file = &cluster;
     config->file_path = start->path;
@@ -180,6 +203,10 @@ static int choose_groups(struct start *start, struct fault *fault)
 {
     struct number_list *groups = &start->groups;
     uint32_t count = start->config.file->group_count;
+    if (start->joins && groups->count != 0) {
+        return fault_set(fault, FAULT_USAGE,
+                         "--join makes the node a voter of all groups: leave out --group");
+    }
     if (groups->count == 0) {
         for (; groups->count < count; groups->count++) {
             groups->numbers[groups->count] = (int)groups->count;
@@ -282,8 +309,21 @@ choose_group(const struct start *start, uint32_t i, struct node_config *config, 
     return fault_errno(fault);
 }
 
+static int format_missing(const struct start *start, struct fault *fault)
+{
+    uint64_t groups = 0;
+    for (uint32_t i = 0; i < start->groups.count; i++) {
+        groups |= 1ull << start->groups.numbers[i];
+    }
+    return start->formats ? start_format_missing(&start->config, groups, fault) : 0;
+}
+
 static int choose_disks(struct start *start, struct node_config *configs, struct fault *fault)
 {
+    struct fault denial = {0};
+    bool falls_back = start->io == IO_AUTO && start->file->durability == CONFIG_DSYNC &&
+                      disk_uring_is_denied(&denial);
+    start->config.posix = start->io == IO_POSIX || falls_back;
     for (uint32_t i = 0; i < start->groups.count; i++) {
         if (choose_group(start, i, &configs[i], fault) != 0) {
             node_name_group(&configs[i], fault);
@@ -298,6 +338,10 @@ static int choose_disks(struct start *start, struct node_config *configs, struct
         if (config->posix) {
             fault_set(fault, FAULT_USAGE, "--io: with `durability = memory` there is no disk");
         }
+    } else if (falls_back) {
+        print_warning("DEGRADED",
+                      ": --io auto writes the log without io_uring, one request at a time");
+        fprintf(stderr, "%s\n", denial.text);
     } else if (config->posix) {
         print_warning(
             "DEGRADED",
@@ -364,10 +408,11 @@ static int start_run(void *arguments)
     ignore_discard_of_service(&start->config);
     if (choose_node(start, &fault) != 0 || choose_groups(start, &fault) != 0 ||
         check_cpus(start, &fault) != 0 || choose_port(start, &fault) != 0 ||
-        find_addresses(start, &fault) != 0 || choose_disks(start, configs, &fault) != 0 ||
-        choose_captures(start, configs, &fault) != 0 ||
+        find_addresses(start, &fault) != 0 || format_missing(start, &fault) != 0 ||
+        choose_disks(start, configs, &fault) != 0 || choose_captures(start, configs, &fault) != 0 ||
         choose_disk_delay(start, configs, &fault) != 0 ||
         check_memory(configs, start->groups.count, &fault) != 0 ||
+        (start->joins && start_join_begin(&start->config, &fault) != 0) ||
         start_serve(configs, start->groups.count, &fault) != 0) {
         return command_fail(&fault);
     }
@@ -382,7 +427,8 @@ const struct command command_start = {
             "serves, and stops cleanly on SIGTERM or SIGINT.\n\n"
             "With `groups = N` each group runs on a thread of its own. A disk that fails "
             "stops only its group. The node ends when no group is left.\n\n"
-            "Create the node's log with `thole format` first. With `durability = memory` there is "
+            "Create the node's log with `thole format` first, or give --format. With `durability = "
+            "memory` there is "
             "no log, and a restarted node has lost everything.\n\n"
             "A node with a damaged log first gets the damaged entries from other nodes, and prints "
             "what it waits for."

@@ -1,6 +1,7 @@
 /* start.h: the parts of `thole start`. cmd_start.c makes the configuration of each group of the
- * flags and the file, start_address.c waits for the node's name, start_log.c looks at logs, and
- * start_serve.c runs the node. */
+ * flags and the file, start_address.c waits for the node's name, start_format.c creates missing
+ * logs, start_log.c looks at logs, start_join.c makes the node a member, and start_serve.c runs it.
+ */
 #ifndef ENGINE_TOOLS_START_START_H
 #define ENGINE_TOOLS_START_START_H
 
@@ -15,6 +16,28 @@ MUST_USE int start_find_addresses(struct config *file,
                                   const struct node_config *config,
                                   uint64_t wait_ns,
                                   struct fault *fault);
+
+/* --format: create the logs of those of `groups`, a set, whose folders or devices are empty.
+ * Returns 0 or -errno. */
+MUST_USE int
+start_format_missing(const struct node_config *config, uint64_t groups, struct fault *fault);
+
+/* cmd_format.c: create a node's log in one group, and say so. Returns 0 or -errno. */
+struct format_flags {
+    bool force;
+    bool quick;
+};
+MUST_USE int format_node_log(const struct config *group,
+                             const struct config_node *node,
+                             struct format_flags flags,
+                             struct fault *fault);
+
+/* --join: start the process that makes the node a voter. Call this before the node takes its
+ * memory, which a fork would copy. Returns 0 or -errno. */
+MUST_USE int start_join_begin(const struct node_config *config, struct fault *fault);
+
+/* Report if that process has ended without success. Never blocks. */
+void start_join_watch(void);
 
 /* Set the path of a group's log and check whose log it is, as `find_log` of struct node_config. It
  * reads no log of another group, except that group 0 looks for groups which the file lacks. */

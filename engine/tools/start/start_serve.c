@@ -219,6 +219,7 @@ static int wait_for_end(struct node_groups *groups,
                 start_report_unopened_logs(node);
             }
         }
+        start_join_watch();
         if (node_port_has_failed(&groups->nodes[0], fault)) {
             return -ENETDOWN;
         }
