@@ -181,7 +181,10 @@ V0_5_0 = Release(
 V0_6_0 = Release(
     "0.6.0", "8929bc9970973509ec61fa261b59815a95f734fb", level=6, frame_kinds=44,
     commands=V0_5_0.commands, client_files=V0_5_0.client_files, library_file="libthole.so.0.6.0")
-RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0)
+V0_7_0 = Release(
+    "0.7.0", "2207c0f7d14e3eef604dfdb4c97a9d8626e27ee8", level=6, frame_kinds=44,
+    commands=V0_6_0.commands, client_files=V0_6_0.client_files, library_file="libthole.so.0.7.0")
+RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 

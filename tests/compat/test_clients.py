@@ -24,8 +24,10 @@ SINCE_0_4_0 = (
     "client/records", "client/sessions", "client/times", "python/cancel", "python/interrupts",
     "python/outcomes", "python/python")
 SINCE_0_5_0 = ("client/causes", "client/forks", "client/languages", "client/large")
+SINCE_0_7_0 = ("client/bad_days", "client/early")
 FILES = {released.V0_4_0: SINCE_0_4_0, released.V0_5_0: SINCE_0_4_0 + SINCE_0_5_0,
-         released.V0_6_0: SINCE_0_4_0 + SINCE_0_5_0}
+         released.V0_6_0: SINCE_0_4_0 + SINCE_0_5_0,
+         released.V0_7_0: SINCE_0_4_0 + SINCE_0_5_0 + SINCE_0_7_0}
 
 EXCEPTED_FILES = {
     "python/pip": "It builds and tests the release's own library.",
@@ -58,6 +60,8 @@ EXCEPTED_CASES = {
     },
     ("0.6.0", "client/languages"): CRATE_VERSION,
     ("0.6.0", "client/library"): STRUCTURE_SIZES,
+    ("0.7.0", "client/languages"): CRATE_VERSION,
+    ("0.7.0", "client/library"): STRUCTURE_SIZES,
 }
 
 

@@ -146,6 +146,15 @@ BINDING_OF_0_6_0 = """
     assert log.trim(105, force=True) == next(iter(log.read())).offset <= 105
 """
 
+# And for those since 0.7.0.
+BINDING_OF_0_7_0 = """
+    assert log.trim(105, up_to_readers=True) <= 105
+with thole.Client(path, ack="early") as log:
+    offset = log.append(b"early")
+    log.flush()
+    assert [one.data for one in log.read(offset, linearizable=True)] == [b"early"]
+"""
+
 # Last for every release: its binding understands an outcome that the session has forgotten.
 FORGOTTEN = """
 for outcome in ("refused", "unknown"):
@@ -284,7 +293,7 @@ class Library(Programs):
     def run_python(self, binding):
         made, _ = self.healthy(size="8MiB")
         parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0, BINDING_OF_0_4_0, BINDING_OF_0_5_0,
-                 BINDING_OF_0_6_0)
+                 BINDING_OF_0_6_0, BINDING_OF_0_7_0)
         script = "".join(parts[:released.RELEASES.index(self.release) + 1]) + FORGOTTEN
         self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
                          THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
