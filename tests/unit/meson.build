@@ -168,6 +168,7 @@ unit_tests = {
     'replica_leadership': [engine],
     'replica_level': [engine],
     'replica_flood': [engine],
+    'replica_full_log': [engine],
     'replica_history': [engine],
     'replica_old_disk': [engine],
     'replica_paths': [engine],

@@ -56,12 +56,17 @@ static void drop_open(struct replica *r)
     sessions_use_all(&r->replicated.sessions, r->context.now_ns);
 }
 
-/* The no-op of a term. Without a retention only an operator makes room, and any number of
- * elections must leave some in the logs of a quorum for a leader that trims. So a no-op that
- * follows another one waits until a quorum has reported its free space. */
-static bool propose_noop(struct replica *r)
+bool replica_noop_is_due(const struct replica *r)
 {
-    replica_update_limits(r);
+    return UNLIKELY(r->proposals->noop_term == raft_term(r->raft)) &&
+           raft_transfer_target(r->raft) == RAFT_NO_NODE;
+}
+
+/* Without a retention only an operator makes room, and any number of elections must leave some in
+ * the logs of a quorum for a leader that trims. So a no-op that follows another one waits until a
+ * quorum has reported its free space. */
+bool replica_propose_noop(struct replica *r)
+{
     struct batcher_limits *limits = &r->batcher.limits;
     const struct log_entry *last = log_entry(&r->log, r->log.last.index);
     bool is_repeated = last == NULL || last->kind == ENTRY_NOOP;
@@ -87,7 +92,8 @@ void replica_create_entry(struct replica *r, const struct raft_effect *effect)
         return;
     case RAFT_CREATE_NOOP:
         drop_open(r);
-        (void)propose_noop(r);
+        replica_update_limits(r);
+        (void)replica_propose_noop(r);
         return;
     case RAFT_CREATE_FIRST_CONFIGURATION: {
         drop_open(r);
@@ -125,9 +131,9 @@ uint32_t replica_propose(struct replica *r)
     }
     replica_watch_space(r);
     uint32_t count = 0;
-    if (UNLIKELY(r->proposals->noop_term == raft_term(r->raft)) &&
-        raft_transfer_target(r->raft) == RAFT_NO_NODE) {
-        count += propose_noop(r);
+    if (replica_noop_is_due(r)) {
+        replica_update_limits(r);
+        count += replica_propose_noop(r);
     }
     replica_update_limits(r);
     count += replica_propose_records(r);

@@ -39,6 +39,13 @@ bool replica_propose_positions(struct replica *r, const struct positions *positi
 /* Propose the next trim, or the sessions that must be restated first. False: neither is due. */
 bool replica_propose_trim(struct replica *r);
 
+/* leadership.c */
+
+/* Whether the no-op of this leader's term has had no room yet. */
+bool replica_noop_is_due(const struct replica *r);
+/* Propose that no-op within the batcher's present limits. False: it has no room. */
+bool replica_propose_noop(struct replica *r);
+
 /* transfer.c: begin the requested transfer if its target is ready. */
 void replica_poll_transfer(struct replica *r);
 

@@ -2,6 +2,8 @@
  *
  * At most one entry with positions is uncommitted. The client repeats its request until the
  * committed table has what it wants, so the request survives a change of leader.
+ *
+ * A full log keeps a page for each reader, so that all can leave its first segment.
  */
 #include "engine/replica/proposals/proposals_internal.h"
 
@@ -32,20 +34,97 @@ static bool lists_uncommitted(const struct replica *r)
            r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
 }
 
-static enum wire_position_outcome carry_out(struct replica *r, const struct wire_position *request)
+/* The last table in the log, committed or not. */
+static const struct positions *newest_positions(const struct replica *r)
 {
-    if (!raft_is_leader(r->raft) || r->context.stopping) {
-        return WIRE_POSITION_NOT_LEADER;
+    return r->replicated.next_positions_index != 0 ? &r->replicated.next_positions
+                                                   : &r->replicated.positions;
+}
+
+/* ---- Room in a full log. ---- */
+
+/* Whether the request *releases* a reader: it moves that reader out of the first segment, or
+ * removes it from there. */
+static bool is_release(const struct replica *r,
+                       const struct positions *positions,
+                       const struct wire_position *request)
+{
+    const struct reader_position *stored = positions_find(positions, &request->reader);
+    const uint64_t offset = replica_release_offset(r);
+    return stored != NULL && stored->offset < offset &&
+           (request->action == WIRE_POSITION_REMOVE ||
+            (request->action == WIRE_POSITION_SET && request->reader.offset >= offset));
+}
+
+static uint32_t unreleased_count(const struct replica *r)
+{
+    const struct positions *positions = &r->replicated.positions;
+    const uint64_t offset = replica_release_offset(r);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < positions->count; i++) {
+        count += positions->readers[i].offset < offset;
     }
-    if (r->log.last.index > 0 && replicated_last_level(&r->replicated) < LEVEL_MEMBERS) {
-        return WIRE_POSITION_OLD_LEVEL;
+    return count;
+}
+
+/* Let the next entry use the readers' pages, except for `kept_count` of them. False: the logs of a
+ * quorum have no such page. */
+static bool use_readers_pages(struct replica *r, uint32_t kept_count)
+{
+    struct batcher_limits *limits = &r->batcher.limits;
+    const uint64_t leaves_bytes = replica_release_leaves_bytes(r, kept_count);
+    const uint64_t own_space = replica_own_space(r);
+    const uint64_t space = max_u64(limits->space_position, replica_quorum_space(r));
+    if (r->log.end_position + PAGE_BYTES + leaves_bytes > min_u64(space, own_space)) {
+        return false;
     }
-    /* Before an entry of its term is committed, a leader may not know the committed table. */
-    bool can_list = has_committed_in_term(r) || lists_uncommitted(r);
-    if (request->action == WIRE_POSITION_LIST ? !can_list : !raft_accepts_configurations(r->raft)) {
+    limits->create_position = max_u64(own_space - leaves_bytes, limits->create_position);
+    return true;
+}
+
+/* A reader that is removed needs its page no longer, so it may take any that is spare. */
+static bool find_room(struct replica *r, const struct wire_position *request)
+{
+    replica_update_limits(r);
+    if (replica_has_room_for_positions(r)) {
+        return true;
+    }
+    if (is_release(r, &r->replicated.positions, request)) {
+        return use_readers_pages(r, 0);
+    }
+    return request->action == WIRE_POSITION_REMOVE && use_readers_pages(r, unreleased_count(r));
+}
+
+static enum wire_position_outcome lack_room(const struct replica *r)
+{
+    return r->batcher.limits.trims ? WIRE_POSITION_IN_PROGRESS : WIRE_POSITION_FULL;
+}
+
+/* ---- Requests. ---- */
+
+/* Elections have used the room for no-ops, so this leader cannot commit, and does not know which of
+ * its two tables counts. A release brings the room for its no-op. */
+static enum wire_position_outcome change_without_noop(struct replica *r,
+                                                      const struct wire_position *request)
+{
+    const struct positions *applied = &r->replicated.positions;
+    const struct positions *newest = newest_positions(r);
+    if (is_done(applied, request) && is_done(newest, request)) {
+        return WIRE_POSITION_DONE;
+    }
+    if (request->reader.offset > r->log.next_offset) {
+        return WIRE_POSITION_BEYOND_END;
+    }
+    replica_update_limits(r);
+    if ((is_release(r, applied, request) || is_release(r, newest, request)) &&
+        use_readers_pages(r, 0) && replica_propose_noop(r)) {
         return WIRE_POSITION_IN_PROGRESS;
     }
-    replica_apply(r, raft_commit_index(r->raft));
+    return is_done(newest, request) ? WIRE_POSITION_IN_PROGRESS : lack_room(r);
+}
+
+static enum wire_position_outcome change(struct replica *r, const struct wire_position *request)
+{
     if (is_done(&r->replicated.positions, request)) {
         return WIRE_POSITION_DONE;
     }
@@ -61,12 +140,31 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
     } else if (!positions_set(&next, &request->reader)) {
         return WIRE_POSITION_TOO_MANY;
     }
-    replica_update_limits(r);
-    if (!replica_has_room_for_positions(r)) {
-        return r->batcher.limits.trims ? WIRE_POSITION_IN_PROGRESS : WIRE_POSITION_FULL;
+    if (!find_room(r, request)) {
+        return lack_room(r);
     }
     (void)replica_propose_positions(r, &next);
     return WIRE_POSITION_IN_PROGRESS;
+}
+
+static enum wire_position_outcome carry_out(struct replica *r, const struct wire_position *request)
+{
+    if (!raft_is_leader(r->raft) || r->context.stopping) {
+        return WIRE_POSITION_NOT_LEADER;
+    }
+    if (r->log.last.index > 0 && replicated_last_level(&r->replicated) < LEVEL_MEMBERS) {
+        return WIRE_POSITION_OLD_LEVEL;
+    }
+    /* Before an entry of its term is committed, a leader may not know the committed table. */
+    const bool lacks_noop = lists_uncommitted(r) && replica_noop_is_due(r);
+    const bool is_ready = request->action == WIRE_POSITION_LIST
+                              ? has_committed_in_term(r) || lists_uncommitted(r)
+                              : raft_accepts_configurations(r->raft);
+    if (!is_ready && !lacks_noop) {
+        return WIRE_POSITION_IN_PROGRESS;
+    }
+    replica_apply(r, raft_commit_index(r->raft));
+    return is_ready ? change(r, request) : change_without_noop(r, request);
 }
 
 void replica_answer_position(struct replica *r,
@@ -76,9 +174,8 @@ void replica_answer_position(struct replica *r,
     ASSERT(frame->header.kind == WIRE_POSITION);
     enum wire_position_outcome outcome = carry_out(r, &frame->position);
     bool is_uncommitted = lists_uncommitted(r);
-    const struct positions *positions = is_uncommitted && r->replicated.next_positions_index != 0
-                                            ? &r->replicated.next_positions
-                                            : &r->replicated.positions;
+    const struct positions *positions =
+        is_uncommitted ? newest_positions(r) : &r->replicated.positions;
     uint32_t first = positions_slot(positions, &frame->position.reader);
     uint32_t rest = outcome == WIRE_POSITION_DONE ? positions->count - first : 0;
     uint32_t count = min_u32(rest, WIRE_READERS_MAX);

@@ -8,13 +8,24 @@
  */
 #include "engine/replica/space/space_internal.h"
 
+#include "engine/base/min_max.h"
+
 /* A full log needs positions and the retention clock to get room again, so both may use its
  * reserve. They leave this much of it. With an age, positions leave a part for the clock. */
 #define POSITIONS_LEAVE_BYTES          (LOG_RESERVE_BYTES / 2)
 #define POSITIONS_WITH_AGE_LEAVE_BYTES (LOG_RESERVE_BYTES / 4 * 3)
 #define CLOCK_LEAVES_BYTES             (LOG_RESERVE_BYTES / 8 * 3)
 
+/* Each reader has a page that only its *release* may use: the change of its position that lets a
+ * trim remove the first segment. This many bytes of these pages lie within the reserve. */
+#define RELEASES_IN_RESERVE_BYTES (LOG_RESERVE_BYTES / 4)
+/* Releases leave only this much, because each may need the no-op of a new leader first. */
+#define RELEASES_LEAVE_BYTES (LOG_TRIM_RESERVE_BYTES / 2)
+
 _Static_assert(CLOCK_LEAVES_BYTES > LOG_TRIM_RESERVE_BYTES, "elections keep a part of the reserve");
+_Static_assert(POSITIONS_WITH_AGE_LEAVE_BYTES + RELEASES_IN_RESERVE_BYTES <= LOG_RESERVE_BYTES,
+               "a log that accepts records also accepts positions");
+_Static_assert(ENTRY_BODY_OFFSET + POSITIONS_BYTES_MAX < PAGE_BYTES, "a release takes one page");
 
 uint64_t replica_space_memory_bytes(void)
 {
@@ -110,6 +121,23 @@ __attribute__((noinline)) static uint64_t quorum_position(const struct replica *
     return needs_ignored ? replica_quorum_space(r) : UINT64_MAX;
 }
 
+/* A retention by size heeds no reader, so it needs no release. */
+static uint64_t releases_bytes(const struct replica *r, uint32_t reader_count)
+{
+    return replica_trims(r) ? 0 : (uint64_t)reader_count * PAGE_BYTES;
+}
+
+static uint64_t all_releases_bytes(const struct replica *r)
+{
+    return releases_bytes(r, r->replicated.positions.count);
+}
+
+uint64_t replica_extra_reserve_bytes(const struct replica *r)
+{
+    return sessions_reserve_bytes(&r->replicated.sessions) +
+           max_u64(all_releases_bytes(r), RELEASES_IN_RESERVE_BYTES) - RELEASES_IN_RESERVE_BYTES;
+}
+
 void replica_update_limits(struct replica *r)
 {
     uint64_t own_space = replica_own_space(r);
@@ -136,7 +164,8 @@ void replica_update_limits(struct replica *r)
     }
     /* If a voter of version 0.1.0 has the least space, the size must be estimated. */
     ring_bytes = is_known ? ring_bytes : 0;
-    uint64_t sessions_bytes = sessions_reserve_bytes(&r->replicated.sessions);
+    uint64_t remedy_bytes = LOG_TRIM_RESERVE_BYTES +
+                            sessions_reserve_bytes(&r->replicated.sessions) + all_releases_bytes(r);
     bool trims = replica_trims(r) || replica_trim_is_requested(r);
     /* A newer voter soon reports its size, which may show that a trim has made room. */
     bool awaits_size = !is_known && replica_has_snapshots(r) && r->replicated.trimmed_position > 0;
@@ -144,10 +173,10 @@ void replica_update_limits(struct replica *r)
     r->batcher.limits = (struct batcher_limits){
         .space_position = space,
         .ring_bytes = ring_bytes != 0 ? ring_bytes : estimated_ring(r, space),
-        .reserve_bytes = LOG_RESERVE_BYTES + sessions_bytes,
+        .reserve_bytes = LOG_RESERVE_BYTES + replica_extra_reserve_bytes(r),
         .member_ring_bytes = member_ring_bytes,
         .quorum_position = LIKELY(ignored == 0) ? UINT64_MAX : quorum_position(r, ignored),
-        .create_position = own_space - (trims ? 0 : LOG_TRIM_RESERVE_BYTES + sessions_bytes),
+        .create_position = own_space - (trims ? 0 : remedy_bytes),
         .level = replicated_level(&r->replicated),
         .trims = trims || awaits_size,
         .trims_once = trims && !replica_trims(r),
@@ -158,7 +187,27 @@ void replica_update_limits(struct replica *r)
 static bool has_reserve(const struct replica *r, uint64_t bytes)
 {
     uint64_t sessions_bytes = sessions_reserve_bytes(&r->replicated.sessions);
-    return r->log.end_position + sessions_bytes + bytes <= r->batcher.limits.space_position;
+    return r->log.end_position + sessions_bytes + all_releases_bytes(r) + bytes <=
+           r->batcher.limits.space_position;
+}
+
+uint64_t replica_release_offset(const struct replica *r)
+{
+    const struct replicated_state *replicated = &r->replicated;
+    /* Segments without records do not count, because no reader holds them. */
+    uint64_t start =
+        replicated_boundary_before(replicated, replicated->wanted_start.offset).position;
+    uint64_t segment_bytes = max_u64(replica_largest_peer_segment(r), replicated->segment_bytes);
+    uint64_t last_byte = start - start % segment_bytes + segment_bytes - 1;
+    const struct log_start *next = replicated_boundary_above(replicated, last_byte);
+    next = next != NULL ? next : replicated_boundary_above(replicated, start);
+    return next != NULL ? next->offset : 0;
+}
+
+uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count)
+{
+    return RELEASES_LEAVE_BYTES + sessions_reserve_bytes(&r->replicated.sessions) +
+           releases_bytes(r, kept_count);
 }
 
 bool replica_has_room_for_positions(const struct replica *r)

@@ -24,6 +24,12 @@ uint64_t replica_peer_space(const struct replica *r, uint32_t slot);
 bool replica_restates_sessions(const struct replica *r, uint64_t ring_bytes);
 /* Leader: whether an entry with the positions of readers fits the logs of the voters. */
 bool replica_has_room_for_positions(const struct replica *r);
+/* What clients must leave free beyond LOG_RESERVE_BYTES, for sessions and for many readers. */
+uint64_t replica_extra_reserve_bytes(const struct replica *r);
+/* A trim that heeds the readers frees a segment of every log once all have reached this offset. */
+uint64_t replica_release_offset(const struct replica *r);
+/* What the release of a reader must leave free, if `kept_count` other readers keep their pages. */
+uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count);
 /* Leader, once an iteration: note which peers have everything on disk. */
 void replica_watch_space(struct replica *r);
 /* Leader: entries up to this position fit the logs of a quorum. Peers that have not reported their

@@ -14,7 +14,7 @@ static void add_log(const struct replica *r, struct report *report)
     if (r->opened) {
         used = r->log.end_position - wal_start_durable(r->wal).position;
     }
-    uint64_t reserve_bytes = r->opened ? sessions_reserve_bytes(&r->replicated.sessions) : 0;
+    uint64_t reserve_bytes = r->opened ? replica_extra_reserve_bytes(r) : 0;
     report_set(report, REPORT_log_room_bytes,
                segment_room_bytes(r->found.ring_bytes) - reserve_bytes);
     report_set(report, REPORT_log_used_bytes, used);

@@ -77,7 +77,8 @@ static void fault_refused(struct cluster_view *cluster, const struct wire_positi
                   READERS_MAX);
     } else {
         fault_set(&cluster->fault, FAULT_FAILED,
-                  "nothing was changed: the log is full. " FULL_LOG_ADVICE);
+                  "nothing was changed: the log is full. Its last room is for readers that leave "
+                  "its first segment, so that a trim can remove it. " FULL_LOG_ADVICE);
     }
 }
 

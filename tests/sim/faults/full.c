@@ -2,15 +2,18 @@
  *
  * The logs differ in size and in segments. Once the log holds the retention, which is none, some
  * nodes get files with a short one, so nothing may be trimmed beyond the operator's offset. When
- * the faults have ended, elections may use up the reserve of the full log, and the quorum may come
- * to need a node whose log is too small for what it has missed. Then the operator lists the readers
- * and trims, as `thole trim` does, and the cluster must accept records again.
+ * the faults have ended, a busy reader and elections may use up the reserve of the full log. Every
+ * reader must still be able to leave the first segment. Then the quorum may come to need a node
+ * whose log is too small for what it has missed. The operator lists the readers and trims, as
+ * `thole trim` does, and the cluster must accept records again.
  */
 #include "tests/sim/sim.h"
 
 #define TRANSFERS_MAX    90u /* More than the reserve of a log has room for. */
 #define FILL_ELECTIONS   50u
 #define RESCUE_ELECTIONS 200u
+#define LATE_READERS_MAX 48u /* The other clients need places in the table too. */
+#define BUSY_CHANGES     50u /* More than the reserve of a log has room for. */
 
 static bool are_files_edited;
 
@@ -63,6 +66,65 @@ static bool fill(struct sim *sim)
     return sim->totals->replies[WIRE_FULL] > refusals;
 }
 
+static struct reader_position late_reader(uint32_t number, uint64_t offset)
+{
+    return (struct reader_position){offset, {'l', (uint8_t)('0' + number)}};
+}
+
+static bool is_stored(const struct sim *sim, struct reader_position reader)
+{
+    const struct reader_position *stored = positions_find(&sim->members.positions, &reader);
+    return stored != NULL && stored->offset >= reader.offset;
+}
+
+/* Returns whether the position is committed within this many requests. */
+static bool store(struct sim *sim, struct reader_position reader, uint64_t request_count)
+{
+    const struct wire_frame frame = {.header.kind = WIRE_POSITION,
+                                     .position = {.action = WIRE_POSITION_SET, .reader = reader}};
+    for (uint64_t i = 0; i < request_count && !is_stored(sim, reader); i++) {
+        operator_send_to_all(sim, frame);
+        sim_run_for(sim, sim->swarm.election_max_ns / 8);
+    }
+    return is_stored(sim, reader);
+}
+
+/* Returns how many readers are at offset 0. A log that is full already may refuse some. */
+static uint32_t add_late_readers(struct sim *sim)
+{
+    struct prng *prng = &sim->random_mode;
+    uint64_t wanted = prng_below(prng, 2) * prng_between(prng, 1, LATE_READERS_MAX);
+    uint32_t count = 0;
+    while (count < wanted && store(sim, late_reader(count, 0), 8)) {
+        count++;
+    }
+    return count;
+}
+
+/* One reader stores every offset until the log refuses that. */
+static void advance_busy_reader(struct sim *sim)
+{
+    uint64_t offset = sim->offset_end > BUSY_CHANGES ? sim->offset_end - BUSY_CHANGES : 1;
+    while (offset <= sim->offset_end && store(sim, late_reader(0, offset), 8)) {
+        offset++;
+    }
+}
+
+static void release_late_readers(struct sim *sim, uint32_t count)
+{
+    for (uint32_t i = 1; i < count; i++) {
+        const struct reader_position reader = late_reader(i, sim->offset_end);
+        if (!store(sim, reader, 8 * RESCUE_ELECTIONS * quota_slowdown(&sim->swarm))) {
+            if (liveness_is_possible(sim)) {
+                sim_violation(sim, "a full log keeps reader %u of %u in its first segment", i,
+                              count);
+            }
+            return;
+        }
+        sim->totals->covers.readers_released++;
+    }
+}
+
 static void rescue(struct sim *sim)
 {
     uint64_t listings = sim->totals->covers.positions_listed;
@@ -111,16 +173,21 @@ static void settle(struct sim *sim)
     }
     uint32_t absent = choose_absent(sim);
     nodes_set_absent(sim, absent < SIM_NODES_MAX ? 1ull << absent : 0);
+    uint32_t reader_count = add_late_readers(sim);
     if (fill(sim)) {
         for (uint32_t i = 0; i < sim->swarm.client_count; i++) {
             program_set_goals(sim, &sim->programs[i]); /* The writers meet the full log. */
         }
         sim_run_for(sim, sim->swarm.election_max_ns);
+        if (reader_count > 0) {
+            advance_busy_reader(sim);
+        }
         uint64_t count = prng_below(&sim->random_mode, 2) * TRANSFERS_MAX;
         for (uint32_t i = 0; i < count; i++) {
             operator_send_to_all(sim, (struct wire_frame){.header = {.kind = WIRE_TRANSFER}});
             sim_run_for(sim, sim->swarm.election_max_ns / 2);
         }
+        release_late_readers(sim, reader_count);
         nodes_set_absent(sim, absent < SIM_NODES_MAX ? 1ull << (absent + 1) % 3 : 0);
         rescue(sim);
     }
@@ -129,7 +196,7 @@ static void settle(struct sim *sim)
 
 /* clang-format off */
 static const char *const states[] = {
-    "rescues", "retentions_differ", "refusals_final", "trims_requested", NULL,
+    "rescues", "retentions_differ", "refusals_final", "trims_requested", "readers_released", NULL,
 };
 /* clang-format on */
 

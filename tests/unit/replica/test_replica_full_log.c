@@ -1,0 +1,208 @@
+/* test_replica_full_log.c: a full log accepts what frees it, whatever has used its reserve. */
+#include "engine/base/time/units.h"
+#include "tests/support/log_space.h"
+
+static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
+                                                  SMALL_DISK_BYTES};
+
+#define BUSY_READER 0u /* It stores its position as often as the log allows. */
+
+/* Ask the leader, also one that accepts no proposals. */
+static void ask_leader(struct world *w, struct wire_frame *frame)
+{
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        if (status_of(w, i).role == RAFT_LEADER) {
+            world_ask(w, i, frame);
+        }
+    }
+    world_run_by(w, 3, WORLD_MS);
+}
+
+static enum wire_position_outcome
+change(struct world *w, enum wire_position_action action, uint32_t reader, uint64_t offset)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_POSITION, .token = 1},
+        .position = {(uint8_t)action, .reader = {offset, {(uint8_t)('0' + reader)}}}};
+    w->position_reply.outcome = WIRE_POSITION_IN_PROGRESS;
+    for (uint32_t i = 0; i < 500 && w->position_reply.outcome == WIRE_POSITION_IN_PROGRESS; i++) {
+        ask_leader(w, &frame);
+    }
+    return (enum wire_position_outcome)w->position_reply.outcome;
+}
+
+/* Store readers at offset 0, and fill the log. Returns its end. */
+static uint64_t fill_before_readers(struct world *w, uint32_t reader_count)
+{
+    (void)world_wait_leader(w);
+    for (uint32_t reader = 0; reader < reader_count; reader++) {
+        assert_int_equal(change(w, WIRE_POSITION_SET, reader, 0), WIRE_POSITION_DONE);
+    }
+    return fill(w, 1000);
+}
+
+/* The reader leaves the first segment, and also tries to return to it. */
+static void use_room_for_positions(struct world *w, uint64_t end)
+{
+    enum wire_position_outcome outcome = WIRE_POSITION_DONE;
+    for (uint32_t i = 0; outcome == WIRE_POSITION_DONE; i++) {
+        assert_true(i < 200);
+        outcome = i % 2 == 0 ? change(w, WIRE_POSITION_SET, BUSY_READER, end)
+                             : change(w, WIRE_POSITION_REWIND, BUSY_READER, 0);
+    }
+    assert_int_equal(outcome, WIRE_POSITION_FULL);
+}
+
+static void use_room_for_elections(struct world *w)
+{
+    for (uint32_t i = 0; world_leader(w) < WORLD_NODES; i++) {
+        assert_true(i < 1000);
+        world_begin_transfer(w, world_leader(w), RAFT_NO_NODE);
+        world_run_by(w, 50, WORLD_MS);
+    }
+}
+
+static void trim_and_append(struct world *w, uint64_t before)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {before}};
+    w->trim_reply.outcome = WIRE_TRIM_IN_PROGRESS;
+    for (uint32_t i = 0; i < 1000 && w->trim_reply.outcome == WIRE_TRIM_IN_PROGRESS; i++) {
+        ask_leader(w, &frame);
+    }
+    assert_int_equal(w->trim_reply.outcome, WIRE_TRIM_DONE);
+    assert_int_equal(fill(w, 10), 10);
+}
+
+/* Every other reader is forgotten. */
+static void release_readers(struct world *w, uint32_t reader_count, uint64_t end)
+{
+    for (uint32_t reader = 0; reader < reader_count; reader++) {
+        enum wire_position_outcome outcome = reader % 2 == 0
+                                                 ? change(w, WIRE_POSITION_SET, reader, end)
+                                                 : change(w, WIRE_POSITION_REMOVE, reader, 0);
+        assert_int_equal(outcome, WIRE_POSITION_DONE);
+    }
+}
+
+static void each_reader_can_leave_the_first_segment_after_a_busy_reader(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    uint64_t end = fill_before_readers(w, READERS_MAX);
+    use_room_for_positions(w, end);
+    assert_int_equal(change(w, WIRE_POSITION_SET, 2, 1), WIRE_POSITION_FULL);
+    release_readers(w, READERS_MAX, end);
+    trim_and_append(w, end);
+    world_close(w);
+}
+
+static void each_reader_can_leave_it_after_any_number_of_elections(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    open_names(w, 200);
+    uint64_t end = fill_before_readers(w, READERS_MAX);
+    use_room_for_positions(w, end);
+    use_room_for_elections(w);
+    release_readers(w, READERS_MAX, end);
+    trim_and_append(w, end);
+    world_close(w);
+}
+
+static void leader_without_room_for_its_term_refuses_other_positions(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    (void)fill_before_readers(w, 1);
+    use_room_for_elections(w);
+    assert_int_equal(change(w, WIRE_POSITION_SET, BUSY_READER, 1), WIRE_POSITION_FULL);
+    assert_int_equal(change(w, WIRE_POSITION_SET, BUSY_READER, 0), WIRE_POSITION_DONE);
+    world_close(w);
+}
+
+static void each_reader_can_leave_it_in_a_log_with_an_age(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        w->retention_age_ns[i] = 3600 * NS_PER_SEC;
+    }
+    world_restart(w, 0);
+    uint64_t end = fill_before_readers(w, READERS_MAX);
+    use_room_for_positions(w, end);
+    use_room_for_elections(w);
+    release_readers(w, READERS_MAX, end);
+    trim_and_append(w, end);
+    world_close(w);
+}
+
+/* A trim within that segment would free nothing on node 2. */
+static void reader_must_leave_the_largest_first_segment_of_any_member(void **state)
+{
+    (void)state;
+    static const uint64_t segments[WORLD_NODES] = {0, 1u << 20, 0};
+    struct world *w = world_open_segments(0, small_disks, segments);
+    while (world_wait_leader(w) == 1) {
+        transfer_away(w);
+    }
+    uint64_t end = fill_before_readers(w, 2);
+    use_room_for_positions(w, end);
+    assert_int_equal(change(w, WIRE_POSITION_SET, 1, 10), WIRE_POSITION_FULL);
+    assert_int_equal(change(w, WIRE_POSITION_SET, 1, 20), WIRE_POSITION_DONE);
+    world_close(w);
+}
+
+static void busy_reader_can_be_forgotten(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    uint64_t end = fill_before_readers(w, 2);
+    use_room_for_positions(w, end);
+    assert_int_equal(change(w, WIRE_POSITION_SET, BUSY_READER, end), WIRE_POSITION_DONE);
+    assert_int_equal(change(w, WIRE_POSITION_REMOVE, BUSY_READER, 0), WIRE_POSITION_DONE);
+    world_close(w);
+}
+
+static void new_retention_frees_a_log_without_any_reserve(void **state)
+{
+    (void)state;
+    for (uint32_t is_age = 0; is_age < 2; is_age++) {
+        struct world *w = world_open_sizes(8192, 0, small_disks);
+        use_room_for_positions(w, fill_before_readers(w, READERS_MAX));
+        use_room_for_elections(w);
+        for (uint32_t i = 0; i < WORLD_NODES; i++) {
+            w->retention_age_ns[i] = is_age ? 2 * NS_PER_SEC : 0;
+        }
+        world_restart(w, is_age ? 0 : 1u << 20);
+        world_run_by(w, 1000, 5 * WORLD_MS);
+        assert_int_equal(fill(w, 10), 10);
+        world_close(w);
+    }
+}
+
+/* Their pages lie within the reserve that every log has. */
+static void sixteen_readers_take_no_room_from_records(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    (void)fill_before_readers(w, 16);
+    uint64_t free_bytes = geometry_of(SMALL_DISK_BYTES).ring_bytes -
+                          status_of(w, world_wait_leader(w)).log_durable_position;
+    assert_true(free_bytes < LOG_RESERVE_BYTES + ENTRY_BYTES_MAX);
+    world_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_reader_can_leave_the_first_segment_after_a_busy_reader),
+        cmocka_unit_test(each_reader_can_leave_it_after_any_number_of_elections),
+        cmocka_unit_test(leader_without_room_for_its_term_refuses_other_positions),
+        cmocka_unit_test(each_reader_can_leave_it_in_a_log_with_an_age),
+        cmocka_unit_test(reader_must_leave_the_largest_first_segment_of_any_member),
+        cmocka_unit_test(busy_reader_can_be_forgotten),
+        cmocka_unit_test(new_retention_frees_a_log_without_any_reserve),
+        cmocka_unit_test(sixteen_readers_take_no_room_from_records),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
