@@ -526,6 +526,16 @@ static void print_readers(const struct result_readers *readers, FILE *out)
     }
 }
 
+/* The verifier also counts the records before the measured load. */
+static void end_verify_line(const struct result *result, FILE *out)
+{
+    if (result->verify.acked > result->counts.acked) {
+        fprintf(out, " (with %" PRIu64 " of the warm-up)",
+                result->verify.acked - result->counts.acked);
+    }
+    fputc('\n', out);
+}
+
 static void print_verify(const struct result *result, FILE *out)
 {
     const struct verify_result *verify = &result->verify;
@@ -539,15 +549,17 @@ static void print_verify(const struct result *result, FILE *out)
     if (result->only_counted) {
         fprintf(out,
                 "count: %" PRIu64 " acknowledged, %" PRIu64 " in the system, %" PRIu64
-                " lost, %" PRIu64 " doubled\n",
+                " lost, %" PRIu64 " doubled",
                 verify->acked, verify->records, verify->lost, verify->duplicated);
+        end_verify_line(result, out);
         return;
     }
     fprintf(out,
             "%s: %" PRIu64 " acknowledged, %" PRIu64 " lost, %" PRIu64 " doubled, %" PRIu64
-            " out of order, %" PRIu64 " damaged\n",
+            " out of order, %" PRIu64 " damaged",
             result->verify_by, verify->acked, verify->lost, verify->duplicated,
             verify->out_of_order, verify->damaged);
+    end_verify_line(result, out);
     if (verify->unread > 0) {
         fprintf(out, "NOT VERIFIED: %" PRIu64 " of them left the log before they were read\n",
                 verify->unread);
@@ -626,6 +638,9 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
         result_print_text(out, "LACKS ", result->lacks[i], "\n");
     }
     print_latency_verdict(result, out, colors);
+    if (is_brief) {
+        result_print_demo_answer(result, out);
+    }
     if (result->reason_count == 0) {
         fprintf(out, "%sRESULT: VALID%s%s%s\n", color(colors, GREEN),
                 result->verify.unread > 0 ? " (not all records were verified)" : "",

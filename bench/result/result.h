@@ -337,6 +337,9 @@ json_t *result_env_json(const struct result_machine *machine);
  * json_dumpf(). Returns false if there is no memory or a write fails. */
 MUST_USE bool result_dump(json_t *value, size_t flags, FILE *out);
 
+/* Print two or three lines for the reader of a demo; none if it is invalid. */
+void result_print_demo_answer(const struct result *result, FILE *out);
+
 /* Print the JSON object, or the report. Both return result_code(), the first also FAULT_INTERNAL.
  */
 MUST_USE int result_print_json(const struct result *result, FILE *out);

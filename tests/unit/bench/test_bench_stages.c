@@ -1,4 +1,4 @@
-/* test_bench_stages.c: the stages by records, and what a report gives as the cause of the tail. */
+/* test_bench_stages.c: the stages by records, and what a report says about the tail. */
 #include "tests/unit/bench/made_up_result.h"
 
 /* Ten seconds with 1,000 records each, which take 300 us. One write takes 400 ms, and so do the
@@ -73,12 +73,33 @@ static void a_stall_is_the_disks_only_if_nothing_else_explains_it(void **state)
     assert_false(stages_find_tail(&result).is_found);
 }
 
+static void the_demo_ends_with_its_answer(void **state)
+{
+    (void)state;
+    histogram_record_many(&floor_commit, 8 * NS_PER_MS, 1000);
+    result.floors.commit = result.floors.commit_outside = &floor_commit;
+    result.verify.acked = 12000;
+    assert_report((const char *[]){"(with 2000 of the warm-up)\n", "A durable commit took 10",
+                                   "floor is 8", " bench sweep\nRESULT: VALID\n", NULL},
+                  "repeat");
+    histogram_record_many(&response, 90 * NS_PER_MS, 500);
+    assert_report((const char *[]){"The median holds", " bench sweep\nRESULT: VALID\n", NULL},
+                  "stall");
+    result.floors.commit = NULL;
+    stall_a_disk(true);
+    assert_report((const char *[]){"no valid floor", "That tail is a stall of the disk", NULL},
+                  "median holds");
+    result.verify.lost = 1;
+    assert_report((const char *[]){"RESULT: INVALID", NULL}, "commit took");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(stages_by_records_show_the_stall_that_sets_the_p99, reset_result),
         cmocka_unit_test_setup(a_stall_that_delays_no_record_is_in_no_percentile, reset_result),
         cmocka_unit_test_setup(a_stall_is_the_disks_only_if_nothing_else_explains_it, reset_result),
+        cmocka_unit_test_setup(the_demo_ends_with_its_answer, reset_result),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
