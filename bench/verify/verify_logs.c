@@ -158,7 +158,9 @@ int verify_logs_open(struct verify_logs *logs,
             *fault = reason;
             return fault_errno(fault);
         }
-        fprintf(stderr, "the verifier cannot read a log file: %s\n", reason.text);
+        if (config->nodes[i].path[0] != '\0') { /* A node on another machine has none here. */
+            fprintf(stderr, "the verifier cannot read a log file: %s\n", reason.text);
+        }
     }
     if (logs->file_count < quorum_of(logs)) {
         return open_reads(logs, mem, fault);
