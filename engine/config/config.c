@@ -354,6 +354,13 @@ uint16_t config_node_port(const struct config_node *node)
     return node->host[0] != '\0' ? node->port : node->address.port;
 }
 
+struct nic_address config_lifeline_address(const struct config_node *node)
+{
+    bool lacks_port = node->lifeline.ipv4 != 0 && node->lifeline.port == 0;
+    return (struct nic_address){node->lifeline.ipv4,
+                                lacks_port ? config_node_port(node) : node->lifeline.port};
+}
+
 /* A `listen` without a port has that of `address`. */
 static void choose_listen_ports(struct config *config)
 {
@@ -374,6 +381,13 @@ static void check_pair(struct parse *parse, uint32_t slot, uint32_t earlier)
         node->port == other->port) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_ADDRESS],
                "[node %u] has the same address as [node %u]", node->id, other->id);
+    }
+    if (node->lifeline.ipv4 != 0 &&
+        nic_address_equal(config_lifeline_address(node), config_lifeline_address(other))) {
+        refuse(parse, parse->key_lines[slot][CONFIG_KEY_NODE_LIFELINE],
+               "[node %u] has the same `lifeline` as [node %u]: give it another address, or a port "
+               "as in IPV4:PORT",
+               node->id, other->id);
     }
     if (config_same_data(node, other)) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_DATA],

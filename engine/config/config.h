@@ -34,6 +34,7 @@ enum config_key {
     CONFIG_KEY_KEYS,
     CONFIG_KEY_ADDRESS,
     CONFIG_KEY_LISTEN,
+    CONFIG_KEY_NODE_LIFELINE,
     CONFIG_KEY_DATA,
     CONFIG_KEY_NODE_SPEC,
     CONFIG_KEY_NET_SPEC,
@@ -62,6 +63,7 @@ struct config_node {
     int host_error;               /* Why the host was not found: an error of getaddrinfo(). */
     uint32_t address_line;        /* The line of `address` in the file. */
     struct nic_address listen;    /* Port 0: the file has none. See config_listen_address(). */
+    struct nic_address lifeline;  /* As typed; zeros: none. See config_lifeline_address(). */
     char data[CONFIG_PATH_BYTES]; /* Absolute, or relative to the working folder; "": none. */
     bool data_is_device;          /* A block device, and not a folder. */
     char data_fault[FAULT_TEXT_BYTES]; /* Why `data` cannot be used, for config_node_of(); or "". */
@@ -125,6 +127,9 @@ config_node_of(const struct config *config, uint32_t id, struct fault *fault);
  * has a single address, so there 0.0.0.0 stands for that of `address`. Port 0: the host was not
  * found. */
 struct nic_address config_listen_address(const struct config_node *node, enum nic_kind kind);
+
+/* The address of its kernel that the node has for lifelines. Port 0: it has no `lifeline`. */
+struct nic_address config_lifeline_address(const struct config_node *node);
 
 /* The port of `address`, also if its host was not found. */
 uint16_t config_node_port(const struct config_node *node);

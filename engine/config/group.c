@@ -2,6 +2,7 @@
 #include "engine/config/group.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -65,6 +66,7 @@ void config_group(const struct config *all, uint32_t group, struct config *one)
         move_port(&one->nodes[i].port, group);
         move_port(&one->nodes[i].address.port, group);
         move_port(&one->nodes[i].listen.port, group);
+        move_port(&one->nodes[i].lifeline.port, group);
         move_data(&one->nodes[i], group);
     }
 }
@@ -73,7 +75,7 @@ static int check_node(const struct config_node *node, uint32_t count, struct fau
 {
     uint32_t port_range = GROUP_PORT_STEP * (count - 1);
     uint32_t port =
-        config_node_port(node) > node->listen.port ? config_node_port(node) : node->listen.port;
+        max_u32(config_node_port(node), max_u32(node->listen.port, node->lifeline.port));
     if (port + port_range > UINT16_MAX) {
         return fault_set(fault, FAULT_USAGE,
                          "group %u of [node %u] would have port %u, because each group adds %u: "

@@ -16,6 +16,7 @@ enum value_kind {
     VALUE_KEYS,
     VALUE_ADDRESS,
     VALUE_LISTEN,
+    VALUE_NODE_LIFELINE,
     VALUE_DATA,
     VALUE_SPEC,
     VALUE_DURABILITY,
@@ -62,6 +63,10 @@ static const struct {
     [CONFIG_KEY_LISTEN] = {"listen", CONFIG_SECTION_NODE, VALUE_LISTEN,
                            "IPV4 or IPV4:PORT, e.g. 0.0.0.0 or 10.0.0.5:7001",
                            .omits_default = true},
+    [CONFIG_KEY_NODE_LIFELINE] = {"lifeline", CONFIG_SECTION_NODE, VALUE_NODE_LIFELINE,
+                                  "IPV4 or IPV4:PORT at which the other nodes reach this node's "
+                                  "kernel, e.g. 192.168.0.5; `on` and `off` belong in [raft]",
+                                  .omits_default = true},
     [CONFIG_KEY_DATA] = {"data", CONFIG_SECTION_NODE, VALUE_DATA, "a path shorter than 512 bytes"},
     [CONFIG_KEY_NODE_SPEC] = {"spec", CONFIG_SECTION_NODE, VALUE_SPEC, NIC_SPEC_FORM},
     [CONFIG_KEY_NET_SPEC] = {"spec", CONFIG_SECTION_NET, VALUE_SPEC, NIC_SPEC_FORM,
@@ -93,8 +98,9 @@ static const struct {
                              .preset = "150ms-300ms"},
     [CONFIG_KEY_HEARTBEAT] = {"heartbeat", CONFIG_SECTION_RAFT, VALUE_DURATION, UNITS_DURATION_FORM,
                               .members = {NUMBER(heartbeat_ns)}, .preset = "15ms"},
-    [CONFIG_KEY_LIFELINE] = {"lifeline", CONFIG_SECTION_RAFT, VALUE_LIFELINE, "on or off",
-                             .preset = "on", .omits_default = true},
+    [CONFIG_KEY_LIFELINE] = {"lifeline", CONFIG_SECTION_RAFT, VALUE_LIFELINE,
+                             "on or off; an address belongs in [node N]", .preset = "on",
+                             .omits_default = true},
     [CONFIG_KEY_DISK_STALL] = {"disk_stall", CONFIG_SECTION_RAFT, VALUE_DURATION,
                                UNITS_DURATION_FORM, .members = {NUMBER(disk_stall_ns)},
                                .preset = "1s"},
@@ -257,6 +263,14 @@ static bool read_listen(const char *value, struct config_node *node)
     return ascii_text(value, plain, sizeof plain) && parse_ipv4_and_port(plain, &node->listen);
 }
 
+static bool read_lifeline(const char *value, struct config_node *node)
+{
+    char plain[CONFIG_HOST_BYTES];
+    ASSERT(node != NULL);
+    return ascii_text(value, plain, sizeof plain) && parse_ipv4_and_port(plain, &node->lifeline) &&
+           node->lifeline.ipv4 != 0;
+}
+
 static bool read_address(const char *value, struct config_node *node)
 {
     char plain[CONFIG_HOST_BYTES + 8];
@@ -396,6 +410,8 @@ bool config_key_set(struct config *config,
         return read_address(value, node);
     case VALUE_LISTEN:
         return read_listen(value, node);
+    case VALUE_NODE_LIFELINE:
+        return read_lifeline(value, node);
     case VALUE_SPEC:
         return read_spec(value, node != NULL ? node->spec : config->spec);
     case VALUE_DURABILITY:
@@ -489,6 +505,10 @@ const char *config_key_value(const struct config *config,
     case VALUE_LISTEN:
         text[0] = '\0';
         return node->listen.port != 0 ? nic_address_text(node->listen, text) : text;
+    case VALUE_NODE_LIFELINE:
+        text[0] = '\0';
+        return node->lifeline.ipv4 != 0 ? nic_address_text(config_lifeline_address(node), text)
+                                        : text;
     case VALUE_DATA:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", node->data);
         break;

@@ -211,6 +211,7 @@ static struct replica_host open_stats(struct node *node)
     };
     const struct replica_host host = node_stats_init(&node->stats, &stats);
     node_port_describe(node, &node->stats.report);
+    lifeline_describe(config->self, &node->stats.report);
     if (config->file->group_count > 1) {
         report_set(&node->stats.report, REPORT_group, config->group);
         report_set(&node->stats.report, REPORT_groups_stopped, 0);
@@ -295,7 +296,7 @@ static int start_lifeline(struct node *node)
     const struct node_config *config = &node->config;
     const struct lifeline_config lifeline = {
         .cluster = config->cluster,
-        .self = config->self->id,
+        .self = config->self,
         .address = config_listen_address(config->self, config->spec->kind),
         .out = node->out,
     };

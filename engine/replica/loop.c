@@ -28,6 +28,7 @@ struct loop_state {
     bool has_more;           /* The last iteration may have left work that a commit waits for. */
     bool disk_stopping;      /* wal_stop_begin() was called. */
     uint64_t stop_due_ns;    /* A replica that stops waits for its successor until then. */
+    uint64_t queried_ns;     /* When replica_query_leader() was last called. */
     uint64_t prefetched_position;
 };
 
@@ -112,7 +113,7 @@ static uint64_t commit_deadline_ns(const struct replica *r)
 static raft_set wanted_reports(const struct replica *r)
 {
     return replica_bootstrap_wanted(r) | replica_levels_wanted(r) | replica_sizes_wanted(r) |
-           replica_full_wanted(r);
+           replica_full_wanted(r) | replica_leader_wanted(r, r->loop->queried_ns);
 }
 
 uint64_t replica_deadline_ns(const struct replica *r)
@@ -314,6 +315,12 @@ void replica_note_gone(struct replica *r, uint8_t node, uint64_t now_ns)
         require_full_iteration(r);
         replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_LEADER_GONE});
     }
+}
+
+void replica_query_leader(struct replica *r, uint64_t now_ns)
+{
+    r->loop->queried_ns = now_ns;
+    require_full_iteration(r);
 }
 
 bool replica_awaits_disk(const struct replica *r)

@@ -249,6 +249,14 @@ uint8_t replica_leader(const struct replica *replica);
  * next iteration begins an election. Wrong evidence costs at most that election. */
 void replica_note_gone(struct replica *replica, uint8_t node, uint64_t now_ns);
 
+/* Ask the leader for a new report, until one arrives. */
+void replica_query_leader(struct replica *replica, uint64_t now_ns);
+
+/* Returns false if the peer has not reported. Otherwise `address` is its report_lifeline(). */
+bool replica_peer_lifeline(const struct replica *replica,
+                           uint8_t peer,
+                           struct nic_address *address);
+
 /* Stop cleanly: accept nothing new, and transfer leadership first, which takes at most one election
  * timeout. Poll until replica_is_stopped(). */
 void replica_stop(struct replica *replica);

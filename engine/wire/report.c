@@ -171,6 +171,11 @@ uint8_t report_elsewhere(const struct report *report, struct nic_address *from)
     return from->port != 0 ? (uint8_t)peer : 0;
 }
 
+struct nic_address report_lifeline(const struct report *report)
+{
+    return parse_address(report_text(report, REPORT_lifeline_at));
+}
+
 void report_set(struct report *report, enum report_item item, uint64_t number)
 {
     ASSERT(is_number(item));

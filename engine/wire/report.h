@@ -125,6 +125,9 @@ struct nic_address report_address(const struct report *report, uint8_t node);
 /* The peer that sends from an unexpected address, and that address. 0: none. */
 uint8_t report_elsewhere(const struct report *report, struct nic_address *from);
 
+/* Where the node listens for lifelines, if that differs from its frames' address; or port 0. */
+struct nic_address report_lifeline(const struct report *report);
+
 void report_set(struct report *report, enum report_item item, uint64_t number);
 
 /* Copies up to STATS_TEXT_MAX bytes, unprintable ones as '?'. NULL and "" become REPORT_NONE. */

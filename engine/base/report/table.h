@@ -62,6 +62,7 @@
     X(keys, accept_plain, TEXT, "The role of senders without a key, or `none`.") \
     X(keys, outdated, NUMBER, \
       "1 while the node refuses its changed key file and keeps its old keys; otherwise absent.") \
+    X(lifeline, at, TEXT, "The address that the node's `lifeline` names; absent without one.") \
     WORD(groups, NUMBER, "Raft groups in the node's file; absent if it has one.", .absent = 1) \
     X(log, age_in_force, NUMBER, "The retention age in nanoseconds if the node leads; 0: none.") \
     X(time, ahead_ns, NUMBER, \
@@ -120,8 +121,8 @@
       "pre-candidate reports only a write in flight.") \
     WORD(lifeline, NUMBER, \
       "The TCP connections that show the end of a leader's process. 0: no fault is known; 1: " \
-      "they are off; 2: the kernel lacks the node's address; 3: the node cannot listen; 4: it " \
-      "cannot connect to its leader.", .absent = 1) \
+      "they are off; 2: the port has its own address, and the node has no `lifeline`; 3: the " \
+      "node cannot listen; 4: it cannot connect to its leader.", .absent = 1) \
     X(program, start_ns, NUMBER, "When the node started, since 1970.", \
       .metric = "node_start_time_seconds") \
     WORD(lists, NUMBER, "The node's further lists of items; bit N is list 128 + N.")

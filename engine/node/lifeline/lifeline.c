@@ -22,7 +22,8 @@ union target {
     struct {
         uint32_t ipv4;
         uint16_t port;
-        uint16_t node;
+        uint8_t node;
+        bool is_named; /* By that node's `lifeline`. */
     };
     uint64_t word;
 };
@@ -33,24 +34,39 @@ static uint64_t greeting_of(const struct lifeline *line, uint8_t node)
     return siphash((struct siphash_key){{line->config.cluster->cluster}}, &node, sizeof node);
 }
 
+static bool is_named(const struct lifeline *line)
+{
+    return line->config.self->lifeline.ipv4 != 0;
+}
+
+static const char *cause_of(const struct lifeline *line, int error)
+{
+    if (line->listener.is_ceded) {
+        return "another program has listened there, and keeps the port until this node restarts";
+    }
+    return error == -EADDRNOTAVAIL && is_named(line)
+               ? "`lifeline` must name an address of this machine's kernel"
+               : strerror(-error);
+}
+
 /* `error` is the negative errno for which the node does not listen, or 0. */
 static void report(struct lifeline *line, int error)
 {
     line->state = error != 0                   ? LIFELINE_NO_LISTENER
                   : line->connector.has_failed ? LIFELINE_NO_CONNECTION
                                                : LIFELINE_WORKS;
+    const struct nic_address own = line->listener.address;
     bool is_ceded = line->listener.is_ceded;
+    char text[NIC_ADDRESS_BYTES];
+    text[strcspn(nic_address_text(own, text), ":")] = '\0';
     if (error != 0 && (error != line->printed_error || is_ceded != line->printed_ceded)) {
         fprintf(line->config.out,
-                "node %u does not listen on TCP port %u: %s. If it crashes as the leader, the "
-                "others wait for the election timeout\n",
-                line->config.self, line->config.address.port,
-                is_ceded ? "another program has listened there, and keeps the port until this "
-                           "node restarts"
-                         : strerror(-error));
+                "node %u does not listen on TCP port %u of %s: %s. If it crashes as the leader, "
+                "the others wait for the election timeout\n",
+                line->config.self->id, own.port, text, cause_of(line, error));
     } else if (error != line->printed_error && line->listener.fd >= 0) {
-        fprintf(line->config.out, "node %u now listens on TCP port %u\n", line->config.self,
-                line->config.address.port);
+        fprintf(line->config.out, "node %u now listens on TCP port %u\n", line->config.self->id,
+                own.port);
     }
     line->printed_error = error;
     line->printed_ceded = is_ceded;
@@ -81,7 +97,10 @@ static void *run(void *context)
         if (fds[FD_WAKE].revents != 0) {
             (void)eventfd_read(line->thread_fd, &(eventfd_t){0});
             const union target target = {.word = line->target};
-            watched = (uint8_t)target.node;
+            watched = target.node;
+            /* Between a management network and that of the frames, the kernel knows the way. */
+            line->connector.own_ipv4 =
+                target.is_named == is_named(line) ? line->listener.address.ipv4 : 0;
             connector_follow(&line->connector, (struct nic_address){target.ipv4, target.port},
                              greeting_of(line, watched));
         }
@@ -101,6 +120,21 @@ static void *run(void *context)
 }
 
 /* ---- The poll loop. ---- */
+
+/* Where a peer listens: by its own report, or else by this node's file. */
+static union target
+target_of(const struct lifeline *line, const struct replica *replica, uint8_t peer)
+{
+    const struct config *cluster = line->config.cluster;
+    struct nic_address named;
+    bool has_reported = replica_peer_lifeline(replica, peer, &named);
+    for (uint32_t i = 0; i < cluster->node_count && !has_reported; i++) {
+        named = cluster->nodes[i].id == peer ? config_lifeline_address(&cluster->nodes[i]) : named;
+    }
+    const struct nic_address address =
+        named.port != 0 ? named : replica_peer_address(replica, peer);
+    return (union target){{address.ipv4, address.port, peer, named.port != 0}};
+}
 
 void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t now_ns)
 {
@@ -122,13 +156,19 @@ void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t 
         return; /* The connection stays, because the same leader may be heard again. */
     }
     union target target = {.word = 0};
-    if (is_needed && line->leader != line->config.self) {
-        const struct nic_address address = replica_peer_address(replica, line->leader);
-        target = (union target){{address.ipv4, address.port, line->leader}};
+    if (is_needed && line->leader != line->config.self->id) {
+        target = target_of(line, replica, line->leader);
+        /* A cluster without the setting needs no query, unless a connection fails. */
+        bool is_failing = line->state == LIFELINE_NO_CONNECTION;
+        if ((is_failing && !line->was_failing) ||
+            (line->leader != before && (is_named(line) || target.is_named))) {
+            replica_query_leader(replica, now_ns);
+        }
+        line->was_failing = is_failing;
     }
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        bool is_peer = i < members->member_count && members->members[i].id != line->config.self;
-        uint32_t ipv4 = is_peer ? replica_peer_address(replica, members->members[i].id).ipv4 : 0;
+        bool is_peer = i < members->member_count && members->members[i].id != line->config.self->id;
+        uint32_t ipv4 = is_peer ? target_of(line, replica, members->members[i].id).ipv4 : 0;
         atomic_store_explicit(&line->listener.members[i], ipv4, memory_order_relaxed);
     }
     if (target.word != line->target || line->leader != before) {
@@ -157,6 +197,15 @@ static void close_descriptors(struct lifeline *line)
     tcp_close(line->loop_fd);
 }
 
+void lifeline_describe(const struct config_node *self, struct report *report)
+{
+    char text[NIC_ADDRESS_BYTES];
+    const struct nic_address named = config_lifeline_address(self);
+    if (named.port != 0) {
+        report_set_text(report, REPORT_lifeline_at, nic_address_text(named, text));
+    }
+}
+
 int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
 {
     line->config = *config;
@@ -167,12 +216,14 @@ int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
     raise_descriptor_limit();
     int probe = tcp_open((struct nic_address){.ipv4 = config->address.ipv4});
     tcp_close(probe);
-    if (probe == -EADDRNOTAVAIL) {
+    if (probe == -EADDRNOTAVAIL && !is_named(line)) {
         line->state = LIFELINE_OWN_ADDRESS;
         return -1;
     }
-    connector_init(&line->connector, config->address.ipv4);
-    listener_open(&line->listener, config->address, greeting_of(line, config->self));
+    const struct nic_address own =
+        is_named(line) ? config_lifeline_address(config->self) : config->address;
+    connector_init(&line->connector, own.ipv4);
+    listener_open(&line->listener, own, greeting_of(line, config->self->id));
     line->thread_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->loop_fd = line->thread_fd < 0 ? -1 : eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->runs = true;

@@ -5,6 +5,9 @@
  * that of its leader (connector.h). A thread of its own does both, so the poll loop only compares
  * two bytes in an iteration. A group with too few voters for a failover does neither.
  *
+ * No kernel answers at a DPDK port's own address, so such a node's `lifeline` names another one. A
+ * follower asks its leader for that address, because its own file may be older than the leader.
+ *
  * The evidence is only a hint (rule B13). So no failure here stops a node: it reports the failure,
  * and the election timeout applies.
  */
@@ -22,8 +25,8 @@
 
 struct lifeline_config {
     const struct config *cluster; /* Of the group. */
-    uint8_t self;
-    struct nic_address address; /* To listen at. */
+    const struct config_node *self;
+    struct nic_address address; /* Where the node receives its frames. */
     FILE *out;
 };
 
@@ -34,6 +37,7 @@ struct lifeline {
     _Atomic bool runs;      /* The thread and the descriptors exist. */
     _Atomic bool is_needed; /* The group has LIFELINE_VOTERS_MIN voters. */
     _Atomic enum lifeline_state state;
+    bool was_failing;        /* The state was LIFELINE_NO_CONNECTION when the loop last looked. */
     _Atomic uint64_t target; /* The node to watch, with its address. */
     struct lifeline_config config;
     pthread_t thread;
@@ -45,7 +49,11 @@ struct lifeline {
     struct lifeline_connector connector;
 };
 
-/* Returns a descriptor that the poll loop must wait for, or -1. */
+/* Add what the other nodes need to know to the node's report. */
+void lifeline_describe(const struct config_node *self, struct report *report);
+
+/* Call this when the node's port is open. Returns a descriptor that the poll loop must wait for,
+ * or -1. */
 int lifeline_start(struct lifeline *line, const struct lifeline_config *config);
 
 /* The followers of this node get their evidence now. Further calls do nothing. */

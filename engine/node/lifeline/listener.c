@@ -3,10 +3,13 @@
 #include "engine/node/lifeline/listener.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/identity/node_mark.h"
 #include "engine/node/lifeline/tcp.h"
 #include "engine/os/file.h"
 
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define BACKLOG      128
@@ -15,6 +18,30 @@
 /* The kernel may still be closing the descriptors of the node's previous process. */
 #define PREDECESSOR_LOOKS   10u
 #define PREDECESSOR_LOOK_NS 25000000u
+
+static int find_fd_min(void)
+{
+    struct folder folder;
+    uint64_t highest = 0;
+    folder_open(&folder, "/proc/self/fd");
+    while (folder_next(&folder)) {
+        highest = max_u64(strtoull(folder.name, NULL, 10), highest);
+    }
+    folder_close(&folder);
+    return (int)highest;
+}
+
+/* Returns the socket's new descriptor. At the limit of descriptors it keeps its low one. */
+static int move_up(const struct lifeline_listener *listener, int fd)
+{
+    int moved =
+        fd >= 0 && fd < listener->fd_min ? fcntl(fd, F_DUPFD_CLOEXEC, listener->fd_min) : -1;
+    if (moved < 0) {
+        return fd;
+    }
+    tcp_close(fd);
+    return moved;
+}
 
 static int listen_at(struct nic_address address)
 {
@@ -65,7 +92,7 @@ void listener_renew(struct lifeline_listener *listener, bool is_needed)
     if (!is_needed || listener->is_ceded || node_mark_port_is_wanted(listener->address.port)) {
         tcp_close(atomic_exchange(&listener->fd, -EADDRINUSE));
     } else if (listener->fd < 0) {
-        listener->fd = listen_at(listener->address);
+        listener->fd = move_up(listener, listen_at(listener->address));
         listener->is_ceded = listener->fd == -EADDRINUSE && !listener->had_port &&
                              has_other_listener(listener->address);
     }
@@ -75,7 +102,8 @@ void listener_open(struct lifeline_listener *listener,
                    struct nic_address address,
                    uint64_t greeting)
 {
-    *listener = (struct lifeline_listener){.address = address, .greeting = greeting, .fd = -EBADF};
+    *listener = (struct lifeline_listener){
+        .address = address, .greeting = greeting, .fd = -EBADF, .fd_min = find_fd_min()};
     for (uint32_t i = 0; i < LISTENER_CONNECTIONS_MAX; i++) {
         listener->connections[i].fd = -1;
     }
@@ -144,6 +172,7 @@ static void accept_one(struct lifeline_listener *listener)
         listener->rests = errno != EAGAIN && errno != ECONNABORTED;
         return;
     }
+    fd = move_up(listener, fd);
     struct listener_connection *slot = choose_slot(listener);
     tcp_close(atomic_exchange(&slot->fd, fd));
     slot->ipv4 = ntohl(from.sin_addr.s_addr);

@@ -3,6 +3,9 @@
  * It reads no input. It accepts any host, because a NAT may hide a member's address. But when it is
  * full, a host that is no member loses a connection first. It must not know threads or Raft.
  *
+ * Linux releases the descriptors of a killed process from the highest down, and a DPDK port can
+ * take 50 ms. So the listener keeps its sockets above all that were open before it.
+ *
  * A port on which another program has listened stays that program's, also while it restarts.
  */
 #ifndef ENGINE_NODE_LIFELINE_LISTENER_H
@@ -28,6 +31,7 @@ struct lifeline_listener {
     struct nic_address address;
     uint64_t greeting;
     _Atomic int fd; /* Or the negative errno for which it does not listen. */
+    int fd_min;     /* For its sockets. */
     bool rests;     /* accept() lacks resources, and waits for listener_renew(). */
     bool had_port;  /* It has listened, so only the exporter, which can ask again, has the port. */
     bool is_ceded;  /* The port is that of another program. */

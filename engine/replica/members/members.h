@@ -80,6 +80,7 @@ struct peer_report {
     uint64_t trim_index;      /* The last entry that an operator has asked it to trim. */
     uint64_t ring_bytes;
     uint64_t segment_bytes;
+    struct nic_address lifeline;
 };
 
 const struct peer_report *replica_peer_report(const struct replica *r, uint8_t peer);
@@ -89,6 +90,8 @@ uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
 raft_set replica_require_reports(struct replica *r, raft_set peers);
 /* The peers to query because their feature levels are needed. */
 raft_set replica_levels_wanted(const struct replica *r);
+/* The leader that this node follows, unless it has reported since that time. */
+raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns);
 /* Query the `wanted` peers if the deadline below has come. Returns the number of frames. */
 uint32_t replica_query_peers(struct replica *r, raft_set wanted);
 uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted);

@@ -60,6 +60,20 @@ raft_set replica_levels_wanted(const struct replica *r)
     return is_required || chooses_level ? stale_peers(r) : 0;
 }
 
+raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns)
+{
+    uint8_t leader = r->context.leader;
+    bool is_wanted = UNLIKELY(r->members->reports[leader].received_ns < since_ns) &&
+                     replica_peer_slot(r, leader) < r->context.peer_count;
+    return is_wanted ? set_of(leader) : 0;
+}
+
+bool replica_peer_lifeline(const struct replica *r, uint8_t peer, struct nic_address *address)
+{
+    *address = replica_peer_report(r, peer)->lifeline;
+    return replica_peer_report(r, peer)->received_ns != 0;
+}
+
 /* ---- Queries. ---- */
 
 void replica_send_query(struct replica *r,
@@ -152,6 +166,7 @@ static void read_stats(const struct wire_frame *stats, struct peer_report *repor
     report->trim_index = report_number_or(&facts, REPORT_log_trim_index, 0);
     report->ring_bytes = report_number_or(&facts, REPORT_log_ring_bytes, 0);
     report->segment_bytes = report_number_or(&facts, REPORT_log_segment_bytes, 0);
+    report->lifeline = report_lifeline(&facts);
 }
 
 void replica_report_receive(struct replica *r, const struct wire_frame *reply)

@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 
+#define OWN_ADDRESS_REMEDY "set `lifeline` in [node N] to an address of the kernel"
+
 /* The candidate saves its vote first, and the voters then save theirs. */
 bool health_note_slow_votes(struct health *health, const struct health_nodes *nodes)
 {
@@ -38,7 +40,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
 {
     static const char *const causes[LIFELINE_STATES] = {
         [LIFELINE_OFF] = "--no-lifelines, `lifeline = off`, or a version before 0.7.0",
-        [LIFELINE_OWN_ADDRESS] = "the DPDK port has its own address",
+        [LIFELINE_OWN_ADDRESS] = ("the DPDK port has its own address: " OWN_ADDRESS_REMEDY),
         [LIFELINE_NO_LISTENER] = "cannot listen: see the node's messages",
         [LIFELINE_NO_CONNECTION] = "no connection to the leader: let firewalls and NATs pass TCP",
     };
@@ -58,7 +60,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
     if ((in[LIFELINE_WORKS] | in[LIFELINE_NO_LISTENER] | in[LIFELINE_NO_CONNECTION]) == 0) {
         bool is_off = in[LIFELINE_OFF] != 0 && answer_has(nodes->leader, REPORT_lifeline);
         health->no_lifelines = in[LIFELINE_OWN_ADDRESS] != 0
-                                   ? "the DPDK ports have their own addresses"
+                                   ? "the DPDK ports have their own addresses: " OWN_ADDRESS_REMEDY
                                : is_off ? "--no-lifelines or `lifeline = off`"
                                         : NULL;
         return;

@@ -100,9 +100,10 @@ is_shown(const struct config *config, const struct config_node *node, enum confi
 /* The file of a group is for clients. They do not use these settings, and 0.1.0 refuses them. */
 static bool is_comment(const struct config *config, enum config_key key)
 {
-    return groups_has_choice() && (key == CONFIG_KEY_LISTEN || key == CONFIG_KEY_WRITE_CACHE ||
-                                   key == CONFIG_KEY_RETENTION_AGE ||
-                                   (key == CONFIG_KEY_RETENTION && config->retention_bytes == 0));
+    return groups_has_choice() &&
+           (key == CONFIG_KEY_LISTEN || key == CONFIG_KEY_NODE_LIFELINE ||
+            key == CONFIG_KEY_WRITE_CACHE || key == CONFIG_KEY_RETENTION_AGE ||
+            (key == CONFIG_KEY_RETENTION && config->retention_bytes == 0));
 }
 
 /* Print a comment after a value: that it is the default, or the address of a host. */

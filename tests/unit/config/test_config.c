@@ -97,7 +97,8 @@ static void unknown_keys_and_sections_are_refused_with_the_allowed_ones(void **s
     (void)state;
     expect_refused(SHORTEST "[storage]\nsise = 1MiB\n", 6,
                    "allowed are size, segment, retention, retention_age, durability");
-    expect_refused(SHORTEST "data = n\nid = 2\n", 6, "allowed are address, listen, data, spec");
+    expect_refused(SHORTEST "data = n\nid = 2\n", 6,
+                   "allowed are address, listen, lifeline, data, spec");
     expect_refused(SHORTEST "[disk]\n", 5, "unknown section [disk]; allowed are [cluster]");
     expect_refused(SHORTEST "[node]\n", 5, "unknown section");
     expect_refused(SHORTEST "[nodes]\n", 5, "a node's number is 1 to 63");
@@ -347,7 +348,7 @@ static void written_configuration_is_parsed_back_to_the_same_values(void **state
               "write_cache=protected\n"
               "[net]\nspec=af_packet:veth0\n"
               "[node 63]\naddress=10.1.2.3:65535\nspec=af_xdp:veth1,q=2\ndata=/srv/n 1\n"
-              "listen=0.0.0.0\n[cluster]\nid=ABCdef\nkeys=/etc/my keys\n");
+              "listen=0.0.0.0\nlifeline=10.9.9.9:65535\n[cluster]\nid=ABCdef\nkeys=/etc/my keys\n");
     char text[4096] = "";
     char value[CONFIG_VALUE_BYTES];
     const char *section = "";

@@ -172,6 +172,47 @@ static void a_listen_that_cannot_work_is_refused(void **state)
     }
 }
 
+static void each_group_has_its_own_port_at_the_address_of_the_lifelines(void **state)
+{
+    (void)state;
+    static const char *const forms[][2] = {
+        {"", "0.0.0.0:0"},
+        {"lifeline = 192.168.0.2# management", "192.168.0.2:7102"},
+        {"LifeLine=\"192.168.0.2:9000\" ; port\r", "192.168.0.2:9100"},
+    };
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+        struct config config;
+        struct fault fault = {0};
+        char text[256];
+        snprintf(text, sizeof text, NODES "%s\n", forms[i][0]);
+        assert_int_equal(parse(&config, "groups = 2", text, &fault), 0);
+        config_group(&config, 1, &config);
+        assert_string_equal(nic_address_text(config_lifeline_address(&config.nodes[1]), text),
+                            forms[i][1]);
+    }
+}
+
+static void a_lifeline_that_cannot_work_is_refused(void **state)
+{
+    (void)state;
+    static const char *const values[] = {
+        "",
+        "off",
+        "0.0.0.0",
+        "1.2.3.4:0",
+        "db1",
+        "1.2.3.4/24",
+        "1.2.3.4:65500",
+        "1.2.3.4\n[node 3]\naddress = db3:7002\nlifeline = 1.2.3.4"};
+    for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+        struct config config;
+        struct fault fault = {0};
+        char text[256];
+        snprintf(text, sizeof text, NODES "lifeline = %s\n", values[i]);
+        assert_int_equal(parse(&config, "groups = 2", text, &fault), -EINVAL);
+    }
+}
+
 static void nodes_behind_one_nat_may_have_the_same_folder_and_listen(void **state)
 {
     (void)state;
@@ -193,6 +234,8 @@ int main(void)
         cmocka_unit_test(keys_spread_evenly_and_move_only_to_a_new_group),
         cmocka_unit_test(each_group_listens_on_its_own_port),
         cmocka_unit_test(a_listen_that_cannot_work_is_refused),
+        cmocka_unit_test(each_group_has_its_own_port_at_the_address_of_the_lifelines),
+        cmocka_unit_test(a_lifeline_that_cannot_work_is_refused),
         cmocka_unit_test(nodes_behind_one_nat_may_have_the_same_folder_and_listen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

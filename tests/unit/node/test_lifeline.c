@@ -6,6 +6,8 @@
 #include "engine/node/lifeline/tcp.h"
 #include "tests/support/cmocka.h"
 
+#include <fcntl.h>
+
 #define GREETING    77u
 #define MEMBER_IPV4 (INADDR_LOOPBACK + 1)
 #define PATIENCE_MS 60000
@@ -245,6 +247,15 @@ static void listener_takes_a_port_that_was_only_the_source_of_a_connection(void 
     assert_true(listener.fd >= 0);
 }
 
+static void sockets_are_released_before_a_port_although_lower_descriptors_are_free(void **state)
+{
+    int port = fcntl(follower.fd, F_DUPFD, follower.fd + 20);
+    (void)close_both(state);
+    (void)open_both(state);
+    assert_true(listener.fd > port && listener.connections[0].fd > port);
+    tcp_close(port);
+}
+
 enum service { SERVICE_WAITS, SERVICE_SPEAKS, SERVICE_CLOSES, SERVICE_RESETS, SERVICES };
 
 /* Let the next attempt meet such a service. Returns the pause that follows. */
@@ -325,6 +336,9 @@ int main(void)
             close_both),
         cmocka_unit_test_setup_teardown(greeting_ends_the_back_off_and_refusals_cause_none,
                                         open_both, close_both),
+        cmocka_unit_test_setup_teardown(
+            sockets_are_released_before_a_port_although_lower_descriptors_are_free, open_both,
+            close_both),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

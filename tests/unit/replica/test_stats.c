@@ -23,6 +23,9 @@ static int set_up(void **state)
     sent = (struct report){.store = 1, .incarnation = 1};
     for (uint32_t item = 0; item < REPORT_ITEMS; item++) {
         enum report_type type = report_rows[item].type;
+        if (item == REPORT_port_rx_buffer_bytes) {
+            continue; /* A node has either the facts of `udp`, or the more numerous ones of DPDK. */
+        }
         if (type == REPORT_TYPE_TEXT) {
             report_set_text(&sent, item, report_rows[item].name);
         } else if (type != REPORT_TYPE_ADDRESSES) {
@@ -33,6 +36,8 @@ static int set_up(void **state)
         report_set_address(&sent, (uint8_t)(NODE_ID_MAX - i), longest_address);
     }
     report_set_elsewhere(&sent, NODE_ID_MAX, longest_address);
+    report_set_text(&sent, REPORT_lifeline_at,
+                    nic_address_text(longest_address, (char[NIC_ADDRESS_BYTES]){0}));
     report_set_text(&sent, REPORT_keys_send, "authenticated");
     report_set(&sent, REPORT_lists, 1);
     report_begin(&report, REPORT_ALL);
@@ -119,11 +124,12 @@ static void every_item_arrives_once(void **state)
         const struct wire_frame reply = exchange();
         report_receive(&report, &reply, &list); /* The network has repeated it. */
     }
-    assert_int_equal(list.count, REPORT_ITEMS - 1 + NODES_MAX);
+    assert_int_equal(list.count, REPORT_ITEMS - 2 + NODES_MAX);
     assert_memory_equal(report.is_present, sent.is_present, sizeof sent.is_present);
     assert_memory_equal(report.numbers, sent.numbers, sizeof sent.numbers);
     assert_string_equal(report_text(&report, REPORT_host_cpu), "host.cpu");
     assert_true(nic_address_equal(report_address(&report, NODE_ID_MAX), longest_address));
+    assert_true(nic_address_equal(report_lifeline(&report), longest_address));
     assert_int_equal(report_address(&report, 1).port, 0);
     struct nic_address from;
     assert_int_equal(report_elsewhere(&report, &from), NODE_ID_MAX);
