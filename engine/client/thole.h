@@ -549,6 +549,9 @@ int thole_unlock(struct thole *client);
  * Older records have THOLE_NO_TIME, which counts as earlier than any time. */
 #define THOLE_NO_TIME 0u
 
+/* A value for thole_reader_expect(). */
+#define THOLE_NO_FINGERPRINT 0u
+
 /* Parse a time as `thole read --since` does: "10min", "yesterday", "2026-12-28 14:30 UTC". A local
  * time that occurs twice means its first occurrence. Returns 0, or -EINVAL and fills `error` if
  * given. */
@@ -608,6 +611,22 @@ int thole_reader_open(struct thole *client,
                       const struct thole_range *range,
                       struct thole_reader **reader);
 
+/* A number that stands for a record's time and bytes. It is the same on every node and in every
+ * version, and also after a restore or a recovery. It is never THOLE_NO_FINGERPRINT. */
+uint64_t thole_fingerprint(uint64_t time_ns, const void *data, size_t bytes);
+
+/* Name the record before the offset range.from by its fingerprint, right after thole_reader_open().
+ * The reader then fails with -ESTALE, before it returns bounds or records, if the log has another
+ * record there or ends before range.from. So a program that saves the fingerprint with its offset
+ * notices a restore or a recovery that has lost records. THOLE_NO_FINGERPRINT names no record.
+ *
+ * If the log starts exactly at range.from, there is no record to compare, and the read continues.
+ * `start` of the bounds shows that. If the log starts later, the reader fails with -ERANGE.
+ *
+ * Returns 0; -EBUSY if the client has polled for this reader; or -EINVAL if range.from is 0,
+ * THOLE_START or THOLE_END. */
+int thole_reader_expect(struct thole_reader *reader, uint64_t fingerprint);
+
 /* Wait up to `timeout_ms` (-1: without limit) for the next record. After a record with `continues`
  * the next call neither waits nor fails, unless range.count ends there. The records of a batch stay
  * valid until the call after its last record.
@@ -619,7 +638,7 @@ int thole_reader_open(struct thole *client,
  *     -EACCES, -EINTR, -EBUSY in a callback
  *     -ERANGE        the next record is trimmed, or after the end of the log without `follow`
  *     -ESTALE        the cluster was formatted anew since this client has read its log, or the log
- *                    has lost committed records
+ *                    has lost committed records, or has another history: see thole_reader_expect()
  *     -EMSGSIZE      range.large is not set, and the next record is large, or the part of its batch
  *                    that lies within the range
  *

@@ -1,7 +1,8 @@
 /* thole_read.c: advances the readers of the public library, by fetch.h.
  *
- * A reader first determines where the log and its period start and end, and then fetches its range
- * into its queue. thole_reader.c has the calls of the program.
+ * A reader first determines where the log and its period start and end, and compares the record
+ * that its program has named. Then it fetches its range into its queue. thole_reader.c has the
+ * calls of the program.
  */
 #include "engine/client/thole_reader.h"
 
@@ -45,11 +46,25 @@ static bool passes_period(struct thole_reader *reader, const struct fetch_record
     return true;
 }
 
+/* The reader has fetched this record for itself, not for its program. */
+__attribute__((cold, noinline)) static void examine_record(struct thole_reader *reader,
+                                                           const struct fetch_record *record)
+{
+    if (reader->state == READING_PREVIOUS) {
+        reader->meets_untimed = record->time_ns == 0;
+    } else if (record->payload == NULL) {
+        reader->meets_large = true;
+    } else if (thole_fingerprint(record->time_ns, record->payload, record->bytes) ==
+               reader->fingerprint) {
+        reader->fingerprint = THOLE_NO_FINGERPRINT;
+    }
+}
+
 static void receive_record(void *context, const struct fetch_record *record)
 {
     struct thole_reader *reader = context;
-    if (UNLIKELY(reader->state == READING_PREVIOUS)) {
-        reader->meets_untimed = record->time_ns == 0;
+    if (UNLIKELY(reader->state == READING_PREVIOUS || reader->state == READING_NAMED)) {
+        examine_record(reader, record);
         return;
     }
     if (!passes_period(reader, record)) {
@@ -98,6 +113,16 @@ static void finish_at_large(struct thole_reader *reader)
     finish(reader, -EMSGSIZE);
 }
 
+static void finish_trimmed(struct thole_reader *reader, uint64_t offset)
+{
+    const struct fetch_view *view = &reader->fetch.view;
+    fault_set(&reader->fault, FAULT_FAILED,
+              "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
+              ". Continue from there",
+              offset, view->node, view->start_offset);
+    finish(reader, -ERANGE);
+}
+
 /* The client's fault explains the error. */
 static void interrupt(struct thole_reader *reader, int error)
 {
@@ -118,7 +143,8 @@ static void begin(struct thole_reader *reader, uint64_t now_ns)
     const struct fetch_config config = {
         .node = (uint8_t)reader->range.node,
         .linearizable = reader->range.linearizable,
-        .expected_end = starts_at_offset(reader) ? reader->range.from : 0,
+        .expected_end =
+            max_u64(starts_at_offset(reader) ? reader->range.from : 0, reader->named_end),
         .follows = reader->range.follow,
         .timeout_ns = reader->client->timeout_ns,
         .receive = receive_record,
@@ -189,6 +215,62 @@ static void seek(struct thole_reader *reader, enum reading_state state, uint64_t
     fetch_seek(&reader->fetch, min_u64(time_ns, TIME_NS_MAX));
 }
 
+static void report_bounds(struct thole_reader *reader)
+{
+    reader->bounds.size = sizeof reader->bounds;
+    reader->client->read_log = reader->fetch.log;
+    reader->state = READING_READY;
+    note_event(reader);
+    if (reader->wants_records) {
+        begin_range(reader);
+    }
+}
+
+static void finish_other_history(struct thole_reader *reader, const char *what, uint64_t offset)
+{
+    fault_set(&reader->fault, FAULT_FAILED,
+              "the log has another history than the one that was read up to offset %" PRIu64
+              ": %s %" PRIu64 ". It was restored, recovered or formatted anew, or this is another "
+              "cluster or group. Discard what was derived from the old records, and read this log "
+              "from its start",
+              reader->named_end, what, offset);
+    finish(reader, -ESTALE);
+}
+
+/* The leader has confirmed any end of the log below the named record. */
+static void fetch_named(struct thole_reader *reader)
+{
+    if (reader->bounds.end < reader->named_end) {
+        finish_other_history(reader, "it ends at offset", reader->bounds.end);
+        return;
+    }
+    reader->state = READING_NAMED;
+    fetch_range(&reader->fetch, reader->named_end - 1, reader->named_end);
+}
+
+/* A trim may end exactly at a reader's offset, as when an age empties a quiet log. That reader has
+ * missed no record, so it continues without the comparison. */
+static void judge_named(struct thole_reader *reader)
+{
+    const struct fetch *fetch = &reader->fetch;
+    if (fetch->ended == FETCH_TRIMMED && fetch->view.start_offset > reader->named_end) {
+        finish_trimmed(reader, reader->named_end);
+    } else if (fetch->ended == FETCH_TRIMMED) {
+        reader->bounds.start = reader->named_end;
+        reader->bounds.period_start = max_u64(reader->bounds.period_start, reader->named_end);
+        reader->bounds.period_end = max_u64(reader->bounds.period_end, reader->named_end);
+        report_bounds(reader);
+    } else if (fetch->ended != FETCH_ACTIVE) {
+        finish_stale(reader);
+    } else if (reader->meets_large) {
+        finish_at_large(reader);
+    } else if (reader->fingerprint != THOLE_NO_FINGERPRINT) {
+        finish_other_history(reader, "it has another record at offset", reader->named_end - 1);
+    } else {
+        report_bounds(reader);
+    }
+}
+
 /* The fetch has found the view, an end of the period, or the record before it. */
 static void continue_view(struct thole_reader *reader)
 {
@@ -220,14 +302,10 @@ static void continue_view(struct thole_reader *reader)
     } else if (reader->state != READING_VIEW && !has_previous && found > bounds->start) {
         reader->state = READING_PREVIOUS;
         fetch_range(&reader->fetch, found - 1, found);
+    } else if (reader->fingerprint != THOLE_NO_FINGERPRINT) {
+        fetch_named(reader);
     } else {
-        bounds->size = sizeof *bounds;
-        reader->client->read_log = fetch->log;
-        reader->state = READING_READY;
-        note_event(reader);
-        if (reader->wants_records) {
-            begin_range(reader);
-        }
+        report_bounds(reader);
     }
 }
 
@@ -254,12 +332,7 @@ static void end_range(struct thole_reader *reader)
         reader->bounds.may_lack_records = reader->range.since_ns != 0;
         set_counted_range(reader, fetch->view.start_offset);
     } else {
-        fault_set(&reader->fault, FAULT_FAILED,
-                  "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
-                  ". Continue from there",
-                  fetch->offset - (reader->queue.count - reader->queue.whole), fetch->view.node,
-                  fetch->view.start_offset);
-        finish(reader, -ERANGE);
+        finish_trimmed(reader, fetch->offset - (reader->queue.count - reader->queue.whole));
     }
 }
 
@@ -310,7 +383,9 @@ static uint32_t step(struct thole_reader *reader, uint64_t now_ns)
         }
         return work;
     }
-    if (reader->state != READING_RANGE) {
+    if (reader->state == READING_NAMED) {
+        judge_named(reader);
+    } else if (reader->state != READING_RANGE) {
         continue_view(reader);
     } else if (reader->meets_large) {
         finish_at_large(reader);

@@ -2,6 +2,7 @@
 #include "engine/client/thole_reader.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/crc.h"
 #include "engine/base/text/date.h"
 
 #include <errno.h>
@@ -159,6 +160,30 @@ int thole_reader_open(struct thole *client,
     opened->log = known.from < THOLE_END ? client->read_log : 0;
     opened->next = client->readers;
     client->readers = opened;
+    return 0;
+}
+
+/* Programs store the result, so the formula must never change. Records of one entry share their
+ * time, and old ones have none, so the bytes count too. A restore changes terms and sessions. */
+uint64_t thole_fingerprint(uint64_t time_ns, const void *data, size_t bytes)
+{
+    const uint64_t fingerprint = time_ns ^ ((uint64_t)crc32c(0, data, bytes) << 32 | bytes);
+    return fingerprint != THOLE_NO_FINGERPRINT ? fingerprint : UINT64_MAX;
+}
+
+int thole_reader_expect(struct thole_reader *reader, uint64_t fingerprint)
+{
+    if (reader->state != READING_NEW) {
+        return thole_fail(reader->client, -EBUSY, "the reader has begun: open another one");
+    }
+    if (fingerprint != THOLE_NO_FINGERPRINT &&
+        (reader->range.from == 0 || reader->range.from >= THOLE_END)) {
+        return thole_fail(reader->client, -EINVAL,
+                          "a fingerprint names the record before the first one, so the read must "
+                          "begin at an offset above 0");
+    }
+    reader->fingerprint = fingerprint;
+    reader->named_end = fingerprint != THOLE_NO_FINGERPRINT ? reader->range.from : 0;
     return 0;
 }
 

@@ -15,6 +15,7 @@ enum reading_state {
     READING_SINCE,    /* It looks for the start of its period, ... */
     READING_UNTIL,    /* ... and for the end. */
     READING_PREVIOUS, /* It reads the record before the first offset that it has found. */
+    READING_NAMED,    /* It reads the record that thole_reader_expect() has named. */
     READING_READY,    /* It has its bounds, and the program has not asked for a record. */
     READING_RANGE,
     READING_OVER,
@@ -45,6 +46,8 @@ struct thole_reader {
     uint32_t log;         /* In which range.from is valid; 0: any. */
     uint64_t end;         /* Of the range. While the queue is full, fetch.end is lower. */
     uint64_t early_count; /* It begins when this many early outcomes of its client have ended. */
+    uint64_t named_end;   /* The offset after the named record; 0: there is none. */
+    uint64_t fingerprint; /* Of that record, until the log is known to have it. */
 
     /* thole_reader_open() zeroes only what comes before. */
     struct fetch fetch;

@@ -18,7 +18,7 @@ SECTIONS = {
     "Results": ["Record", "Bounds", "Session", "Status", "Node"],
     "Exceptions": ["Error", "NotCommitted", "Refused", "TooManyNames", "Unknown", "Unconfirmed",
                    "Unnoticed"],
-    "Functions": ["group_of_key", "version"],
+    "Functions": ["fingerprint", "group_of_key", "version"],
     "Constants": ["START", "END", "OUTCOMES", "REASONS", "ROLES", "FORGOTTEN", "NO_OFFSET",
                   "GROUPS_MAX"],
     "Types of arguments": ["Data", "Time", "Key", "ConfigPath"],

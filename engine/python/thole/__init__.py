@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING
 from ._client import Append, Client, Lock, group_of_key, version
 from ._connection import COMPLETIONS_AT_ONCE
 from ._native import STRUCTURES
-from ._reader import DATA_HELD_MAX, RECORDS_HELD_MAX
+from ._reader import DATA_HELD_MAX, RECORDS_HELD_MAX, fingerprint
 from ._reads import Records
 from ._requests import SESSION_WAIT_S
 from ._times import Time
@@ -52,7 +52,7 @@ __all__ = [
     "Append", "AsyncClient", "AsyncLock", "AsyncRecords", "Client", "END", "Error", "FORGOTTEN",
     "GROUPS_MAX", "Lock", "NO_OFFSET", "Node", "NotCommitted", "OUTCOMES", "REASONS", "ROLES",
     "Record", "Records", "Refused", "START", "Session", "Status", "Time", "TooManyNames", "Unknown",
-    "Bounds", "Unconfirmed", "Unnoticed", "group_of_key", "version",
+    "Bounds", "Unconfirmed", "Unnoticed", "fingerprint", "group_of_key", "version",
     # Details of the implementation that programs of earlier versions could import.
     "COMPLETIONS_AT_ONCE", "DATA_HELD_MAX", "RECORDS_HELD_MAX", "SESSION_WAIT_S", "STRUCTURES",
     "WAIT_MS",

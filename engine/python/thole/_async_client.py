@@ -308,10 +308,10 @@ class AsyncClient:
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
              linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None) -> AsyncRecords:
+             until: Optional[Time] = None, previous: int = 0) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._get_driver, Reader(
-            range_of(start, count, last, follow, linearizable, node, since, until)))
+            range_of(start, count, last, follow, linearizable, node, since, until), previous))
 
     def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
              node: int = 0, since: Optional[Time] = None,

@@ -404,7 +404,8 @@ class Client:
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
              linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None, timeout: Optional[float] = None) -> Records:
+             until: Optional[Time] = None, timeout: Optional[float] = None,
+             previous: int = 0) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
         `last` records before that, and ends after `count` records or at the committed end. With
         `follow` it waits there for further records. `timeout` limits each wait. The read begins
@@ -415,8 +416,13 @@ class Client:
 
         Raises Error with errno.ERANGE if the log does not have the offset, and with errno.ESTALE if
         the nodes serve another log than the one that this client has read before: read the new one
-        from START."""
-        reader = Reader(range_of(start, count, last, follow, linearizable, node, since, until))
+        from START.
+
+        `previous` is the fingerprint() of the record before `start`, or 0. The read then also
+        raises errno.ESTALE if the log has another record there, or ends before `start`. If just
+        that record is trimmed, the read continues with a warning."""
+        reader = Reader(range_of(start, count, last, follow, linearizable, node, since, until),
+                        previous)
         return Records(collections.deque.popleft,
                        Queues(self._waiting, self._latest, reader, timeout))
 

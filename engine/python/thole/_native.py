@@ -210,6 +210,8 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_parse_time": (ctypes.c_int, [ctypes.c_char_p, ctypes.POINTER(ctypes.c_uint64),
                                         ctypes.POINTER(Error)]),
     "thole_reader_open": (ctypes.c_int, [Handle, ctypes.POINTER(Range), ctypes.POINTER(Part)]),
+    "thole_fingerprint": (ctypes.c_uint64, [ctypes.c_uint64, ctypes.c_char_p, ctypes.c_size_t]),
+    "thole_reader_expect": (ctypes.c_int, [Part, ctypes.c_uint64]),
     "thole_reader_meets_untimed": (ctypes.c_bool, [Part]),
     "thole_reader_bounds": (ctypes.c_int, [Part, ctypes.POINTER(Bounds), ctypes.c_int]),
     "thole_reader_copy": (ctypes.c_int, [Part, ctypes.c_uint64, ctypes.POINTER(Buffer),

@@ -15,7 +15,7 @@ from ._arguments import UINT64_MAX, flag_of, number_of
 from ._connection import Connection
 from ._native import NO_POLL, library
 from ._times import Time, nanoseconds
-from ._values import END, NODE_ID_MAX, START, Bounds, InvalidValue, Record, Unnoticed
+from ._values import END, NODE_ID_MAX, START, Bounds, InvalidType, InvalidValue, Record, Unnoticed
 
 # What a read fetches at once, until it meets a larger batch.
 RECORDS_HELD_MAX = 1024
@@ -42,6 +42,14 @@ def range_of(start: int, count: int, last: int, follow: bool, linearizable: bool
         number_of("last", last, UINT64_MAX), number_of("count", count, UINT64_MAX), since_ns,
         until_ns, number_of("node", node, NODE_ID_MAX), flag_of("follow", follow),
         flag_of("linearizable", linearizable), True)
+
+
+def fingerprint(record: Record) -> int:
+    """A number of 64 bits, never 0, that stands for the record's time and bytes. It stays the same
+    after a restore or a recovery. Save it with your offset, for `previous` of read()."""
+    if not isinstance(record, Record):
+        raise InvalidType(errno.EINVAL, f"`record` must be a Record, not {type(record).__name__}")
+    return int(library.thole_fingerprint(record.time_ns or 0, record.data, len(record.data)))
 
 
 def _warn_trimmed(start: int) -> None:
@@ -96,10 +104,12 @@ class _Room:
 class Reader:
     """It holds whole batches, and gets further ones when the caller has removed all records."""
 
-    def __init__(self, wanted: _native.Range) -> None:
+    def __init__(self, wanted: _native.Range, previous: int) -> None:
         self.held = _Held(collections.deque(), 0)
         self.is_over = False
         self._wanted = wanted
+        self._previous = number_of("previous", previous, UINT64_MAX)
+        self._is_named = previous == 0  # Whether libthole knows `_previous`.
         self._may_warn = wanted.since_ns != 0
         self._part = _native.Part()
         self._bounds = _native.Bounds(ctypes.sizeof(_native.Bounds))
@@ -115,6 +125,8 @@ class Reader:
             connection.adopt(self, library.thole_reader_close, self._part)
             self._note(connection,
                        connection.call_held(library.thole_reader_open, self._wanted, self._part))
+        if not self._is_named and not self.has_stopped():
+            self._name_previous(connection)
         if not self.has_stopped():
             result = connection.call_part(library.thole_reader_bounds, self._part, self._bounds,
                                           NO_POLL)
@@ -124,7 +136,20 @@ class Reader:
                     and connection.call_part(library.thole_reader_meets_untimed, self._part) == 1):
                 warnings.warn("the period may be wrong: records from before feature level 4 have "
                               "no time, and count as older than any", Unnoticed)
+            if (self._has_bounds and not had_bounds and self._previous != 0
+                    and self._bounds.start == self._wanted.from_):
+                warnings.warn("the log may have another history: the record that `previous` names "
+                              "is trimmed", Unnoticed)
         return self._has_bounds or self.has_stopped()
+
+    def _name_previous(self, connection: Connection) -> None:
+        result = connection.call_part(library.thole_reader_expect, self._part, self._previous)
+        if result == -errno.EBUSY:  # A signal handler has let the client poll since the opening.
+            connection.close_part(library.thole_reader_close, self._part)
+            self.has_bounds(connection)
+        else:
+            self._note(connection, result)
+            self._is_named = True
 
     def has_news(self, connection: Connection) -> bool:
         """Fetch records if none are held. Returns whether there are some, an error or the end."""

@@ -9,7 +9,10 @@ use std::{mem, ptr, slice};
 /// What to read. An offset converts to the range from there to the committed end.
 #[derive(Clone, Copy, Debug)]
 #[must_use]
-pub struct Range(sys::thole_range);
+pub struct Range {
+    raw: sys::thole_range,
+    previous: u64,
+}
 
 impl From<u64> for Range {
     fn from(offset: u64) -> Self {
@@ -20,13 +23,15 @@ impl From<u64> for Range {
 
 impl Range {
     fn new(from: u64, last: u64) -> Self {
-        Self(sys::thole_range {
+        let raw = sys::thole_range {
             size: mem::size_of::<sys::thole_range>(),
             from,
             last,
             large: true,
             ..Default::default()
-        })
+        };
+        let previous = sys::THOLE_NO_FINGERPRINT;
+        Self { raw, previous }
     }
 
     /// All records that are not trimmed.
@@ -41,37 +46,45 @@ impl Range {
 
     /// At most this many records.
     pub fn count(mut self, count: NonZeroU64) -> Self {
-        self.0.count = count.get();
+        self.raw.count = count.get();
         self
     }
 
     /// Only records with at least this time.
     pub fn since(mut self, time: SystemTime) -> Self {
-        self.0.since_ns = nanoseconds(time.duration_since(UNIX_EPOCH).unwrap_or_default());
+        self.raw.since_ns = since_epoch_ns(time);
         self
     }
 
     /// Only records with an earlier time.
     pub fn until(mut self, time: SystemTime) -> Self {
-        self.0.until_ns = nanoseconds(time.duration_since(UNIX_EPOCH).unwrap_or_default());
+        self.raw.until_ns = since_epoch_ns(time);
         self
     }
 
     /// Reads from this node.
     pub fn node(mut self, node: u32) -> Self {
-        self.0.node = node;
+        self.raw.node = node;
         self
     }
 
     /// Waits for further records at the end of the log.
     pub fn follow(mut self) -> Self {
-        self.0.follow = true;
+        self.raw.follow = true;
         self
     }
 
     /// Includes every record that was acknowledged to any client before the read began.
     pub fn linearizable(mut self) -> Self {
-        self.0.linearizable = true;
+        self.raw.linearizable = true;
+        self
+    }
+
+    /// Names the record before the range's offset by its [fingerprint](Record::fingerprint), or none
+    /// by 0. The read fails with `ESTALE` if the log has another record there, or ends before the
+    /// offset. If the [log](Bounds::log) starts just at the offset, the read continues unchecked.
+    pub fn previous(mut self, fingerprint: u64) -> Self {
+        self.previous = fingerprint;
         self
     }
 }
@@ -94,6 +107,21 @@ pub struct Record<Data = Vec<u8>> {
     pub continues: bool,
     /// Its bytes.
     pub data: Data,
+}
+
+impl<Data: AsRef<[u8]>> Record<Data> {
+    /// A number that stands for its time and bytes, and is never 0. It stays the same after a
+    /// restore or a recovery. Save it with your offset, for [`Range::previous`].
+    pub fn fingerprint(&self) -> u64 {
+        let time_ns = self.time.map_or(sys::THOLE_NO_TIME, since_epoch_ns);
+        let data = self.data.as_ref();
+        // SAFETY: the call only reads the slice.
+        unsafe { sys::thole_fingerprint(time_ns, data.as_ptr(), data.len()) }
+    }
+}
+
+fn since_epoch_ns(time: SystemTime) -> u64 {
+    nanoseconds(time.duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 /// What a reader has found when it began.
@@ -134,10 +162,12 @@ impl Client {
     pub fn read(&self, range: impl Into<Range>) -> Result<Reader<'_>> {
         let (range, mut raw) = (range.into(), ptr::null_mut());
         // SAFETY: the reader borrows the client, so it stays on its thread and closes before it.
-        let result = unsafe { sys::thole_reader_open(self.handle.raw, &range.0, &mut raw) };
-        self.handle
-            .check(result)
-            .map(|_| Reader { client: self, raw })
+        let result = unsafe { sys::thole_reader_open(self.handle.raw, &range.raw, &mut raw) };
+        self.handle.check(result)?;
+        let reader = Reader { client: self, raw };
+        // SAFETY: the reader is open.
+        let result = unsafe { sys::thole_reader_expect(raw, range.previous) };
+        self.handle.check(result).map(|_| reader)
     }
 }
 

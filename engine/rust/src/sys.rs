@@ -59,6 +59,7 @@ header! {
     const THOLE_END: u64 = u64::MAX - 1;
     const THOLE_NO_POLL: c_int = -2;
     const THOLE_NO_TIME: u64 = 0;
+    const THOLE_NO_FINGERPRINT: u64 = 0;
 
     const THOLE_COMMITTED: u32 = 0;
     const THOLE_REFUSED: u32 = 1;
@@ -262,6 +263,8 @@ extern "C" {
         timeout_ms: c_int,
     ) -> c_int;
     pub fn thole_reader_meets_untimed(reader: *mut thole_reader) -> bool;
+    pub fn thole_fingerprint(time_ns: u64, data: *const u8, bytes: usize) -> u64;
+    pub fn thole_reader_expect(reader: *mut thole_reader, fingerprint: u64) -> c_int;
     pub fn thole_reader_close(reader: *mut thole_reader);
 
     pub fn thole_request_begin(

@@ -82,6 +82,24 @@ fn batches_conditions_ranges_and_positions_work() -> thole::Result<()> {
 }
 
 #[test]
+fn a_read_fails_unless_the_log_has_the_record_that_it_names() -> thole::Result<()> {
+    const ESTALE: Option<i32> = Some(116);
+    let node = Node::running();
+    let client = node.client();
+    client.append_batch(&[b"a", b"b"], None)?;
+    let first = client.read(0)?.next().unwrap()?.fingerprint();
+    assert_eq!(client.read(0)?.lend(None)?.unwrap().fingerprint(), first);
+    let after_first = |offset| Range::from(offset).previous(first);
+    assert_eq!(client.read(after_first(1))?.next().unwrap()?.data, b"b");
+    let error = client.read(after_first(2))?.next().unwrap().unwrap_err();
+    assert_eq!(error.errno(), ESTALE);
+    assert_eq!(client.read(after_first(0)).unwrap_err().errno(), Some(22));
+    let beyond_the_end = client.share().read(after_first(3).follow());
+    assert_eq!(beyond_the_end.bounds().wait().unwrap_err().errno(), ESTALE);
+    Ok(())
+}
+
+#[test]
 fn appends_and_lent_records_allocate_nothing() -> thole::Result<()> {
     let node = Node::running();
     let client = node.client();

@@ -29,6 +29,7 @@ struct library_reader {
     uint64_t end;
     uint64_t opened_ns;
     bool has_bounds;
+    bool expects_other_record; /* It has named a record that the log does not have. */
     bool has_delivered;
     bool is_in_batch;
     bool is_paused; /* The program takes no records. */
@@ -58,6 +59,9 @@ struct library {
     bool is_ending;        /* The faults are over. */
     bool has_goals;
     bool needs_answer; /* The goal of its requests. */
+    /* The offset after the last record that any reader has delivered, and its fingerprint. */
+    uint64_t read_end;
+    uint64_t read_fingerprint;
     bool met_full_log; /* Since it has goals. */
 
     /* The rest is lost when the program is killed. */

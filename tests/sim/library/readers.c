@@ -58,6 +58,22 @@ open_reader(struct library *library, struct library_reader *reader, struct thole
     }
 }
 
+/* Continue behind a record that was read, and name it rightly or wrongly. */
+static void resume_reader(struct library *library, struct library_reader *reader)
+{
+    const struct thole_range drawn = draw_range(library);
+    open_reader(library, reader,
+                (struct thole_range){sizeof drawn, library->read_end, .node = drawn.node,
+                                     .follow = drawn.follow, .linearizable = drawn.linearizable,
+                                     .large = sim_has(library->sim, FAULT_LARGE)});
+    reader->next = library->read_end;
+    reader->expects_other_record = library_draw(library, 2) == 0;
+    const uint64_t error = reader->expects_other_record ? 1ull << 63 : 0;
+    if (thole_reader_expect(reader->handle, library->read_fingerprint ^ error) != 0) {
+        sim_violation(library->sim, "%s", thole_error_text(library->client));
+    }
+}
+
 static void close_reader(struct library_reader *reader)
 {
     thole_reader_close(reader->handle);
@@ -89,7 +105,9 @@ void readers_act(struct library *library)
                                                                           : library->reader_count;
     struct library_reader *reader = &library->readers[library_draw(library, count)];
     uint64_t choice = library_draw(library, 8);
-    if (reader->handle == NULL) {
+    if (reader->handle == NULL && choice < 2 && library->read_end != 0) {
+        resume_reader(library, reader);
+    } else if (reader->handle == NULL) {
         open_reader(library, reader, draw_range(library));
     } else if (choice < 2) {
         library->sim->totals->covers.library_reads_closed++;
@@ -113,6 +131,9 @@ static void check_bounds(struct library *library,
                      : range->from < THOLE_END ? min_u64(range->from, reader->floor)
                                                : 0;
     fetching_check_view(library->sim, library->program, &view, least);
+    if (reader->expects_other_record && bounds->start != range->from) {
+        sim_violation(library->sim, "a reader of the library passes another record than it named");
+    }
     const struct sim_search searches[] = {{range->since_ns, bounds->period_start, bounds->end},
                                           {range->until_ns, bounds->period_end, bounds->end}};
     for (uint32_t i = 0; i < 2; i++) {
@@ -170,6 +191,8 @@ check_item(struct library *library, struct library_reader *reader, const struct 
                                         .bytes = item->bytes};
     fetching_check_record(sim, library->program, &record);
     reader->next++;
+    library->read_end = reader->next;
+    library->read_fingerprint = thole_fingerprint(item->time_ns, item->data, item->bytes);
     reader->is_in_batch = item->continues;
     reader->has_delivered = true;
     reader->has_goal = false;
@@ -199,7 +222,8 @@ has_cause(const struct library *library, const struct library_reader *reader, in
     case -EACCES:
         return library_has_wrong_groups(library);
     case -ESTALE: /* Only its stores identify such a log, and all may have been replaced. */
-        return library->met_log_without_id && library->sim->swarm.founder_count != 0;
+        return reader->expects_other_record ||
+               (library->met_log_without_id && library->sim->swarm.founder_count != 0);
     default:
         return false;
     }
