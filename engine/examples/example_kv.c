@@ -8,7 +8,8 @@
  * the map apply the same commands in the same order.
  *
  * Invariant: the map is the result of exactly the records below `offset`. The file STATE holds both
- * and is replaced atomically, so a restart neither skips nor repeats a record.
+ * and is replaced atomically, so a restart neither skips nor repeats a record. It also holds the
+ * fingerprint of the last such record, by which the program notices a log with another history.
  */
 #define _DEFAULT_SOURCE /* fsync(), PATH_MAX */
 #include <thole.h>
@@ -40,7 +41,8 @@ struct command {
 
 struct map {
     const char *path;
-    uint64_t offset; /* Of the next record to apply. */
+    uint64_t offset;      /* Of the next record to apply. */
+    uint64_t fingerprint; /* Of the record before it, or THOLE_NO_FINGERPRINT. */
     uint32_t count;
     struct pair pairs[KEYS_MAX];
 };
@@ -90,7 +92,7 @@ static void apply(struct map *map, struct command command)
     }
 }
 
-/* ---- The state file: a `set` command for each key, then the offset. ---- */
+/* ---- The state file: a `set` command for each key, then the offset and the fingerprint. ---- */
 
 /* A power cut may undo the rename. The previous file is a valid state too. */
 static void save(const struct map *map)
@@ -105,6 +107,7 @@ static void save(const struct map *map)
         fprintf(file, "set %s %s\n", map->pairs[i].key, map->pairs[i].value);
     }
     fprintf(file, "offset %" PRIu64 "\n", map->offset);
+    fprintf(file, "fingerprint %016" PRIx64 "\n", map->fingerprint);
     if (fflush(file) != 0 || ferror(file) != 0 || fsync(fileno(file)) != 0 || fclose(file) != 0 ||
         rename(part, map->path) != 0) {
         err(1, "cannot write %s", map->path);
@@ -138,6 +141,12 @@ static void load(struct map *map)
         errx(1, "%s is not a complete state file", map->path);
     }
     map->offset = strtoull(digits, NULL, 10);
+    if (read_line(file, line)) { /* The files of earlier versions end before this line. */
+        if (feof(file) != 0 || sscanf(line, "fingerprint %16[0-9a-f]", digits) != 1) {
+            errx(1, "%s is not a complete state file", map->path);
+        }
+        map->fingerprint = strtoull(digits, NULL, 16);
+    }
     fclose(file);
 }
 
@@ -153,6 +162,7 @@ static void apply_record(struct map *map, const struct thole_item *record)
         apply(map, command);
     }
     map->offset = record->offset + 1;
+    map->fingerprint = thole_fingerprint(record->time_ns, record->data, record->bytes);
     if (map->offset % SAVE_EVERY == 0) {
         save(map);
     }
@@ -166,13 +176,19 @@ static void catch_up(struct thole *log, struct map *map)
     struct thole_reader *reader;
     const struct thole_item *record;
     int result = thole_reader_open(log, &range, &reader);
+    if (result == 0) {
+        result = thole_reader_expect(reader, map->fingerprint);
+    }
     while (result >= 0 && (result = thole_reader_next(reader, &record, -1)) == 1) {
         apply_record(map, record);
     }
     thole_reader_close(reader);
-    if (result == -ERANGE) {
+    if (result == -ERANGE || result == -ESTALE) {
         warnx("%s", thole_error_text(log));
-        errx(1, "replace %s with the state file of a current copy", map->path);
+        errx(1,
+             "replace %s with the state file of a current copy, or remove it if the log is not "
+             "trimmed",
+             map->path);
     }
     if (result != 0) {
         errx(1, "%s", thole_error_text(log));

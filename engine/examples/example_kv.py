@@ -7,7 +7,8 @@ its command to the log. The map changes when the program reads the command back,
 the map apply the same commands in the same order.
 
 Invariant: the map is the result of exactly the records below `offset`. The file STATE holds both
-and is replaced atomically, so a restart neither skips nor repeats a record.
+and is replaced atomically, so a restart neither skips nor repeats a record. It also holds the
+fingerprint of the last such record, by which the program notices a log with another history.
 """
 from __future__ import annotations
 
@@ -19,6 +20,8 @@ import sys
 import thole
 
 COMMAND = re.compile(rb"(set [!-~]{1,63}|incr|del|get) [!-~]{1,63}")
+# Of a state file. Those of earlier versions have no fingerprint.
+END = re.compile(rb"offset ([0-9]{1,19})\n(?:fingerprint ([0-9a-f]{16})\n)?")
 SAVE_EVERY = 1000  # Records.
 
 
@@ -28,6 +31,7 @@ class Map:
     def __init__(self, path: str) -> None:
         self.path = path
         self.offset = 0  # Of the next record to apply.
+        self.fingerprint = 0  # Of the record before it; 0: not known.
         self.pairs: dict[bytes, bytes] = {}
 
     def apply(self, command: bytes) -> None:
@@ -42,12 +46,12 @@ class Map:
             self.pairs.pop(key, None)
 
     def save(self) -> None:
-        """Write a `set` command for each key, then the offset. A power cut may undo the rename.
-        The previous file is a valid state too."""
+        """Write a `set` command for each key, then the offset and the fingerprint. A power cut may
+        undo the rename. The previous file is a valid state too."""
         part = self.path + ".part"
         with open(part, "wb") as file:
             file.writelines(b"set %s %s\n" % pair for pair in self.pairs.items())
-            file.write(b"offset %d\n" % self.offset)
+            file.write(b"offset %d\nfingerprint %016x\n" % (self.offset, self.fingerprint))
             file.flush()
             os.fsync(file.fileno())
         os.replace(part, self.path)
@@ -62,18 +66,19 @@ class Map:
             while COMMAND.fullmatch(line.rstrip(b"\n")):
                 self.apply(line)
                 line = file.readline()
-        if not re.fullmatch(rb"offset [0-9]{1,19}\n", line):
+            end = END.fullmatch(line + file.read())
+        if end is None:
             raise ValueError(f"{self.path} is not a complete state file")
-        self.offset = int(line.split()[1])
+        self.offset, self.fingerprint = int(end[1]), int(end[2] or b"0", 16)
 
 
 def catch_up(log: thole.Client, state: Map) -> None:
     """Apply every record that was acknowledged to any client before this call."""
     log.flush()  # With ack="early" it raises if one of our own writes may be lost.
-    for record in log.read(state.offset, linearizable=True):
+    for record in log.read(state.offset, linearizable=True, previous=state.fingerprint):
         if COMMAND.fullmatch(record.data):  # Other records belong to other applications.
             state.apply(record.data)
-        state.offset = record.offset + 1
+        state.offset, state.fingerprint = record.offset + 1, thole.fingerprint(record)
         if state.offset % SAVE_EVERY == 0:
             state.save()
 
@@ -117,9 +122,9 @@ def main() -> int:
             return serve(log, Map(sys.argv[2]))
     except (OSError, ValueError) as error:
         print(f"kv: {error}", file=sys.stderr)
-        if isinstance(error, thole.Error) and error.errno == errno.ERANGE:
-            print(f"kv: replace {sys.argv[2]} with the state file of a current copy",
-                  file=sys.stderr)
+        if isinstance(error, thole.Error) and error.errno in (errno.ERANGE, errno.ESTALE):
+            print(f"kv: replace {sys.argv[2]} with the state file of a current copy, or remove it "
+                  "if the log is not trimmed", file=sys.stderr)
         return 1
 
 

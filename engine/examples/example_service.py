@@ -47,51 +47,54 @@ class Service:
         self.log = log
         self.balances: dict[str, int] = {}
         self.offset = 0  # Of the next record to apply.
+        self.fingerprint = 0  # Of the record before it; 0: not known.
         self.snapshot = 0  # The offset of the newest one.
         self.has_gap = False  # The balances lack trimmed records.
         self.is_holder = False
         self.turn = asyncio.Lock()  # One task at a time uses the balances.
 
-    def apply(self, offset: int, data: bytes) -> None:
-        kind, amounts = parse(data)
+    def apply(self, record: thole.Record) -> None:
+        kind, amounts = parse(record.data)
         if kind == "snapshot":
-            self.balances, self.snapshot, self.has_gap = amounts, offset, False
+            self.balances, self.snapshot, self.has_gap = amounts, record.offset, False
         elif kind == "add":
             for account, amount in amounts.items():
                 self.balances[account] = self.balances.get(account, 0) + amount
-        self.offset = offset + 1
+        self.offset, self.fingerprint = record.offset + 1, thole.fingerprint(record)
 
     async def catch_up(self) -> None:
         """Apply every acknowledged record. If some are trimmed, a later snapshot replaces them."""
         while True:
             try:
-                async for record in self.log.read(self.offset, linearizable=True):
-                    self.apply(record.offset, record.data)
+                async for record in self.log.read(self.offset, linearizable=True,
+                                                  previous=self.fingerprint):
+                    self.apply(record)
                 break
             except thole.Error as error:
                 if error.errno != errno.ERANGE:
                     raise
-                self.offset, self.has_gap = thole.START, True
+                self.offset, self.fingerprint, self.has_gap = thole.START, 0, True
         if self.has_gap:
             raise thole.Error(errno.ENODATA, "a forced trim or a retention has removed all "
                               "snapshots. If no other copy runs, use `thole restore` with a backup")
 
     async def commit(self, kind: str, amounts: dict[str, int]) -> bool:
-        """Returns False if another writer came first. An unknown outcome ends the lock."""
+        """Returns False if another writer came first. An unknown outcome ends the lock. The next
+        catch_up() applies the record."""
         data = json.dumps({kind: amounts}).encode()
         try:
             await self.log.append(data, expect=self.offset)
         except thole.Refused as error:
             if error.reason != "condition":
                 raise
-            await self.catch_up()
             return False
-        self.apply(self.offset, data)
         return True
 
     async def write_snapshot(self) -> None:
-        while not await self.commit("snapshot", self.balances):
-            pass
+        is_written = False
+        while not is_written:
+            is_written = await self.commit("snapshot", self.balances)
+            await self.catch_up()
 
     async def refresh(self) -> None:
         async with self.turn:
@@ -141,11 +144,13 @@ class Service:
             return "error: use `add ACCOUNT AMOUNT` or `show`"
         if not self.is_holder or self.has_gap or await self.log.lease_left() == 0:
             return "standby"
+        await self.catch_up()
         if self.offset - self.snapshot > SNAPSHOT_EVERY:
             await self.write_snapshot()
         while self.balances.get(match[1], 0) + int(match[2]) >= 0:
             if await self.commit("add", {match[1]: int(match[2])}):
                 return "ok"
+            await self.catch_up()
         return "overdrawn"
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

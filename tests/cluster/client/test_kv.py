@@ -84,7 +84,7 @@ class KeyValue(Light):
                 process.kill()
                 process.wait()
                 saved = Path(self.made.folder, language).read_text().split()
-                self.assertEqual(saved, ["set", "n", saved[-1], "offset", saved[-1]])
+                self.assertEqual(saved[:-2], ["set", "n", saved[2], "offset", saved[2]])
             leader.start()
         for language in PROGRAMS:
             answers = self.finish(self.start(language, language, language), commands)
@@ -112,10 +112,27 @@ class KeyValue(Light):
         for language in PROGRAMS:
             state = Path(self.made.folder, language)
             self.finish(self.start(language, language), "")
-            self.assertEqual(state.read_text(), "set a 1\nset b 1\nset c 1\noffset 17\n")
+            self.assertEqual(state.read_text(), "set a 1\nset b 1\nset c 1\noffset 17\n"
+                             f"fingerprint {thole.fingerprint(next(self.log.read(16))):016x}\n")
             self.assertIn("`put a 1`", self.finish(self.start(language, language), "put a 1\n", 2))
             state.write_text(state.read_text()[:-2])
             self.assertIn("not a complete", self.finish(self.start(language, language), "", 1))
+            state.write_text("set a 7\noffset 17\n")  # As 0.7.0 wrote it.
+            self.assertEqual(self.finish(self.start(language, language), "get a"), "7\n")
+
+    def test_a_copy_refuses_a_log_with_another_history(self) -> None:
+        self.serve(1)
+        for language in PROGRAMS:
+            self.finish(self.start(language, language), "set owner ann\n")
+        self.made[1].kill()
+        shutil.rmtree(self.made[1].data)
+        self.made.format()
+        self.made.start()
+        for records in [], ["set owner ann"] * 3:
+            self.made.append(records)
+            for language in PROGRAMS:
+                self.assertRegex(self.finish(self.start(language, language), "get owner", 1),
+                                 "(?s)another history.*state file")
 
 
 class Copy:
@@ -180,6 +197,26 @@ class Service(keys.Case):
         self.made.start()
         self.assertEqual(self.copies[0].process.wait(harness.PATIENCE_S), 1)
         self.assertEqual(self.made.read("--linearizable"), [])
+
+    def test_it_ends_when_an_old_disk_has_begun_another_history(self):
+        """The log keeps its id, and is longer than before when the service looks again."""
+        self.made, _ = self.healthy(count=1)
+        node, old = self.made[1], self.path("old")
+        node.kill()
+        shutil.copytree(node.data, old)
+        node.start()
+        self.copies = [Copy(self, "a")]
+        self.assertEqual(self.holder().ask("add ann 1"), "ok")
+        self.assertEqual(self.copies[0].ask("show"), '{"ann": 1}')
+        service = self.copies[0].process
+        service.send_signal(signal.SIGSTOP)
+        count = len(self.made.read())
+        node.kill()
+        shutil.copytree(old, node.data, dirs_exist_ok=True)
+        node.start()
+        self.made.append(["other"] * (count + 5))
+        service.send_signal(signal.SIGCONT)
+        self.assertEqual(service.wait(harness.PATIENCE_S), 1)
 
     def test_the_copies_agree_after_kills_of_holder_and_leader_and_after_a_pause(self):
         self.made = self.keyed(size="16MiB", segment="256KiB")
