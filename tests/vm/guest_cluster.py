@@ -17,6 +17,7 @@ class GuestCluster:
         self.thole = thole
         self.folder = folder
         self.machine = options.machine
+        self.election = "4s-5s" if options.crash else "1s-2s"
         guests = [f"vm{number}" for number in range(1, options.guests + 1)]
         count = options.guests + options.hosts
         hosts = [f"host{number}" for number in range(options.guests + 1, count + 1)]
@@ -37,10 +38,18 @@ class GuestCluster:
     def text(self, data):
         """The configuration. `data` is a function: where the log of a node is."""
         nodes = "".join(f"[node {number}]\naddress = {self.segment.addresses[name]}:{PORT}\n"
-                        f"data = {data(name)}\n" for number, name in enumerate(self.names, start=1))
+                        f"data = {data(name)}\n{self.lifeline(number)}"
+                        for number, name in enumerate(self.names, start=1))
         groups = f"groups = {self.machine.groups}\n" if self.machine.groups > 1 else ""
         return (f"[cluster]\nid = 9f3c0a4e5b6d7788\n{groups}{nodes}[storage]\nsize = {LOG_SIZE}\n"
-                "durability = dsync\n[raft]\nelection = 1s-2s\nheartbeat = 50ms\n")
+                f"durability = dsync\n[raft]\nelection = {self.election}\nheartbeat = 50ms\n")
+
+    def kernel_address(self, number: int) -> str:
+        return f"10.77.0.{100 + number}"
+
+    def lifeline(self, number: int) -> str:
+        """The line for the section of a node. Those on hosts use their kernels' sockets."""
+        return f"lifeline = {self.kernel_address(number)}\n" if number <= len(self.guests) else ""
 
     def client(self, *command):
         """The command line that runs `thole` as a client on the host `home`."""
@@ -67,7 +76,7 @@ class GuestCluster:
             self.prepare_kernel(guest)
 
     def prepare_kernel(self, guest):
-        guest.run(f"ip address add 10.77.0.{100 + guest.number}/24 dev kernel")
+        guest.run(f"ip address add {self.kernel_address(guest.number)}/24 dev kernel")
         guest.run(f"ip link set kernel mtu {min(self.machine.mtu, 1500)} up")
 
     def check_kernels(self):

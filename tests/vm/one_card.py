@@ -27,9 +27,12 @@ class OneCardCluster(GuestCluster):
     def text(self, data):
         return super().text(data).replace("[cluster]\n", "[cluster]\nkeys = keys\n")
 
+    def kernel_address(self, number: int) -> str:
+        return "10.77.0.3" if number == 3 else super().kernel_address(number)
+
     def prepare_kernel(self, guest):
         guest.write("/etc/keys", self.keys)
-        address = f"10.77.0.{3 if guest.number == 3 else 100 + guest.number}"
+        address = self.kernel_address(guest.number)
         interface, commands = ("bond0", BOND) if guest.number == 2 else ("node", [])
         for command in [*commands, "chmod 600 /etc/keys",
                         f"ip address add {address}/24 dev {interface}",

@@ -110,6 +110,10 @@ class Guests(unittest.TestCase):
         self.assertIn("has sent none of its packets", said)
         self.assertIn("node ended with code 5", said)
 
+    def test_crash_of_a_leader_on_pci_needs_no_timeout(self) -> None:
+        said = self.run_guests("--guests", "2", "--hosts", "1", "--crash")
+        self.assertEqual(said.count("driver net_virtio"), 2)
+
     def test_nvme_without_its_cache_loses_nothing(self):
         said = self.run_guests("--guests", "1", "--no-measure", "--cut", "all", "--disk", "nvme")
         self.assertRegex(said, r"\n(\d+) records acknowledged\n\1 of them read back")

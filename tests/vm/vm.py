@@ -30,6 +30,7 @@ from one_card import OneCardCluster
 REPOSITORY = pathlib.Path(harness.REPOSITORY)
 EMULATED = "tcg,thread=multi"
 STOP_SECONDS = 120
+CRASH_SECONDS = 3.5  # Less than the shortest election timeout of --crash.
 
 
 def say(text):
@@ -78,6 +79,25 @@ def stop_card(cluster):
         time.sleep(1)
     say(cluster.said())
     return 3 if cluster.has_ended() else 1
+
+
+def crash(cluster: GuestCluster) -> int:
+    """Kill the leader's process. Returns 0 if a record commits within the election timeout."""
+    start(cluster)
+    cluster.start_nodes(cluster.guests)
+    show_nodes(cluster)
+    leader = cluster.guests[0]
+    cluster.lead_from(leader)
+    connections = (len(cluster.names) - 1) * cluster.machine.groups
+    leader.run(f"until [ $(netstat -tn | grep -c ESTABLISHED) = {connections} ]; do sleep 1; done")
+    begun = time.monotonic()
+    leader.run("kill -9 $(pidof thole)")
+    for group in range(cluster.machine.groups):
+        subprocess.run(cluster.group_client(group, "append"), input=b"record\n",
+                       stdout=subprocess.DEVNULL, check=True)
+    waited_s = time.monotonic() - begun
+    say(f"a record committed {waited_s:.2f} s after the crash, with election = {cluster.election}")
+    return 0 if waited_s < CRASH_SECONDS else 1
 
 
 def run(cluster, options):
@@ -166,6 +186,8 @@ def parse():
     parser.add_argument("--no-measure", action="store_true", help="leave the measurements out")
     parser.add_argument("--stop-card", action="store_true",
                         help="only make a NIC stop sending, and show how its node ends")
+    parser.add_argument("--crash", action="store_true",
+                        help="only kill the leader's process, and show that no timeout follows")
     parser.add_argument("--accel", choices=["tcg", "kvm"],
                         help="emulate the CPU, or use KVM (KVM if a guest boots with it)")
     parser.add_argument("--cut", choices=["one", "all"], default="one",
@@ -189,6 +211,8 @@ def parse():
                                options.disk != "virtio" or options.net == "af_xdp"):
         parser.error("--groups needs the NIC virtio or vmxnet3, the disk virtio, and another port "
                      "than af_xdp")
+    if options.crash and options.guests + options.hosts < 3:
+        parser.error("--crash needs three nodes")
     if options.rss and options.card != "virtio":
         parser.error("--rss needs the NIC virtio")
     options.machine = machine.Machine(options.card, options.net, options.disk, options.mtu,
@@ -213,6 +237,8 @@ def main():
         cluster = kind(thole, folder, made, options)
         if options.up:
             return up(cluster)
+        if options.crash:
+            return crash(cluster)
         return stop_card(cluster) if options.stop_card else run(cluster, options)
     except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         print(f"tests/vm: {error}", file=sys.stderr)
