@@ -267,6 +267,15 @@ static void client_that_begins_during_an_election_counts_the_winner_as_a_success
     client_world_close(c);
 }
 
+/* The nodes have forgotten the client's first search, so they announce nothing to it. */
+static struct client_world *open_forgotten(void)
+{
+    struct client_world *c = open_warm();
+    world_run_by(c->w, 1000, 4 * WORLD_MS);
+    run(c, WORLD_MS);
+    return c;
+}
+
 /* Returns the id of the successor. */
 static uint8_t begin_handover(struct world *w)
 {
@@ -294,7 +303,7 @@ static void presumed_leader_that_announces_itself_counts_as_a_successor(void **s
 static void client_that_a_stopping_leader_refuses_hears_of_the_successor(void **state)
 {
     (void)state;
-    struct client_world *c = open_warm();
+    struct client_world *c = open_forgotten();
     struct world *w = c->w;
     const uint32_t leader = world_leader(w);
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
@@ -318,7 +327,7 @@ static void client_that_a_stopping_leader_refuses_hears_of_the_successor(void **
 static void lock_without_probes_finds_a_successor_with_its_first_timeout(void **state)
 {
     (void)state;
-    struct client_world *c = open_warm();
+    struct client_world *c = open_forgotten();
     struct client *client = c->clients[0].client;
     struct epoch_swap swap = {.name = "job", .expected = EPOCH_READ, .owner = 1};
     round_trip_add(&swap.trip, CLIENT_RETRY_MAX_NS);
