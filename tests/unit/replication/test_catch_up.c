@@ -1,8 +1,11 @@
 /* test_catch_up.c: the pace at which a leader sends committed entries, and its polls. */
 #include "engine/base/time/units.h"
+#include "engine/replica/replication/stream_out_internal.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/settings.h"
 #include "tests/support/stream_pair.h"
+
+#include <string.h>
 
 #define LARGE_BYTES RECORD_BYTES_MAX
 #define SLOW_RATE   CATCHUP_BYTES_PER_S_MIN
@@ -262,6 +265,58 @@ static void deficit_falls_gradually_if_the_follower_has_little_room(void **state
     assert_in_range(pair.out.pace.deficit_bytes, 1, before_bytes - 1);
 }
 
+/* The leader refuses appends until the target has the whole log. */
+static void rate_does_not_apply_to_the_target_of_a_transfer(void **state)
+{
+    (void)state;
+    pair_close(&pair);
+    pair_open(&pair, FRAME_BYTES_USUAL); /* Here the follower is a voter. */
+    pair_run(&pair, 2, NS_PER_US);
+    pair.out.pace = (struct catch_up_pace){.log_position = pair.leader.log.end_position,
+                                           .due_ns = pair.now_ns + NS_PER_SEC,
+                                           .entry_bytes = ENTRY_BYTES_MAX};
+    assert_false(catch_up_allows(&pair.out, &pair.leader.context));
+    const struct raft_event transfer = {
+        .kind = RAFT_EVENT_TRANSFER, .now_ns = pair.now_ns, .transfer = {.to = pair.follower.id}};
+    assert_int_equal(raft_step(pair.leader.raft, &transfer), RAFT_ACCEPTED);
+    assert_true(catch_up_allows(&pair.out, &pair.leader.context));
+}
+
+/* That would slow them down, and the voter would gain nothing by it. */
+static void writers_do_not_give_way_while_the_leader_cannot_read_its_log(void **state)
+{
+    (void)state;
+    fall_behind();
+    memset(pair.leader.image, 0, pair.leader.log.resident_position);
+    while (pair.leader.counters.fetches_failed == 0) {
+        grow_log(1);
+        (void)pair_fetch(&pair);
+    }
+    grow_log(75);
+    assert_int_equal(pair.out.pace.deficit_bytes, 0);
+}
+
+/* Otherwise it would fall behind again just before the end of its catch-up. */
+static void voter_with_priority_keeps_its_claim_when_its_entries_are_in_memory(void **state)
+{
+    (void)state;
+    pair.out.pace.priority_position = UINT64_MAX;
+    pair.out.holds.held_ns[STREAM_LIMIT_LEADER] = NS_PER_MS;
+    pair.out.flight.window.bytes = WINDOW_BYTES_MIN;
+    grow_log(10);
+    assert_true(pair.out.pace.deficit_bytes > 5 * ENTRY_BYTES_MAX);
+}
+
+/* It has got the growth of the log and all the gain that `catchup` allows. */
+static void voter_that_waits_for_the_rate_has_no_deficit(void **state)
+{
+    (void)state;
+    fall_behind();
+    pair.out.pace.deficit_bytes = CATCHUP_DEFICIT_BYTES / 4;
+    assert_int_equal(pair_send(&pair), 0);
+    assert_int_equal(pair.out.pace.deficit_bytes, 0);
+}
+
 static void leader_reads_each_byte_once(void **state)
 {
     (void)state;
@@ -446,6 +501,14 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(
             full_window_causes_no_deficit_while_the_entries_are_in_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(rate_does_not_apply_to_the_target_of_a_transfer, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            writers_do_not_give_way_while_the_leader_cannot_read_its_log, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            voter_with_priority_keeps_its_claim_when_its_entries_are_in_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(voter_that_waits_for_the_rate_has_no_deficit, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
