@@ -6,6 +6,8 @@
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
+#include <string.h>
+
 #define MIB (1ull << 20)
 
 struct model {
@@ -146,6 +148,134 @@ static void serial_disk_keeps_the_width_near_its_minimum(void **state)
     assert_in_range(mean_tenths(false, NS_PER_MS, 0), 19, 21);
 }
 
+/* ---- Single rules. The entries of `walk` are committed at chosen times. ---- */
+
+static struct {
+    struct gate gate;
+    uint64_t now_ns;
+    uint64_t sealed;
+    uint64_t committed;
+} walk;
+
+static void seal(void)
+{
+    gate_note_sealed(&walk.gate, walk.sealed++, walk.now_ns);
+}
+
+static void commit_after(uint64_t wait_ns)
+{
+    walk.now_ns += wait_ns;
+    gate_note_commit(&walk.gate, walk.committed++, walk.now_ns);
+}
+
+/* The gate has seen one commit without overlap. */
+static void begin_walk(uint64_t commit_ns)
+{
+    memset(&walk, 0, sizeof walk);
+    gate_reset(&walk.gate);
+    seal();
+    commit_after(commit_ns);
+}
+
+/* Three entries are uncommitted all the time, so each overlaps. */
+static void overlap_steadily(uint32_t count, uint64_t commit_ns)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        while (walk.sealed - walk.committed <= UNCOMMITTED_MIN) {
+            seal();
+        }
+        commit_after(commit_ns / (UNCOMMITTED_MIN + 1));
+    }
+}
+
+/* Its width has grown to the maximum of 16 entries. */
+static void begin_wide(uint64_t commit_ns)
+{
+    begin_walk(commit_ns);
+    overlap_steadily(100, commit_ns);
+}
+
+/* When busy disks get a further small entry of early clients. */
+static uint64_t overlap_due_ns(uint64_t uncommitted_count, uint64_t unanswered_count, bool yields)
+{
+    const struct pipeline pipeline = {uncommitted_count, uncommitted_count * PAGE_BYTES,
+                                      LEVEL_NEWEST, 4 * MIB};
+    walk.gate.yields = yields;
+    return gate_overlap_ns(&walk.gate, pipeline, unanswered_count);
+}
+
+/* Each would take a request of the disk that the lagging voter needs. */
+static void small_entries_do_not_overlap_while_writers_give_way(void **state)
+{
+    (void)state;
+    begin_wide(NS_PER_MS);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), 0);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, true), UINT64_MAX);
+}
+
+/* Further entries would only wait in the same queue. */
+static void clients_that_wait_for_four_entries_get_no_further_one(void **state)
+{
+    (void)state;
+    begin_wide(NS_PER_MS);
+    assert_in_range(overlap_due_ns(4, 3, false), walk.gate.sealed_ns + 1, walk.now_ns + NS_PER_MS);
+    assert_int_equal(overlap_due_ns(4, 4, false), UINT64_MAX);
+}
+
+static void burst_takes_half_of_the_width_and_the_rest_is_spread(void **state)
+{
+    (void)state;
+    begin_wide(1600 * NS_PER_US);
+    assert_int_equal(overlap_due_ns(7, 0, false), 0);
+    assert_in_range(overlap_due_ns(8, 0, false) - walk.gate.sealed_ns, 90 * NS_PER_US,
+                    100 * NS_PER_US);
+    assert_int_equal(overlap_due_ns(16, 0, false), UINT64_MAX);
+}
+
+static void commit_bulk(uint32_t count, uint64_t commit_ns)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        seal();
+        gate_note_bulk(&walk.gate, ENTRY_BYTES_MAX,
+                       (struct pipeline){.level = LEVEL_NEWEST, .memory_bytes = 4 * MIB});
+        commit_after(commit_ns);
+    }
+}
+
+/* One lucky first commit must not make all later ones look like a queue. */
+static void slow_commits_lower_the_first_depth_only_after_a_period(void **state)
+{
+    (void)state;
+    begin_walk(NS_PER_MS);
+    const uint64_t first_bytes = walk.gate.depth_bytes;
+    commit_bulk(1, NS_PER_MS);
+    commit_bulk(10, 3 * NS_PER_MS);
+    assert_int_equal(walk.gate.depth_bytes, first_bytes);
+    walk.gate.is_measured = true;
+    commit_bulk(10, 3 * NS_PER_MS);
+    assert_true(walk.gate.depth_bytes < first_bytes - ENTRY_BYTES_MAX);
+}
+
+static void one_stall_does_not_excuse_the_queues_that_follow(void **state)
+{
+    (void)state;
+    begin_walk(NS_PER_MS);
+    seal();
+    commit_after(NS_PER_SEC);
+    overlap_steadily(12, 3 * NS_PER_MS);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), UINT64_MAX);
+}
+
+/* Under a steady load, no commit without overlap would show it. */
+static void steady_overlap_learns_that_the_disks_have_become_faster(void **state)
+{
+    (void)state;
+    begin_wide(10 * NS_PER_MS);
+    overlap_steadily(100, NS_PER_MS);
+    overlap_steadily(60, 3 * NS_PER_MS);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), UINT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -155,6 +285,12 @@ int main(void)
         cmocka_unit_test(level_and_memory_bound_the_depth),
         cmocka_unit_test(noise_of_a_parallel_disk_is_no_queue),
         cmocka_unit_test(serial_disk_keeps_the_width_near_its_minimum),
+        cmocka_unit_test(small_entries_do_not_overlap_while_writers_give_way),
+        cmocka_unit_test(clients_that_wait_for_four_entries_get_no_further_one),
+        cmocka_unit_test(burst_takes_half_of_the_width_and_the_rest_is_spread),
+        cmocka_unit_test(slow_commits_lower_the_first_depth_only_after_a_period),
+        cmocka_unit_test(one_stall_does_not_excuse_the_queues_that_follow),
+        cmocka_unit_test(steady_overlap_learns_that_the_disks_have_become_faster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
