@@ -198,7 +198,8 @@
 #define CATCHUP_BURST_NS    1000000u
 /* Writers give way to a catch-up with a larger deficit. */
 #define CATCHUP_DEFICIT_BYTES (4u * 1024u * 1024u)
-/* A stream remembers for about this long what has held it back, only for `thole check`. */
+/* A stream remembers for about this long what has held it back. That decides whether its deficit
+ * grows, and `thole check` reports it. */
 #define STREAM_LIMIT_MEMORY_NS 500000000u
 /* After this long with nothing to commit, only a rate below the default applies. */
 #define CATCHUP_IDLE_NS 2000000u

@@ -125,14 +125,14 @@ static uint32_t send_to_followers(struct replica *r)
 {
     uint32_t sent = 0;
     raft_set waiting = 0;
-    r->batcher.gate.yields = false;
+    r->context.writers_yield = false;
     const uint32_t count = r->context.peer_count;
     /* While the port is full, the streams take turns at sending first. */
     for (uint32_t turn = 0, i = r->first_stream; turn < count; turn++, i++) {
         i = i < count ? i : 0;
         sent += stream_out_send(&r->outs[i], &r->context);
         if (UNLIKELY(stream_out_loses_ground(&r->outs[i]))) {
-            r->batcher.gate.yields = true;
+            r->context.writers_yield = true;
         }
         if (stream_out_commit_is_due(&r->outs[i], raft_commit_index(r->raft))) {
             waiting |= set_of(r->outs[i].peer);
@@ -180,11 +180,21 @@ static uint32_t send_to_leader(struct replica *r)
     return sent;
 }
 
+__attribute__((noinline)) static uint32_t answer_early(struct replica *r)
+{
+    if (!raft_is_leader(r->raft)) {
+        return 0; /* Another leader's entries may have taken the indexes of the replies. */
+    }
+    const uint64_t index = batcher_early_index(&r->batcher, &r->context);
+    r->context.early_answered_index = max_u64(index, r->context.early_answered_index);
+    return batcher_answer_early(&r->batcher, &r->context, index);
+}
+
 uint32_t replica_drain(struct replica *r)
 {
     uint32_t work = raft_needs_drain(r->raft) ? drain_core(r) : 0;
     if (UNLIKELY(r->context.early_wanted_index > r->context.early_answered_index)) {
-        work += batcher_answer_early(&r->batcher, &r->context);
+        work += answer_early(r);
     }
     work += pending_reads_serve(&r->pending_reads, &r->reader, &r->context);
     const bool is_leader = raft_is_leader(r->raft);

@@ -62,11 +62,11 @@ struct replica *replica_create(struct mem *mem,
     if (config->session_idle_ns != 0) {
         r->replicated.sessions.idle_ns = config->session_idle_ns;
     }
-    batcher_init(&r->batcher, mem);
-    r->batcher.disk_flushes = config->disk_flushes;
-    if (config->small_entries_per_s != 0) {
-        r->batcher.small_gap_ns = NS_PER_SEC / config->small_entries_per_s;
-    }
+    const uint64_t small_per_s = config->small_entries_per_s;
+    const struct gate_settings gate = {.disk_flushes = config->disk_flushes,
+                                       .small_gap_ns =
+                                           small_per_s != 0 ? NS_PER_SEC / small_per_s : 0};
+    batcher_init(&r->batcher, gate, mem);
     reader_init(&r->reader, mem, config->seed);
     stream_in_init(&r->in, mem);
     repair_init(&r->repair, mem);

@@ -45,6 +45,7 @@ struct replica_context {
     bool stopping;          /* The replica accepts nothing new. */
     bool refuses_appends;   /* It is diverged, or it is disputed that it is the only voter. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
+    bool writers_yield;     /* A voter loses ground, so the gate makes writers give way. */
     bool has_spare_disk;    /* Catch-up has no limit, because commits leave the disk idle. */
     bool numbers_frames;    /* Its streams do, unless a test lets it act as an older version. */
     struct log_start start; /* Of the log on disk. */

@@ -123,11 +123,8 @@ static bool is_due(struct replica *r)
     if (!batcher_is_open(&r->batcher)) {
         return false;
     }
-    if (batcher_may_seal(&r->batcher, &r->context)) {
-        return true;
-    }
-    enum batcher_pace pace = batcher_check_pace(&r->batcher, &r->context);
-    return pace == PACE_ALLOWS || (pace == PACE_NEEDS_IDLE_DISKS && disks_are_idle(r));
+    enum gate_verdict verdict = batcher_ask_gate(&r->batcher, &r->context);
+    return verdict == GATE_NEEDS_IDLE_DISKS ? disks_are_idle(r) : verdict != GATE_CLOSED;
 }
 
 uint32_t replica_propose_records(struct replica *r)

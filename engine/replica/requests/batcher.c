@@ -16,12 +16,12 @@ uint64_t batcher_memory_bytes(void)
     return CLIENT_RUNS_MAX * sizeof(struct batcher_run) + staging_memory_bytes() + PAGE_BYTES;
 }
 
-void batcher_init(struct batcher *batcher, struct mem *mem)
+void batcher_init(struct batcher *batcher, struct gate_settings settings, struct mem *mem)
 {
     *batcher = (struct batcher){0};
     batcher->runs = mem_alloc(mem, "client runs", CLIENT_RUNS_MAX, sizeof(struct batcher_run), 64);
     staging_init(&batcher->staging, mem);
-    gate_reset(&batcher->gate);
+    gate_init(&batcher->gate, settings);
 }
 
 void batcher_reset(struct batcher *batcher)
@@ -94,79 +94,41 @@ static uint64_t uncommitted_count(const struct replica_context *context)
     return raft_last(context->raft).index - raft_commit_index(context->raft);
 }
 
-static bool is_small(const struct batcher *batcher)
+static inline struct gate_request gate_request_of(const struct batcher *batcher,
+                                                  const struct replica_context *context)
 {
-    return batcher->body_bytes < PAGE_BYTES / 2;
+    const struct log *log = context->log;
+    const uint64_t count = uncommitted_count(context);
+    return (struct gate_request){
+        .now_ns = context->now_ns,
+        .pipeline = {.count = count,
+                     .bytes = log->end_position - context->commit_position,
+                     .level = batcher->limits.level,
+                     .memory_bytes = log->ring_bytes,
+                     .unwritten_bytes = log->end_position - context->durable_position},
+        .unanswered_count = UNLIKELY(batcher->has_early) ? raft_last(context->raft).index -
+                                                               batcher_early_index(batcher, context)
+                                                         : count,
+        .body_bytes = batcher->body_bytes,
+        .session_record_count = batcher->session_record_count,
+        .has_early = batcher->has_early,
+        .yields = context->writers_yield,
+    };
 }
 
-/* Whether at most an eighth of the open entry's pages would be padding. */
-static bool fills_its_pages(const struct batcher *batcher)
+enum gate_verdict batcher_ask_gate(struct batcher *batcher, const struct replica_context *context)
 {
-    uint32_t pages = entry_pages(batcher->body_bytes);
-    return entry_body_bytes_max(pages) - batcher->body_bytes <= pages * PAGE_BYTES / 8;
-}
-
-static bool is_over_half_full(const struct batcher *batcher)
-{
-    return batcher->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
-           batcher->session_record_count > ENTRY_SESSION_RECORDS_MAX / 2;
-}
-
-static bool is_rationed(const struct batcher *batcher, const struct replica_context *context)
-{
-    return UNLIKELY(context->now_ns < batcher->small_due_ns) && is_small(batcher);
-}
-
-static struct pipeline pipeline_of(const struct batcher *batcher,
-                                   const struct replica_context *context)
-{
-    return (struct pipeline){.count = uncommitted_count(context),
-                             .bytes = context->log->end_position - context->commit_position,
-                             .level = batcher->limits.level,
-                             .memory_bytes = context->log->ring_bytes,
-                             .unwritten_bytes =
-                                 context->log->end_position - context->durable_position};
+    ASSERT(batcher_is_open(batcher));
+    const struct gate_request request = gate_request_of(batcher, context);
+    const struct gate_decision decision = gate_decide(&batcher->gate, &request);
+    batcher->paced_ns = decision.paced_ns;
+    return decision.verdict;
 }
 
 bool batcher_may_seal(const struct batcher *batcher, const struct replica_context *context)
 {
-    if (batcher->slot == NULL || is_rationed(batcher, context)) {
-        return false;
-    }
-    return is_over_half_full(batcher)
-               ? gate_allows_bulk(&batcher->gate, pipeline_of(batcher, context))
-               : uncommitted_count(context) < UNCOMMITTED_MIN;
-}
-
-/* The entries that must be answered before the open one. */
-static uint64_t unanswered_count(const struct batcher *batcher,
-                                 const struct replica_context *context)
-{
-    return UNLIKELY(batcher->has_early)
-               ? raft_last(context->raft).index - batcher_early_index(batcher, context)
-               : uncommitted_count(context);
-}
-
-__attribute__((noinline)) enum batcher_pace
-batcher_check_pace(struct batcher *batcher, const struct replica_context *context)
-{
-    batcher->paced_ns = UINT64_MAX;
-    if (is_over_half_full(batcher) || is_rationed(batcher, context)) {
-        return PACE_WAITS;
-    }
-    const struct pipeline pipeline = pipeline_of(batcher, context);
-    /* Overlap saves a durable client only a fraction of a commit, which is not worth padding. It
-     * saves nothing on a disk that flushes, because the kernel sends one flush at a time. */
-    const bool may_overlap =
-        batcher->has_early || (!batcher->disk_flushes && fills_its_pages(batcher));
-    uint64_t busy_ns =
-        may_overlap ? gate_overlap_ns(&batcher->gate, pipeline, unanswered_count(batcher, context))
-                    : UINT64_MAX;
-    uint64_t idle_ns = gate_paced_ns(&batcher->gate, pipeline);
-    batcher->paced_ns = context->now_ns < idle_ns ? min_u64(idle_ns, busy_ns) : busy_ns;
-    return context->now_ns >= busy_ns   ? PACE_ALLOWS
-           : context->now_ns >= idle_ns ? PACE_NEEDS_IDLE_DISKS
-                                        : PACE_WAITS;
+    const struct gate_request request = gate_request_of(batcher, context);
+    return batcher_is_open(batcher) && gate_decide(&batcher->gate, &request).verdict == GATE_OPEN;
 }
 
 bool batcher_has_space(const struct batcher *batcher, const struct replica_context *context)
@@ -554,9 +516,13 @@ bool batcher_must_seal_first(const struct batcher *batcher,
                              struct batcher_need need)
 {
     /* A node that lost leadership in this burst refuses the request anyway. */
-    return !batcher_has_room(batcher, need) && !batcher_is_cutting(batcher) &&
-           raft_accepts_proposals(context->raft) &&
-           gate_allows_bulk(&batcher->gate, pipeline_of(batcher, context));
+    if (batcher_has_room(batcher, need) || batcher_is_cutting(batcher) ||
+        !raft_accepts_proposals(context->raft)) {
+        return false;
+    }
+    struct gate_request request = gate_request_of(batcher, context);
+    request.lacks_room = true;
+    return gate_decide(&batcher->gate, &request).verdict == GATE_OPEN;
 }
 
 struct batcher_need batcher_request_need(const struct wire_request *request)
@@ -675,18 +641,9 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     entry_seal(batcher->slot, &header);
     /* The core may have committed entries that are not applied yet. They are no overlap. */
     gate_note_commit(&batcher->gate, raft_commit_index(context->raft), context->now_ns);
-    gate_note_sealed(&batcher->gate, header.index, context->now_ns);
-    if (is_over_half_full(batcher)) {
-        gate_note_bulk(&batcher->gate, entry_pages(batcher->body_bytes) * PAGE_BYTES,
-                       pipeline_of(batcher, context));
-    } else if (UNLIKELY(batcher->has_early) &&
-               unanswered_count(batcher, context) < uncommitted_count(context)) {
-        gate_note_early(&batcher->gate);
-    }
+    const struct gate_request request = gate_request_of(batcher, context);
+    gate_note_sealed(&batcher->gate, &request, header.index);
     batcher->has_early = false;
-    if (UNLIKELY(batcher->small_gap_ns != 0) && is_small(batcher)) {
-        batcher->small_due_ns = context->now_ns + batcher->small_gap_ns;
-    }
     const uint8_t *entry = batcher->slot;
     batcher->slot = NULL;
     batcher->body_bytes = 0;

@@ -1,7 +1,7 @@
 /* batcher.h: makes entries of client requests. The batcher holds the leader's open entry.
  *
  * Records go from the frame into the log slot of their entry, directly or through staging.h. At the
- * end of a burst the entry is sealed if gate.h and the setting `small_entries` allow it. Otherwise
+ * end of a burst the entry is sealed if gate.h allows it. Otherwise
  * the entry stays open for more records.
  *
  * Every complete request is answered: with the offsets of its records, or with the reason why they
@@ -12,7 +12,8 @@
  * client with a session repeats its request, others count it as unknown. On request, new records
  * also get an early reply (batcher_early.c).
  *
- * Must not know peers, votes or the disk.
+ * Must not know peers, votes or how a disk behaves. It describes the open entry, and the gate
+ * decides.
  */
 #ifndef ENGINE_REPLICA_REQUESTS_BATCHER_H
 #define ENGINE_REPLICA_REQUESTS_BATCHER_H
@@ -87,23 +88,19 @@ struct batcher {
     uint64_t run_tail;        /* The next free place. */
     uint64_t run_early;       /* The runs before this one need no further early reply. */
     bool has_early;           /* The open entry has a run with `is_early`. */
-    bool disk_flushes;        /* As in struct replica_config. */
     struct staging staging;
     /* The leader refuses requests with another admission number. After it has refused a numbered
      * request as full, it raises the number before it accepts the next one. So a late copy of the
      * refused request cannot enter the log. */
     uint64_t admission;
     bool admission_is_spent;
-    /* The least time between two entries of less than half a page; 0: none. */
-    uint64_t small_gap_ns;
-    uint64_t small_due_ns; /* The gate holds such an entry until then. */
-    uint64_t paced_ns;     /* When the pace allows the open entry, as of batcher_check_pace(). */
+    uint64_t paced_ns; /* When the pace allows the open entry, as of batcher_ask_gate(). */
     struct gate gate;
     struct batcher_cutting cutting;
 };
 
 uint64_t batcher_memory_bytes(void);
-void batcher_init(struct batcher *batcher, struct mem *mem);
+void batcher_init(struct batcher *batcher, struct gate_settings settings, struct mem *mem);
 
 /* Process a frame of kind REQUEST, OPEN or END: append its records, hold it, or refuse it. Returns
  * false if the open entry must be sealed first: then seal it and pass the same frame again. */
@@ -140,14 +137,11 @@ static inline bool batcher_holds_requests(const struct batcher *batcher)
  * the open entry must be sealed for the next one: then seal it and call this again. */
 MUST_USE bool batcher_release(struct batcher *batcher, const struct replica_context *context);
 
-/* Whether there is an open entry, and the gate allows the leader to seal it. */
+/* The gate's verdict on the open entry. It also sets batcher_deadline_ns(). */
+enum gate_verdict batcher_ask_gate(struct batcher *batcher, const struct replica_context *context);
+
+/* Whether there is an open entry, and the verdict on it is GATE_OPEN. */
 bool batcher_may_seal(const struct batcher *batcher, const struct replica_context *context);
-
-enum batcher_pace { PACE_WAITS, PACE_NEEDS_IDLE_DISKS, PACE_ALLOWS };
-
-/* Whether the gate allows the open entry in addition to those of batcher_may_seal(). */
-enum batcher_pace batcher_check_pace(struct batcher *batcher,
-                                     const struct replica_context *context);
 
 static inline bool batcher_is_open(const struct batcher *batcher)
 {
@@ -161,8 +155,8 @@ static inline uint64_t batcher_deadline_ns(const struct batcher *batcher, uint64
         return UINT64_MAX;
     }
     uint64_t paced_ns = now_ns < batcher->paced_ns ? batcher->paced_ns : UINT64_MAX;
-    bool is_sooner = now_ns < batcher->small_due_ns && batcher->small_due_ns < paced_ns;
-    return is_sooner ? batcher->small_due_ns : paced_ns;
+    uint64_t small_ns = batcher->gate.small_due_ns;
+    return now_ns < small_ns && small_ns < paced_ns ? small_ns : paced_ns;
 }
 
 /* Whether a leader must refuse client entries as WIRE_FULL: the log has no room, and no trim will
@@ -194,9 +188,13 @@ const uint8_t *batcher_create(struct batcher *batcher,
 uint32_t
 batcher_commit(struct batcher *batcher, const struct replica_context *context, uint64_t index);
 
-/* Send the early replies that are due, and raise context->early_answered_index. Returns how many.
- */
-uint32_t batcher_answer_early(struct batcher *batcher, struct replica_context *context);
+/* On a leader: the last entry that is committed, or may be answered early. */
+uint64_t batcher_early_index(const struct batcher *batcher, const struct replica_context *context);
+
+/* Send the early replies for the entries up to that index. Returns how many. */
+uint32_t batcher_answer_early(struct batcher *batcher,
+                              const struct replica_context *context,
+                              uint64_t index);
 
 /* Leadership is lost: discard the open entry and all pending replies. */
 void batcher_reset(struct batcher *batcher);

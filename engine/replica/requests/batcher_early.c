@@ -19,13 +19,9 @@ uint64_t batcher_early_index(const struct batcher *batcher, const struct replica
     return max_u64(index, raft_commit_index(context->raft));
 }
 
-__attribute__((noinline)) uint32_t batcher_answer_early(struct batcher *batcher,
-                                                        struct replica_context *context)
+uint32_t
+batcher_answer_early(struct batcher *batcher, const struct replica_context *context, uint64_t index)
 {
-    if (!raft_is_leader(context->raft)) {
-        return 0; /* Another leader's entries may have taken the indexes of the runs. */
-    }
-    const uint64_t index = batcher_early_index(batcher, context);
     uint64_t at = max_u64(batcher->run_early, batcher->run_head);
     uint32_t count = 0;
     for (; at < batcher->run_tail && batcher->runs[at % CLIENT_RUNS_MAX].index <= index; at++) {
@@ -37,7 +33,6 @@ __attribute__((noinline)) uint32_t batcher_answer_early(struct batcher *batcher,
         }
     }
     batcher->run_early = at;
-    context->early_answered_index = max_u64(index, context->early_answered_index);
     context->counters->early_replies += count;
     return count;
 }

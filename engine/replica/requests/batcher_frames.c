@@ -286,8 +286,9 @@ static bool receive_pipelined(struct batcher *batcher,
         receive_large(batcher, context, request, frame, standing);
         return true;
     }
-    if (is_placeable(batcher, frame, standing) && batcher_may_seal(batcher, context) &&
-        !batcher_has_room(batcher, batcher_request_need(head))) {
+    if (is_placeable(batcher, frame, standing) &&
+        !batcher_has_room(batcher, batcher_request_need(head)) &&
+        batcher_may_seal(batcher, context)) {
         return false; /* The end of this burst would seal the entry anyway. */
     }
     stage(batcher, context, request, frame, standing);

@@ -97,11 +97,6 @@ void batcher_refuse(const struct replica_context *context,
                     struct batcher_run run,
                     enum wire_status status);
 
-/* ---- batcher_early.c ---- */
-
-/* The last entry that is committed, or may be answered early. */
-uint64_t batcher_early_index(const struct batcher *batcher, const struct replica_context *context);
-
 /* ---- batcher_frames.c ---- */
 
 /* Give the free buffers for large requests to the next senders, and tell them so. */

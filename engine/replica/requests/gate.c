@@ -2,6 +2,7 @@
 #include "engine/replica/requests/gate.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/entry.h"
 #include "engine/base/min_max.h"
 
 /* The depth is this multiple of the bytes that the measured rate needs. So the depth doubles in
@@ -41,9 +42,38 @@
 
 #define MEAN_PARTS 16u /* The weight of a sample in a mean is 1/MEAN_PARTS. */
 
+void gate_init(struct gate *gate, struct gate_settings settings)
+{
+    *gate = (struct gate){.settings = settings,
+                          .depth_bytes = UNCOMMITTED_USUAL * ENTRY_BYTES_MAX,
+                          .width = WIDTH_FIRST};
+}
+
 void gate_reset(struct gate *gate)
 {
-    *gate = (struct gate){.depth_bytes = UNCOMMITTED_USUAL * ENTRY_BYTES_MAX, .width = WIDTH_FIRST};
+    const uint64_t small_due_ns = gate->small_due_ns;
+    gate_init(gate, gate->settings);
+    gate->small_due_ns = small_due_ns;
+}
+
+/* ---- The decision. ---- */
+
+static bool is_small(const struct gate_request *request)
+{
+    return request->body_bytes < PAGE_BYTES / 2;
+}
+
+static bool is_bulk(const struct gate_request *request)
+{
+    return request->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
+           request->session_record_count > ENTRY_SESSION_RECORDS_MAX / 2;
+}
+
+/* Whether at most an eighth of the entry's pages would be padding. */
+static bool fills_its_pages(const struct gate_request *request)
+{
+    uint32_t pages = entry_pages(request->body_bytes);
+    return entry_body_bytes_max(pages) - request->body_bytes <= pages * PAGE_BYTES / 8;
 }
 
 /* A leader transfers leadership when its disk lags by half of the log's memory. A deep pipeline
@@ -63,12 +93,9 @@ static bool has_room(const struct gate *gate, struct pipeline pipeline)
            2 * (pipeline.bytes + ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= pipeline.memory_bytes;
 }
 
-bool gate_allows_bulk(const struct gate *gate, struct pipeline pipeline)
-{
-    return pipeline.count == 0 || (!gate->drains && !gate->yields && has_room(gate, pipeline));
-}
-
-uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline)
+/* When idle disks may get a further entry that is not a bulk entry. UINT64_MAX: only a commit
+ * allows one. */
+static uint64_t idle_due_ns(const struct gate *gate, struct pipeline pipeline)
 {
     if (gate->commit_ns == 0 || !has_room(gate, pipeline)) {
         return UINT64_MAX;
@@ -77,20 +104,54 @@ uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline)
     return gate->sealed_ns + max_u64(gap_ns, PACE_MIN_NS);
 }
 
-/* The second half of the width is spread over a commit time. If a burst used it up, the next
- * record would wait for a commit. */
-uint64_t
-gate_overlap_ns(const struct gate *gate, struct pipeline pipeline, uint64_t unanswered_count)
+/* The same for disks that are still writing. */
+static uint64_t overlap_due_ns(const struct gate *gate, const struct gate_request *request)
 {
+    const struct pipeline pipeline = request->pipeline;
     const uint32_t width = gate->width / WIDTH_ENTRY;
-    if (pipeline.count >= width || gate->yields || !has_room(gate, pipeline)) {
+    /* Overlap saves a durable client only a fraction of a commit, which is not worth padding. It
+     * saves nothing on a disk that flushes, because the kernel sends one flush at a time. */
+    if (!request->has_early && (gate->settings.disk_flushes || !fills_its_pages(request))) {
         return UINT64_MAX;
     }
-    if (unanswered_count >= UNCOMMITTED_MIN) {
-        return unanswered_count < PACE_ENTRIES ? gate_paced_ns(gate, pipeline) : UINT64_MAX;
+    if (pipeline.count >= width || request->yields || !has_room(gate, pipeline)) {
+        return UINT64_MAX;
     }
+    if (request->unanswered_count >= UNCOMMITTED_MIN) {
+        return request->unanswered_count < PACE_ENTRIES ? idle_due_ns(gate, pipeline) : UINT64_MAX;
+    }
+    /* The second half of the width is spread over a commit time. If a burst used it up, the next
+     * record would wait for a commit. */
     return 2 * pipeline.count < width ? 0 : gate->sealed_ns + gate->usual_ns / width;
 }
+
+struct gate_decision gate_decide(const struct gate *gate, const struct gate_request *request)
+{
+    const struct gate_decision open = {GATE_OPEN, UINT64_MAX};
+    const struct gate_decision closed = {GATE_CLOSED, UINT64_MAX};
+    const struct pipeline pipeline = request->pipeline;
+    const uint64_t now_ns = request->now_ns;
+    if (UNLIKELY(now_ns < gate->small_due_ns) && is_small(request) && !request->lacks_room) {
+        return closed;
+    }
+    if (request->lacks_room || is_bulk(request)) {
+        bool travels_alone = gate->drains || request->yields;
+        return pipeline.count == 0 || (!travels_alone && has_room(gate, pipeline)) ? open : closed;
+    }
+    if (pipeline.count < UNCOMMITTED_MIN) {
+        return open;
+    }
+    const uint64_t busy_ns = overlap_due_ns(gate, request);
+    const uint64_t idle_ns = idle_due_ns(gate, pipeline);
+    return (struct gate_decision){
+        .verdict = now_ns >= busy_ns   ? GATE_OVERLAPS
+                   : now_ns >= idle_ns ? GATE_NEEDS_IDLE_DISKS
+                                       : GATE_CLOSED,
+        .paced_ns = now_ns < idle_ns ? min_u64(idle_ns, busy_ns) : busy_ns,
+    };
+}
+
+/* ---- Measurements. ---- */
 
 uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns)
 {
@@ -104,18 +165,11 @@ uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns)
     return 0;
 }
 
-void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns)
+static void
+note_bulk(struct gate *gate, struct gate_entry *entry, const struct gate_request *request)
 {
-    ASSERT(gate->tail - gate->head < GATE_TIMED_MAX);
-    bool overlaps = gate->tail - gate->head >= UNCOMMITTED_MIN;
-    gate->entries[gate->tail++ % GATE_TIMED_MAX] =
-        (struct gate_entry){index, now_ns, .overlaps = overlaps};
-    gate->sealed_ns = now_ns;
-}
-
-void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead)
-{
-    struct gate_entry *entry = &gate->entries[(gate->tail - 1) % GATE_TIMED_MAX];
+    const uint32_t bytes = entry_pages(request->body_bytes) * PAGE_BYTES;
+    struct pipeline ahead = request->pipeline;
     entry->is_alone = ahead.count == 0;
     entry->flight_bytes = bytes + (entry->is_alone ? 0 : (uint32_t)ahead.bytes);
     ahead.count++;
@@ -124,9 +178,21 @@ void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead)
     gate->was_full |= !has_room(gate, ahead);
 }
 
-void gate_note_early(struct gate *gate)
+void gate_note_sealed(struct gate *gate, const struct gate_request *request, uint64_t index)
 {
-    gate->entries[(gate->tail - 1) % GATE_TIMED_MAX].is_early = true;
+    ASSERT(gate->tail - gate->head < GATE_TIMED_MAX);
+    bool overlaps = gate->tail - gate->head >= UNCOMMITTED_MIN;
+    struct gate_entry *entry = &gate->entries[gate->tail++ % GATE_TIMED_MAX];
+    *entry = (struct gate_entry){index, request->now_ns, .overlaps = overlaps};
+    gate->sealed_ns = request->now_ns;
+    if (is_bulk(request)) {
+        note_bulk(gate, entry, request);
+    } else {
+        entry->is_early = request->unanswered_count < request->pipeline.count;
+    }
+    if (UNLIKELY(gate->settings.small_gap_ns != 0) && is_small(request)) {
+        gate->small_due_ns = request->now_ns + gate->settings.small_gap_ns;
+    }
 }
 
 /* A low rate may only mean that the clients send little. So the depth falls only if it has closed

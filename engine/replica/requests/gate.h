@@ -11,6 +11,10 @@
  * uncommitted entries must be fewer than the *width*. The width grows while overlapping writes
  * leave the commit time as it is, and shrinks to UNCOMMITTED_MIN when commits queue.
  *
+ * gate_decide() has all rules, and changes nothing. The other functions only measure. One input
+ * closes a loop: the catch-up paces itself by `commit_ns`, and makes writers yield if a voter still
+ * loses ground (engine/replica/replication/catch_up.c).
+ *
  * Must not know requests or peers.
  */
 #ifndef ENGINE_REPLICA_REQUESTS_GATE_H
@@ -34,6 +38,37 @@ struct pipeline {
     uint64_t unwritten_bytes; /* The bytes that the leader's disk lacks, committed or not. */
 };
 
+/* The open entry, and what the gate must know of the leader at this time. */
+struct gate_request {
+    uint64_t now_ns;
+    struct pipeline pipeline;
+    /* The entries that must be answered before this one: for early clients those that are not held,
+     * and otherwise the uncommitted ones. */
+    uint64_t unanswered_count;
+    uint32_t body_bytes;
+    uint32_t session_record_count;
+    bool has_early;  /* Some of its clients accept early replies. */
+    bool lacks_room; /* The next request does not fit. */
+    bool yields;     /* Writers give way, so that a voter can catch up. */
+};
+
+enum gate_verdict {
+    GATE_CLOSED,
+    GATE_NEEDS_IDLE_DISKS, /* The caller examines the disks only then, because that takes time. */
+    GATE_OVERLAPS,         /* The entry may overlap the writes of UNCOMMITTED_MIN or more others. */
+    GATE_OPEN,
+};
+
+struct gate_decision {
+    enum gate_verdict verdict;
+    uint64_t paced_ns; /* When the pace may improve the verdict; UINT64_MAX: it will not. */
+};
+
+struct gate_settings {
+    bool disk_flushes;     /* Each write waits for a flush of the disk's cache. */
+    uint64_t small_gap_ns; /* The least time between two entries of less than half a page. */
+};
+
 struct gate_entry {
     uint64_t index;
     uint64_t sealed_ns;
@@ -45,6 +80,8 @@ struct gate_entry {
 };
 
 struct gate {
+    struct gate_settings settings;
+    uint64_t small_due_ns; /* An entry of less than half a page waits until then. */
     uint64_t depth_bytes;
     uint64_t needed_bytes; /* The highest depth that the commits of this period have called for. */
     uint64_t base_ns;      /* The commit time of a bulk entry without a queue; 0: not known. */
@@ -54,8 +91,6 @@ struct gate {
     /* A period has set the depth. Before that, the depth does not fall much below its initial
      * value. */
     bool is_measured;
-    /* Bulk entries travel alone, so that a voter can catch up. The replica sets this. */
-    bool yields;
     uint32_t width;    /* In fractions of an entry. */
     uint64_t usual_ns; /* The mean commit time of other entries than bulk ones, without overlap. */
     uint64_t overlap_ns; /* The same mean, continued through the overlapping entries since. */
@@ -78,29 +113,20 @@ static inline bool gate_meets_queue(const struct gate *gate)
     return 2 * gate->commit_ns > 3 * gate->base_ns;
 }
 
+void gate_init(struct gate *gate, struct gate_settings settings);
+
 /* Forget all entries and measurements. */
 void gate_reset(struct gate *gate);
 
-bool gate_allows_bulk(const struct gate *gate, struct pipeline pipeline);
-
-/* When idle disks may get a further entry that is not a bulk entry. UINT64_MAX: only a commit
- * allows one. */
-uint64_t gate_paced_ns(const struct gate *gate, struct pipeline pipeline);
-
-/* The same for disks that are still writing. `unanswered_count` entries must be answered before
- * this one: for early clients those that are not held, and otherwise the uncommitted ones. */
-uint64_t
-gate_overlap_ns(const struct gate *gate, struct pipeline pipeline, uint64_t unanswered_count);
+/* Whether the leader may seal this entry now. */
+struct gate_decision gate_decide(const struct gate *gate, const struct gate_request *request);
 
 /* The last entry that was sealed within `span_ns` of the oldest uncommitted one; 0: there is none.
  */
 uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns);
 
-/* A client entry was sealed; note all commits first. For a bulk entry, also call gate_note_bulk().
- * For any other whose clients get early replies, call gate_note_early(). */
-void gate_note_sealed(struct gate *gate, uint64_t index, uint64_t now_ns);
-void gate_note_bulk(struct gate *gate, uint32_t bytes, struct pipeline ahead);
-void gate_note_early(struct gate *gate);
+/* This entry was sealed, and has this index. Note all commits first. */
+void gate_note_sealed(struct gate *gate, const struct gate_request *request, uint64_t index);
 
 /* The entries up to `index` have committed. */
 void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns);

@@ -85,7 +85,7 @@ int batcher_setup(void **state)
     log_init(&f->log, &f->mem, LOG_MEMORY_MIN);
     struct log_start start = {0};
     log_begin(&f->log, &start, (struct log_disk){.ring_bytes = 64u << 20});
-    batcher_init(&f->batcher, &f->mem);
+    batcher_init(&f->batcher, (struct gate_settings){0}, &f->mem);
     sessions_init(&f->sessions, &f->mem);
     assert_true(sessions_begin(&f->sessions, NULL, 0));
     struct raft_config config = {.self = 1,

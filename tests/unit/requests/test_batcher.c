@@ -77,15 +77,15 @@ static void durable_entry_overlaps_only_while_it_has_little_padding(void **state
     struct batcher_fixture *f = *state;
     occupy_disks(f);
     assert_true(append(f, 100));
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_NEEDS_IDLE_DISKS);
     assert_true(append(f, 2900));
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_NEEDS_IDLE_DISKS);
     assert_true(append(f, 700));
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_OVERLAPS);
     assert_true(append(f, 700)); /* It begins a second page. */
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_NEEDS_IDLE_DISKS);
     assert_true(append(f, 3000));
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_OVERLAPS);
 }
 
 /* The replica seals the next entry before it applies what the core has just committed. */
@@ -109,15 +109,15 @@ static void disk_that_flushes_gets_overlapping_writes_only_for_early_clients(voi
     struct batcher_fixture *f = *state;
     occupy_disks(f);
     assert_true(append(f, 3700));
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
-    f->batcher.disk_flushes = true;
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_NEEDS_IDLE_DISKS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_OVERLAPS);
+    f->batcher.gate.settings.disk_flushes = true;
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_NEEDS_IDLE_DISKS);
 
     uint8_t records[PAGE_BYTES];
     struct wire_frame frame = request(f, records, 100);
     frame.request.early = true;
     batcher_fixture_receive(f, &frame);
-    assert_int_equal(batcher_check_pace(&f->batcher, &f->context), PACE_ALLOWS);
+    assert_int_equal(batcher_ask_gate(&f->batcher, &f->context), GATE_OVERLAPS);
 }
 
 static void gate_allows_more_uncommitted_entries_while_they_are_full(void **state)

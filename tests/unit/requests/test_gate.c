@@ -1,6 +1,7 @@
 /* test_gate.c: the depth and the width of the commit gate, against models of a path and a disk. */
 #include "engine/replica/requests/gate.h"
 
+#include "engine/base/entry.h"
 #include "engine/base/min_max.h"
 #include "engine/base/prng.h"
 #include "engine/base/time/units.h"
@@ -24,24 +25,34 @@ static uint64_t commit_time_ns(const struct model *model, uint64_t sent_ns)
     return model->path_ns + (flush_ns == 0 ? sent_ns : (sent_ns / flush_ns + 2) * flush_ns);
 }
 
+/* An entry that fills its pages, behind `count` uncommitted ones of the same size. */
+static struct gate_request entry_of(uint32_t pages, uint64_t count, uint64_t now_ns)
+{
+    return (struct gate_request){
+        .now_ns = now_ns,
+        .pipeline = {count, count * pages * PAGE_BYTES, LEVEL_NEWEST, 4 * MIB},
+        .unanswered_count = count,
+        .body_bytes = entry_body_bytes_max(pages)};
+}
+
 /* Full entries always wait. Returns the most that were uncommitted in the second half. */
 static uint64_t run(struct model model)
 {
     enum { ENTRIES = 20000 };
     static uint64_t due_ns[ENTRIES];
     struct gate gate;
-    gate_reset(&gate);
+    gate_init(&gate, (struct gate_settings){0});
     uint64_t most = 0;
     uint64_t now_ns = NS_PER_US;
     uint64_t free_ns = 0;
     for (uint64_t sealed = 0, committed = 0; sealed < ENTRIES;) {
         uint64_t count = sealed - committed;
-        const struct pipeline pipeline = {count, count * ENTRY_BYTES_MAX, model.level,
-                                          model.memory_bytes};
+        struct gate_request request = entry_of(ENTRY_PAGES_MAX, count, now_ns);
+        request.pipeline.level = model.level;
+        request.pipeline.memory_bytes = model.memory_bytes;
         most = sealed > ENTRIES / 2 && count > most ? count : most;
-        if (gate_allows_bulk(&gate, pipeline)) {
-            gate_note_sealed(&gate, sealed, now_ns);
-            gate_note_bulk(&gate, ENTRY_BYTES_MAX, pipeline);
+        if (gate_decide(&gate, &request).verdict == GATE_OPEN) {
+            gate_note_sealed(&gate, &request, sealed);
             free_ns = (free_ns > now_ns ? free_ns : now_ns) + model.entry_ns;
             due_ns[sealed++] = commit_time_ns(&model, free_ns);
         } else {
@@ -72,12 +83,11 @@ static void disk_that_merges_flushes_gets_the_whole_depth(void **state)
 static bool drains_after_closing_at(uint64_t closing_ms)
 {
     struct gate gate;
-    gate_reset(&gate);
+    gate_init(&gate, (struct gate_settings){0});
     for (uint64_t ms = 1; ms < 200 && !gate.drains; ms++) {
-        gate_note_sealed(&gate, ms, ms * NS_PER_MS);
-        gate_note_bulk(&gate, ENTRY_BYTES_MAX,
-                       (struct pipeline){.level = LEVEL_NEWEST,
-                                         .memory_bytes = ms == closing_ms ? 0 : 4 * MIB});
+        struct gate_request request = entry_of(ENTRY_PAGES_MAX, 0, ms * NS_PER_MS);
+        request.pipeline.memory_bytes = ms == closing_ms ? 0 : 4 * MIB;
+        gate_note_sealed(&gate, &request, ms);
         gate_note_commit(&gate, ms, (ms + 1) * NS_PER_MS);
     }
     return gate.drains;
@@ -108,7 +118,7 @@ static uint64_t mean_tenths(bool is_early, uint64_t turn_ns, uint64_t mean_ns)
     uint64_t due_ns[GATE_TIMED_MAX];
     struct gate gate;
     struct prng prng;
-    gate_reset(&gate);
+    gate_init(&gate, (struct gate_settings){0});
     prng_init(&prng, 1);
     uint64_t sum = 0;
     uint64_t free_ns = 0;
@@ -117,14 +127,11 @@ static uint64_t mean_tenths(bool is_early, uint64_t turn_ns, uint64_t mean_ns)
         while (committed < sealed && due_ns[committed % GATE_TIMED_MAX] <= now_ns) {
             gate_note_commit(&gate, committed++, now_ns);
         }
-        const uint64_t count = sealed - committed;
-        const struct pipeline pipeline = {count, count * PAGE_BYTES, LEVEL_NEWEST, 4 * MIB};
-        if (count < UNCOMMITTED_MIN ||
-            gate_overlap_ns(&gate, pipeline, is_early ? 0 : count) <= now_ns) {
-            gate_note_sealed(&gate, sealed, now_ns);
-            if (is_early) {
-                gate_note_early(&gate);
-            }
+        struct gate_request request = entry_of(1, sealed - committed, now_ns);
+        request.has_early = is_early;
+        request.unanswered_count = is_early ? 0 : sealed - committed;
+        if (gate_decide(&gate, &request).verdict >= GATE_OVERLAPS) {
+            gate_note_sealed(&gate, &request, sealed);
             free_ns = max_u64(free_ns, now_ns) + turn_ns;
             due_ns[sealed++ % GATE_TIMED_MAX] =
                 free_ns + mean_ns / 2 + prng_below(&prng, mean_ns + 1);
@@ -157,9 +164,10 @@ static struct {
     uint64_t committed;
 } walk;
 
-static void seal(void)
+static void seal(uint32_t pages)
 {
-    gate_note_sealed(&walk.gate, walk.sealed++, walk.now_ns);
+    const struct gate_request request = entry_of(pages, walk.sealed - walk.committed, walk.now_ns);
+    gate_note_sealed(&walk.gate, &request, walk.sealed++);
 }
 
 static void commit_after(uint64_t wait_ns)
@@ -172,8 +180,8 @@ static void commit_after(uint64_t wait_ns)
 static void begin_walk(uint64_t commit_ns)
 {
     memset(&walk, 0, sizeof walk);
-    gate_reset(&walk.gate);
-    seal();
+    gate_init(&walk.gate, (struct gate_settings){0});
+    seal(1);
     commit_after(commit_ns);
 }
 
@@ -182,7 +190,7 @@ static void overlap_steadily(uint32_t count, uint64_t commit_ns)
 {
     for (uint32_t i = 0; i < count; i++) {
         while (walk.sealed - walk.committed <= UNCOMMITTED_MIN) {
-            seal();
+            seal(1);
         }
         commit_after(commit_ns / (UNCOMMITTED_MIN + 1));
     }
@@ -198,10 +206,11 @@ static void begin_wide(uint64_t commit_ns)
 /* When busy disks get a further small entry of early clients. */
 static uint64_t overlap_due_ns(uint64_t uncommitted_count, uint64_t unanswered_count, bool yields)
 {
-    const struct pipeline pipeline = {uncommitted_count, uncommitted_count * PAGE_BYTES,
-                                      LEVEL_NEWEST, 4 * MIB};
-    walk.gate.yields = yields;
-    return gate_overlap_ns(&walk.gate, pipeline, unanswered_count);
+    struct gate_request request = entry_of(1, uncommitted_count, UINT64_MAX - 1); /* Pace aside. */
+    request.unanswered_count = unanswered_count;
+    request.has_early = true;
+    request.yields = yields;
+    return gate_decide(&walk.gate, &request).paced_ns;
 }
 
 /* Each would take a request of the disk that the lagging voter needs. */
@@ -235,9 +244,7 @@ static void burst_takes_half_of_the_width_and_the_rest_is_spread(void **state)
 static void commit_bulk(uint32_t count, uint64_t commit_ns)
 {
     for (uint32_t i = 0; i < count; i++) {
-        seal();
-        gate_note_bulk(&walk.gate, ENTRY_BYTES_MAX,
-                       (struct pipeline){.level = LEVEL_NEWEST, .memory_bytes = 4 * MIB});
+        seal(ENTRY_PAGES_MAX);
         commit_after(commit_ns);
     }
 }
@@ -260,7 +267,7 @@ static void one_stall_does_not_excuse_the_queues_that_follow(void **state)
 {
     (void)state;
     begin_walk(NS_PER_MS);
-    seal();
+    seal(1);
     commit_after(NS_PER_SEC);
     overlap_steadily(12, 3 * NS_PER_MS);
     assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), UINT64_MAX);
