@@ -442,6 +442,10 @@ static void print_counts(const struct result *result, FILE *out)
                 "; the response has the time that they waited\n",
                 counts->unanswered, counts->unsent);
     }
+}
+
+static void print_writes(const struct result *result, FILE *out)
+{
     if (result->writes > 0) {
         fprintf(out, "log writes: %" PRIu64 ", mean %.1f KiB, %.1f in flight", result->writes,
                 (double)result->write_pages * 4.0 / (double)result->writes,
@@ -625,6 +629,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     print_node_counts(&result->nodes, out);
     print_counts(result, out);
     if (!is_brief) {
+        print_writes(result, out);
         print_costs(result, out);
     }
     print_verify(result, out);
