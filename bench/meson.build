@@ -26,7 +26,7 @@ bench_sources = files(
   'systems/other.c', 'systems/processes.c', 'systems/running.c',
   'compare/cmd_compare.c', 'compare/comparison.c', 'compare/condition.c', 'compare/input.c', 'compare/metrics.c',
   'compare/print.c', 'compare/saved_generators.c', 'compare/saved_groups.c', 'compare/saved_runs.c',
-  'compare/traits.c',
+  'compare/saved_summaries.c', 'compare/traits.c',
   'sweep/answer.c', 'sweep/cmd_sweep.c', 'sweep/measurement.c', 'sweep/objective.c', 'sweep/plan.c',
   'sweep/progress.c', 'sweep/runner.c', 'sweep/search.c', 'sweep/summary.c', 'sweep/sweep.c', 'sweep/table.c',
   'failover/appender.c', 'failover/cmd_failover.c', 'failover/failover.c', 'failover/ledger.c', 'failover/outage.c',

@@ -63,7 +63,6 @@ static int compare_check(void *arguments, struct fault *fault)
         return option_refuse(
             fault, "--significant applies to conditions: add one, such as --fail-if 'p99>+10%%'");
     }
-    findings->comparison.paths = compare->paths.list;
     for (uint32_t i = 0; i < findings->condition_count; i++) {
         findings->conditions[i].needs_significance = findings->significant;
     }
@@ -85,23 +84,47 @@ static const struct option_row compare_options[] = {
     {0},
 };
 
-static void evaluate(struct findings *findings)
+static void
+count_outcome(struct findings *findings, const struct condition *condition, const struct pair *pair)
 {
-    const struct saved_runs *candidate = &findings->comparison.sides[SIDE_B];
-    for (uint32_t i = 0; i < candidate->run_count; i++) {
+    struct evaluation evaluation = condition_evaluate(condition, pair);
+    findings->outcome_counts[evaluation.outcome]++;
+    findings->noise_count +=
+        evaluation.outcome == OUTCOME_FAILED && evaluation.noise == NOISE_WITHIN;
+    json_decref(evaluation.why);
+}
+
+/* Beside runs, sweeps and failovers only decide the result if a condition asks for them. */
+static void evaluate(struct findings *findings, const struct comparison *comparison)
+{
+    bool decides =
+        comparison->kind == SAVED_RESULT || !findings->comparisons[SAVED_RESULT].is_possible;
+    for (uint32_t i = 0; i < findings->condition_count; i++) {
+        const struct condition *condition = &findings->conditions[i];
+        if (condition->metric->kind != comparison->kind) {
+            continue;
+        }
+        decides = true;
+        for (uint32_t pair = 0; pair < comparison->pair_count; pair++) {
+            count_outcome(findings, condition, &comparison->pairs[pair]);
+        }
+        if (!comparison->is_possible) {
+            count_outcome(findings, condition, NULL);
+        }
+    }
+    const struct saved_runs *candidate = &comparison->sides[SIDE_B];
+    for (uint32_t i = 0; i < candidate->run_count && decides; i++) {
         findings->bad_run_count += metrics_show_bad_records(candidate->files[i].object);
     }
-    for (uint32_t i = 0; i < findings->comparison.pair_count; i++) {
-        const struct pair *pair = &findings->comparison.pairs[i];
-        findings->compared_count += pair_is_compared(pair);
-        for (uint32_t condition = 0; condition < findings->condition_count; condition++) {
-            struct evaluation evaluation =
-                condition_evaluate(&findings->conditions[condition], pair);
-            findings->outcome_counts[evaluation.outcome]++;
-            findings->noise_count +=
-                evaluation.outcome == OUTCOME_FAILED && evaluation.noise == NOISE_WITHIN;
-            json_decref(evaluation.why);
-        }
+    for (uint32_t i = 0; i < comparison->pair_count && decides; i++) {
+        findings->compared_count += pair_is_compared(&comparison->pairs[i]);
+    }
+}
+
+static void evaluate_all(struct findings *findings)
+{
+    for (uint32_t kind = 0; kind < SAVED_KINDS; kind++) {
+        evaluate(findings, &findings->comparisons[kind]);
     }
     findings->passed = findings->bad_run_count == 0 && findings->compared_count > 0 &&
                        findings->outcome_counts[OUTCOME_FAILED] == 0 &&
@@ -113,9 +136,11 @@ static int compare_run(void *arguments)
     struct compare *compare = arguments;
     struct findings *findings = &compare->findings;
     struct fault fault = {0};
-    int code = comparison_init(&findings->comparison, &fault) != 0 ? command_fail(&fault) : 0;
+    int code = comparisons_init(findings->comparisons, compare->paths.list, &fault) != 0
+                   ? command_fail(&fault)
+                   : 0;
     if (code == 0) {
-        evaluate(findings);
+        evaluate_all(findings);
         code = findings->passed ? 0 : FAULT_FAILED;
         if (!compare->json) {
             findings_print(findings);
@@ -123,7 +148,7 @@ static int compare_run(void *arguments)
             code = FAULT_INTERNAL;
         }
     }
-    comparison_fini(&findings->comparison);
+    comparisons_fini(findings->comparisons);
     return code;
 }
 
@@ -135,16 +160,21 @@ const struct command command_compare = {
         "Compare the runs of B with those of the baseline A: median and range of each side, the "
         "change, and whether it exceeds the spread. A and B are each a result.json, the folder "
         "of a run (`thole bench run --out DIR`), or a folder of such folders. Runs are matched "
-        "load by load; invalid runs are left out."
+        "load by load; invalid runs are left out. Sweeps are also compared by their highest rates, "
+        "and failovers by their outages."
         "\vMetrics: throughput, refused_share, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
-        "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
-        "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
+        "floor_ratio_p99, tail_p50, tail_p99, early_share, durable_p50, durable_p99; and per "
+        "record leader_cpu, follower_cpu, "
+        "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes. Of sweeps: highest_rate. Of "
+        "failovers: outage, failover, tail_outage. A change of throughput needs runs with --rate "
+        "max; between open loops it cannot judge, and passes.\n\n"
         "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
         "evaluated, B lost records, or no load has valid runs on both sides; 2 A or B cannot be "
         "read.\n\n"
         "Examples:\n"
         "  thole compare before after\n"
-        "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",
+        "  thole compare main branch --significant --fail-if 'p99>+10%'\n"
+        "  thole compare main-max branch-max --fail-if 'throughput<-5%'",
     .options = compare_options,
     .arguments = &compare_arguments,
     .check = compare_check,

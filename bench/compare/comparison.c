@@ -19,6 +19,13 @@ const char *side_name(enum side side)
     return side == SIDE_A ? "A" : "B";
 }
 
+const char *comparison_noun(enum saved_kind kind)
+{
+    static const char *const nouns[SAVED_KINDS] = {"run", "sweep", "failover"};
+    ASSERT(kind < SAVED_KINDS);
+    return nouns[kind];
+}
+
 static bool agree(const struct saved_group *a, const struct saved_group *b, uint32_t set)
 {
     return (traits_differing(&a->runs->traits, &b->runs->traits) & set) == 0;
@@ -120,7 +127,7 @@ double change_percent(const double values[SIDE_COUNT])
     return a == b ? 0 : (b - a) * 100 / a;
 }
 
-static enum verdict judge(const struct spread *a, const struct spread *b, enum metric_unit unit)
+static enum verdict judge(const struct spread *a, const struct spread *b, bool is_gain)
 {
     if (a->count == 0 || b->count == 0) {
         return VERDICT_UNMEASURED;
@@ -131,7 +138,7 @@ static enum verdict judge(const struct spread *a, const struct spread *b, enum m
     if (b->min <= a->max && a->min <= b->max) {
         return VERDICT_WITHIN_SPREAD;
     }
-    return (b->min > a->max) == (unit == METRIC_PER_S) ? VERDICT_BETTER : VERDICT_WORSE;
+    return (b->min > a->max) == is_gain ? VERDICT_BETTER : VERDICT_WORSE;
 }
 
 static struct difference differ(const struct pair *pair, const struct metric *metric)
@@ -147,7 +154,7 @@ static struct difference differ(const struct pair *pair, const struct metric *me
     const struct spread *a = &difference.sides[SIDE_A];
     const struct spread *b = &difference.sides[SIDE_B];
     difference.percent = change_percent((const double[]){a->median, b->median});
-    difference.verdict = judge(a, b, metric->unit);
+    difference.verdict = judge(a, b, metric->is_gain);
     if (a->count > 1 && b->count > 1) {
         difference.p_value = statistics_mann_whitney(&samples[SIDE_A], &samples[SIDE_B]);
     }
@@ -185,8 +192,20 @@ enum {
     DOUBT_CPU,
     DOUBT_SENDER,
     DOUBT_STALL,
+    DOUBT_KNEE,
+    DOUBT_SETTINGS,
     DOUBT_COUNT
 };
+
+static bool has_assumed_settings(const json_t *result)
+{
+    const json_t *nodes = input_at(result, "nodes");
+    bool has_assumed = false;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        has_assumed |= json_is_false(input_at(json_array_get(nodes, i), "settings_reported"));
+    }
+    return has_assumed;
+}
 
 static void note_side(const struct saved_group *group, enum side side, json_t *notes)
 {
@@ -201,6 +220,9 @@ static void note_side(const struct saved_group *group, enum side side, json_t *n
         [DOUBT_CPU] = {"nodes", "moved to one CPU to avoid the host's pauses"},
         [DOUBT_SENDER] = {"sender", "was late by more than 10 % of the p99"},
         [DOUBT_STALL] = {"p99", "was set by stalled writes"},
+        [DOUBT_KNEE] = {"highest rate", "is only a lower limit"},
+        [DOUBT_SETTINGS] =
+            {"settings", "are from the client's file, because a node is too old to report them,"},
     };
     for (uint32_t i = 0; i < group->run_count; i++) {
         const json_t *result = group->runs[i].object;
@@ -211,6 +233,8 @@ static void note_side(const struct saved_group *group, enum side side, json_t *n
             doubts[DOUBT_CPU].count += json_is_true(input_at(result, "moved_to_one_cpu"));
             doubts[DOUBT_SENDER].count += json_is_true(input_at(result, "sender_late"));
             doubts[DOUBT_STALL].count += input_at(result, "p99_set_by.stall") != NULL;
+            doubts[DOUBT_KNEE].count += json_is_true(input_at(result, "may_reach_more"));
+            doubts[DOUBT_SETTINGS].count += has_assumed_settings(result);
             doubts[DOUBT_RATE].count += json_is_true(input_at(result, "generator_limited"));
         }
     }
@@ -236,8 +260,9 @@ static void note_shared_runs(const struct pair *pair, json_t *notes)
     uint32_t shared_count = 0;
     for (uint32_t i = 0; i < a->run_count; i++) {
         for (uint32_t k = 0; k < b->run_count; k++) {
-            shared_count +=
-                a->runs[i].device == b->runs[k].device && a->runs[i].inode == b->runs[k].inode;
+            shared_count += a->runs[i].device == b->runs[k].device &&
+                            a->runs[i].inode == b->runs[k].inode &&
+                            a->runs[i].part == b->runs[k].part;
         }
     }
     if (shared_count > 0) {
@@ -261,14 +286,22 @@ static json_t *make_notes(const struct pair *pair)
     const struct traits *b = &pair->groups[SIDE_B]->runs->traits;
     uint32_t set = traits_differing(a, b) & ~(1u << TRAIT_NAME);
     if ((set & 1u << TRAIT_TARGET) != 0) { /* Two systems differ in these as a matter of course. */
-        set &= ~(1u << TRAIT_VERSION | 1u << TRAIT_SETTINGS | 1u << TRAIT_IDLE);
+        set &= ~(1u << TRAIT_VERSION | 1u << TRAIT_SETTINGS | 1u << TRAIT_IDLE |
+                 1u << TRAIT_NODE_IDLE);
     }
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
         if ((set >> i & 1) != 0) {
+            json_t *texts[] = {traits_contrast(a, b, i), traits_contrast(b, a, i)};
             json_array_append_new(notes, json_sprintf("%s differs: `%s` in A, `%s` in B",
-                                                      traits_title(i), traits_text_or_none(a, i),
-                                                      traits_text_or_none(b, i)));
+                                                      traits_title(i), json_string_value(texts[0]),
+                                                      json_string_value(texts[1])));
+            json_decref(texts[0]);
+            json_decref(texts[1]);
         }
+    }
+    json_t *unfair = traits_note_unfair(a, b);
+    if (unfair != NULL) {
+        json_array_append_new(notes, unfair);
     }
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
         note_side(pair->groups[side], side, notes);
@@ -276,19 +309,8 @@ static json_t *make_notes(const struct pair *pair)
     return notes;
 }
 
-int comparison_init(struct comparison *comparison, struct fault *fault)
+static void compare_sides(struct comparison *comparison)
 {
-    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
-        struct saved_runs *saved = &comparison->sides[side];
-        saved->accepts_unfinished = true;
-        if (saved_runs_read(saved, &comparison->paths[side], 1, fault) != 0) {
-            return -EINVAL;
-        }
-        if (saved->run_count == 0 && json_array_size(saved->unfinished) == 0) {
-            return fault_set(fault, FAULT_USAGE, "%s has a summary, but no %s of a run to compare",
-                             comparison->paths[side], SAVED_RESULT_NAME);
-        }
-    }
     pair_groups(comparison);
     for (uint32_t i = 0; i < comparison->pair_count; i++) {
         struct pair *pair = &comparison->pairs[i];
@@ -298,15 +320,68 @@ int comparison_init(struct comparison *comparison, struct fault *fault)
         pair->b_is_invalid_more_often = b_is_invalid_more_often(pair);
         pair->notes = make_notes(pair);
     }
-    return 0;
 }
 
-void comparison_fini(struct comparison *comparison)
+static bool has_runs(const struct saved_runs *saved)
 {
-    for (uint32_t i = 0; i < comparison->pair_count; i++) {
-        json_decref(comparison->pairs[i].notes);
+    return saved->run_count > 0 || json_array_size(saved->unfinished) > 0;
+}
+
+static int
+read_side(struct comparison comparisons[SAVED_KINDS], enum side side, struct fault *fault)
+{
+    struct saved_runs *all = &comparisons[SAVED_RESULT].sides[side];
+    all->accepts_unfinished = true;
+    int result = saved_runs_read(all, &comparisons->paths[side], 1, fault);
+    for (uint32_t kind = SAVED_SWEEP; kind < SAVED_KINDS && result == 0; kind++) {
+        result = saved_runs_of_summaries(&comparisons[kind].sides[side], all, kind, fault);
     }
-    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
-        saved_runs_fini(&comparison->sides[side]);
+    return result;
+}
+
+int comparisons_init(struct comparison comparisons[SAVED_KINDS],
+                     char *const *paths,
+                     struct fault *fault)
+{
+    comparisons->paths = paths;
+    if (read_side(comparisons, SIDE_A, fault) != 0 || read_side(comparisons, SIDE_B, fault) != 0) {
+        return -EINVAL;
+    }
+    /* If only one side has runs, the others must not stand in for them. */
+    bool a_has_runs = has_runs(&comparisons[SAVED_RESULT].sides[SIDE_A]);
+    if (a_has_runs != has_runs(&comparisons[SAVED_RESULT].sides[SIDE_B])) {
+        return fault_set(fault, FAULT_USAGE, "%s has a summary, but no %s of a run to compare",
+                         paths[a_has_runs ? SIDE_B : SIDE_A], SAVED_RESULT_NAME);
+    }
+    bool is_any_possible = false;
+    for (uint32_t kind = 0; kind < SAVED_KINDS; kind++) {
+        struct comparison *comparison = &comparisons[kind];
+        comparison->paths = paths;
+        comparison->kind = kind;
+        comparison->is_possible =
+            has_runs(&comparison->sides[SIDE_A]) && has_runs(&comparison->sides[SIDE_B]);
+        if (comparison->is_possible) {
+            compare_sides(comparison);
+        }
+        is_any_possible |= comparison->is_possible;
+    }
+    return is_any_possible
+               ? 0
+               : fault_set(
+                     fault, FAULT_USAGE,
+                     "%s and %s have no %s of a run, and not both a sweep over rates or failovers",
+                     paths[SIDE_A], paths[SIDE_B], SAVED_RESULT_NAME);
+}
+
+void comparisons_fini(struct comparison comparisons[SAVED_KINDS])
+{
+    for (struct comparison *comparison = comparisons; comparison < comparisons + SAVED_KINDS;
+         comparison++) {
+        for (uint32_t i = 0; i < comparison->pair_count; i++) {
+            json_decref(comparison->pairs[i].notes);
+        }
+        for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+            saved_runs_fini(&comparison->sides[side]);
+        }
     }
 }

@@ -1,5 +1,8 @@
 /* comparison.h: pairs the runs of two sides load by load, and computes their differences.
  *
+ * Runs, sweeps and failovers each have a comparison. In the last two a run is a curve or a
+ * repetition.
+ *
  * A is the baseline and B the candidate. Only valid runs count. This file must not know conditions
  * or how a comparison is printed.
  */
@@ -35,14 +38,22 @@ struct pair {
 /* Too large for a stack. It begins as zeros. */
 struct comparison {
     char *const *paths; /* One for each side. */
+    enum saved_kind kind;
+    bool is_possible; /* Both sides have files of this kind. Otherwise it has no pairs. */
     struct saved_runs sides[SIDE_COUNT];
     struct pair pairs[SIDE_COUNT * SAVED_FILES_MAX];
     uint32_t pair_count;
 };
 
-/* Read the runs at `paths`, and compare them. Returns 0 or -EINVAL; fini is due either way. */
-MUST_USE int comparison_init(struct comparison *comparison, struct fault *fault);
-void comparison_fini(struct comparison *comparison);
+/* Read the files at `paths`, one for each side, and compare those of each kind. Returns 0, or
+ * -EINVAL, also if no comparison is possible. comparisons_fini() is due either way. */
+MUST_USE int comparisons_init(struct comparison comparisons[SAVED_KINDS],
+                              char *const *paths,
+                              struct fault *fault);
+void comparisons_fini(struct comparison comparisons[SAVED_KINDS]);
+
+/* What a comparison of this kind counts: "run", "sweep" or "failover". */
+const char *comparison_noun(enum saved_kind kind);
 
 /* Whether both sides of the pair have a valid run. */
 bool pair_is_compared(const struct pair *pair);

@@ -1,6 +1,7 @@
 /* condition.c: see condition.h. */
 #include "bench/compare/condition.h"
 
+#include "bench/compare/input.h"
 #include "engine/base/text/ascii.h"
 #include "engine/base/text/units.h"
 
@@ -58,7 +59,7 @@ static int parse_limit(struct condition *condition, const char *text, struct fau
     }
     /* People write both "throughput<5%" and "throughput>5%" for a loss of more than 5 %. Read as
      * a gain, the first would fail equal runs and the second would pass every loss. */
-    bool limits_a_rising_cost = condition->above && condition->metric->unit != METRIC_PER_S;
+    bool limits_a_rising_cost = condition->above && !condition->metric->is_gain;
     if (condition->kind == CONDITION_PERCENT && !has_sign && !limits_a_rising_cost &&
         condition->limit > 0) {
         const char *name = condition->metric->name;
@@ -111,6 +112,10 @@ int condition_parse(struct condition *condition, const char *text, struct fault 
 /* Returns the reason why the condition cannot be evaluated, or NULL if it can. */
 static json_t *obstacle(const struct condition *condition, const struct pair *pair)
 {
+    if (pair == NULL) {
+        return json_sprintf("%s needs %ss on both sides", condition->metric->name,
+                            comparison_noun(condition->metric->kind));
+    }
     const struct difference *difference = &pair->differences[condition->metric - metrics];
     bool needs_a = condition->kind != CONDITION_VALUE;
     for (uint32_t side = needs_a ? SIDE_A : SIDE_B; side < SIDE_COUNT; side++) {
@@ -129,6 +134,37 @@ static json_t *obstacle(const struct condition *condition, const struct pair *pa
         }
     }
     return needs_a && !pair_has_one_load(pair) ? json_string("A and B have different loads") : NULL;
+}
+
+static bool is_true_in_all(const struct saved_group *group, const char *keys)
+{
+    bool is_true = true;
+    for (uint32_t i = 0; i < group->run_count; i++) {
+        is_true &= !group->runs[i].is_valid || json_is_true(input_at(group->runs[i].object, keys));
+    }
+    return is_true;
+}
+
+/* Returns the reason why a change of the rate could not show a loss of capacity, or NULL. */
+static json_t *blindness(const struct condition *condition, const struct pair *pair)
+{
+    if (condition->kind == CONDITION_VALUE || condition->metric->unit != METRIC_PER_S) {
+        return NULL;
+    }
+    const struct saved_group *a = pair->groups[SIDE_A];
+    if (condition->metric->kind == SAVED_SWEEP) {
+        return is_true_in_all(a, "may_reach_more")
+                   ? json_string("the sweep of A did not reach its capacity, so a loss can hide")
+                   : NULL;
+    }
+    if (strcmp(input_text(a->runs->object, "config.load", ""), "closed") != 0) {
+        return json_string("the throughput of an open loop is its offered rate, not the capacity: "
+                           "compare runs with --rate max, or the highest_rate of two sweeps");
+    }
+    return is_true_in_all(a, "generator_limited")
+               ? json_string(
+                     "the generator limited the throughput of A, so a loss of capacity can hide")
+               : NULL;
 }
 
 /* Whether a value of A and one of B, in this order, meet the condition. */
@@ -232,6 +268,10 @@ struct evaluation condition_evaluate(const struct condition *condition, const st
     const struct difference *difference = &pair->differences[condition->metric - metrics];
     double medians[] = {difference->sides[SIDE_A].median, difference->sides[SIDE_B].median};
     if (!is_met(condition, medians)) {
+        why = blindness(condition, pair);
+        if (why != NULL) {
+            return (struct evaluation){.outcome = OUTCOME_BLIND, .why = why};
+        }
         bool overlaps =
             condition->kind != CONDITION_VALUE && difference->verdict == VERDICT_WITHIN_SPREAD;
         why = figures(condition, difference, overlaps ? ", within the spread" : "");

@@ -32,6 +32,8 @@ enum outcome {
     OUTCOME_PASSED,
     OUTCOME_FAILED,  /* The condition is met, and noise does not excuse it. */
     OUTCOME_UNKNOWN, /* It cannot be evaluated, which fails too. */
+    OUTCOME_BLIND,   /* It is not met, but these runs could not have shown a loss. It passes. */
+    OUTCOME_COUNT,
 };
 
 /* Whether noise explains that the medians meet a condition. */
@@ -50,20 +52,20 @@ struct evaluation {
 /* Returns 0, or -EINVAL with the cause in `fault`. */
 MUST_USE int condition_parse(struct condition *condition, const char *text, struct fault *fault);
 
-/* The caller releases `why`. */
+/* `pair` is of the metric's kind; NULL: a side has no such files. The caller releases `why`. */
 struct evaluation condition_evaluate(const struct condition *condition, const struct pair *pair);
 
 /* ---- print.c ---- */
 
 /* What `thole compare` was asked, and what it found. */
 struct findings {
-    struct comparison comparison;
+    struct comparison comparisons[SAVED_KINDS];
     struct condition conditions[CONDITIONS_MAX];
     uint32_t condition_count;
-    uint32_t outcome_counts[OUTCOME_UNKNOWN + 1]; /* Of every condition on every pair. */
-    uint32_t noise_count;                         /* Those of them that failed within the noise. */
-    uint32_t compared_count;                      /* Pairs with valid runs on both sides. */
-    bool significant;                             /* --significant. */
+    uint32_t outcome_counts[OUTCOME_COUNT]; /* Of every condition on every pair of its kind. */
+    uint32_t noise_count;                   /* Those of them that failed within the noise. */
+    uint32_t compared_count;                /* Pairs with valid runs on both sides. */
+    bool significant;                       /* --significant. */
     uint32_t bad_run_count; /* Runs of B with bad records, which fail it whatever its figures. */
     bool passed;
 };

@@ -11,8 +11,8 @@
 #define PREFIX_COUNT 4u
 
 const struct metric metrics[METRIC_COUNT] = {
-    {"throughput", "achieved_per_s", METRIC_PER_S},
-    {"refused_share", "counts.refused", METRIC_SHARE},
+    {"throughput", "achieved_per_s", METRIC_PER_S, .is_gain = true},
+    {"refused_share", "counts.refused", METRIC_SHARE, .is_counts = true},
     {"p50", "latency_ns.response.p50", METRIC_NS, 20},
     {"p90", "latency_ns.response.p90", METRIC_NS, 100},
     {"p99", "latency_ns.response.p99", METRIC_NS, 1000},
@@ -30,6 +30,14 @@ const struct metric metrics[METRIC_COUNT] = {
     {"flushes", "cost_per_record.flushes", METRIC_PLAIN},
     {"tail_p50", "readers.tail_latency_ns.p50", METRIC_NS},
     {"tail_p99", "readers.tail_latency_ns.p99", METRIC_NS},
+    {"early_share", "early.share", METRIC_SHARE, .is_gain = true},
+    {"durable_p50", "early.until_durable_ns.p50", METRIC_NS},
+    {"durable_p99", "early.until_durable_ns.p99", METRIC_NS},
+    {"highest_rate", "curve.highest_rate_per_s", METRIC_PER_S, .kind = SAVED_SWEEP,
+     .is_gain = true},
+    {"outage", "repetition.outage_ns", METRIC_NS, .kind = SAVED_FAILOVER},
+    {"failover", "repetition.failover_ns", METRIC_NS, .kind = SAVED_FAILOVER},
+    {"tail_outage", "repetition.tail_outage_ns", METRIC_NS, .kind = SAVED_FAILOVER},
 };
 
 static const struct {
@@ -43,6 +51,7 @@ static const struct {
     {"p9999", "p99.99"},
     {"floorratio", "floor_ratio_p50"},
     {"refused", "refused_share"},
+    {"knee", "highest_rate"},
 };
 
 static bool is_digit(char c)
@@ -107,7 +116,7 @@ static double share_of(json_t *counts, double scheduled_count)
 double metric_value(const struct metric *metric, const json_t *result)
 {
     json_t *value = input_at(result, metric->keys);
-    if (metric->unit == METRIC_SHARE) {
+    if (metric->is_counts) {
         return share_of(value, input_number(result, "counts.scheduled"));
     }
     return json_is_number(value) ? json_number_value(value) : (double)NAN;

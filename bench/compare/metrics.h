@@ -1,4 +1,4 @@
-/* metrics.h: the figures of a result that can be compared: their names, places and units. */
+/* metrics.h: the figures of saved files that can be compared: their names, places and units. */
 #ifndef BENCH_COMPARE_METRICS_H
 #define BENCH_COMPARE_METRICS_H
 
@@ -6,23 +6,31 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define METRIC_COUNT         19u
+#define METRIC_COUNT         26u
 #define METRIC_FIRST_LATENCY 2u /* Of the response: p50, up to max. */
 #define METRIC_TEXT_BYTES    32u
 
+/* The kinds of saved files. SAVED_GENERATOR is a result that has become part of another one. */
+enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER, SAVED_GENERATOR };
+#define SAVED_KINDS 3u /* Of files on disk. */
+
 enum metric_unit {
-    METRIC_PER_S, /* The only unit of which more is better. */
+    METRIC_PER_S,
     METRIC_NS,
     METRIC_BYTES,
     METRIC_PLAIN,
-    METRIC_SHARE, /* From 0 to 1, of the scheduled records. */
+    METRIC_SHARE, /* From 0 to 1. */
 };
 
 struct metric {
     const char *name; /* In conditions, tables and JSON. */
-    const char *keys; /* Its place in result.json; for a share, an object of counts to add. */
+    const char *keys; /* Its place in result.json, or in a run of saved_summaries.c. */
     enum metric_unit unit;
     uint64_t samples; /* Of a latency of the response: a run with fewer does not report it. */
+    enum saved_kind kind;
+    bool is_gain;   /* More is better. */
+    bool is_counts; /* `keys` has an object of counts, whose sum is a share of the scheduled
+                       records. */
 };
 
 extern const struct metric metrics[METRIC_COUNT];

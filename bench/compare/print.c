@@ -28,6 +28,7 @@ static const struct {
       [OUTCOME_PASSED] = {"passed", "passed"},
       [OUTCOME_FAILED] = {"failed", "FAILED"},
       [OUTCOME_UNKNOWN] = {"unknown", "NOT EVALUATED"},
+      [OUTCOME_BLIND] = {"passed", "CANNOT JUDGE"},
 };
 
 /* When and where the valid runs of a side were measured, as far as their results say. */
@@ -89,7 +90,8 @@ static void print_side(const struct comparison *comparison, enum side side)
     const struct metric *refused = metric_find("refused_share");
     fputs(side_name(side), stdout);
     result_print_text(stdout, ": ", comparison->paths[side], ", ");
-    printf("%u valid run%s", saved->valid_count, saved->valid_count == 1 ? "" : "s");
+    printf("%u valid %s%s", saved->valid_count, comparison_noun(comparison->kind),
+           saved->valid_count == 1 ? "" : "s");
     print_origin(saved);
     printf("\n");
     for (uint32_t i = 0; i < saved->run_count; i++) {
@@ -156,7 +158,7 @@ static void print_row(const struct pair *pair, uint32_t metric)
            range_text(b, ranges[SIDE_B]), change, p_value, verdict);
 }
 
-static void print_table(const struct pair *pair)
+static void print_table(const struct pair *pair, const char *noun)
 {
     ASSERT(pair->groups[SIDE_A] != NULL);
     ASSERT(pair->groups[SIDE_B] != NULL);
@@ -168,47 +170,73 @@ static void print_table(const struct pair *pair)
         }
     }
     if (pair->groups[SIDE_A]->valid_count == 1 || pair->groups[SIDE_B]->valid_count == 1) {
-        printf(
-            "  note: a single run has no spread, so a difference may be noise: repeat the runs\n");
+        printf("  note: a single %s has no spread, so a difference may be noise: repeat the %ss\n",
+               noun, noun);
     }
 }
 
-static void print_pair(const struct findings *findings, const struct pair *pair)
+static void
+print_conditions(const struct findings *findings, enum saved_kind kind, const struct pair *pair)
+{
+    for (uint32_t i = 0; i < findings->condition_count; i++) {
+        if (findings->conditions[i].metric->kind == kind) {
+            struct evaluation evaluation = condition_evaluate(&findings->conditions[i], pair);
+            printf("  --fail-if '%s' %s: %s\n", findings->conditions[i].text,
+                   outcomes[evaluation.outcome].words, json_string_value(evaluation.why));
+            json_decref(evaluation.why);
+        }
+    }
+}
+
+static void
+print_pair(const struct findings *findings, enum saved_kind kind, const struct pair *pair)
 {
     printf("\n%s:", json_string_value(pair_group(pair)->load));
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
         const struct saved_group *group = pair->groups[side];
         if (group != NULL) {
-            printf("%s %s is %s (%u run%s)",
+            printf("%s %s is %s (%u %s%s)",
                    side == SIDE_B && pair->groups[SIDE_A] != NULL ? ";" : "", side_name(side),
-                   json_string_value(group->system), group->valid_count,
+                   json_string_value(group->system), group->valid_count, comparison_noun(kind),
                    group->valid_count == 1 ? "" : "s");
         }
     }
     printf("\n");
     if (pair_is_compared(pair)) {
-        print_table(pair);
+        print_table(pair, comparison_noun(kind));
     }
     for (size_t i = 0; i < json_array_size(pair->notes); i++) {
         printf("  note: %s\n", json_string_value(json_array_get(pair->notes, i)));
     }
-    for (uint32_t i = 0; i < findings->condition_count; i++) {
-        struct evaluation evaluation = condition_evaluate(&findings->conditions[i], pair);
-        printf("  --fail-if '%s' %s: %s\n", findings->conditions[i].text,
-               outcomes[evaluation.outcome].words, json_string_value(evaluation.why));
-        json_decref(evaluation.why);
+    print_conditions(findings, kind, pair);
+}
+
+static void print_comparisons(const struct findings *findings)
+{
+    const char *gap = "";
+    for (uint32_t kind = 0; kind < SAVED_KINDS; kind++) {
+        const struct comparison *comparison = &findings->comparisons[kind];
+        if (comparison->is_possible) {
+            fputs(gap, stdout);
+            gap = "\n";
+            print_side(comparison, SIDE_A);
+            print_side(comparison, SIDE_B);
+        }
+        for (uint32_t i = 0; i < comparison->pair_count; i++) {
+            print_pair(findings, kind, &comparison->pairs[i]);
+        }
+    }
+    for (uint32_t kind = 0; kind < SAVED_KINDS; kind++) {
+        if (!findings->comparisons[kind].is_possible) {
+            print_conditions(findings, kind, NULL);
+        }
     }
 }
 
 void findings_print(const struct findings *findings)
 {
-    const struct comparison *comparison = &findings->comparison;
     const uint32_t *counts = findings->outcome_counts;
-    print_side(comparison, SIDE_A);
-    print_side(comparison, SIDE_B);
-    for (uint32_t i = 0; i < comparison->pair_count; i++) {
-        print_pair(findings, &comparison->pairs[i]);
-    }
+    print_comparisons(findings);
     if (findings->noise_count > 0 && !findings->significant) {
         printf("\nnote: %u of %u failures %s within the noise. With --significant, noise does not "
                "fail "
@@ -223,9 +251,10 @@ void findings_print(const struct findings *findings)
     } else if (findings->compared_count == 0) {
         printf("\nRESULT: FAILED: no load has valid runs on both sides\n");
     } else if (findings->condition_count > 0) {
-        printf("\nRESULT: %s: %u passed, %u failed, %u not evaluated\n",
+        printf("\nRESULT: %s: %u passed, %u failed, %u not evaluated",
                findings->passed ? "PASSED" : "FAILED", counts[OUTCOME_PASSED],
                counts[OUTCOME_FAILED], counts[OUTCOME_UNKNOWN]);
+        printf(counts[OUTCOME_BLIND] > 0 ? "; %u CANNOT JUDGE\n" : "\n", counts[OUTCOME_BLIND]);
     }
 }
 
@@ -293,38 +322,70 @@ static json_t *condition_json(const struct condition *condition, const struct pa
     json_t *within_noise = evaluation.noise == NOISE_UNKNOWN
                                ? json_null()
                                : json_boolean(evaluation.noise == NOISE_WITHIN);
-    return json_pack("{s:s, s:s, s:o, s:o}", "fail_if", condition->text, "outcome",
+    return json_pack("{s:s, s:s, s:o, s:o, s:b}", "fail_if", condition->text, "outcome",
                      outcomes[evaluation.outcome].key, "within_noise", within_noise, "why",
-                     evaluation.why);
+                     evaluation.why, "can_judge",
+                     evaluation.outcome == OUTCOME_PASSED || evaluation.outcome == OUTCOME_FAILED);
 }
 
-static json_t *pair_json(const struct findings *findings, const struct pair *pair)
+static json_t *conditions_json(const struct findings *findings,
+                               enum saved_kind kind,
+                               const struct pair *pair,
+                               json_t *conditions)
+{
+    for (uint32_t i = 0; i < findings->condition_count; i++) {
+        if (findings->conditions[i].metric->kind == kind) {
+            json_array_append_new(conditions, condition_json(&findings->conditions[i], pair));
+        }
+    }
+    return conditions;
+}
+
+static json_t *
+pair_json(const struct findings *findings, enum saved_kind kind, const struct pair *pair)
 {
     json_t *differences = json_object();
     for (uint32_t i = 0; i < METRIC_COUNT; i++) {
-        json_object_set_new(differences, metrics[i].name,
-                            difference_json(&pair->differences[i], &metrics[i]));
-    }
-    json_t *conditions = json_array();
-    for (uint32_t i = 0; i < findings->condition_count; i++) {
-        json_array_append_new(conditions, condition_json(&findings->conditions[i], pair));
+        if (metrics[i].kind == kind) {
+            json_object_set_new(differences, metrics[i].name,
+                                difference_json(&pair->differences[i], &metrics[i]));
+        }
     }
     return json_pack("{s:o, s:o, s:o, s:O, s:o}", "a", group_json(pair->groups[SIDE_A]), "b",
                      group_json(pair->groups[SIDE_B]), "metrics", differences, "notes", pair->notes,
-                     "conditions", conditions);
+                     "conditions", conditions_json(findings, kind, pair, json_array()));
+}
+
+static json_t *comparison_json(const struct findings *findings, enum saved_kind kind)
+{
+    const struct comparison *comparison = &findings->comparisons[kind];
+    json_t *pairs = json_array();
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        json_array_append_new(pairs, pair_json(findings, kind, &comparison->pairs[i]));
+    }
+    return json_pack("{s:o, s:o, s:o}", "a", side_json(comparison, SIDE_A), "b",
+                     side_json(comparison, SIDE_B), "pairs", pairs);
 }
 
 int findings_print_json(const struct findings *findings)
 {
-    const struct comparison *comparison = &findings->comparison;
-    json_t *pairs = json_array();
-    for (uint32_t i = 0; i < comparison->pair_count; i++) {
-        json_array_append_new(pairs, pair_json(findings, &comparison->pairs[i]));
+    static const char *const keys[SAVED_KINDS] = {
+        [SAVED_SWEEP] = "sweeps", [SAVED_FAILOVER] = "failovers"};
+    json_t *object = json_pack("{s:s, s:b, s:b}", "schema", "thole-compare-1", "passed",
+                               findings->passed, "significant", findings->significant);
+    json_t *unpaired = json_array();
+    json_object_update_new(object, comparison_json(findings, SAVED_RESULT));
+    json_object_set_new(object, "runs_with_bad_records", json_integer(findings->bad_run_count));
+    for (uint32_t kind = 0; kind < SAVED_KINDS; kind++) {
+        bool is_possible = findings->comparisons[kind].is_possible;
+        if (kind != SAVED_RESULT) {
+            json_object_set_new(object, keys[kind],
+                                is_possible ? comparison_json(findings, kind) : json_null());
+        }
+        if (!is_possible) {
+            (void)conditions_json(findings, kind, NULL, unpaired);
+        }
     }
-    json_t *object =
-        json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:i}", "schema", "thole-compare-1", "passed",
-                  findings->passed, "significant", findings->significant, "a",
-                  side_json(comparison, SIDE_A), "b", side_json(comparison, SIDE_B), "pairs", pairs,
-                  "runs_with_bad_records", (int)findings->bad_run_count);
+    json_object_set_new(object, "conditions_without_pairs", unpaired);
     return output_print_json(object, JSON_INDENT(2) | JSON_REAL_PRECISION(JSON_DIGITS));
 }

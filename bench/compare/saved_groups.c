@@ -123,10 +123,14 @@ void saved_group_note_differences(const struct saved_group *group, const char *w
         uint32_t set = traits_differing(first, other) & ~noted;
         for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
             if ((set >> i & 1) != 0) {
+                json_t *texts[] = {traits_contrast(first, other, i),
+                                   traits_contrast(other, first, i)};
                 json_array_append_new(
                     notes, json_sprintf("%s differs between the runs of %s: `%s` and `%s`",
-                                        traits_title(i), who, traits_text_or_none(first, i),
-                                        traits_text_or_none(other, i)));
+                                        traits_title(i), who, json_string_value(texts[0]),
+                                        json_string_value(texts[1])));
+                json_decref(texts[0]);
+                json_decref(texts[1]);
             }
         }
         noted |= set;

@@ -12,8 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define KIND_COUNT 3u
-
 /* What the readers of each file rely on; of a result also the metrics. Each list ends with zeros.
  */
 static const struct input_rule result_rules[] = {
@@ -82,7 +80,7 @@ static const struct {
     const char *command;
     const char *schema;
     const struct input_rule *rules;
-} kinds[KIND_COUNT] = {
+} kinds[SAVED_KINDS] = {
     [SAVED_RESULT] = {SAVED_RESULT_NAME, "run", "thole-result-1", result_rules},
     [SAVED_SWEEP] = {"sweep.json", "sweep", "thole-sweep-1", sweep_rules},
     [SAVED_FAILOVER] = {"failover.json", "failover", "thole-failover-1", failover_rules},
@@ -106,7 +104,7 @@ check(const struct input *input, const json_t *object, enum saved_kind kind, str
     for (uint32_t i = 0; result == 0 && kind == SAVED_RESULT && i < METRIC_COUNT; i++) {
         struct input_rule rule = {
             .keys = metrics[i].keys,
-            .type = metrics[i].unit == METRIC_SHARE ? INPUT_OBJECT : INPUT_AMOUNT,
+            .type = metrics[i].is_counts ? INPUT_OBJECT : INPUT_AMOUNT,
         };
         result = input_check(input, object, &rule, fault);
     }
@@ -122,7 +120,7 @@ static json_t *read_object(const FTSENT *entry, enum saved_kind *kind, struct fa
         return NULL;
     }
     json_t *object = input_object(&input, NULL, fault);
-    for (uint32_t i = 0; entry->fts_level == FTS_ROOTLEVEL && i < KIND_COUNT; i++) {
+    for (uint32_t i = 0; entry->fts_level == FTS_ROOTLEVEL && i < SAVED_KINDS; i++) {
         if (strcmp(input_text(object, "schema", ""), kinds[i].schema) == 0) {
             *kind = (enum saved_kind)i;
         }
@@ -178,7 +176,7 @@ static bool is_wanted(const FTSENT *entry, enum saved_kind *kind)
         return false;
     }
     const char *slash = strrchr(entry->fts_path, '/');
-    for (uint32_t i = 0; i < KIND_COUNT; i++) {
+    for (uint32_t i = 0; i < SAVED_KINDS; i++) {
         if (strcmp(slash != NULL ? slash + 1 : entry->fts_path, kinds[i].file_name) == 0) {
             *kind = (enum saved_kind)i;
             return true;

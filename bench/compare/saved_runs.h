@@ -21,14 +21,12 @@
 #define SAVED_RESULT_NAME "result.json"
 #define SAVED_UNFINISHED  "no result: the run failed, was killed, or is still running"
 
-/* SAVED_GENERATOR is a result that has become part of another one. */
-enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER, SAVED_GENERATOR };
-
 struct saved_file {
     enum saved_kind kind;
     char *path;
     dev_t device; /* With `inode`: a file that is found twice counts once. */
     ino_t inode;
+    uint32_t part; /* Of a run that stands for a part of a summary: its place there. */
     json_t *object;
     bool is_valid;          /* Of a result, once it is grouped. */
     struct traits traits;   /* Of a result. */
@@ -68,6 +66,14 @@ void saved_runs_fini(struct saved_runs *saved);
 /* Replace the results of generators that began together by their sum, after the last file was
  * added. Returns 0, or -EINVAL if the figures of a generator are missing or broken. */
 MUST_USE int saved_runs_add_generators(struct saved_runs *saved, struct fault *fault);
+
+/* Fill the empty `saved` with the sweeps or failovers of `from`, and group them. Each curve of a
+ * sweep, and each repetition of a failover, becomes a run with the metrics of that kind. Returns 0,
+ * or -EINVAL if they are too many. saved_runs_fini() is due either way. */
+MUST_USE int saved_runs_of_summaries(struct saved_runs *saved,
+                                     const struct saved_runs *from,
+                                     enum saved_kind kind,
+                                     struct fault *fault);
 
 /* Sort and group the runs, once, after the last one was added. */
 void saved_runs_group(struct saved_runs *saved);

@@ -3,10 +3,14 @@
 
 #include "bench/compare/input.h"
 #include "bench/result/result.h"
+#include "engine/base/text/units.h"
 
 #include <math.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
+
+#define JUMBO_MTU_MAX 9216 /* Only loopback has a larger MTU. */
 
 static const struct {
     const char *title;
@@ -29,6 +33,8 @@ static const struct {
     [TRAIT_READERS] = {"the set of readers"},
     [TRAIT_VERSION] = {"the version", "config.target_version"},
     [TRAIT_SETTINGS] = {"the system's configuration", "config.target_settings"},
+    [TRAIT_NODE_SETTINGS] = {"the nodes' configuration"},
+    [TRAIT_NODE_IDLE] = {"the nodes' idle mode"},
     [TRAIT_IDLE] = {"the idle policy", "config.idle"},
     [TRAIT_DURATION] = {"the duration"},
     [TRAIT_OUTSTANDING_MAX] = {"the limit of records in flight"},
@@ -106,22 +112,47 @@ static void describe_system(json_t **texts, const json_t *result)
     }
 }
 
+static void append_objective(json_t *text, const json_t *limits)
+{
+    char time[UNITS_TEXT_BYTES];
+    for (size_t i = 0; i < json_array_size(limits); i++) {
+        const json_t *limit = json_array_get(limits, i);
+        double limit_ns = fmin(fmax(input_number(limit, "limit_ns"), 0), (double)INT64_MAX);
+        append(text, " ", "%s %s%s%s", i == 0 ? "within" : "and", input_text(limit, "latency", "?"),
+               input_text(limit, "relation", "<"), units_exact_duration((uint64_t)limit_ns, time));
+    }
+}
+
 /* Nothing is rounded, because two loads with the same text count as one. */
+static void describe_loop(json_t **texts, const json_t *result)
+{
+    const json_t *config = input_at(result, "config");
+    const char *arrivals = input_text(config, "arrivals", "poisson");
+    double rate = input_number(config, "rate_per_s");
+    if (strcmp(input_text(config, "load", ""), "closed") == 0) {
+        append(texts[TRAIT_LOOP], "", "%.0f outstanding", input_number(config, "outstanding"));
+        return;
+    }
+    if (input_at(result, "curve") != NULL) {
+        append(texts[TRAIT_LOOP], "", "highest rate");
+        append_objective(texts[TRAIT_LOOP], input_at(result, "objective"));
+    } else {
+        if (input_at(config, "fault") != NULL) {
+            append(texts[TRAIT_LOOP], "", "failover by %s at", input_text(config, "fault", "?"));
+        }
+        append(texts[TRAIT_LOOP], " ", "%.9g%s/s", rate < 1000 ? rate : rate / 1000,
+               rate < 1000 ? "" : " k");
+        append_number(texts[TRAIT_OUTSTANDING_MAX], input_at(config, "outstanding"), "");
+    }
+    if (strcmp(arrivals, "poisson") != 0) {
+        append(texts[TRAIT_LOOP], " ", "%s", arrivals);
+    }
+}
+
 static void describe_load(json_t **texts, const json_t *result)
 {
     const json_t *config = input_at(result, "config");
-    if (strcmp(input_text(config, "load", ""), "closed") == 0) {
-        append(texts[TRAIT_LOOP], "", "%.0f outstanding", input_number(config, "outstanding"));
-    } else {
-        double rate = input_number(config, "rate_per_s");
-        const char *arrivals = input_text(config, "arrivals", "poisson");
-        append(texts[TRAIT_LOOP], "", "%.9g%s/s", rate < 1000 ? rate : rate / 1000,
-               rate < 1000 ? "" : " k");
-        if (strcmp(arrivals, "poisson") != 0) {
-            append(texts[TRAIT_LOOP], " ", "%s", arrivals);
-        }
-        append_number(texts[TRAIT_OUTSTANDING_MAX], input_at(config, "outstanding"), "");
-    }
+    describe_loop(texts, result);
     double bytes = input_number(config, "size_bytes");
     bool whole = bytes > 0 && fmod(bytes, 1024) == 0;
     append(texts[TRAIT_SIZE], "", "%.0f %s", whole ? bytes / 1024 : bytes, whole ? "KiB" : "B");
@@ -139,7 +170,9 @@ static void describe_load(json_t **texts, const json_t *result)
 static void describe_circumstances(json_t **texts, const json_t *result)
 {
     const json_t *nodes = input_at(result, "nodes");
-    if (strcmp(json_string_value(texts[TRAIT_TARGET]), "thole") == 0) {
+    bool has_version =
+        input_at(result, "config.fault") != NULL && json_string_length(texts[TRAIT_VERSION]) > 0;
+    if (strcmp(json_string_value(texts[TRAIT_TARGET]), "thole") == 0 && !has_version) {
         const json_t *node = json_array_get(nodes, 0);
         const json_t *program = node != NULL ? node : input_at(result, "tool");
         json_string_set(texts[TRAIT_VERSION], input_text(program, "version", "?"));
@@ -165,6 +198,77 @@ static void describe_circumstances(json_t **texts, const json_t *result)
     json_decref(previous);
 }
 
+/* Return the value that all nodes have at these keys, or that of each: "auto / block / auto". */
+static json_t *value_of_nodes(const json_t *nodes, const char *keys)
+{
+    json_t *each = json_string("");
+    const char *first = input_text(json_array_get(nodes, 0), keys, "");
+    bool are_equal = true;
+    for (size_t i = 0; i < json_array_size(nodes) && i < NODE_ID_MAX; i++) {
+        const json_t *node = json_array_get(nodes, i);
+        append(each, " / ", "%s", input_text(node, keys, "unknown"));
+        are_equal &= strcmp(first, input_text(node, keys, "")) == 0;
+    }
+    if (are_equal) {
+        json_string_set(each, first);
+    }
+    return each;
+}
+
+typedef const char *number_format(uint64_t value, char *text);
+
+static void
+set_number(json_t *settings, const char *key, const json_t *number, number_format *format)
+{
+    char text[UNITS_TEXT_BYTES];
+    if (json_is_integer(number)) {
+        json_object_set_new(settings, key,
+                            json_string(format((uint64_t)json_integer_value(number), text)));
+    }
+}
+
+/* Without nodes that have reported them, the settings are those in the run's configuration. */
+static json_t *settings_of(const json_t *result)
+{
+    const json_t *nodes = input_at(result, "nodes");
+    const json_t *config = input_at(result, "config");
+    json_t *settings = json_object();
+    if (input_at(config, "log_size_bytes") != NULL) {
+        set_number(settings, "size", input_at(config, "log_size_bytes"), units_exact_size);
+        set_number(settings, "retention", input_at(config, "retention_bytes"), units_exact_size);
+    }
+    set_number(settings, "size", input_at(config, "log_bytes"), units_exact_size);
+    set_number(settings, "heartbeat", input_at(config, "heartbeat_ns"), units_exact_duration);
+    set_number(settings, "shortest election", input_at(config, "election_min_ns"),
+               units_exact_duration);
+    set_number(settings, "longest election", input_at(config, "election_max_ns"),
+               units_exact_duration);
+    for (size_t i = 0; i < json_array_size(nodes) && i < NODE_ID_MAX; i++) {
+        json_t *own = input_at(json_array_get(nodes, i), "settings");
+        for (void *at = json_object_iter(own); at != NULL; at = json_object_iter_next(own, at)) {
+            char keys[RESULT_TEXT_BYTES];
+            (void)snprintf(keys, sizeof keys, "settings.%s", json_object_iter_key(at));
+            json_object_set_new(settings, json_object_iter_key(at), value_of_nodes(nodes, keys));
+        }
+    }
+    return settings;
+}
+
+/* Return "KEY = VALUE" for the settings that both know, and in which they differ. */
+static json_t *own_settings(const struct traits *own, const struct traits *other)
+{
+    json_t *text = json_string("");
+    for (void *at = json_object_iter(own->settings); at != NULL;
+         at = json_object_iter_next(own->settings, at)) {
+        const json_t *value = json_object_iter_value(at);
+        const json_t *others = json_object_get(other->settings, json_object_iter_key(at));
+        if (others != NULL && !json_equal(value, others)) {
+            append(text, ", ", "%s = %s", json_object_iter_key(at), json_string_value(value));
+        }
+    }
+    return text;
+}
+
 void traits_init(struct traits *traits, const json_t *result)
 {
     json_t *texts[TRAIT_COUNT];
@@ -174,6 +278,9 @@ void traits_init(struct traits *traits, const json_t *result)
     describe_system(texts, result);
     describe_load(texts, result);
     describe_circumstances(texts, result);
+    json_decref(texts[TRAIT_NODE_IDLE]);
+    texts[TRAIT_NODE_IDLE] = value_of_nodes(input_at(result, "nodes"), "idle");
+    traits->settings = settings_of(result);
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
         traits->texts[i] = result_printable(json_string_value(texts[i]));
         json_decref(texts[i]);
@@ -182,6 +289,7 @@ void traits_init(struct traits *traits, const json_t *result)
 
 void traits_fini(struct traits *traits)
 {
+    json_decref(traits->settings);
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
         json_decref(traits->texts[i]);
     }
@@ -192,9 +300,42 @@ const char *traits_text(const struct traits *traits, enum trait trait)
     return json_string_value(traits->texts[trait]);
 }
 
-const char *traits_text_or_none(const struct traits *traits, enum trait trait)
+json_t *traits_contrast(const struct traits *own, const struct traits *other, enum trait trait)
 {
-    return json_string_length(traits->texts[trait]) > 0 ? traits_text(traits, trait) : "none";
+    if (trait != TRAIT_NODE_SETTINGS) {
+        return json_string(json_string_length(own->texts[trait]) > 0 ? traits_text(own, trait)
+                                                                     : "none");
+    }
+    json_t *settings = own_settings(own, other);
+    json_t *printable = result_printable(json_string_value(settings));
+    json_decref(settings);
+    return printable;
+}
+
+/* Version 0.1.0 did not state the MTU. */
+static bool is_udp_on_loopback(const struct traits *traits)
+{
+    const char *mtu = strchr(traits_text(traits, TRAIT_MTU), ' ');
+    return strcmp(traits_text(traits, TRAIT_NET), "udp") == 0 &&
+           (mtu == NULL || strtod(mtu, NULL) > JUMBO_MTU_MAX);
+}
+
+static bool is_on_a_nic(const struct traits *traits)
+{
+    const char *net = traits_text(traits, TRAIT_NET);
+    return strncmp(net, "af_", strlen("af_")) == 0 || strncmp(net, "pci", strlen("pci")) == 0;
+}
+
+json_t *traits_note_unfair(const struct traits *a, const struct traits *b)
+{
+    const struct traits *on_nic = is_on_a_nic(a) ? a : b;
+    if (!is_on_a_nic(on_nic) || !is_udp_on_loopback(on_nic == a ? b : a)) {
+        return NULL;
+    }
+    return json_sprintf("this comparison is unfair to %s: udp ran on loopback, which has no bridge "
+                        "and passes up to 64 KiB as "
+                        "one packet. Run both on the same links, such as those of `thole lab`",
+                        traits_text(on_nic, TRAIT_NET));
 }
 
 const char *traits_title(enum trait trait)
@@ -208,6 +349,9 @@ uint32_t traits_differing(const struct traits *a, const struct traits *b)
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
         set |= json_equal(a->texts[i], b->texts[i]) ? 0 : 1u << i;
     }
+    json_t *settings = own_settings(a, b);
+    set |= json_string_length(settings) > 0 ? 1u << TRAIT_NODE_SETTINGS : 0;
+    json_decref(settings);
     return set;
 }
 

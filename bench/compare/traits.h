@@ -30,6 +30,8 @@ enum trait {
     /* The circumstances. */
     TRAIT_VERSION,
     TRAIT_SETTINGS,
+    TRAIT_NODE_SETTINGS,
+    TRAIT_NODE_IDLE,
     TRAIT_IDLE,
     TRAIT_DURATION,
     TRAIT_OUTSTANDING_MAX,
@@ -44,12 +46,15 @@ enum trait {
     TRAIT_COUNT
 };
 
+_Static_assert(TRAIT_COUNT <= 32, "a set of traits is one word");
+
 /* Sets of traits, one bit for each. */
 #define TRAITS_SYSTEM ((1u << TRAIT_LOOP) - 1)
 #define TRAITS_LOAD   ((1u << TRAIT_VERSION) - (1u << TRAIT_LOOP))
 
 struct traits {
     json_t *texts[TRAIT_COUNT]; /* Printable strings; empty if the result does not say. */
+    json_t *settings; /* Of TRAIT_NODE_SETTINGS, which has no text: the known values, by key. */
 };
 
 /* `result` has passed the checks of saved_runs.c. */
@@ -58,8 +63,13 @@ void traits_fini(struct traits *traits);
 
 const char *traits_text(const struct traits *traits, enum trait trait);
 
-/* The same for a note on a difference, where an empty text is "none". */
-const char *traits_text_or_none(const struct traits *traits, enum trait trait);
+/* Returns a string for a note on a difference: what `own` has in this trait, and `other` has not.
+ */
+json_t *traits_contrast(const struct traits *own, const struct traits *other, enum trait trait);
+
+/* Returns a sentence if one run has UDP on loopback and the other a port on a NIC; otherwise NULL.
+ */
+json_t *traits_note_unfair(const struct traits *a, const struct traits *b);
 
 /* The name of a trait in messages, such as "the machine's CPU". */
 const char *traits_title(enum trait trait);

@@ -83,6 +83,36 @@ def origin(number, file=None):
                         "addresses": ["127.0.0.1:7001", "127.0.0.1:7002"]}}
 
 
+EARLY = {"durable": False, "config.ack": "early", "config.durability": "dsync",
+         "early": {"share": 0.875, "until_durable_ns": percentiles(700000)}}
+
+
+def sweep(highest_by_nodes, limited_by="overload"):
+    """A search with one curve for each number of nodes."""
+    points = [{"nodes": nodes, "size_bytes": 256, "rate_per_s": rate,
+               "runs": [{"result": result(rate=rate, changes={"config.nodes": nodes})}]}
+              for rate in [1000, 2000] for nodes in highest_by_nodes]
+    answers = [{"text": "", "highest_rate_per_s": highest, "failed_rate_per_s": 99000,
+                "limited_by": limited_by} for highest in highest_by_nodes.values()]
+    return {**SWEEP, "points": points, "answers": answers}
+
+
+def failover(outages_ns, **config):
+    """With the keys of version 0.7.0. The tail reader waits a millisecond longer."""
+    def times(more_ns):
+        ordered = sorted(outages_ns)
+        return {"best": ordered[0] + more_ns, "median": ordered[len(ordered) // 2] + more_ns,
+                "worst": ordered[-1] + more_ns}
+    return {
+        "schema": "thole-failover-1", "tool": {"version": "0.7.0", "commit": "1234567"},
+        "config": {"fault": "kill", "nodes": 3, "rate_per_s": 10000, "size_bytes": 256,
+                   "election_min_ns": 150000000, "election_max_ns": 300000000, **config},
+        "valid": True, "invalid_reasons": [], "verify": {"acked": 100, "lost": 0},
+        "outage_ns": times(0), "tail_outage_ns": times(1000000), "bound_met": True,
+        "repetitions": [{"outage_ns": ns, "failover_ns": ns, "tail_outage_ns": ns + 1000000}
+                        for ns in outages_ns]}
+
+
 def distribution(p50_ns):
     lines = ["       Value     Percentile TotalCount 1/(1-Percentile)", ""]
     for share in sorted({*PERCENTILES.values(), *(1 - 2 ** (-step / 3) for step in range(40))}):
