@@ -149,18 +149,32 @@ struct answer answer_of(const struct sweep *sweep, uint32_t curve)
 
 /* ---- Saying it. ---- */
 
-static void print_latency(const struct measurement *run, FILE *out)
+static void print_percentiles(double p50_ns, double p99_ns, FILE *out)
 {
     char time[UNITS_TEXT_BYTES];
-    if (isnan(run->figures[FIGURE_P50])) {
-        return;
+    fprintf(out, " at p50 %s", units_format_duration((uint64_t)p50_ns, time));
+    if (!isnan(p99_ns)) {
+        fprintf(out, " and p99 %s", units_format_duration((uint64_t)p99_ns, time));
     }
-    fprintf(out, " at p50 %s", units_format_duration((uint64_t)run->figures[FIGURE_P50], time));
-    if (!isnan(run->figures[FIGURE_P99])) {
-        fprintf(out, " and p99 %s",
-                units_format_duration((uint64_t)run->figures[FIGURE_P99], time));
+}
+
+static void print_latency(const struct measurement *run, FILE *out)
+{
+    const double *figures = run->figures;
+    if (!isnan(figures[FIGURE_P50])) {
+        print_percentiles(figures[FIGURE_P50], figures[FIGURE_P99], out);
+        fputs(run->untrusted != NULL ? " (latency not trusted)" : "", out);
     }
-    fputs(run->untrusted != NULL ? " (latency not trusted)" : "", out);
+}
+
+static void print_early(const struct measurement *run, FILE *out)
+{
+    const double *figures = run->figures;
+    fprintf(out, ", %.1f %% of them acknowledged early", 100 * figures[FIGURE_EARLY_SHARE]);
+    if (!isnan(figures[FIGURE_DURABLE_P50])) {
+        fputs(run->is_on_disk ? " and all durable" : " and all committed", out);
+        print_percentiles(figures[FIGURE_DURABLE_P50], figures[FIGURE_DURABLE_P99], out);
+    }
 }
 
 static void print_setup(const struct measurement *run, FILE *out)
@@ -175,8 +189,7 @@ static void print_setup(const struct measurement *run, FILE *out)
         fprintf(out, " from %.0f writers", writers);
     }
     result_print_text(out, " over ", input_text(run->config, "net", ""), "");
-    fprintf(out, " and %.0f %s replica%s", nodes,
-            json_is_true(input_at(run->result, "durable")) ? "durable" : "NOT durable",
+    fprintf(out, " and %.0f %s replica%s", nodes, run->is_on_disk ? "durable" : "NOT durable",
             nodes == 1 ? "" : "s");
     result_print_text(out, " ", input_text(run->result, "placement", ""), "");
 }
@@ -206,6 +219,11 @@ void answer_print(const struct answer *answer, const struct plan *plan, FILE *ou
                       ")");
     if (answer->kept != NULL) {
         print_latency(run, out);
+    }
+    if (run->is_early && answer->kept != NULL) {
+        print_early(run, out);
+    } else if (run->is_early) {
+        fputs(" with early acknowledgements", out);
     }
     print_setup(run, out);
     fputs("; ", out);

@@ -4,6 +4,7 @@
 #include "bench/sweep/search.h"
 
 #include <math.h>
+#include <string.h>
 
 #define QUEUED_RATIO     1.1 /* Of two service times, from which the longer one includes a queue. */
 #define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
@@ -44,6 +45,13 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
     bool beats_floor = json_is_false(input_at(result, "floor_valid"));
     figures[FIGURE_FLOOR] = beats_floor ? (double)NAN : number(result, "floors_ns.commit_p50");
     figures[FIGURE_ACHIEVED] = number(result, "achieved_per_s");
+    figures[FIGURE_EARLY_SHARE] = number(result, "early.share");
+    figures[FIGURE_DURABLE_P50] = number(result, "early.until_durable_ns.p50");
+    figures[FIGURE_DURABLE_P99] = number(result, "early.until_durable_ns.p99");
+    measurement->is_early = input_at(result, "early") != NULL;
+    measurement->is_on_disk =
+        measurement->is_early ? strcmp(input_text(result, "config.durability", ""), "dsync") == 0
+                              : json_is_true(input_at(result, "durable"));
     measurement->is_overloaded =
         json_is_true(input_at(result, "backlog_grows")) ||
         figures[FIGURE_ACHIEVED] < OVERLOADED_SHARE * number(result, "offered_per_s");

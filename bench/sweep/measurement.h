@@ -26,6 +26,9 @@ enum figure {
     FIGURE_MAX,
     FIGURE_FLOOR, /* p50 of the commit floor. */
     FIGURE_ACHIEVED,
+    FIGURE_EARLY_SHARE, /* These three with --ack early. */
+    FIGURE_DURABLE_P50,
+    FIGURE_DURABLE_P99,
     FIGURE_COUNT,
 };
 #define FIGURE_LATENCIES (FIGURE_MAX + 1)
@@ -47,6 +50,8 @@ struct measurement {
     bool is_starved;              /* Pauses of the machine explain the overload. */
     bool is_generator_limited;    /* Its own window or thread bounded the rate. */
     bool was_warming_up;          /* Its latency was still falling. */
+    bool is_early;                /* Records may be acknowledged before their commit. */
+    bool is_on_disk;              /* Their commit makes them durable. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
 };
 

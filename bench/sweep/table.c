@@ -72,7 +72,8 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     if (input_at(first->config, "burst") != NULL) {
         printf(", bursts of %.0f", input_number(first->config, "burst"));
     }
-    printf(", %s a run\n", units_exact_duration(options->duration_ns, text));
+    printf("%s, %s a run\n", first->is_early ? ", early acknowledgements" : "",
+           units_exact_duration(options->duration_ns, text));
 }
 
 static void print_heading(const struct sweep *sweep)
@@ -86,6 +87,11 @@ static void print_heading(const struct sweep *sweep)
     }
     if (plan_varies(plan, AXIS_CLIENTS)) {
         printf("\nclients: the records in flight, not separate writers");
+    }
+    bool is_early = sweep->runs[0].measurement.is_early;
+    if (is_early) {
+        printf(
+            "\nearly: the share of answers before the commit; durable: the time until the commit");
     }
     if (has_spread(plan)) {
         printf("\nmedians of %u runs; spread: highest minus lowest p50, to the median",
@@ -106,6 +112,9 @@ static void print_heading(const struct sweep *sweep)
             printf(" %9s", figure_latencies[figure].name);
         }
     }
+    if (is_early) {
+        printf(" %7s %11s %11s", "early", "durable p50", "durable p99");
+    }
     printf(" %8s%s  durable  valid%s\n", "floor", has_spread(plan) ? "  spread" : "",
            plan->has_objective ? "       objective" : "");
 }
@@ -118,7 +127,7 @@ static void print_verdicts(const struct plan *plan, const struct sweep_row *row)
     const char *mark = row->is_untrusted ? "*" : "";
     bool is_durable = true;
     for (uint32_t i = 0; i < row->run_count; i++) {
-        is_durable &= json_is_true(json_object_get(row->runs[i]->measurement.result, "durable"));
+        is_durable &= row->runs[i]->measurement.is_on_disk;
     }
     if (row->overloaded_count == row->run_count) {
         (void)snprintf(valid, sizeof(valid), "overloaded");
@@ -127,7 +136,11 @@ static void print_verdicts(const struct plan *plan, const struct sweep_row *row)
     } else {
         (void)snprintf(valid, sizeof(valid), "%s%s", row->valid_count > 0 ? "yes" : "NO", mark);
     }
-    printf("  %-7s  %-*s", is_durable ? "yes" : "NO", plan->has_objective ? 10 : 0, valid);
+    printf("  %-7s  %-*s",
+           !is_durable                          ? "NO"
+           : row->runs[0]->measurement.is_early ? "early"
+                                                : "yes",
+           plan->has_objective ? 10 : 0, valid);
     if (plan->has_objective) {
         bool is_overload = row->overloaded_count == row->run_count - row->met_count;
         const char *why = is_overload ? "overload" : row->why;
@@ -155,6 +168,11 @@ static void print_row(const struct plan *plan, const struct sweep_row *row)
         if (is_shown(plan, figure)) {
             result_print_us(stdout, 9, row->figures[figure].median);
         }
+    }
+    if (row->runs[0]->measurement.is_early) {
+        printf(" %5.1f %%", 100 * row->figures[FIGURE_EARLY_SHARE].median);
+        result_print_us(stdout, 11, row->figures[FIGURE_DURABLE_P50].median);
+        result_print_us(stdout, 11, row->figures[FIGURE_DURABLE_P99].median);
     }
     result_print_us(stdout, 8, row->figures[FIGURE_FLOOR].median);
     const struct spread *p50 = &row->figures[FIGURE_P50];
