@@ -222,20 +222,40 @@ function floorOf(group) {
 }
 
 /**
- * The chart along one dimension through the load of `chosen`; null if no system varies along it.
+ * One curve for each system and number of nodes, if `byNodes`. The first curve of a system has the
+ * system's colour.
+ * @param {Group[]} groups
+ * @param {boolean} byNodes
+ */
+function curvesOf(groups, byNodes) {
+    const counts = byNodes ? distinct(groups.map((group) => group.load.nodes)).sort() : [];
+    let colorCount = systems.length;
+    return systems.flatMap((system) => {
+        const own = groups.filter((group) => group.system === system);
+        const curves = counts.length < 2 ? [{name: system, groups: own}] : counts.map((nodes) =>
+            ({name: `${system}, ${nodes}`, groups: own.filter((g) => g.load.nodes === nodes)}));
+        return curves.filter((curve) => curve.groups.length > 0).map((curve, index) =>
+            ({...curve, color: index === 0 ? colorOf(system) : colorAt(colorCount++)}));
+    });
+}
+
+/**
+ * The chart along one dimension through the load of `chosen`; null if no curve varies along it. The
+ * chart by rate has all numbers of nodes.
  * @param {typeof DIMENSIONS[0]} dimension
  * @param {Group} chosen
  */
 function dimensionCard(dimension, chosen) {
     const loopGrows = dimension.part === "writers" && hasOneRecordPerWriter(chosen);
     const varied = loopGrows ? ["writers", "loop"] : [dimension.part];
-    const fixed = LOAD_PARTS.filter((part) => !varied.includes(part));
+    const fixed = LOAD_PARTS.filter((part) => !varied.includes(part))
+        .filter((part) => part !== "nodes" || dimension.part !== "loop");
     const loop = shownResult(chosen).config.load;
     const groups = data.groups.filter((group) => shownResult(group).config.load === loop &&
         (!loopGrows || hasOneRecordPerWriter(group)) &&
         fixed.every((part) => group.load[part] === chosen.load[part]));
-    const names = systems.filter((name) => groups.some((group) => group.system === name));
-    if (groups.length === names.length) {
+    const curves = curvesOf(groups, dimension.part === "loop");
+    if (groups.length === curves.length) {
         return null;
     }
     const objectives = objectivesOf(groups);
@@ -243,11 +263,11 @@ function dimensionCard(dimension, chosen) {
     if (groups.some(floorOf)) {
         lines.push({name: FLOOR_LINE, stroke: "dashed"});
     }
-    /** @type {(name: string, line: typeof lines[0]) => Series} */
-    const seriesOf = (name, {name: metric, stroke}) => ({
-        name: `${name}, ${metric}`, stroke,
-        color: metric === FLOOR_LINE && names.length === 1 ? FLOOR_COLOR : colorOf(name),
-        points: groups.filter((group) => group.system === name).map((group) => {
+    /** @type {(curve: typeof curves[0], line: typeof lines[0]) => Series} */
+    const seriesOf = (curve, {name: metric, stroke}) => ({
+        name: `${curve.name}, ${metric}`, stroke,
+        color: metric === FLOOR_LINE && curves.length === 1 ? FLOOR_COLOR : curve.color,
+        points: curve.groups.map((group) => {
             const state = metric === FLOOR_LINE ? "" : stateOf(group);
             return {
                 x: dimension.at(group),
@@ -258,14 +278,16 @@ function dimensionCard(dimension, chosen) {
         }),
     });
     /** @type {LegendItem[]} */
-    const legend = [...names.map((name) => ({name, color: colorOf(name)})), ...lines];
+    const legend = [...curves.map(({name, color}) => ({name, color})), ...lines];
     legend.push(...distinct(groups.map(stateOf)).filter(Boolean)
         .map((state) => ({name: state === "INVALID" ? "× invalid" : "○ overloaded"})));
     const isOffered = dimension.part === "loop" && loop === "open";
     const x = isOffered ? {...dimension.x, title: "offered records/s"} : dimension.x;
-    const caption = [`${loop} loop`, ...fixed.map((part) => chosen.load[part])].filter(Boolean);
+    const shared = LOAD_PARTS.filter((part) => !varied.includes(part) &&
+        groups.every((group) => group.load[part] === chosen.load[part]));
+    const caption = [`${loop} loop`, ...shared.map((part) => chosen.load[part])].filter(Boolean);
     return card(dimension.id, dimension.title, caption.join(", "), plot({
-        series: names.flatMap((name) => lines.map((line) => seriesOf(name, line))),
+        series: curves.flatMap((curve) => lines.map((line) => seriesOf(curve, line))),
         legend, x, measured: true,
         limits: objectives.filter(({metric}) => lines.some((line) => line.name === metric)),
     }, "The runs have too few records for a percentile."), moveNote(groups));

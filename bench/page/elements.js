@@ -68,10 +68,14 @@ function stateOf(group) {
     return isValid(group) ? "" : group.runs.some(isFaulty) ? "INVALID" : "overloaded";
 }
 
+/** @param {number} number */
+function colorAt(number) {
+    return COLORS[number] ?? `hsl(${(number * 137.5) % 360}, 55%, 42%)`;
+}
+
 /** @param {string} system */
 function colorOf(system) {
-    const number = systems.indexOf(system);
-    return COLORS[number] ?? `hsl(${(number * 137.5) % 360}, 55%, 42%)`;
+    return colorAt(systems.indexOf(system));
 }
 
 /**

@@ -2,7 +2,12 @@
 "use strict";
 
 /** @type {Record<string, string>} */
-const FAULTS = {kill: "killed", pause: "paused", cut: "cut off", restart: "restarted"};
+const FAULTS = {kill: "killed", pause: "paused", cut: "cut off", restart: "restarted",
+    command: "hit by a command"};
+
+/** @type {Record<string, string>} */
+const KEYS = {plain: "no keys", authenticated: "keys authenticate the frames",
+    encrypted: "keys encrypt the frames"};
 
 /**
  * The acknowledgements around the fault, in the median and in the worst repetition.
@@ -32,11 +37,40 @@ function outagePlot(repetitions) {
 }
 
 /**
+ * The version and the keys. With -c, older files know only the version of the client.
+ * @param {any} failover
+ */
+function failoverSystem({config, tool}) {
+    const who = config.fault === "command" ? "client " : "";
+    return [`thole ${config.target_version ?? `${who}${tool?.version} (${tool?.commit})`}`,
+        KEYS[config.frames] ?? "keys not recorded", config.idle && `idle ${config.idle}`,
+        config.durable === false && "NOT DURABLE"].filter(Boolean).join(", ");
+}
+
+/** @param {any} failover */
+function outageTable(failover) {
+    const {outage_ns: outage, unfinished, bound_met: met} = failover;
+    /** @type {(times: any) => string[]} */
+    const cells = (times) => ["best", "median", "worst"]
+        .map((key) => formatKnown(times?.[key], formatNs));
+    /** @type {Child[][]} */
+    const rows = [["writer: no commits", ...cells(outage ?? {worst: unfinished?.outage_ns}),
+        formatKnown(failover.bound_ns, formatNs),
+        !outage ? MISSING : met ? "yes"
+            : met === null ? element("span.warning", "unknown") : element("span.bad", "NO")]];
+    if (failover.times_trusted === false) {
+        rows.push(["writer, outside pauses", ...cells(failover.outage_outside_pauses_ns), "", ""]);
+    }
+    rows.push(["tail reader: no records", ...cells(failover.tail_outage_ns), "", ""]);
+    return table(["longest wait", "best", "median", "worst", "bound of the median", "met"], rows);
+}
+
+/**
  * @param {SavedFile} file
  * @param {number} index
  */
 function failoverCard({path, content: failover}, index) {
-    const {config, verify, outage_ns: outage} = failover;
+    const {config, verify, pauses, repetitions} = failover;
     const caption = [
         `The leader of ${config.nodes} nodes is ${FAULTS[config.fault] ?? config.fault} at ` +
             formatRate(config.rate_per_s),
@@ -45,18 +79,19 @@ function failoverCard({path, content: failover}, index) {
         machineLine(failover),
     ].join(". ");
     const row = [
-        String(failover.repetitions.length),
-        ...["best", "median"].map((key) => formatKnown(outage?.[key], formatNs)),
-        formatKnown(outage?.worst ?? failover.unfinished?.outage_ns, formatNs),
-        formatKnown(failover.bound_ns, formatNs),
-        outage ? (failover.bound_met ? "yes" : element("span.bad", "NO")) : MISSING,
+        String(repetitions.length),
         ...["acked", "lost", "duplicated"].map((key) => formatKnown(verify[key], String)),
+        formatKnown(pauses?.count, String), formatKnown(pauses?.longest_ns || null, formatNs),
         failover.valid ? "yes" : element("span.bad", "INVALID"),
     ];
     return card(`failover-${index + 1}`, "Failover: time without commits", caption,
-        table(["repetitions", "best", "median", "worst", "bound of the median", "met",
-            "acknowledged", "lost", "duplicated", "valid"], [row], 0),
+        element("h3", failoverSystem(failover)), outageTable(failover),
+        table(["repetitions", "acknowledged", "lost", "duplicated", "pauses of the machine",
+            "longest pause", "valid"], [row], 0),
         failover.valid ? null
             : element("p.alert", `INVALID: ${failover.invalid_reasons.join("; ")}`),
-        outagePlot(failover.repetitions), folded(path, failover));
+        failover.times_trusted === false
+            ? element("p.alert.mild", "Times are NOT TRUSTED: they include pauses of the machine.")
+            : null,
+        outagePlot(repetitions), folded(path, failover));
 }

@@ -75,6 +75,11 @@ function counted(count, noun) {
     return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
+/** @param {string} text */
+function capitalized(text) {
+    return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 /**
  * The `date` of a result, such as "2026-12-26 20:04:01 UTC".
  * @param {string} date

@@ -95,6 +95,23 @@ static json_t *summaries_json(const struct saved_runs *saved, enum saved_kind ki
     return list;
 }
 
+/* Each sentence once. */
+static json_t *unfair_json(const struct saved_runs *saved)
+{
+    json_t *notes = json_object();
+    for (uint32_t i = 0; i < saved->group_count; i++) {
+        for (uint32_t k = 0; k < i; k++) {
+            json_t *note =
+                traits_note_unfair(&saved->groups[i].runs->traits, &saved->groups[k].runs->traits);
+            if (note != NULL) {
+                json_object_set_new(notes, json_string_value(note), json_true());
+                json_decref(note);
+            }
+        }
+    }
+    return notes;
+}
+
 json_t *page_data(const struct saved_runs *saved, struct fault *fault)
 {
     json_t *groups = json_array();
@@ -107,10 +124,10 @@ json_t *page_data(const struct saved_runs *saved, struct fault *fault)
             return NULL;
         }
     }
-    json_t *data =
-        json_pack("{s:s, s:o, s:o, s:o, s:O}", "version", build_version, "groups", groups, "sweeps",
-                  summaries_json(saved, SAVED_SWEEP), "failovers",
-                  summaries_json(saved, SAVED_FAILOVER), "unfinished", saved->unfinished);
+    json_t *data = json_pack("{s:s, s:o, s:o, s:o, s:O, s:o}", "version", build_version, "groups",
+                             groups, "sweeps", summaries_json(saved, SAVED_SWEEP), "failovers",
+                             summaries_json(saved, SAVED_FAILOVER), "unfinished", saved->unfinished,
+                             "unfair", unfair_json(saved));
     ASSERT(data != NULL);
     return data;
 }

@@ -11,6 +11,8 @@ interface PageData {
     failovers: SavedFile[];
     /** The folders of runs without a result. */
     unfinished: string[];
+    /** Its keys are sentences on networks that do not compare. */
+    unfair: Record<string, true>;
 }
 
 /** A JSON file as the benchmark wrote it. docs/reference/results.md has the keys of a result. */

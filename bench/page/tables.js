@@ -11,6 +11,9 @@ const COLUMNS = [
     {metric: "p50", head: "p50", format: formatNs, ranged: true},
     {metric: "p99", head: "p99", format: formatNs, ranged: true},
     {metric: "p99.9", head: "p99.9", format: formatNs, ranged: true},
+    {metric: "early_share", head: "early", format: formatShare},
+    {metric: "durable_p50", head: "durable p50", format: formatNs},
+    {metric: "durable_p99", head: "durable p99", format: formatNs},
     {metric: "floor_ratio_p50", head: "p50 / floor", format: formatRatio},
     {metric: "tail_p50", head: "tail p50", format: formatNs},
     {metric: "servers_cpu", head: "CPU", format: formatNs},
@@ -46,13 +49,23 @@ function stateMark(faulty) {
     return faulty ? element("span.bad", "INVALID") : element("span.warning", "overloaded");
 }
 
+/**
+ * Whether the records became durable, but were acknowledged before that.
+ * @param {Group} group
+ */
+function isEarlyOnDisk(group) {
+    const {config} = shownResult(group);
+    return config.ack === "early" && config.durability !== "memory";
+}
+
 /** @param {Group} group */
 function verdictCells(group) {
     const valid = group.runs.map((run) => run.content).filter((result) => result.valid);
     const judged = valid.filter((result) => typeof result.latency_trusted === "boolean");
     const trusted = judged.filter((result) => result.latency_trusted);
     return [
-        shownResult(group).durable ? "yes" : element("span.bad", "NOT"),
+        shownResult(group).durable ? "yes"
+            : isEarlyOnDisk(group) ? element("span.warning", "early") : element("span.bad", "NOT"),
         tally(valid.length, group.runs.length, stateMark(group.runs.some(isFaulty))),
         judged.length === 0 ? MISSING
             : tally(trusted.length, valid.length, element("span.warning", "no")),
@@ -121,14 +134,18 @@ function alerts() {
     const invalidCount = runs.filter(isFaulty).length;
     const machineCount = distinct(runs.map((run) => machineLine(run.content))).length;
     const notes = distinct(data.groups.flatMap((group) => group.notes))
-        .map((note) => `${note[0].toUpperCase()}${note.slice(1)}. --name shows such runs apart.`);
+        .map((note) => `${capitalized(note)}. --name shows such runs apart.`);
     if (machineCount > 1) {
         notes.unshift(`The runs come from ${machineCount} different machines or disks.`);
     }
     return [
-        data.groups.every((group) => shownResult(group).durable) ? null : element("p.alert",
-            "NOT durable: a crash can lose acknowledged records. Such figures do not compare " +
-            "with durable ones."),
+        data.groups.every((group) => shownResult(group).durable || isEarlyOnDisk(group)) ? null
+            : element("p.alert", "NOT durable: a crash can lose acknowledged records. Such " +
+                "figures do not compare with durable ones."),
+        !data.groups.some(isEarlyOnDisk) ? null : element("p.alert",
+            "Early: that share of the records was acknowledged before it was durable. Compare " +
+            "durable runs with the columns “durable p50” and “durable p99”."),
+        ...Object.keys(data.unfair).map((note) => element("p.alert", `${capitalized(note)}.`)),
         invalidCount === 0 ? null : element("p.alert",
             `${invalidCount} of ${counted(runs.length, "run")} INVALID: medians leave them ` +
             "out, and a row without a valid run is struck through. The reasons are under Runs."),
@@ -228,6 +245,14 @@ function machineLine({env, nodes}) {
 }
 
 /**
+ * @param {any} node
+ * @returns {string}
+ */
+function settingsLine(node) {
+    return Object.entries(node?.settings ?? {}).map((pair) => pair.join(" = ")).join(", ");
+}
+
+/**
  * The client's machine, and each node with what it has counted during the load.
  * @param {any} result
  */
@@ -237,13 +262,15 @@ function machineParts({env, nodes}) {
     }
     const rows = nodes.map((/** @type {any} */ node) => [
         `${node?.id} at ${node?.address}`, node?.version ?? MISSING,
-        element("span.wraps", hostLine(node)), node?.port ?? MISSING,
+        element("span.wraps", hostLine(node)), node?.port ?? MISSING, node?.idle ?? MISSING,
         formatKnown(node?.cpu_ns, formatNs), formatKnown(node?.busy_ns, formatNs),
         formatKnown(node?.disk_bytes, formatBytes), formatKnown(node?.flushes, formatCount),
         formatKnown(node?.pauses, String)]);
     return [element("p", `client: ${hostLine({...env, filesystem: null})}`),
-        table(["node", "version", "machine", "port", "CPU time", "busy", "written", "flushes",
-            "pauses"], rows, 4)];
+        table(["node", "version", "machine", "port", "idle", "CPU time", "busy", "written",
+            "flushes", "pauses"], rows, 5),
+        ...distinct(nodes.map(settingsLine)).filter(Boolean)
+            .map((line) => element("p.caption", `settings: ${line}`))];
 }
 
 /**

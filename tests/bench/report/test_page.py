@@ -375,6 +375,37 @@ class OtherRuns(PageCase):
         self.assertEqual(self.chart("by-nodes")["series"]["thole, p50"]["points"],
                          [[3, 307200], [5, 512000]])
 
+    def test_three_and_five_nodes_share_the_chart_by_rate(self):
+        for rate, nodes in [(1000, 3), (2000, 3), (1000, 5), (2000, 5)]:
+            save(self.path("runs", f"{rate}-{nodes}"),
+                 result(p50_ns=100 * rate * nodes, rate=rate, changes={"config.nodes": nodes}))
+        self.open("runs")
+        three, five = (self.chart("by-rate")["series"][f"thole, {nodes} nodes, p50"]
+                       for nodes in (3, 5))
+        self.assertEqual((three["points"], five["points"]),
+                         ([[1000, 300000], [2000, 600000]], [[1000, 500000], [2000, 1000000]]))
+        self.assertNotEqual(three["color"], five["color"])
+
+    def test_early_answers_a_stall_and_an_unfair_network_are_named(self):
+        save(self.path("runs", "udp"), result(changes={**fixtures.EARLY, "config.net": "udp"}))
+        save(self.path("runs", "xdp"), result(changes={
+            "config.net": "af_xdp",
+            "p99_set_by": {"stall": "disk", "text": "a stall of the disk"}}))
+        self.open("runs")
+        for words in ["87.5 %", "700 µs", "Early: ", "unfair to af_xdp", "a stall of the disk"]:
+            self.assertIn(words, self.text("#summary"))
+
+    def test_a_failover_shows_its_tail_reader_its_version_and_its_keys(self):
+        for name, config in [("old", {}), ("new", {"target_version": "0.8.0 (abc)",
+                                                   "frames": "encrypted"})]:
+            fixtures.write(self.path("runs", name, "failover.json"),
+                           json.dumps(fixtures.failover([776000000], **config)))
+        self.open("runs")
+        self.assertIn("thole 0.8.0 (abc), keys encrypt", self.text("#failover-1"))
+        self.assertIn("thole 0.7.0 (1234567), keys not recorded", self.text("#failover-2"))
+        self.assertEqual(self.rows("failover-2")[1][:3],
+                         ["tail reader: no records", *["777 ms"] * 2])
+
     def test_writers_that_each_wait_for_their_answer_are_one_chart(self):
         for writers, outstanding in [(1, 1), (8, 8), (64, 64), (1, 64)]:
             fixtures.save(self.path("runs", f"{writers}-{outstanding}"),
