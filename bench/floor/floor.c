@@ -44,9 +44,13 @@ static void submit_queued(struct floor_node *node)
 {
     const struct floor_write *write = &node->queued;
     if (write->count > 0) {
-        floor_disk_write(node->disk, node->floor->payload, write->pages * PAGE_BYTES,
-                         (uint64_t)write->owner << OWNER_SHIFT |
-                             (uint64_t)write->count << COUNT_SHIFT | write->first_id);
+        const uint64_t cookie = (uint64_t)write->owner << OWNER_SHIFT |
+                                (uint64_t)write->count << COUNT_SHIFT | write->first_id;
+        floor_disk_write(node->disk, node->floor->payload, write->pages * PAGE_BYTES, cookie);
+        if (node->timed_ns == 0) {
+            node->timed_cookie = cookie;
+            node->timed_ns = node->polled_ns;
+        }
         node->queued.count = 0;
     }
 }
@@ -326,6 +330,10 @@ static uint32_t collect_writes(struct floor_node *node)
     ASSERT(count <= node->writes_in_flight);
     node->writes_in_flight -= count;
     for (uint32_t i = 0; i < count; i++) {
+        if (cookies[i] == node->timed_cookie && node->timed_ns != 0) {
+            node->write_ns = node->polled_ns - node->timed_ns;
+            node->timed_ns = 0;
+        }
         uint32_t owner = (uint32_t)(cookies[i] >> OWNER_SHIFT);
         uint64_t id = cookies[i] & ID_MAX;
         for (uint64_t end = id + (uint8_t)(cookies[i] >> COUNT_SHIFT); id < end; id++) {
@@ -382,10 +390,10 @@ static uint64_t node_outstanding(const void *context)
     return node->outstanding;
 }
 
-static uint64_t node_writing_bytes(const void *context)
+static uint64_t node_commit_ns(const void *context)
 {
     const struct floor_node *node = context;
-    return node->disk != NULL ? floor_disk_awaitable_bytes(node->disk) : 0;
+    return node->write_ns;
 }
 
 static bool node_is_working(const void *context)
@@ -423,7 +431,7 @@ struct poll_loop_task floor_task(struct floor_node *node)
         .poll = node_poll,
         .is_working = node_is_working,
         .outstanding = node_outstanding,
-        .writing_bytes = node_writing_bytes,
+        .commit_ns = node_commit_ns,
         .deadline_ns = node_deadline_ns,
         .leads = node_leads,
         .close = node_close,

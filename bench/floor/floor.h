@@ -97,7 +97,10 @@ struct floor_node {
     uint32_t writes_in_flight; /* With that one. */
     uint32_t outstanding;      /* Records without a reply when the latest round began. */
     uint64_t polled_ns;
-    bool working; /* The last poll received a frame or left a write in flight. */
+    uint64_t timed_cookie; /* One write at a time is timed, for the idle policy. */
+    uint64_t timed_ns;     /* When that write began; 0: none is in flight. */
+    uint64_t write_ns;     /* How long the last one took. */
+    bool working;          /* The last poll received a frame or left a write in flight. */
 };
 
 struct floor {

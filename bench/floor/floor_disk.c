@@ -21,7 +21,6 @@ struct floor_disk {
     uint64_t file_bytes;
     uint64_t offset; /* Of the next write. */
     uint32_t in_flight;
-    uint64_t in_flight_bytes;
     struct {
         uint64_t cookie;
         uint32_t bytes; /* 0: free. */
@@ -92,7 +91,6 @@ void floor_disk_write(struct floor_disk *disk, const void *buffer, uint32_t byte
     disk->writes[number].cookie = cookie;
     disk->writes[number].bytes = bytes;
     disk->in_flight++;
-    disk->in_flight_bytes += bytes;
     if (disk->offset + bytes > disk->file_bytes) {
         disk->offset = 0;
     }
@@ -122,7 +120,6 @@ uint32_t floor_disk_poll(struct floor_disk *disk, uint64_t *cookies, uint32_t co
         cookies[count++] = disk->writes[cqe->user_data].cookie;
         disk->writes[cqe->user_data].bytes = 0;
         disk->in_flight--;
-        disk->in_flight_bytes -= (uint32_t)cqe->res;
         io_uring_cqe_seen(&disk->ring, cqe);
     }
     if (count > 0 && disk->event >= 0) { /* The next poll finds what completes after this read. */
@@ -131,11 +128,6 @@ uint32_t floor_disk_poll(struct floor_disk *disk, uint64_t *cookies, uint32_t co
         ASSERT(bytes == (ssize_t)sizeof(value) || (bytes < 0 && errno == EAGAIN));
     }
     return count;
-}
-
-uint64_t floor_disk_awaitable_bytes(const struct floor_disk *disk)
-{
-    return disk->event >= 0 ? disk->in_flight_bytes : 0;
 }
 
 void floor_disk_wait(struct floor_disk *disk)

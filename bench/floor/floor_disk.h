@@ -34,9 +34,6 @@ void floor_disk_write(struct floor_disk *disk, const void *buffer, uint32_t byte
 /* Return the cookies of up to `cookies_max` completed writes, without blocking. */
 uint32_t floor_disk_poll(struct floor_disk *disk, uint64_t *cookies, uint32_t cookies_max);
 
-/* The bytes in flight; 0 without an eventfd, because nothing would wake a loop that sleeps. */
-uint64_t floor_disk_awaitable_bytes(const struct floor_disk *disk);
-
 /* Sleep until one of the writes in flight has completed. There must be one. */
 void floor_disk_wait(struct floor_disk *disk);
 

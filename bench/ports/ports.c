@@ -134,7 +134,8 @@ int ports_start_loop(const struct ports *ports,
     struct poll_loop_set set = {.task_count = 1,
                                 .tasks = {task},
                                 .fd_count = event < 0 ? 1 : 2,
-                                .fds = {nic_wait_fd(ports->nics[0]), event}};
+                                .fds = {nic_wait_fd(ports->nics[0]), event},
+                                .avoids_waste = true};
     ports_prepare_loop(ports, &loop->config);
     uint32_t number = poll_loop_add_set(loop, &set);
     ASSERT(number == 0);

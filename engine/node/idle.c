@@ -102,6 +102,12 @@ void idle_share_cpu(struct idle *idle, int cpu)
     cpu_sharing_init(&idle->sharing, cpu_budget_is_limited(&idle->budget));
 }
 
+void idle_avoid_waste(struct idle *idle, uint32_t cpu_count)
+{
+    idle->avoids_waste = true;
+    idle->is_small = cpu_count <= loop_count + IDLE_SPARE_CPUS_MAX;
+}
+
 void idle_resume(struct idle *idle, const struct idle *before)
 {
     idle->next_ns = UINT64_MAX;
@@ -148,10 +154,10 @@ void idle_take_turns(struct idle *idle, uint64_t now_ns)
     }
 }
 
-static void idle_block(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
+static void idle_block(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns, bool yields)
 {
     if (now_ns - idle->last_work_ns < IDLE_SPIN_NS) {
-        if (idle->mode == IDLE_BLOCK && !idle->exclusive_core) {
+        if (yields) {
             idle_yield(idle); /* The receiver of the last frame may wait for this CPU. */
         }
         return;
@@ -231,6 +237,20 @@ static void idle_learn(struct idle *idle, uint64_t now_ns, bool worked)
     idle->next_ns = worked ? UINT64_MAX : now_ns;
 }
 
+/* Work for a client has come `wait_ns` after the last such work. */
+static void idle_judge_wait(struct idle *idle, uint64_t wait_ns)
+{
+    bool has_few_cpus =
+        idle->is_small || idle->sharing.limited || cpu_budget_is_limited(&idle->budget);
+    bool is_wasted =
+        idle->commit_ns >= IDLE_SLOW_COMMIT_NS || (has_few_cpus && wait_ns >= IDLE_LONG_WAIT_NS);
+    int64_t counted_ns = (int64_t)min_u64(wait_ns, IDLE_WASTE_MAX_NS / 2);
+    int64_t waste_ns = idle->waste_ns + (is_wasted ? 2 * counted_ns : -counted_ns);
+    idle->waste_ns = waste_ns > IDLE_WASTE_MAX_NS    ? IDLE_WASTE_MAX_NS
+                     : waste_ns < -IDLE_WASTE_MAX_NS ? -IDLE_WASTE_MAX_NS
+                                                     : waste_ns;
+}
+
 /* ---- `auto`: what it does. ---- */
 
 static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
@@ -238,15 +258,17 @@ static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
     bool busy = now_ns - idle->last_client_work_ns < IDLE_BUSY_NS;
     bool owns_cpu = idle->exclusive_core && cpu_ownership_holds(&idle->ownership, now_ns);
     if (!busy && (!owns_cpu || cpu_budget_is_limited(&idle->budget))) {
-        idle_block(idle, now_ns, deadline_ns);
+        idle_block(idle, now_ns, deadline_ns, false);
         return;
     }
     idle_account(idle, now_ns);
     bool scarce = cpu_budget_is_overdrawn(&idle->budget) || now_ns < idle->crowded_until_ns;
-    bool sleeps = scarce || (!owns_cpu && now_ns < idle->sleeps_until_ns);
+    bool sleeps = scarce || (!owns_cpu && idle->prefers_sleep);
     if (sleeps && now_ns < deadline_ns) {
         /* A nap that ends without work takes CPU time from a thread that has some. */
         idle_wait(idle, now_ns, deadline_ns, idle->lacks_fd ? IDLE_SHORT_NAP_NS : UINT64_MAX);
+    } else if (!owns_cpu && idle->waste_ns > 0 && !idle->lacks_fd) {
+        idle_block(idle, now_ns, deadline_ns, true);
     } else if (!owns_cpu || cpu_ownership_is_contested(&idle->ownership)) {
         idle_yield(idle);
     }
@@ -264,6 +286,9 @@ void idle_step(struct idle *idle,
         idle_learn(idle, now_ns, work > 0);
     }
     if (log_or_client_work) {
+        if (idle->avoids_waste) {
+            idle_judge_wait(idle, now_ns - idle->last_client_work_ns);
+        }
         idle->last_client_work_ns = now_ns;
     }
     if (work > 0) {
@@ -280,7 +305,7 @@ void idle_step(struct idle *idle,
         idle_yield(idle);
         return;
     case IDLE_BLOCK:
-        idle_block(idle, now_ns, deadline_ns);
+        idle_block(idle, now_ns, deadline_ns, !idle->exclusive_core);
         return;
     case IDLE_SLEEP:
         idle_wait(idle, now_ns, deadline_ns, IDLE_NAP_NS);

@@ -6,10 +6,11 @@
  * mode at start, and benchmarks record it.
  *
  * The mode `auto` adapts to scarce CPU time. A loop that yields uses as much of it as one that
- * spins. If a quota or the host of a virtual machine limits it, all loops can move to one of two
- * CPUs, and the other sleeps (engine/node/cpu_sharing.h). If a quota allows less, or there are more
- * CPUs, the loops keep to a CPU budget (engine/node/cpu_budget.h). If other threads compete for the
- * CPU, a loop sleeps instead of yielding, because a yield gives them the CPU for milliseconds.
+ * spins, so a node sleeps through waits that are not worth it. If a quota or the host of a virtual
+ * machine limits it, all loops can move to one of two CPUs, and the other sleeps
+ * (engine/node/cpu_sharing.h). If a quota allows less, or there are more CPUs, the loops keep to a
+ * CPU budget (engine/node/cpu_budget.h). If other threads compete for the CPU, a loop sleeps
+ * instead of yielding, because a yield gives them the CPU for milliseconds.
  *
  * Must not know DPDK or io_uring, only descriptors and the time.
  */
@@ -34,11 +35,17 @@
 #define IDLE_CROWDED_NS 1000000000u
 #define IDLE_ACCOUNT_NS 500000u /* Between two checks of pauses and CPU times. */
 
-/* Writes of this many bytes are *long* if the loop has waited IDLE_SPIN_NS for them. Waking up then
- * adds little to a commit, so the loop sleeps. It keeps doing so for IDLE_LONG_WRITE_NS, while the
- * other nodes finish the same writes. */
-#define IDLE_LONG_WRITE_BYTES (96u * 1024u)
-#define IDLE_LONG_WRITE_NS    5000000u
+/* Polling through a wait for work is *wasted* if commits take IDLE_SLOW_COMMIT_NS, because waking
+ * up adds little to them. Where CPUs are few, it is also wasted if the wait lasts
+ * IDLE_LONG_WAIT_NS; a writer with one record at a time causes shorter ones. A loop sleeps while
+ * over a third of its recent time was wasted. IDLE_WASTE_MAX_NS bounds that memory, so a load that
+ * rises is polled again within milliseconds, and one pause changes nothing. */
+#define IDLE_SLOW_COMMIT_NS 900000u
+#define IDLE_LONG_WAIT_NS   400000u
+#define IDLE_WASTE_MAX_NS   4000000
+
+/* A machine is *small* if it has at most this many CPUs beyond the loops of this process. */
+#define IDLE_SPARE_CPUS_MAX 2u
 
 #define IDLE_SHORT_NAP_NS 50000u /* A sleep between commits, if a device has no descriptor. */
 
@@ -47,7 +54,7 @@ _Static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,
 
 enum idle_mode {
     /* Spin on a CPU of its own. Elsewhere yield while there is work for clients, then block. Where
-     * CPU time is scarce, sleep instead of spinning or yielding. */
+     * polling is wasted or CPU time is scarce, sleep instead. */
     IDLE_AUTO,
     IDLE_SPIN,  /* Poll again at once. */
     IDLE_YIELD, /* sched_yield() on every empty poll. */
@@ -67,7 +74,11 @@ struct idle {
     uint64_t last_client_work_ns; /* When the last poll did log or client work. */
 
     /* For `auto`. */
-    uint64_t sleeps_until_ns;       /* Until then it does not poll on a shared CPU. */
+    bool prefers_sleep; /* It does not poll on a shared CPU. */
+    bool avoids_waste;  /* See idle_avoid_waste(). */
+    bool is_small;      /* The machine. */
+    uint64_t commit_ns; /* How long the latest commit took; 0: not known. */
+    int64_t waste_ns;   /* Twice the wasted time less the other time, within IDLE_WASTE_MAX_NS. */
     struct cpu_ownership ownership; /* Only with `exclusive_core`. */
     struct cpu_budget budget;
     int common_cpu; /* The CPU that the loops can share; -1: none. */
@@ -110,20 +121,21 @@ static inline void idle_note_load(struct idle *idle, uint64_t now_ns, uint64_t c
     cpu_sharing_load(&idle->sharing, now_ns, count);
 }
 
-/* Report after an empty poll how many bytes a disk is writing. A loop with a device that has no
- * descriptor goes on polling, because naps would delay its frames. */
-static inline void idle_note_writes(struct idle *idle, uint64_t now_ns, uint64_t bytes)
+/* Let `auto` sleep on a shared CPU while polling is wasted, on a machine with `cpu_count` CPUs. All
+ * work must then come with a descriptor or a deadline. A loop with a device that has no descriptor
+ * goes on polling, because naps would delay its frames. */
+void idle_avoid_waste(struct idle *idle, uint32_t cpu_count);
+
+/* Report after an empty poll how long the latest commit took. */
+static inline void idle_note_commit(struct idle *idle, uint64_t commit_ns)
 {
-    bool is_long = now_ns - idle->last_work_ns >= IDLE_SPIN_NS;
-    if (bytes >= IDLE_LONG_WRITE_BYTES && is_long && !idle->lacks_fd) {
-        idle->sleeps_until_ns = now_ns + IDLE_LONG_WRITE_NS;
-    }
+    idle->commit_ns = commit_ns;
 }
 
 /* Let `auto` sleep after every empty poll on a shared CPU, or end that. */
 static inline void idle_prefer_sleep(struct idle *idle, bool prefers)
 {
-    idle->sleeps_until_ns = prefers ? UINT64_MAX : 0;
+    idle->prefers_sleep = prefers;
 }
 
 /* Call this if the thread did something else since the last step, so that the time does not count

@@ -77,10 +77,10 @@ static uint64_t task_outstanding(const void *context)
     return replica_outstanding(node->replica);
 }
 
-static uint64_t task_writing_bytes(const void *context)
+static uint64_t task_commit_ns(const void *context)
 {
     const struct node *node = context;
-    return replica_writing_bytes(node->replica);
+    return replica_commit_ns(node->replica);
 }
 
 static bool task_is_working(const void *context)
@@ -315,7 +315,7 @@ static void open_loop(struct node *node)
             .poll = task_poll,
             .is_working = task_is_working,
             .outstanding = task_outstanding,
-            .writing_bytes = task_writing_bytes,
+            .commit_ns = task_commit_ns,
             .deadline_ns = task_deadline_ns,
             .prepare_stop = task_prepare_stop,
             .stop = task_stop,
@@ -323,6 +323,7 @@ static void open_loop(struct node *node)
             .close = task_close,
         }},
         .fd_count = 1,
+        .avoids_waste = true,
         .fds = {nic_wait_fd(node->nic)},
     };
     if (node_port_second_fd(node) >= 0) {

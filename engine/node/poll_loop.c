@@ -10,6 +10,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
 #include "engine/node/polling_thread.h"
+#include "engine/os/host.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -90,6 +91,9 @@ static int open_set(struct poll_loop *loop, uint32_t number, uint64_t now_ns)
     idle_init(&loop->idles[number], loop->config.idle, set->fds, set->fd_count,
               loop->config.exclusive_core && idle_thread_has_one_cpu());
     idle_share_cpu(&loop->idles[number], loop->config.common_cpu);
+    if (set->avoids_waste) {
+        idle_avoid_waste(&loop->idles[number], host_online_cpus());
+    }
     for (uint32_t i = 0; i < set->task_count; i++) {
         struct poll_loop_task *task = &set->tasks[i];
         int result = task->open != NULL ? task->open(task->context, now_ns, &loop->fault) : 0;
@@ -220,9 +224,9 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
         ASSERT(task->deadline_ns != NULL);
         uint64_t wanted_ns = task->deadline_ns(task->context);
         deadline_ns = min_u64(wanted_ns, deadline_ns);
-        if (task->writing_bytes != NULL) {
-            idle_note_writes(idle, now_ns, task->writing_bytes(task->context));
-        }
+    }
+    if (work == 0 && set->avoids_waste && set->tasks[0].commit_ns != NULL) {
+        idle_note_commit(idle, set->tasks[0].commit_ns(set->tasks[0].context));
     }
     if (deadline_ns < UINT64_MAX - stopped_ns) {
         deadline_ns += stopped_ns;

@@ -33,8 +33,8 @@ struct poll_loop_task {
     uint64_t (*deadline_ns)(const void *context);     /* In the set's time; UINT64_MAX: none. */
     /* The records that wait for their commit, for idle_note_load(). May be NULL. */
     uint64_t (*outstanding)(const void *context);
-    /* The bytes of its log that are on their way to the disk. May be NULL. */
-    uint64_t (*writing_bytes)(const void *context);
+    /* How long its latest commit took, as far as it knows. May be NULL. */
+    uint64_t (*commit_ns)(const void *context);
     /* Whether this task waits for the others of its set, as a leader waits for its followers. It is
      * polled after each of them that did little work. May be NULL. */
     bool (*leads)(const void *context);
@@ -52,6 +52,7 @@ struct poll_loop_set {
     struct poll_loop_task tasks[POLL_LOOP_TASKS_MAX];
     uint32_t fd_count;
     int fds[IDLE_FDS_MAX]; /* Wait descriptors of its nics and disks; -1: has none. */
+    bool avoids_waste;     /* See idle_avoid_waste(). Its first task reports the commits. */
 };
 
 struct poll_loop_config {

@@ -64,7 +64,7 @@ static void read_memory(struct host *host)
 void host_read(struct host *host)
 {
     static char flags[FILE_LINE_BYTES];
-    *host = (struct host){.cpu_count = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN)};
+    *host = (struct host){.cpu_count = host_online_cpus()};
     file_read_value("model name", host->cpu, sizeof(host->cpu), "/proc/cpuinfo");
     file_read_value("flags", flags, sizeof(flags), "/proc/cpuinfo");
     host->is_guest = has_word(flags, "hypervisor");
@@ -88,6 +88,11 @@ void host_read(struct host *host)
 void host_numa_cpus(int node, char cpus[HOST_LIST_BYTES])
 {
     file_read_line(cpus, HOST_LIST_BYTES, SYS_NODE "%d/cpulist", node);
+}
+
+uint32_t host_online_cpus(void)
+{
+    return (uint32_t)sysconf(_SC_NPROCESSORS_ONLN);
 }
 
 uint32_t host_process_cpus(void)

@@ -54,6 +54,9 @@ uint64_t host_memlock_bytes(void);
 /* The CPUs of a NUMA node as a list; "": it has none. */
 void host_numa_cpus(int node, char cpus[HOST_LIST_BYTES]);
 
+/* The number of CPUs that the machine has online. */
+uint32_t host_online_cpus(void);
+
 /* The number of CPUs on which at least one thread of this process may run. At least 1. */
 uint32_t host_process_cpus(void);
 

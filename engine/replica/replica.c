@@ -145,9 +145,9 @@ uint64_t replica_outstanding(const struct replica *r)
     return r->log.next_offset - r->context.committed_offset;
 }
 
-uint64_t replica_writing_bytes(const struct replica *r)
+uint64_t replica_commit_ns(const struct replica *r)
 {
-    return wal_bytes_in_flight(r->wal);
+    return r->was_leader ? r->batcher.gate.commit_ns : wal_last_write_ns(r->wal);
 }
 
 void replica_on_apply(struct replica *r, replica_apply_hook hook, void *context)

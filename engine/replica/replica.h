@@ -230,8 +230,8 @@ bool replica_is_full(const struct replica *replica);
 /* The records of the log that are not known to be committed, also for the idle policy. */
 uint64_t replica_outstanding(const struct replica *replica);
 
-/* The bytes of the log that its disk is writing, also for the idle policy. */
-uint64_t replica_writing_bytes(const struct replica *replica);
+/* How long the latest commit took, for the idle policy. A follower knows only its own write. */
+uint64_t replica_commit_ns(const struct replica *replica);
 
 /* Transfer leadership to node `to`, or with RAFT_NO_NODE to the voter that has most of the log.
  * The leader serves until that node has answered and has nearly the whole log. It waits for that at

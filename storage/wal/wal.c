@@ -508,7 +508,8 @@ static void durable_advance(struct wal *wal, uint64_t now_ns)
         wal->durable_position = oldest->end;
         wal->durable_last = oldest->last;
         wal->idle_since_ns = now_ns;
-        latency_record(&wal->write_latency, now_ns - oldest->submitted_ns);
+        wal->last_write_ns = now_ns - oldest->submitted_ns;
+        latency_record(&wal->write_latency, wal->last_write_ns);
         wal->flight_head++;
     }
 }
@@ -645,9 +646,9 @@ uint64_t wal_oldest_write_ns(const struct wal *wal)
     return oldest_ns;
 }
 
-uint64_t wal_bytes_in_flight(const struct wal *wal)
+uint64_t wal_last_write_ns(const struct wal *wal)
 {
-    return wal->next_position - min_u64(wal->durable_position, wal->next_position);
+    return wal->last_write_ns;
 }
 
 uint32_t wal_writes_in_flight(const struct wal *wal)

@@ -252,7 +252,8 @@ uint64_t wal_ring_bytes(const struct wal *wal);
 bool wal_is_idle(const struct wal *wal);
 /* Log writes that are queued or in flight. */
 uint32_t wal_writes_in_flight(const struct wal *wal);
-uint64_t wal_bytes_in_flight(const struct wal *wal);
+/* How long the latest log write took; 0: there was none. */
+uint64_t wal_last_write_ns(const struct wal *wal);
 /* The start time of the oldest write in flight, counting the reads of a snapshot check too;
  * UINT64_MAX: there is none. Requests are timed from the first attempt to submit them. */
 uint64_t wal_oldest_write_ns(const struct wal *wal);

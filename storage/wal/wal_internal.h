@@ -154,6 +154,7 @@ struct wal {
     uint32_t queue_count;
     struct wal_counters counters;
     struct latency write_latency;
+    uint64_t last_write_ns;
     uint8_t *superblock_page;
     uint8_t *watermark_page;
     uint8_t *snapshot_pages;

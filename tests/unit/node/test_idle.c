@@ -487,34 +487,87 @@ static void auto_spends_no_quota_on_spinning_without_clients(void **state)
     assert_int_equal(idle.wait_count, STEPS_PER_CHECK);
 }
 
-/* Whether a loop sleeps that has found no work for a time, while its disk writes these bytes. */
-static bool sleeps_after(struct idle *idle, uint64_t work_ns, uint64_t gap_ns, uint64_t bytes)
+/* ---- Where polling is wasted. ---- */
+
+#define SMALL_MACHINE 4u
+#define LARGE_MACHINE 5u
+#define QUICK_NS      200000u /* A commit of a writer that has one record at a time. */
+
+/* A node whose devices all have descriptors. */
+static void begin_node(struct idle *idle, uint32_t cpu_count, bool exclusive_core)
 {
+    has_rival = false;
+    idle_init(idle, IDLE_AUTO, NULL, 0, exclusive_core);
+    idle->ownership.preemptions = virtual_preemptions();
+    cpu_budget_init(&idle->budget, 2, CPU_BUDGET_NONE);
+    idle_avoid_waste(idle, cpu_count);
+    idle->last_work_ns = START_NS;
+}
+
+/* The loop works three times during each commit, and `gap_ns` pass until the next one. Returns
+ * whether it then sleeps after IDLE_SPIN_NS without work. */
+static bool sleeps_after(struct idle *idle, uint32_t count, uint64_t commit_ns, uint64_t gap_ns)
+{
+    uint64_t now_ns = idle->last_work_ns;
+    idle_note_commit(idle, commit_ns);
+    for (uint32_t i = 0; i < 4 * count; i++) {
+        now_ns += i % 4 == 0 ? gap_ns : commit_ns / 3;
+        idle_resume(idle, NULL);
+        idle_step(idle, now_ns, 1, true, UINT64_MAX);
+    }
     const uint64_t wait_count = idle->wait_count;
-    idle_step(idle, work_ns, 1, true, UINT64_MAX);
-    idle_note_writes(idle, work_ns + gap_ns, bytes);
-    idle_step(idle, work_ns + gap_ns, 0, false, work_ns + gap_ns + 1);
+    idle_step(idle, now_ns + IDLE_SPIN_NS - 1, 0, false, now_ns + IDLE_SPIN_NS);
+    assert_int_equal(idle->wait_count, wait_count);
+    idle_step(idle, now_ns + IDLE_SPIN_NS, 0, false, now_ns + IDLE_SPIN_NS + 1);
     return idle->wait_count > wait_count;
 }
 
-static void auto_sleeps_through_long_writes_only_on_a_shared_cpu(void **state)
+static void small_machine_sleeps_at_a_light_load_and_polls_for_a_busy_writer(void **state)
+{
+    (void)state;
+    struct idle idle;
+    begin_node(&idle, SMALL_MACHINE, false);
+    assert_true(sleeps_after(&idle, 100, QUICK_NS, 5000000 - QUICK_NS));
+    assert_true(sleeps_after(&idle, 100, QUICK_NS, 1000000 - QUICK_NS));
+    assert_false(sleeps_after(&idle, 20, QUICK_NS, QUICK_NS / 4));
+    assert_false(sleeps_after(&idle, 100, 2 * QUICK_NS, QUICK_NS / 4));
+    assert_false(sleeps_after(&idle, 1, QUICK_NS, 16000000)); /* A pause of the machine. */
+    assert_true(sleeps_after(&idle, 2, QUICK_NS, 5000000));
+}
+
+static void large_machine_polls_unless_commits_are_slow_or_its_cpu_time_is_limited(void **state)
+{
+    (void)state;
+    struct idle idle;
+    begin_node(&idle, LARGE_MACHINE, false);
+    assert_false(sleeps_after(&idle, 100, QUICK_NS, 5000000));
+    assert_true(sleeps_after(&idle, 100, 1000000, 5000000));
+    assert_true(sleeps_after(&idle, 100, 1000000, 0));
+    assert_false(sleeps_after(&idle, 3, QUICK_NS, 5000000));
+    cpu_budget_init(&idle.budget, 2, 1000);
+    assert_true(sleeps_after(&idle, 100, QUICK_NS, 5000000));
+}
+
+static void own_cpu_or_a_port_without_a_descriptor_is_polled_at_any_load(void **state)
+{
+    (void)state;
+    const int no_fd = -1;
+    struct idle idle;
+    begin_node(&idle, SMALL_MACHINE, true);
+    assert_false(sleeps_after(&idle, 100, 1000000, 5000000));
+    begin_node(&idle, SMALL_MACHINE, false);
+    idle_set_fds(&idle, &no_fd, 1);
+    assert_false(sleeps_after(&idle, 100, 1000000, 5000000));
+}
+
+/* Not all of its work comes with a descriptor. */
+static void loop_that_has_not_asked_for_it_never_sleeps_through_waits(void **state)
 {
     (void)state;
     struct idle idle;
     begin_waiting(&idle);
-    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
-    idle_set_fds(&idle, NULL, 0); /* No device lacks a descriptor now. */
-    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, PAGE_BYTES));
-    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS - 1, IDLE_LONG_WRITE_BYTES));
-    const uint64_t yield_count = idle.yield_count;
-    assert_true(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
-    assert_true(sleeps_after(&idle, START_NS + IDLE_LONG_WRITE_NS, 1, 0));
-    assert_int_equal(idle.yield_count, yield_count);
-    assert_false(sleeps_after(&idle, START_NS + IDLE_LONG_WRITE_NS + IDLE_SPIN_NS, 1, 0));
-
-    begin_pinned(&idle, CPU_BUDGET_NONE);
     idle_set_fds(&idle, NULL, 0);
-    assert_false(sleeps_after(&idle, START_NS, IDLE_SPIN_NS, IDLE_LONG_WRITE_BYTES));
+    assert_false(sleeps_after(&idle, 100, 1000000, 5000000));
 }
 
 static void auto_does_not_yield_after_a_heartbeat(void **state)
@@ -555,7 +608,10 @@ int main(void)
         cmocka_unit_test(auto_spins_on_a_cpu_of_its_own_except_while_another_thread_runs),
         cmocka_unit_test(auto_leaves_its_cpu_to_a_thread_that_keeps_running_there),
         cmocka_unit_test(auto_spends_no_quota_on_spinning_without_clients),
-        cmocka_unit_test(auto_sleeps_through_long_writes_only_on_a_shared_cpu),
+        cmocka_unit_test(small_machine_sleeps_at_a_light_load_and_polls_for_a_busy_writer),
+        cmocka_unit_test(large_machine_polls_unless_commits_are_slow_or_its_cpu_time_is_limited),
+        cmocka_unit_test(own_cpu_or_a_port_without_a_descriptor_is_polled_at_any_load),
+        cmocka_unit_test(loop_that_has_not_asked_for_it_never_sleeps_through_waits),
         cmocka_unit_test(auto_does_not_yield_after_a_heartbeat),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
