@@ -287,7 +287,8 @@ class Client:
         connection = self._connection
         check = flag_of("check", check)
         with connection.exclusive():
-            last = next(reversed(connection.appends.values()), None)
+            # The copy is one step, whereas a signal handler could append during an iteration.
+            last = next(reversed(connection.appends.copy().values()), None)
 
         def is_flushed() -> object:
             return self.pending == 0 or (len(connection.threads) > 1 and last and last.done())

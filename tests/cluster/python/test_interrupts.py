@@ -333,6 +333,25 @@ class Appends(Interrupts):
         offsets = [append.result() for append in appends + handled]
         self.assertEqual(sorted(offsets), list(range(len(appends) + len(handled))))
 
+    @harness.part("commands")
+    def test_a_signal_handler_may_append_at_each_bytecode_of_flush(self):
+        log = self.client()
+        handled = []
+
+        def trace(frame, *_):
+            if frame.f_code is not thole.Client.flush.__code__:
+                return None
+            frame.f_trace_opcodes = True
+            handled.append(log.submit(b"handler"))
+            return trace
+        sys.settrace(trace)
+        try:
+            log.flush()
+        finally:
+            sys.settrace(None)
+        self.assertGreater(len(handled), 10)
+        self.assertEqual([append.result() for append in handled], list(range(len(handled))))
+
 
 class Clients(Interrupts):
     @staticmethod
