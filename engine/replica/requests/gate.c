@@ -40,6 +40,10 @@
 #define QUEUE_PARTS_DURABLE 8u
 #define QUEUE_PARTS_EARLY   3u
 
+/* If overlapping commits lower the usual time by this part, the disks have become faster. A queue
+ * may hide by how much, so the width returns to its minimum, where the gate measures them anew. */
+#define FASTER_PARTS 8u
+
 #define MEAN_PARTS 16u /* The weight of a sample in a mean is 1/MEAN_PARTS. */
 
 void gate_init(struct gate *gate, struct gate_settings settings)
@@ -251,11 +255,16 @@ static void adjust_width(struct gate *gate, const struct gate_entry *entry)
     if (!entry->overlaps) {
         gate->usual_ns = mean_with(gate->usual_ns, gate->commit_ns);
         gate->overlap_ns = gate->usual_ns;
+        gate->measured_ns = gate->usual_ns;
         gate->width += gate->width < WIDTH_MIN + WIDTH_ENTRY;
         return;
     }
     gate->overlap_ns = mean_with(gate->overlap_ns, gate->commit_ns);
     gate->usual_ns = min_u64(gate->overlap_ns, gate->usual_ns);
+    if (gate->usual_ns < gate->measured_ns - gate->measured_ns / FASTER_PARTS) {
+        gate->width = WIDTH_MIN;
+        return;
+    }
     uint64_t queue_ns =
         gate->usual_ns / (entry->is_early ? QUEUE_PARTS_EARLY : QUEUE_PARTS_DURABLE);
     gate->width = gate->commit_ns > gate->usual_ns + queue_ns

@@ -93,10 +93,11 @@ struct gate {
     bool is_measured;
     uint32_t width;    /* In fractions of an entry. */
     uint64_t usual_ns; /* The mean commit time of other entries than bulk ones, without overlap. */
-    uint64_t overlap_ns; /* The same mean, continued through the overlapping entries since. */
-    uint64_t commit_ns;  /* The time that the latest commit took; 0: not known. */
-    uint64_t sealed_ns;  /* When the latest entry was sealed. */
-    uint32_t head;       /* The uncommitted client entries are [head, tail). */
+    uint64_t overlap_ns;  /* The same mean, continued through the overlapping entries since. */
+    uint64_t measured_ns; /* usual_ns as the last entry without overlap left it. */
+    uint64_t commit_ns;   /* The time that the latest commit took; 0: not known. */
+    uint64_t sealed_ns;   /* When the latest entry was sealed. */
+    uint32_t head;        /* The uncommitted client entries are [head, tail). */
     uint32_t tail;
     struct gate_entry entries[GATE_TIMED_MAX];
 };

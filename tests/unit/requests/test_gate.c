@@ -283,6 +283,17 @@ static void steady_overlap_learns_that_the_disks_have_become_faster(void **state
     assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), UINT64_MAX);
 }
 
+/* They may have a cap, whose queue takes almost as long as the slow writes did. */
+static void gate_measures_disks_anew_that_have_become_a_little_faster(void **state)
+{
+    (void)state;
+    begin_wide(4 * NS_PER_MS);
+    overlap_steadily(100, 3700 * NS_PER_US);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), 0);
+    overlap_steadily(100, 3 * NS_PER_MS);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), UINT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -298,6 +309,7 @@ int main(void)
         cmocka_unit_test(slow_commits_lower_the_first_depth_only_after_a_period),
         cmocka_unit_test(one_stall_does_not_excuse_the_queues_that_follow),
         cmocka_unit_test(steady_overlap_learns_that_the_disks_have_become_faster),
+        cmocka_unit_test(gate_measures_disks_anew_that_have_become_a_little_faster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
