@@ -352,6 +352,18 @@ static void main_list_has_only_the_counters_of_released_versions(void **state)
     assert_int_equal(count, 185);
 }
 
+/* The scope REPORT_FACTS fetches only the main list, and would call any other fact absent. So no
+ * rule of `thole check` would ever fire for it. */
+static void every_fact_is_in_the_list_that_check_fetches(void **state)
+{
+    (void)state;
+    for (uint32_t item = 0; item < REPORT_FACTS_END; item++) {
+        if (report_rows[item].list != STATS_LIST_MAIN) {
+            fail_msg("the fact %s is not in the main list", report_rows[item].name);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +382,7 @@ int main(void)
         cmocka_unit_test_setup(a_histogram_arrives_from_one_incarnation, set_up),
         cmocka_unit_test_setup(a_histogram_arrives_from_one_store, set_up),
         cmocka_unit_test(main_list_has_only_the_counters_of_released_versions),
+        cmocka_unit_test(every_fact_is_in_the_list_that_check_fetches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
