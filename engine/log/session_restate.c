@@ -36,9 +36,12 @@ uint64_t sessions_committed_restore_index(const struct sessions *sessions)
     return session_table_restore_index(sessions->committed);
 }
 
-/* Append the record that restates one session. */
-static void append_record(struct session_records *records, const struct session *session)
+bool session_records_add(struct session_records *records, const struct session *session)
 {
+    if (records->count == SESSIONS_RESTATED_MAX ||
+        records->bytes + RESTATED_BYTES_MAX > BODY_BYTES) {
+        return false;
+    }
     uint8_t *at = records->body + records->bytes;
     struct record_header header = {.kind = RECORD_RESTATED, .session = session->id};
     header.bytes = session_encode(session, at + sizeof header);
@@ -47,6 +50,7 @@ static void append_record(struct session_records *records, const struct session 
     memcpy(at, &header, sizeof header);
     records->bytes += whole_bytes;
     records->count++;
+    return true;
 }
 
 void sessions_restate(const struct sessions *sessions,
@@ -57,9 +61,7 @@ void sessions_restate(const struct sessions *sessions,
     records->count = 0;
     records->bytes = 0;
     uint32_t slot = session_table_next_restored_by(table, 0, index);
-    while (slot < SESSION_SLOTS && records->count < SESSIONS_RESTATED_MAX &&
-           records->bytes + RESTATED_BYTES_MAX <= BODY_BYTES) {
-        append_record(records, &table->slots[slot]);
+    while (slot < SESSION_SLOTS && session_records_add(records, &table->slots[slot])) {
         slot = session_table_next_restored_by(table, slot + 1, index);
     }
 }

@@ -33,6 +33,9 @@ struct session_records {
     uint8_t body[SESSIONS_RESTATED_BYTES];
 };
 
+/* Add the record that restates one session. False: the entry is full. */
+MUST_USE bool session_records_add(struct session_records *records, const struct session *session);
+
 /* Create the records of one entry, for sessions that the entries after `index` cannot restore. */
 void sessions_restate(const struct sessions *sessions,
                       uint64_t index,

@@ -67,6 +67,7 @@ python_tests += {
   'cluster_python': ['python/test_python.py', ['default'], {'priority': 10}],
   'cluster_reads': ['client/test_reads.py', ['default', 'asan'], {'priority': 10}],
   'cluster_records': ['client/test_records.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_recover_state': ['tools/test_recover_state.py', ['ci', 'asan']],
   'cluster_recover': ['tools/test_recover.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_resize': ['storage/test_resize.py', ['default', 'asan'], {'priority': 10}],
   'cluster_retention': ['storage/test_retention.py', ['default', 'asan'], {'priority': 10}],

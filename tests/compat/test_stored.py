@@ -57,6 +57,12 @@ class Stored(cluster.Case):
         self.assert_exit(done, 0)
         return released.objects(done.stdout)
 
+    def assert_sessions_go_on(self, made):
+        for name, session in self.told["sessions"].items():
+            again = made.append(session["lines"], "--session", name, "--first", "1")
+            self.assertEqual(again, session["offsets"], name)
+        self.assertEqual(made.read(offsets=True), self.records, "nothing was appended")
+
     def assert_holds(self, now, then, place=""):
         """`now` is `then`, but for keys that were added since."""
         if isinstance(then, dict) and isinstance(now, dict):
@@ -125,12 +131,6 @@ class Logs(Stored):
             self.assert_holds(ask("position"), self.told["position"])
             self.assertEqual(members(ask("member", "list")), members(self.told["member list"]))
 
-    def assert_sessions_go_on(self, made):
-        for name, session in self.told["sessions"].items():
-            again = made.append(session["lines"], "--session", name, "--first", "1")
-            self.assertEqual(again, session["offsets"], name)
-        self.assertEqual(made.read(offsets=True), self.records, "nothing was appended")
-
     def test_the_tools_say_the_same_of_them(self):
         for command in ("ls", "dump", "verify"):
             for number, then in self.told[f"log {command}"].items():
@@ -168,6 +168,32 @@ class Logs(Stored):
         self.assertEqual((raised["level"], raised["raised"]),
                          (raised["newest"], self.level < raised["newest"]))
         self.assertEqual(made.read("--linearizable", offsets=True), self.records)
+        self.assert_sessions_go_on(made)
+
+
+def each_level_in_compat(template):
+    for release in released.RELEASES:
+        for level in release.levels:
+            released.define(template, release, f"_level{level}", level=level, mark_part="compat")
+
+
+@each_level_in_compat
+class Recovery(Stored):
+    def test_a_recovery_keeps_the_level_the_sessions_and_the_readers(self):
+        made = renamed(self.cluster())
+        survivors = [os.path.join(self.folder, f"n{number}") for number in self.told["log ls"]]
+        summary = self.objects("recover", "-c", made.path, *survivors, cwd=made.folder)[0]
+        self.assertEqual(summary["state"], "whole")
+        made.start()
+        self.assertEqual(made.wait_healthy()["level"], self.level)
+        if "names" in self.told:
+            def numbers(listed):
+                return {one["name"]: one["next"] for one in listed[0]["sessions"]}
+            self.assertEqual(numbers(self.objects("sessions", "-c", made.path)),
+                             numbers(self.told["names"]))
+        if self.level >= 3:
+            self.assertEqual(self.objects("position", "-c", made.path)[0]["readers"],
+                             self.told["position"][0]["readers"])
         self.assert_sessions_go_on(made)
 
 

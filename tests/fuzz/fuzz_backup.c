@@ -41,6 +41,9 @@ static void file_reseal(uint32_t count)
     struct backup_record record;
     while (end - at >= sizeof record) {
         memcpy(&record, file_bytes + at, sizeof record);
+        if (memcmp(&record, BACKUP_STATE_MAGIC, strlen(BACKUP_STATE_MAGIC)) == 0) {
+            break;
+        }
         uint64_t bytes = record.bytes + (has_times ? sizeof(uint64_t) : 0);
         if (bytes > end - at - sizeof record) {
             break;
@@ -57,13 +60,30 @@ static void file_reseal(uint32_t count)
     seal(file_bytes + end, sizeof trailer);
 }
 
-/* Read all records, and write them to `again`. */
+/* Decode the sessions and encode them again, which must change nothing. */
+static void copy_state(struct backup_writer *writer)
+{
+    static struct backup_state state; /* Large. */
+    struct session session;
+    uint32_t at = 0;
+    state.header = reader.state.header;
+    state.header.session_bytes = 0;
+    memcpy(state.positions, reader.state.positions, sizeof state.positions);
+    while (backup_state_next(&reader.state, &at, &session)) {
+        state.header.session_bytes +=
+            session_encode(&session, state.sessions + state.header.session_bytes);
+    }
+    backup_put_state(writer, &state);
+}
+
+/* Read all records and the state, and write them to `again`. */
 static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count)
 {
     struct fault fault = {0};
     backup_begin(writer, again, &reader.header);
     while (backup_next(&reader, &fault) > 0) {
-        ASSERT(reader.bytes <= RECORD_BYTES_MAX);
+        ASSERT(reader.bytes <=
+               (backup_allows_large(&reader.header) ? LARGE_RECORD_BYTES_MAX : RECORD_BYTES_MAX));
         backup_put(writer, reader.time_ns, reader.payload, reader.bytes, reader.batch_bytes > 0);
     }
     backup_close(&reader);
@@ -71,6 +91,9 @@ static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count
         ASSERT(fault.code == FAULT_FAILED);
         ASSERT(strstr(fault.text, "damaged at byte ") != NULL);
         return;
+    }
+    if (writer->awaits_state) {
+        copy_state(writer);
     }
     int ended = backup_end(writer);
     ASSERT(ended == 0);

@@ -6,8 +6,13 @@
 # To add one, add a line to fuzz_targets: 'name': further sources, or to fuzz_with_state below,
 # and one to the list of replays. Write fuzz_NAME.c, and save a first input with corpus.py.
 frame_sources = files('../support/client_frames.c', '../support/frames.c')
+backup_fuzz_sources = files(
+  '../../engine/tools/common/backup_file.c', '../../engine/tools/common/backup_state.c',
+)
 fuzz_targets = {
-  'backup': files('../../engine/tools/common/backup_file.c'),
+  'backup': backup_fuzz_sources + files(
+    '../../engine/log/positions.c', '../../engine/log/session_bytes.c',
+  ),
   'config': [],
   'wire': frame_sources,
   'keyholder': frame_sources + files('../support/seal_world.c'),
@@ -28,7 +33,7 @@ replay_lib = static_library(
 )
 # The name of each target, its sources beside fuzz_NAME.c, and arguments for a run of a few seconds.
 foreach name, parts : {
-  'backup': [files('../../engine/tools/common/backup_file.c'), []],
+  'backup': [backup_fuzz_sources, []],
   'config': [[], []],
   'wire': [[], []],
   'keyholder': [[], ['--rounds', '200']],

@@ -10,7 +10,10 @@ doctor_sources = files(
   '../../engine/tools/doctor/doctor_net.c',
 )
 output_sources = files('../../engine/tools/common/json_output.c', '../../engine/tools/common/payload.c')
-backup_sources = files('../../engine/tools/common/backup_file.c', '../../engine/tools/backup/restore_id.c')
+backup_sources = files(
+  '../../engine/tools/common/backup_file.c', '../../engine/tools/common/backup_state.c',
+  '../../engine/tools/backup/restore_id.c',
+)
 entry_fixture = declare_dependency(sources: files('base/entry_fixture.c'))
 config_fixture = declare_dependency(sources: files('config/config_fixture.c'))
 session_fixture = declare_dependency(sources: files('requests/session_fixture.c'))

@@ -11,8 +11,10 @@
 int backup_log_open(struct backup_log *backup, const char *data, struct fault *fault)
 {
     struct offline *offline = &backup->offline;
-    if (offline_open(offline, data, NULL, 0, fault) != 0) {
-        return fault_errno(fault);
+    int result = backup->keeps_state ? log_replay_open(&backup->replay, offline, data, fault)
+                                     : offline_open(offline, data, NULL, 0, fault);
+    if (result != 0) {
+        return result;
     }
     if (offline->found.refused == FAULT_ENVIRONMENT) {
         /* The text of `thole start`. */
@@ -49,8 +51,7 @@ static bool copy_entry(struct backup_log *backup, const struct walk_item *item)
     return true;
 }
 
-/* Copy the part of the log that recovery has proven. Returns 0 or -errno. */
-static int copy_records(struct backup_log *backup, struct fault *fault)
+static struct backup_header describe(const struct backup_log *backup)
 {
     const struct recovery *found = &backup->offline.found;
     struct backup_header header = {
@@ -60,10 +61,27 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
         .first_offset = found->start.offset,
         .end_offset = found->next_offset,
     };
+    uint32_t level = found->version - layout_version(LEVEL_FIRST) + LEVEL_FIRST;
+    backup_describe(&header, level, groups_current(), 1);
+    if (!backup_state_is_empty(&backup->state)) {
+        backup_choose_state_format(&header, level);
+        header.protection = (uint8_t)found->protection;
+    }
+    return header;
+}
+
+/* Copy the part of the log that recovery has proven. Returns 0 or -errno. */
+static int copy_records(struct backup_log *backup, struct fault *fault)
+{
+    static struct backup_state state; /* Large. */
+    const struct recovery *found = &backup->offline.found;
     struct walk walk;
     struct walk_item item;
-    backup_describe(&header, found->version - layout_version(LEVEL_FIRST) + LEVEL_FIRST,
-                    groups_current(), 1);
+    if (backup->keeps_state) {
+        log_replay_save(&backup->replay, &state);
+        backup->state = state.header;
+    }
+    const struct backup_header header = describe(backup);
     backup_begin(&backup->writer, backup->output.file, &header);
     walk_init(&walk, backup->offline.tool.disk, found, backup->offline.buffer);
     bool goes_on = true;
@@ -76,6 +94,9 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
             "offset %" PRIu64
             " in %.200s cannot be read any more, although it could be a moment ago: check the disk",
             backup->writer.next_offset, backup->offline.path);
+    }
+    if (backup->writer.awaits_state) {
+        backup_put_state(&backup->writer, &state);
     }
     return backup_output_finish(&backup->output, &backup->writer, fault);
 }

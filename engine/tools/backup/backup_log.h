@@ -8,14 +8,19 @@
 #define ENGINE_TOOLS_BACKUP_BACKUP_LOG_H
 
 #include "engine/tools/backup/backup_output.h"
+#include "engine/tools/backup/log_replay.h"
 #include "engine/tools/common/backup_file.h"
 #include "engine/tools/inspect/offline.h"
 
 struct backup_log {
+    bool
+        keeps_state; /* Set by the caller: the backup gets the state of clients, if there is any. */
     struct offline offline;
+    struct log_replay replay; /* With `keeps_state`. */
     struct backup_output output;
     struct backup_writer writer;
-    uint64_t uncommitted_count; /* Records that are not known to be committed. */
+    uint64_t uncommitted_count;       /* Records that are not known to be committed. */
+    struct backup_state_header state; /* Of the copy; zero without `keeps_state`. */
 };
 
 /* Open the log in the folder or on the device `data`. The caller closes it with offline_close().

@@ -1,5 +1,6 @@
 /* cmd_log_backup.c: `thole log backup`: copy every record of a stopped node to one file. */
 #include "engine/tools/backup/backup_log.h"
+#include "engine/tools/backup/state_report.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
@@ -20,6 +21,10 @@ struct log_backup {
 static const struct option_row log_backup_options[] = {
     {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct log_backup, data), .required = true},
     OPTION_TABLE(backup_output_options),
+    {"with-state", NULL,
+     "Also copy named sessions, the positions of readers and the tokens of locks, as `thole "
+     "recover` does. Version 0.7.0 or older cannot read such a file",
+     OPTION_SWITCH(struct log_backup, log.keeps_state)},
     OPTION_TABLE_IN(struct log_backup, groups, folder_groups_options),
     {0},
 };
@@ -39,6 +44,12 @@ static int print_summary(const struct log_backup *backup)
                 ", %s; the last %" PRIu64 " of them are not known to be committed\n",
                 writer->record_count, found->node, found->start.offset, writer->end_offset,
                 units_format_size(writer->file_bytes, size), backup->log.uncommitted_count);
+        if (backup->log.keeps_state) {
+            const struct backup_state_header *state = &backup->log.state;
+            fprintf(stderr, "copied %u named sessions and %u positions%s\n", state->session_count,
+                    state->position_count,
+                    state->is_partial != 0 ? "; the log may lack older ones" : "");
+        }
         return 0;
     }
     json_t *object = output_object((struct output_member[]){
@@ -54,6 +65,7 @@ static int print_summary(const struct log_backup *backup)
         {"file", output_path(backup->flags.path)},
         {0},
     });
+    state_report_add(&backup->log.state, object);
     return output_print_json(object, JSON_INDENT(2));
 }
 

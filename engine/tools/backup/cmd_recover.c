@@ -4,6 +4,7 @@
  */
 #include "engine/tools/backup/backup_log.h"
 #include "engine/tools/backup/restore_groups.h"
+#include "engine/tools/backup/state_report.h"
 #include "engine/tools/backup/survivors.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -21,6 +22,7 @@ struct recover_command {
     struct restore_arguments arguments;
     struct survivors survivors;
     struct config config;
+    bool drops_state;
 };
 
 /* The log that each group was copied from; closed. */
@@ -40,6 +42,10 @@ static const struct option_row recover_options[] = {
      "If the best log is damaged, recover only the records before the damage; leave out logs that "
      "cannot be opened",
      OPTION_SWITCH(struct recover_command, survivors.accepts_damage)},
+    {"without-state", NULL,
+     "Drop the sessions, positions and tokens, so that version 0.7.0 or older can restore the "
+     "backup",
+     OPTION_SWITCH(struct recover_command, drops_state)},
     {"restore-id", "ID", "Continue the interrupted recovery that printed this id (a new recovery)",
      OPTION_READ(struct recover_command, arguments.id, restore_read_id)},
     OPTION_TABLE_IN(struct recover_command, arguments, restore_flags),
@@ -109,6 +115,7 @@ static int copy_best(void *arguments)
     struct backup_log *source = &sources[groups_current()];
     struct fault fault = {0};
     char best[PATH_MAX];
+    source->keeps_state = !command->drops_state;
     if (restore_load_config(&command->config, &command->arguments, &fault) != 0 ||
         survivors_choose(&command->survivors, best, &fault) != 0 ||
         backup_log_open(source, best, &fault) != 0) {
@@ -146,7 +153,7 @@ static void print_losses(const struct recover_command *command, FILE *out)
                 "The old cluster may have\ncommitted other records at their offsets.\n",
                 found->next_offset - survivor->uncommitted_count);
     }
-    fprintf(out, "All sessions are lost: a record that a client repeats is appended again.\n");
+    state_report_print(&survivor->state, out);
 }
 
 static void print_next_steps(const struct recover_command *command, FILE *out)
@@ -199,6 +206,7 @@ static int recover_group(void *arguments)
     json_object_set_new(summary, "records_uncommitted", output_number(survivor->uncommitted_count));
     json_object_set_new(summary, "whole", json_boolean(recover_is_whole(&survivor->offline.found)));
     json_object_set_new(summary, "file", output_path(command->arguments.backup_path));
+    state_report_add(&survivor->state, summary);
     return output_print_json(summary, JSON_INDENT(2));
 }
 
@@ -222,7 +230,9 @@ const struct command command_recover = {
     .usage = "[-c FILE] DATA...",
     .help =
         "Create a new cluster from DATA, the logs of stopped nodes, after a majority of the old "
-        "cluster is lost for good. Every record keeps its offset. Records that only the lost "
+        "cluster is lost for good. Every record keeps its offset. Named sessions, the positions of "
+        "readers and the tokens of locks stay as they were at the last record. Records that only "
+        "the lost "
         "nodes had are lost, even acknowledged ones; the command prints where they begin. It "
         "does not change DATA. The new configuration needs another `id` and empty data folders. "
         "If the nodes have machines of their own, give --node: the command prints what to run "

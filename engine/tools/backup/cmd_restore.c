@@ -1,10 +1,11 @@
 /* cmd_restore.c: `thole restore`: create the logs of a new cluster from a backup. */
 #include "engine/tools/backup/restore_groups.h"
+#include "engine/tools/backup/state_report.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 
 static const struct option_row restore_options[] = {
-    {NULL, "BACKUP", "a file that `thole backup` wrote",
+    {NULL, "BACKUP", "a file that `thole backup`, `thole log backup` or `thole recover` wrote",
      OPTION_TEXT(struct restore_arguments, backup_path), .required = true},
     {"restore-id", "ID",
      "Continue the restore that printed this id, on another machine or after an interruption (a "
@@ -31,7 +32,9 @@ static int restore_group(void *context)
     if (summary == NULL) {
         return command_fail(&fault);
     }
+    state_report_print(&restore.reader.state.header, stderr);
     if (arguments->json) {
+        state_report_add(&restore.reader.state.header, summary);
         return output_print_json(summary, JSON_INDENT(2));
     }
     json_decref(summary);

@@ -7,6 +7,7 @@
 #include "engine/base/text/units.h"
 #include "engine/config/log_size.h"
 #include "engine/log/replicated_state.h"
+#include "engine/log/session_restate.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/tool_disk.h"
 #include "storage/layout/snapshot.h"
@@ -19,8 +20,10 @@
 
 #define RESTORE_EPOCH       1u /* Of a log that storage_format() makes. */
 #define RESTORE_BATCH_BYTES WRITE_WINDOW_BYTES
-#define RESTORE_OWN_BYTES   (2u * PAGE_BYTES) /* The configuration and the no-op. */
-#define ADVICE_BYTES        128u
+/* The configuration, the positions, the no-op, and the sessions for which a log reserves nothing.
+ */
+#define RESTORE_OWN_BYTES (3u * PAGE_BYTES + SESSIONS_RESTATED_ENTRY_BYTES)
+#define ADVICE_BYTES      128u
 
 /* ---- Packing records into entries. ---- */
 
@@ -35,6 +38,7 @@ struct packer {
     uint64_t next_offset;
     uint32_t body_bytes; /* Of the open entry. */
     uint32_t record_count;
+    uint16_t restated_count;
     bool has_piece;
     uint32_t batch_bytes; /* Of the unfinished batch, which is in no entry yet. */
     uint32_t batch_count;
@@ -61,7 +65,7 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
         .body_bytes = packer->body_bytes,
         .record_count = packer->record_count,
         .commit_index = packer->index,
-        .session_record_count = packer->has_piece,
+        .session_record_count = packer->has_piece ? 1 : packer->restated_count,
         .is_joined = packer->has_piece && packer->record_count == 0,
         .time_ns = packer->time_ns,
         .leader_time_ns = packer->retention_ns,
@@ -76,7 +80,40 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
     packer->next_offset += packer->record_count;
     packer->body_bytes = 0;
     packer->record_count = 0;
+    packer->restated_count = 0;
     packer->has_piece = false;
+}
+
+/* Make an entry that has no records of clients. */
+static void
+packer_put(struct packer *packer, enum entry_kind kind, const void *body, uint32_t bytes)
+{
+    ASSERT(packer->body_bytes == 0);
+    if (packer->entry != NULL) {
+        entry_body_write(packer->entry, 0, body, bytes);
+    }
+    packer->body_bytes = bytes;
+    packer_seal(packer, kind);
+}
+
+static void packer_add_state(struct packer *packer, const struct backup_state *state)
+{
+    static struct session_records records; /* Large. */
+    struct session session;
+    uint32_t at = 0;
+    bool has_next = backup_state_next(state, &at, &session);
+    while (has_next) {
+        records.count = 0;
+        records.bytes = 0;
+        while (has_next && session_records_add(&records, &session)) {
+            has_next = backup_state_next(state, &at, &session);
+        }
+        packer->restated_count = (uint16_t)records.count;
+        packer_put(packer, ENTRY_CLIENT, records.body, records.bytes);
+    }
+    if (state->header.position_count > 0) {
+        packer_put(packer, ENTRY_POSITIONS, state->positions, backup_state_position_bytes(state));
+    }
 }
 
 static void packer_cut(struct packer *packer, uint8_t *batch)
@@ -141,7 +178,7 @@ static void packer_add(struct packer *packer, const struct backup_reader *reader
     memcpy(to, &record, sizeof record);
     memcpy(to + sizeof record, reader->payload, record.bytes);
     packer->batch_is_large |=
-        reader->header.version >= BACKUP_VERSION_LARGE &&
+        backup_allows_large(&reader->header) &&
         batch_is_large(packer->batch_count, packer->batch_bytes, record.bytes);
     if (!record.continues) {
         packer_add_batch(packer, batch, reader->time_ns);
@@ -167,8 +204,16 @@ static uint32_t encode_configuration(const struct restore *restore,
     return configuration_encode(&first, body);
 }
 
-/* Pack the whole log: the configuration, the records, and a no-op whose commit index says that all
- * of them are committed. Reads the whole backup. */
+static uint64_t find_start_position(const struct restore *restore)
+{
+    const struct backup_header *header = &restore->reader.header;
+    bool needs_snapshot = header->version == BACKUP_VERSION_STATE &&
+                          max_u32(backup_level(header), restore->level) < LEVEL_SESSIONS;
+    return needs_snapshot ? restore->config->segment_bytes : 0;
+}
+
+/* Pack the whole log: the configuration, the records, the state, and a no-op whose commit index
+ * says that all of them are committed. Reads the whole backup. */
 static int pack(struct restore *restore, struct packer *packer, struct fault *fault)
 {
     struct backup_reader *reader = &restore->reader;
@@ -177,19 +222,24 @@ static int pack(struct restore *restore, struct packer *packer, struct fault *fa
         return fault_errno(fault);
     }
     uint8_t body[CONFIGURATION_BYTES_MAX];
-    packer->body_bytes = encode_configuration(restore, body);
+    bool has_snapshot = find_start_position(restore) != 0;
     packer->cluster = restore->config->cluster;
     packer->next_offset = reader->header.first_offset;
-    if (packer->entry != NULL) {
-        entry_body_write(packer->entry, 0, body, packer->body_bytes);
+    if (has_snapshot) {
+        packer->index = 1;
+        packer->position = find_start_position(restore);
+    } else {
+        packer_put(packer, ENTRY_CONFIGURATION, body, encode_configuration(restore, body));
     }
-    packer_seal(packer, ENTRY_CONFIGURATION);
     while (has_file && packer->error == 0 && backup_next(reader, fault) > 0) {
         packer_add(packer, reader);
     }
     if (packer->error == 0 && fault->code == 0) {
         if (packer->record_count > 0) {
             packer_seal(packer, ENTRY_CLIENT);
+        }
+        if (!has_snapshot) {
+            packer_add_state(packer, &reader->state);
         }
         packer_seal(packer, ENTRY_NOOP);
     }
@@ -226,6 +276,12 @@ static const char *advise_size(const struct restore *restore, char advice[ADVICE
     return advice;
 }
 
+/* Each log must have room to restate all sessions before a trim. */
+static uint32_t names_max(uint64_t ring_bytes)
+{
+    return max_u32(sessions_names_max(&(struct sessions){0}, ring_bytes), SESSIONS_FIRST_MAX);
+}
+
 /* A log with the same [storage] may have held records up to its reserve, also beyond its retention:
  * a leader keeps what a member lacks. So only more than that is refused. */
 static void check_room(const struct restore *restore, uint64_t largest_bytes, struct fault *fault)
@@ -243,7 +299,13 @@ static void check_room(const struct restore *restore, uint64_t largest_bytes, st
         return;
     }
     uint64_t room_bytes = segment_room_bytes(geometry.ring_bytes);
-    if (restore->log_bytes > room_bytes + ENTRY_BYTES_MAX + RESTORE_OWN_BYTES) {
+    uint32_t name_count = restore->reader.state.header.session_count;
+    if (name_count > names_max(geometry.ring_bytes)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.100s has %u named sessions, but a log of `size` as in %.100s remembers only "
+                  "%u: increase `[storage] size`. `thole recover --without-state` drops them",
+                  restore->backup_path, name_count, restore->path, names_max(geometry.ring_bytes));
+    } else if (restore->log_bytes > room_bytes + ENTRY_BYTES_MAX + RESTORE_OWN_BYTES) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "the records of %.100s take %s, but a log of `size` as in %.100s has room for "
                   "%s: %s",
@@ -292,6 +354,7 @@ int restore_check(struct restore *restore,
     restore->config = config;
     restore->path = arguments->path;
     restore->backup_path = arguments->backup_path;
+    restore->level = arguments->level;
     struct packer packer = {0};
     if (pack(restore, &packer, fault) != 0) {
         return fault_errno(fault);
@@ -303,7 +366,8 @@ int restore_check(struct restore *restore,
         restore->source.level = (uint8_t)level;
     }
     restore->trailer = restore->reader.trailer;
-    restore->log_bytes = packer.position;
+    restore->start_position = find_start_position(restore);
+    restore->log_bytes = packer.position - restore->start_position;
     check_cluster(restore, fault);
     if (fault->code == 0) {
         check_room(restore, packer.largest_bytes, fault);
@@ -355,24 +419,31 @@ struct log_writer {
     uint8_t *pages;          /* SNAPSHOT_SLOT_BYTES. */
 };
 
+static int write_snapshot(struct log_writer *writer, const struct replicated_snapshot *snapshot)
+{
+    const struct snapshot_id owner = {
+        .cluster = writer->cluster,
+        .store = writer->node.store,
+        .segment = segment_number(&writer->geometry, snapshot->boundary.position),
+    };
+    uint32_t bytes = snapshot_encode(writer->pages, &owner, &snapshot->boundary, snapshot->state,
+                                     snapshot->bytes);
+    int result = 0;
+    for (uint32_t copy = 0; copy < SNAPSHOT_COPIES && result == 0; copy++) {
+        uint64_t at = snapshot_offset(&writer->geometry, owner.segment, copy);
+        result = disk_write(writer->disk, at, bytes, writer->pages);
+    }
+    return result;
+}
+
 /* Write the snapshots of the boundaries below the last entry; a later trim relies on them. */
 static int write_snapshots(struct log_writer *writer)
 {
     const struct replicated_snapshot *snapshot = replicated_snapshot_due(&writer->replicated);
     while (snapshot != NULL) {
-        const struct snapshot_id owner = {
-            .cluster = writer->cluster,
-            .store = writer->node.store,
-            .segment = segment_number(&writer->geometry, snapshot->boundary.position),
-        };
-        uint32_t bytes = snapshot_encode(writer->pages, &owner, &snapshot->boundary,
-                                         snapshot->state, snapshot->bytes);
-        for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
-            uint64_t at = snapshot_offset(&writer->geometry, owner.segment, copy);
-            int result = disk_write(writer->disk, at, bytes, writer->pages);
-            if (result != 0) {
-                return result;
-            }
+        int result = write_snapshot(writer, snapshot);
+        if (result != 0) {
+            return result;
         }
         replicated_snapshot_written(&writer->replicated);
         snapshot = replicated_snapshot_due(&writer->replicated);
@@ -438,16 +509,39 @@ static int write_watermark(struct log_writer *writer, const struct packer *packe
     return disk_write(writer->disk, layout_watermark_at(0), PAGE_BYTES, writer->pages);
 }
 
-static void writer_init(struct log_writer *writer, const struct restore *restore, struct mem *mem)
+/* The snapshot of feature level 1: the configuration, the number of sessions, and the sessions. */
+static uint32_t encode_first_snapshot(const struct restore *restore, uint8_t bytes[SNAPSHOT_BYTES])
 {
-    replicated_init(&writer->replicated, mem);
-    const struct replicated_origin origin = {
-        .start = {.offset = restore->source.first_offset},
+    const struct backup_state *state = &restore->reader.state;
+    uint64_t count = state->header.session_count;
+    uint32_t at = encode_configuration(restore, bytes);
+    ASSERT(at + sizeof count + state->header.session_bytes <= SNAPSHOT_BYTES);
+    memcpy(bytes + at, &count, sizeof count);
+    memcpy(bytes + at + sizeof count, state->sessions, state->header.session_bytes);
+    return at + (uint32_t)sizeof count + state->header.session_bytes;
+}
+
+/* Returns 0 or -errno. */
+static int writer_begin(struct log_writer *writer, const struct restore *restore)
+{
+    static uint8_t bytes[SNAPSHOT_BYTES]; /* Large. */
+    struct replicated_origin origin = {
+        .start = {.position = restore->start_position, .offset = restore->source.first_offset},
         .configuration = restore->configuration,
         .ring_bytes = writer->geometry.ring_bytes,
         .segment_bytes = writer->geometry.segment_bytes,
     };
-    replicated_begin(&writer->replicated, &origin);
+    writer->batch_position = restore->start_position;
+    if (restore->start_position == 0) {
+        replicated_begin(&writer->replicated, &origin);
+        return 0;
+    }
+    origin.start.last = (struct entry_id){.term = RESTORE_TERM, .index = 1};
+    const struct replicated_snapshot first = {
+        .boundary = origin.start, .bytes = encode_first_snapshot(restore, bytes), .state = bytes};
+    bool is_valid = replicated_begin_snapshot(&writer->replicated, &origin, bytes, first.bytes);
+    ASSERT(is_valid);
+    return write_snapshot(writer, &first);
 }
 
 static int write_fault(const struct format_config *format, int result, struct fault *fault)
@@ -473,7 +567,7 @@ static int write_log(struct restore *restore,
                          restore->backup_path);
     }
     if (result == 0) {
-        ASSERT(packer.position == restore->log_bytes);
+        ASSERT(packer.position == restore->start_position + restore->log_bytes);
         ASSERT(packer.next_offset == restore->source.end_offset);
         result = write_watermark(writer, &packer);
     }
@@ -483,6 +577,7 @@ static int write_log(struct restore *restore,
     struct geometry geometry;
     struct format_config with_level = *format;
     with_level.level = restore->configuration.level;
+    with_level.start_position = restore->start_position;
     result = storage_format(writer->disk, &with_level, writer->pages, &geometry, fault);
     return result == 0 ? 0 : fault_errno(fault);
 }
@@ -509,8 +604,11 @@ int restore_log_write(struct restore *restore,
     bool fits = geometry_fit(&writer.geometry, format->log_bytes, format->segment_bytes,
                              WRITE_WINDOW_BYTES);
     ASSERT(fits);
-    writer_init(&writer, restore, &tool.mem);
+    replicated_init(&writer.replicated, &tool.mem);
     int result = superblock_mark_unfinished(writer.disk, writer.pages);
+    if (result == 0) {
+        result = writer_begin(&writer, restore);
+    }
     if (result != 0) {
         write_fault(format, result, fault);
     } else {

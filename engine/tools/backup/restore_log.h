@@ -2,9 +2,13 @@
  *
  * Every node gets the log it would have if the first leader had appended the backup's records, and
  * all nodes had stopped after the last commit: a configuration entry with the store ids of all
- * nodes, the records at their old offsets, and a no-op. Its bytes depend only on the backup, the
- * configuration file and the restore's id (restore_id.h), so the nodes can be restored on different
- * machines and at different times. Each time of a record begins an entry.
+ * nodes, the records at their old offsets, the backup's sessions and positions, and a no-op. Its
+ * bytes depend only on the backup, the configuration file and the restore's id (restore_id.h), so
+ * the nodes can be restored on different machines and at different times. Each time of a record
+ * begins an entry.
+ *
+ * At feature level 1 no record can restate a session. A log with sessions then begins at its second
+ * segment, with a snapshot that has them and the configuration.
  *
  * Does not know where the logs are created: restore_nodes.h does.
  */
@@ -37,6 +41,8 @@ struct restore {
     struct backup_reader reader;
     struct backup_header source;
     struct backup_trailer trailer;
+    uint32_t level; /* The least feature level of the new logs. */
+    uint64_t start_position;
     uint64_t log_bytes;  /* Of the entries. */
     uint32_t protection; /* That the new logs require. */
     struct restore_id id;

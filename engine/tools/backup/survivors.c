@@ -65,14 +65,21 @@ bool survivors_have_log_at(const struct survivors *survivors, const char *path)
     return false;
 }
 
+struct candidate {
+    struct recovery found;
+    bool lacks_state;
+};
+
 /* Read a whole log, and report it. Returns 0 or -errno. */
-static int examine(const char *path, struct recovery *found, struct fault *fault)
+static int examine(const char *path, struct candidate *candidate, struct fault *fault)
 {
     static struct backup_log log; /* Large. */
+    const struct recovery *found = &candidate->found;
+    log.keeps_state = true;
     if (backup_log_open(&log, path, fault) != 0) {
         return fault_errno(fault);
     }
-    *found = log.offline.found;
+    *candidate = (struct candidate){log.offline.found, log_replay_is_partial(&log.replay)};
     fprintf(stderr,
             "%s: node %u, offsets %" PRIu64 " to before %" PRIu64 ", last entry %" PRIu64
             " of term %" PRIu64 "%s\n",
@@ -81,50 +88,53 @@ static int examine(const char *path, struct recovery *found, struct fault *fault
     return offline_close(&log.offline, fault);
 }
 
-static bool is_better(const struct recovery *one, const struct recovery *other)
+static bool is_better(const struct candidate *one, const struct candidate *other)
 {
-    int order = entry_id_compare(one->last, other->last);
+    int order = entry_id_compare(one->found.last, other->found.last);
     if (order != 0) {
         return order > 0;
     }
-    if (recover_is_whole(one) != recover_is_whole(other)) {
-        return recover_is_whole(one);
+    if (recover_is_whole(&one->found) != recover_is_whole(&other->found)) {
+        return recover_is_whole(&one->found);
     }
-    return one->start.offset < other->start.offset;
+    if (one->lacks_state != other->lacks_state) {
+        return other->lacks_state;
+    }
+    return one->found.start.offset < other->found.start.offset;
 }
 
 int survivors_choose(const struct survivors *survivors, char best[PATH_MAX], struct fault *fault)
 {
-    struct recovery best_found = {0};
+    struct candidate chosen = {0};
     best[0] = '\0';
     for (int i = 0; i < survivors->data.count; i++) {
         char path[PATH_MAX];
-        struct recovery found = {0};
+        struct candidate next = {0};
         struct fault cause = {0};
         if (!find_group_log(survivors->data.list[i], path)) {
             fprintf(stderr, "%s: no log of this group\n", survivors->data.list[i]);
-        } else if (survivors->data.count > 1 && examine(path, &found, &cause) != 0) {
+        } else if (survivors->data.count > 1 && examine(path, &next, &cause) != 0) {
             if (!survivors->accepts_damage) {
                 return fault_set(fault, cause.code,
                                  "%.330s. To recover without %.100s, give --accept-damage",
                                  cause.text, path);
             }
             fprintf(stderr, "warning: %s is left out: %s\n", path, cause.text);
-        } else if (best[0] != '\0' && found.cluster != best_found.cluster) {
+        } else if (best[0] != '\0' && next.found.cluster != chosen.found.cluster) {
             return option_refuse(fault,
                                  "%.200s and %.200s are logs of different clusters or groups: name "
                                  "only the `data` of the old cluster's nodes",
                                  best, path);
         } else if (best[0] != '\0' &&
-                   (found.diverged_index == 0) != (best_found.diverged_index == 0)) {
+                   (next.found.diverged_index == 0) != (chosen.found.diverged_index == 0)) {
             return option_refuse(
                 fault,
                 "%.150s and %.150s have different histories, because one of them is "
                 "diverged: name only the logs of the history that you keep",
                 best, path);
-        } else if (best[0] == '\0' || is_better(&found, &best_found)) {
+        } else if (best[0] == '\0' || is_better(&next, &chosen)) {
             memcpy(best, path, strlen(path) + 1);
-            best_found = found;
+            chosen = next;
         }
     }
     if (best[0] == '\0') {

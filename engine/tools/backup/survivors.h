@@ -1,7 +1,8 @@
 /* survivors.h: chooses the best of the surviving logs of one group, for `thole recover`.
  *
  * As in an election, the best log has the last entry with the highest term, and then the highest
- * index. A damaged log counts up to its damage. Only reads the logs.
+ * index. A damaged log counts up to its damage. Of logs that end alike, one that knows all sessions
+ * is better. Only reads the logs.
  */
 #ifndef ENGINE_TOOLS_BACKUP_SURVIVORS_H
 #define ENGINE_TOOLS_BACKUP_SURVIVORS_H

@@ -23,6 +23,11 @@ uint32_t backup_level(const struct backup_header *header)
     return header->version == BACKUP_VERSION_TIMES ? LEVEL_TIME : LEVEL_FIRST;
 }
 
+bool backup_allows_large(const struct backup_header *header)
+{
+    return header->version >= BACKUP_VERSION_LARGE && header->level >= LEVEL_LARGE;
+}
+
 void backup_choose_format(struct backup_header *header, uint32_t level)
 {
     if (level >= LEVEL_BATCHES || header->group_count != 0) {
@@ -32,6 +37,12 @@ void backup_choose_format(struct backup_header *header, uint32_t level)
         header->version = level >= LEVEL_TIME ? BACKUP_VERSION_TIMES : BACKUP_VERSION;
         header->protection = 0;
     }
+}
+
+void backup_choose_state_format(struct backup_header *header, uint32_t level)
+{
+    header->version = BACKUP_VERSION_STATE;
+    header->level = (uint8_t)level;
 }
 
 /* ---- Writing. ---- */
@@ -58,7 +69,8 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
                                      .next_offset = header->first_offset,
                                      .end_offset = header->end_offset,
                                      .has_times = header->version >= BACKUP_VERSION_TIMES,
-                                     .has_batches = backup_level(header) >= LEVEL_BATCHES};
+                                     .has_batches = backup_level(header) >= LEVEL_BATCHES,
+                                     .awaits_state = header->version == BACKUP_VERSION_STATE};
     struct backup_header sealed = *header;
     sealed.version = writer->has_times ? header->version : BACKUP_VERSION;
     memcpy(sealed.magic, BACKUP_HEADER_MAGIC, sizeof sealed.magic);
@@ -90,8 +102,19 @@ void backup_put(struct backup_writer *writer,
     writer->payload_bytes += bytes;
 }
 
+void backup_put_state(struct backup_writer *writer, const struct backup_state *state)
+{
+    ASSERT(writer->awaits_state);
+    ASSERT(!backup_state_is_empty(&state->header));
+    put_bytes(writer, &state->header, sizeof state->header);
+    put_bytes(writer, state->positions, backup_state_position_bytes(state));
+    put_bytes(writer, state->sessions, state->header.session_bytes);
+    writer->awaits_state = false;
+}
+
 int backup_end(struct backup_writer *writer)
 {
+    ASSERT(!writer->awaits_state);
     ASSERT(writer->error != 0 || writer->next_offset == writer->end_offset);
     struct backup_trailer trailer = {
         .record_count = writer->record_count,
@@ -148,7 +171,7 @@ static bool all_zero(const uint8_t *bytes, uint32_t count)
 
 static bool is_known(const struct backup_header *header)
 {
-    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_LARGE;
+    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_STATE;
 }
 
 static bool has_valid_set(const struct backup_header *header)
@@ -162,7 +185,7 @@ static bool has_valid_set(const struct backup_header *header)
 
 static bool has_valid_level(const struct backup_header *header)
 {
-    uint32_t level_min = header->version >= BACKUP_VERSION_LARGE ? LEVEL_LARGE : LEVEL_FIRST;
+    uint32_t level_min = header->version == BACKUP_VERSION_LARGE ? LEVEL_LARGE : LEVEL_FIRST;
     return header->version >= BACKUP_VERSION_BATCHES
                ? header->level >= level_min && header->level <= LEVEL_NEWEST
                : header->level == 0;
@@ -207,7 +230,7 @@ static int header_read(struct backup_reader *reader, struct fault *fault)
             fault, FAULT_ENVIRONMENT,
             "%.200s is a backup of format %u, and this program reads up to format %u: restore it "
             "with the program that made it",
-            reader->path, reader->header.version, BACKUP_VERSION_LARGE);
+            reader->path, reader->header.version, BACKUP_VERSION_STATE);
     }
     reader->next_offset = reader->header.first_offset;
     return fault_errno(fault);
@@ -237,6 +260,7 @@ int backup_open(struct backup_reader *reader, const char *path, struct fault *fa
     reader->time_ns = 0;
     reader->batch_bytes = 0;
     reader->batch_count = 0;
+    reader->state.header = (struct backup_state_header){0};
     reader->file = fopen(path, "rbe");
     if (reader->file == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot open the backup %.200s: %s", path,
@@ -246,6 +270,26 @@ int backup_open(struct backup_reader *reader, const char *path, struct fault *fa
     if (header_read(reader, fault) != 0) {
         (void)fclose(reader->file);
         reader->file = NULL;
+    }
+    return fault_errno(fault);
+}
+
+/* The state has no checksum of its own. A CRC over data and its own CRC is constant, so the
+ * trailer's checksum, and with it the restore id, would not depend on the state. */
+static int state_read(struct backup_reader *reader, struct fault *fault)
+{
+    struct backup_state *state = &reader->state;
+    uint64_t at = reader->at;
+    if (get_bytes(reader, &state->header, sizeof state->header, fault) != 0) {
+        return fault_errno(fault);
+    }
+    if (!backup_state_header_is_valid(&state->header, backup_level(&reader->header))) {
+        damage_fault(reader, at, "the header of the sessions and positions is wrong", fault);
+    } else if (get_bytes(reader, state->positions, backup_state_position_bytes(state), fault) ==
+                   0 &&
+               get_bytes(reader, state->sessions, state->header.session_bytes, fault) == 0 &&
+               !backup_state_is_valid(state, reader->header.end_offset)) {
+        damage_fault(reader, at, "a session or a position has impossible values", fault);
     }
     return fault_errno(fault);
 }
@@ -279,7 +323,9 @@ int backup_next(struct backup_reader *reader, struct fault *fault)
 {
     ASSERT(fault->code == 0);
     if (reader->next_offset == reader->header.end_offset) {
-        trailer_read(reader, fault);
+        if (reader->header.version != BACKUP_VERSION_STATE || state_read(reader, fault) == 0) {
+            trailer_read(reader, fault);
+        }
         return fault_errno(fault);
     }
     struct backup_record record;
@@ -287,7 +333,7 @@ int backup_next(struct backup_reader *reader, struct fault *fault)
     if (get_bytes(reader, &record, sizeof record, fault) != 0) {
         return fault_errno(fault);
     }
-    bool has_large = reader->header.version >= BACKUP_VERSION_LARGE;
+    bool has_large = backup_allows_large(&reader->header);
     bool continues =
         record.magic == BACKUP_BATCH_MAGIC && backup_level(&reader->header) >= LEVEL_BATCHES;
     if ((record.magic != BACKUP_RECORD_MAGIC && !continues) ||

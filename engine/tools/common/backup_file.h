@@ -2,6 +2,7 @@
  *
  *     header (64)   cluster, node, and the range of offsets; from format 3 the level and the set
  *     record (24 + payload), one for each offset, in order; from format 2 with a time (8) between
+ *     state         only in format 5: sessions and positions at the end (backup_state.h)
  *     trailer (48)  the number of records, and a checksum of everything before it
  *
  * All integers are little endian, all checksums CRC-32C; see docs/reference/disk-format.md.
@@ -16,6 +17,7 @@
 #include "engine/base/fault.h"
 #include "engine/base/keys/protection.h"
 #include "engine/base/limits.h"
+#include "engine/tools/common/backup_state.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -28,7 +30,8 @@
 #define BACKUP_VERSION         1u
 #define BACKUP_VERSION_TIMES   2u
 #define BACKUP_VERSION_BATCHES 3u
-#define BACKUP_VERSION_LARGE   4u           /* Like 3, with the limits of large batches. */
+#define BACKUP_VERSION_LARGE   4u /* Like 3, with the limits of large batches. */
+#define BACKUP_VERSION_STATE   5u /* Like 3 or 4, by its level, with the state of clients. */
 #define BACKUP_OFFSET_LIMIT    (1ull << 62) /* As of a log on disk. */
 
 struct backup_header {
@@ -76,6 +79,7 @@ struct backup_writer {
     int error;
     bool has_times;
     bool has_batches;
+    bool awaits_state;
     uint64_t next_offset;
     uint64_t end_offset;
     uint64_t record_count;
@@ -87,9 +91,15 @@ struct backup_writer {
 /* The feature level of a log that is restored from the backup. */
 uint32_t backup_level(const struct backup_header *header);
 
+/* Whether its records and batches may be large. */
+bool backup_allows_large(const struct backup_header *header);
+
 /* Give the header the oldest format that has its set and what records of this level contain, so
  * that the cluster's older programs can restore the backup. Formats 1 and 2 lose `protection`. */
 void backup_choose_format(struct backup_header *header, uint32_t level);
+
+/* Give the header the format that has a state. Programs up to version 0.7.0 refuse it. */
+void backup_choose_state_format(struct backup_header *header, uint32_t level);
 
 /* Start a backup in the caller's `file`. Ignores the magic and the checksum of `header`. */
 void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_header *header);
@@ -98,6 +108,9 @@ void backup_put(struct backup_writer *writer,
                 const uint8_t *payload,
                 uint32_t bytes,
                 bool continues);
+
+/* After the last record of format 5: write the state, which must not be empty. */
+void backup_put_state(struct backup_writer *writer, const struct backup_state *state);
 
 /* Write the trailer after the last record, and flush. Returns 0 or -errno. */
 MUST_USE int backup_end(struct backup_writer *writer);
@@ -117,6 +130,7 @@ struct backup_reader {
     uint64_t time_ns;                        /* Its time; 0: none. */
     uint32_t batch_bytes; /* Of its batch so far, as in an entry; 0: the batch ends with it. */
     uint32_t batch_count;
+    struct backup_state state; /* Set after the last record. */
 };
 
 /* Open the file and read its header. Returns 0; or -errno, with nothing open: FAULT_FAILED for a

@@ -11,7 +11,7 @@ import subprocess
 import harness
 from harness import cluster, thole
 from harness.disks.logfile import (MARK, PAGE, PAYLOAD, SUPERBLOCKS, WATERMARKS, LogFile, dump,
-                                   run_json)
+                                   run_json, snapshot_offsets)
 
 WHOLE = ["ok", "apart"]
 
@@ -407,18 +407,11 @@ class Damaged(Logs):
 
 
 class Trimmed(cluster.Light):
-    def state_offsets(self, data):
-        """Where the two copies of the small state at the start lie in the file."""
-        found = run_json("ls", data)
-        slots = found["ring_bytes"] // found["segment_bytes"] + 2
-        slot = found["segments"][0]["segment"] % slots
-        return [(1 << 20) + (copy * slots + slot) * 65536 for copy in range(2)]
-
     def check_one_bad_copy(self, node):
         """Each copy alone is damage that the next start mends."""
         data = node.data
         for copy in range(2):
-            LogFile(data).flip_at(self.state_offsets(data)[copy] + 30)
+            LogFile(data).flip_at(snapshot_offsets(data)[copy] + 30)
             done = thole("log", "verify", data)
             self.assert_exit(done, 1)
             self.assertIn(f"copy {copy} of the snapshot", done.stdout)
@@ -470,7 +463,7 @@ class Trimmed(cluster.Light):
         lines, _ = dump(data, "--headers")
         self.assertEqual(lines[0]["index"], found["start"]["index"] + 1)
         self.check_one_bad_copy(made[1])
-        LogFile(data).flip_at(*[offset + 30 for offset in self.state_offsets(data)])
+        LogFile(data).flip_at(*[offset + 30 for offset in snapshot_offsets(data)])
         done = thole("log", "verify", data)
         self.assert_exit(done, 1)
         self.assertIn("neither copy of the snapshot", done.stdout)

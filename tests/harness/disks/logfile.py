@@ -30,6 +30,14 @@ def dump(data, *more):
     return lines[:-1], lines[-1]
 
 
+def snapshot_offsets(data):
+    """Where the two copies of the snapshot at the log's start lie in the file."""
+    found = run_json("ls", data)
+    slots = found["ring_bytes"] // found["segment_bytes"] + 2
+    slot = found["segments"][0]["segment"] % slots
+    return [(1 << 20) + (copy * slots + slot) * 65536 for copy in range(2)]
+
+
 class LogFile:
     """The log in a folder, to be read and damaged by position."""
 

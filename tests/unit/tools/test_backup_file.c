@@ -212,12 +212,12 @@ static void other_version_is_no_damage(void **state)
     struct backup_header header;
     struct fault fault;
     memcpy(&header, fixture->bytes, sizeof header);
-    header.version = BACKUP_VERSION_LARGE + 1;
+    header.version = BACKUP_VERSION_STATE + 1;
     header.more[0] = 1; /* A later version may use these bytes. */
     header_seal(fixture, &header);
     (void)read_all(fixture->path, &fault);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
-    assert_non_null(strstr(fault.text, "format 4"));
+    assert_non_null(strstr(fault.text, "format 5"));
 }
 
 static void impossible_header_is_refused_despite_a_good_checksum(void **state)
@@ -370,6 +370,98 @@ static void store_ids_differ_by_node_and_by_restore(void **state)
     }
 }
 
+/* Write a backup without records, whose state has one position and a session of this name. */
+static void write_state(struct fixture *fixture, const char *name, struct session session)
+{
+    static struct backup_state state; /* Large. */
+    const struct positions positions = {.count = 1, .readers = {{.offset = 9, .name = "copy"}}};
+    struct backup_header header = {
+        .node = 1, .cluster = CLUSTER, .first_offset = 9, .end_offset = 9};
+    struct backup_writer writer;
+    session.name_bytes = (uint8_t)strlen(name);
+    memcpy(session.name, name, session.name_bytes);
+    backup_state_begin(&state, &positions, false);
+    backup_state_add(&state, &session);
+    backup_choose_state_format(&header, LEVEL_MEMBERS);
+    backup_begin(&writer, fopen(fixture->path, "w+be"), &header);
+    backup_put_state(&writer, &state);
+    assert_int_equal(backup_end(&writer), 0);
+    rewind(writer.file);
+    fixture->count = (uint32_t)fread(fixture->bytes, 1, sizeof fixture->bytes, writer.file);
+    assert_int_equal(fclose(writer.file), 0);
+}
+
+static void state_frees_only_held_locks(void **state)
+{
+    static const struct {
+        const char *name;
+        uint32_t epoch;
+        uint32_t kept_epoch;
+    } rows[] = {{"lock:a", 9, 10},
+                {"lock:a", 10, 10},
+                {"lease:a", 9, 9},
+                {"lock", 9, 9},
+                {"lock:a", UINT32_MAX, UINT32_MAX}};
+    struct fixture *fixture = *state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct fault fault;
+        struct session session = {
+            .id = 8192, .owner = 7, .next_sequence = 4, .epoch = rows[i].epoch};
+        uint32_t at = 0;
+        write_state(fixture, rows[i].name, session);
+        (void)read_all(fixture->path, &fault);
+        assert_int_equal(fault.code, 0);
+        assert_true(backup_state_next(&reader.state, &at, &session));
+        assert_int_equal(session.epoch, rows[i].kept_epoch);
+        assert_int_equal(session.next_sequence, 4);
+        assert_int_not_equal(session.owner, 7);
+        assert_false(backup_state_next(&reader.state, &at, &session));
+    }
+}
+
+static void state_beyond_the_last_record_is_damage(void **state)
+{
+    struct fixture *fixture = *state;
+    for (uint32_t count = 3; count <= 4; count++) {
+        struct fault fault;
+        write_state(fixture, "orders",
+                    (struct session){.next_sequence = 5,
+                                     .epoch = 1,
+                                     .run_count = 1,
+                                     .runs = {{.offset = 6, .count = count}}});
+        (void)read_all(fixture->path, &fault);
+        assert_int_equal(fault.code, count == 3 ? 0 : FAULT_FAILED);
+    }
+}
+
+static void every_changed_byte_of_a_state_is_detected(void **state)
+{
+    struct fixture *fixture = *state;
+    write_state(fixture, "orders", (struct session){.next_sequence = 1, .epoch = 1});
+    for (uint32_t at = sizeof(struct backup_header); at < fixture->count; at++) {
+        struct fault fault;
+        fixture->bytes[at] ^= 1;
+        write_bytes(fixture, fixture->bytes, fixture->count);
+        fixture->bytes[at] ^= 1;
+        (void)read_all(fixture->path, &fault);
+        assert_true(damage_position(&fault) <= fixture->count);
+    }
+}
+
+static void restore_id_depends_on_the_state(void **state)
+{
+    static const struct config config;
+    struct fixture *fixture = *state;
+    struct restore_id ids[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        struct fault fault;
+        write_state(fixture, "orders", (struct session){.next_sequence = 1 + i, .epoch = 1});
+        (void)read_all(fixture->path, &fault);
+        ids[i] = restore_id_of(1, &config, &reader.header, &reader.trailer);
+    }
+    assert_int_not_equal(ids[0].backup_crc, ids[1].backup_crc);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -387,6 +479,11 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(restore_id_depends_on_what_machines_must_agree_on, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(state_frees_only_held_locks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(state_beyond_the_last_record_is_damage, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(every_changed_byte_of_a_state_is_detected, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(restore_id_depends_on_the_state, set_up, tear_down),
         cmocka_unit_test(store_ids_differ_by_node_and_by_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

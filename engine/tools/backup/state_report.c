@@ -1,0 +1,61 @@
+/* state_report.c: see state_report.h. */
+#include "engine/tools/backup/state_report.h"
+
+#include "engine/tools/common/json_output.h"
+
+static const char kept_advice[] =
+    "  - Let each named writer repeat its records with their old numbers. The cluster appends "
+    "only\n"
+    "    those that it lacks. A writer without a name appends again what it repeats.\n"
+    "  - All locks are free. A fencing token that only the lost nodes knew can repeat.\n";
+
+static const char lost_advice[] =
+    "  - A writer that repeats records, as `thole append --session NAME --first 1` does, appends\n"
+    "    them again. One that continues its own numbers is refused. Find its last record with\n"
+    "    `thole tail`, give it only the records after that one, and number them from 1.\n"
+    "  - Readers have no positions, so a trim does not wait for them. Store each one with\n"
+    "    `thole position`.\n"
+    "  - Fencing tokens begin at 1. Reset the highest token that their receivers remember.\n";
+
+static bool is_known(const struct backup_state_header *state)
+{
+    return state->magic[0] != 0;
+}
+
+/* Several groups share one copy of each advice. */
+static void advise(const char *advice, bool *is_printed, FILE *out)
+{
+    if (!*is_printed) {
+        (void)fputs(advice, out);
+    }
+    *is_printed = true;
+}
+
+void state_report_print(const struct backup_state_header *state, FILE *out)
+{
+    static bool has_printed_kept;
+    static bool has_printed_lost;
+    if (!is_known(state)) {
+        fprintf(out, "The new log has no sessions, positions or locks of the old one.\n");
+        advise(lost_advice, &has_printed_lost, out);
+        return;
+    }
+    fprintf(out, "Kept %u named session%s and %u position%s of readers, as at the last record.\n",
+            state->session_count, state->session_count == 1 ? "" : "s", state->position_count,
+            state->position_count == 1 ? "" : "s");
+    advise(kept_advice, &has_printed_kept, out);
+    if (state->is_partial != 0) {
+        fprintf(out, "The old log may lack sessions, positions and locks from before its first "
+                     "record.\n`thole sessions` and `thole position` list those that it had. For "
+                     "the others:\n");
+        (void)fputs(lost_advice, out);
+    }
+}
+
+void state_report_add(const struct backup_state_header *state, json_t *summary)
+{
+    const char *extent = state->is_partial != 0 ? "partial" : "whole";
+    json_object_set_new(summary, "state", json_string(is_known(state) ? extent : "none"));
+    json_object_set_new(summary, "sessions", output_number(state->session_count));
+    json_object_set_new(summary, "positions", output_number(state->position_count));
+}

@@ -1,0 +1,236 @@
+"""`thole recover` keeps named sessions, the positions of readers and the tokens of locks."""
+import json
+import os
+import shutil
+import struct
+from pathlib import Path
+
+import harness
+from harness import keys, records, thole
+from harness.disks.logfile import PAYLOAD, LogFile, dump, snapshot_offsets
+from harness.records import renamed
+
+STATE_FORMAT = 5
+PADDING = [b"x" * 50000] * 25  # More than a segment.
+SHOW_TOKEN = ["--", "printenv", "THOLE_LOCK_TOKEN"]
+
+
+def format_of(path):
+    with open(path, "rb") as file:
+        return struct.unpack("<8xH", file.read(10))[0]
+
+
+class State(records.Level):
+    def on(self, log, *words, code=0, says=()):
+        """Run a command on a cluster or one of its groups. `--` ends its words, if it has that."""
+        at = words.index("--") if "--" in words else len(words)
+        done = thole(*map(str, words[:at]), "-c", log.path, *words[at:],
+                     cwd=os.path.dirname(log.path))
+        self.assert_exit(done, code, *says)
+        return done.stdout
+
+    def sessions(self, log):
+        found = json.loads(self.on(log, "sessions", "--json"))["sessions"]
+        return {one["name"]: one["next"] for one in found}
+
+    def one_node(self, **more):
+        return self.healthy(count=1, **more)[0]
+
+    def recovered(self, *words, **more):
+        """A new cluster of one node that serves, and the summary of its recovery."""
+        new = renamed(self.cluster(1, **more))
+        summary = json.loads(self.on(new, "recover", "--json", *words))
+        self.assert_exit(thole("log", "verify", new[1].data), 0)
+        new.start()
+        return new, summary
+
+    def open_sessions(self, log, count):
+        """Open this many named sessions, each with one record."""
+        names = [f"writer {number}" for number in range(count)]
+        for first in range(0, count, 8):
+            harness.together(lambda name: log.append([name], "--session", name),
+                             names[first:first + 8])
+        return dict.fromkeys(names, 2)
+
+
+class Kept(State):
+    def test_a_repeated_import_appends_only_what_the_new_log_lacks(self):
+        old = self.one_node()
+        lines = [b"order %d" % number for number in range(1100)]
+        old.append(lines[:1000], "--session", "orders", "--first", 1)
+        self.on(old, "position", "billing", 700)
+        old[1].kill()
+        new, summary = self.recovered(old[1].data)
+        self.assertEqual([summary[key] for key in ("state", "sessions", "positions")],
+                         ["whole", 1, 1])
+        self.assertEqual(self.on(new, "position", "billing"), "700\n")
+        self.assertEqual(new.append(lines, "--session", "orders", "--first", 1), list(range(1100)))
+        self.assertEqual(new.read("--linearizable"), lines)
+
+    def test_a_held_lock_is_free_and_its_tokens_rise_in_a_log_without_records(self):
+        old = self.one_node()
+        self.assertEqual(self.on(old, "lock", "job", *SHOW_TOKEN), "1\n")
+        holder = records.Stream(self, "lock", "-c", old.path, "--lease", "1h", "job", "--", "sh",
+                                "-c", "printenv THOLE_LOCK_TOKEN; exec cat")
+        holder.wait_lines(1)
+        self.assertEqual(holder.lines, [b"3"])
+        old[1].kill()
+        holder.close()
+        new, _ = self.recovered(old[1].data)
+        self.assertEqual(self.on(new, "lock", "--wait", "0s", "job", *SHOW_TOKEN), "5\n")
+
+    @harness.part("faults")
+    def test_the_state_outlasts_trims_before_and_after_the_recovery(self):
+        old = self.one_node()
+        names = self.open_sessions(old, 3)
+        self.on(old, "position", "late", 0)
+        self.on(old, "trim", "--force", "--before", old.append(PADDING)[-1])
+        old[1].kill()
+        new, summary = self.recovered(old[1].data)
+        self.assertGreater(summary["first_offset"], 3)
+        self.assertEqual((summary["state"], self.sessions(new)), ("whole", names))
+        self.on(new, "trim", "--force", "--before", new.append(PADDING * 2)[-1])
+        new[1].kill()
+        new.start()
+        self.assertEqual(self.sessions(new), names)
+        self.assertEqual(self.on(new, "position", "late"), "0\n")
+
+    def test_a_log_of_the_first_level_keeps_that_level_and_its_sessions(self):
+        old = renamed(self.cluster(1), new="00000000000000c8")
+        self.on(self.one_node(), "backup", "--output", os.path.join(old.folder, "empty.bak"))
+        self.on(old, "restore", "empty.bak")
+        old.start()
+        old.append(["a"], "--session", "orders")
+        old[1].kill()
+        new, _ = self.recovered(old[1].data)
+        self.assertEqual(new.wait_healthy()["level"], 1)
+        self.assertEqual(new.append(["a", "b"], "--session", "orders", "--first", 1), [0, 1])
+        new.stop()
+        kinds = {record["kind"] for entry in dump(new[1].data)[0]
+                 for record in entry.get("records", [])}
+        self.assertEqual(kinds, {"append", "register"}, "version 0.1.0 knows no other")
+
+    @harness.part("faults")
+    def test_each_group_has_the_state_of_its_best_survivor(self):
+        old = self.cluster(1, groups=2)
+        key_file = keys.configure(old, keys.ALL)
+        old.format()
+        old.start()
+        for group in old.groups:
+            group.append(["a"], "--session", "orders")
+        old.stop()
+        copy = shutil.copytree(old[1].data, os.path.join(old.folder, "copy"))
+        for data, group in (("copy", old.group(0)), ("n1", old.group(1))):
+            text = Path(old.path).read_text("ascii")
+            Path(old.path).write_text(text.replace("data = n1", f"data = {data}"), "ascii")
+            old.start()
+            group.append(["b"] * (1 + group.number), "--session", "orders")
+            self.on(group, "position", "billing", 1 + group.number)
+            old.stop()
+            Path(old.path).write_text(text, "ascii")
+        shutil.rmtree(os.path.join(copy, "group1"))
+        os.remove(os.path.join(old[1].data, "log"))
+        new = renamed(self.cluster(1, groups=2))
+        new.write_group_files(new.path)
+        shutil.copy(key_file, keys.configure(new, []))
+        self.on(new, "recover", old[1].data, copy)
+        new.start()
+        for group in new.groups:
+            self.assertEqual(self.sessions(group), {"orders": 3 + group.number})
+            self.assertEqual(self.on(group, "position", "billing"), f"{1 + group.number}\n")
+
+
+@harness.part("faults")
+class Damage(State):
+    def damage(self, old, holds):
+        entry = next(entry for entry in dump(old[1].data)[0] if holds(entry))
+        LogFile(old[1].data).flip(entry["position"] + PAYLOAD)
+
+    def test_the_state_ends_where_the_records_end(self):
+        old = self.one_node()
+        for offset, line in enumerate("abc"):
+            old.append([line], "--session", "orders")
+            self.on(old, "position", "billing", offset + 1)
+        old.stop()
+        self.damage(old, lambda entry: entry["record_count"] > 0 and entry["first_offset"] == 1)
+        new, summary = self.recovered(old[1].data, "--accept-damage")
+        self.assertEqual((summary["end_offset"], summary["state"]), (1, "whole"))
+        self.assertEqual(self.on(new, "position", "billing"), "1\n")
+        self.assertEqual(new.append(list("abc"), "--session", "orders", "--first", 1), [0, 1, 2])
+        self.assertEqual(new.read(), [b"a", b"b", b"c"])
+
+    def trimmed(self):
+        """A stopped node with a session from before its log's start, and one from behind."""
+        old = self.one_node()
+        old.append(["a"], "--session", "old")
+        old.append(PADDING)
+        before = old.append(["b"], "--session", "young")[0]
+        old.append(["c"])
+        self.on(old, "trim", "--before", before)
+        old.stop()
+        return old, before
+
+    def test_a_log_that_ends_before_its_restated_sessions_says_that_it_may_lack_some(self):
+        old, offset = self.trimmed()
+        self.damage(old, lambda entry: entry["record_count"] > 0 and entry["first_offset"] > offset)
+        new, summary = self.recovered(old[1].data, "--accept-damage")
+        self.assertEqual((summary["state"], self.sessions(new)), ("partial", {"young": 2}))
+        self.on(renamed(self.cluster(1)), "restore", os.path.join(new.folder, "recovered.bak"),
+                says=["may lack sessions"])
+
+    def test_a_log_without_its_snapshot_keeps_the_sessions_of_its_entries(self):
+        old, _ = self.trimmed()
+        LogFile(old[1].data).flip_at(*snapshot_offsets(old[1].data))
+        new, summary = self.recovered(old[1].data, "--accept-damage")
+        self.assertEqual((summary["state"], self.sessions(new)),
+                         ("partial", {"old": 2, "young": 2}))
+
+
+class Formats(State):
+    def test_only_a_backup_with_a_state_has_the_new_format(self):
+        old = self.one_node()
+        old.append(["a"])
+        old.stop()
+        new, _ = self.recovered(old[1].data)
+        self.assertLess(format_of(os.path.join(new.folder, "recovered.bak")), STATE_FORMAT)
+        old.start()
+        old.append(["b"], "--session", "orders")
+        online, plain, whole, dropped = (os.path.join(old.folder, name) for name in "abcd")
+        self.on(old, "backup", "--output", online)
+        old.stop()
+        self.on(old, "log", "backup", old[1].data, "--output", plain)
+        self.on(old, "log", "backup", old[1].data, "--output", whole, "--with-state")
+        self.on(renamed(self.cluster(1)), "recover", old[1].data, "--without-state", "-o", dropped)
+        for path in (online, plain, dropped, whole):
+            self.assertEqual(format_of(path) == STATE_FORMAT, path == whole, path)
+            self.assert_exit(thole("backup", "--verify", path), 0)
+            advice = ["Kept 1 named session"] if path == whole else ["--first 1", "thole position"]
+            summary = self.on(renamed(self.cluster(1)), "restore", path, "--json", says=advice)
+            self.assertEqual(json.loads(summary)["state"], "whole" if path == whole else "none")
+
+
+@harness.part("faults")
+class Limits(State):
+    def test_a_full_log_with_many_sessions_is_recovered_and_can_be_trimmed(self):
+        old = self.one_node()
+        names = self.open_sessions(old, 400)
+        old.append(PADDING * 8, code=1)
+        old[1].kill()
+        new, summary = self.recovered(old[1].data)
+        self.on(new, "trim", "--before", summary["end_offset"])
+        self.assertEqual(new.append(["last"]), [summary["end_offset"]])
+        self.assertEqual(self.sessions(new), names)
+
+    def test_a_log_that_is_too_small_for_the_sessions_is_refused(self):
+        old = self.one_node(size="32MiB")
+        self.open_sessions(old, 1800)
+        self.on(old, "trim", "--before", old.append(PADDING)[-1])
+        old[1].kill()
+        small = renamed(self.cluster(1, size="4MiB", segment="512KiB"))
+        self.on(small, "recover", old[1].data, code=3, says=["named sessions", "--without-state"])
+        self.assertFalse(os.path.exists(small[1].data))
+        self.on(small, "recover", old[1].data, "--without-state")
+
+
+if __name__ == "__main__":
+    harness.main()
