@@ -3,6 +3,16 @@
 
 #define WATCH_NS (3ull * LAG_PERIODS * LAG_PERIOD_NS) /* Slow replies lengthen the periods. */
 
+/* The nodes answer one after the other, so a follower may seem to be ahead. */
+static void count_lacking_records(struct cluster_view *view, uint32_t leader)
+{
+    for (uint32_t i = 0; i < view->config.node_count && leader < view->config.node_count; i++) {
+        uint64_t end_offset = view->answers[leader].status.end_offset;
+        struct node_answer *answer = &view->answers[i];
+        answer->tests.lag_records = end_offset - min_u64(answer->status.end_offset, end_offset);
+    }
+}
+
 /* Ask lagging nodes again, until a node that keeps up would have the entries that were committed
  * when the leader answered. */
 bool examine_lags(struct cluster_view *view)
@@ -11,6 +21,7 @@ bool examine_lags(struct cluster_view *view)
         uint32_t leader = view_leader_slot(view);
         view->mark =
             leader < view->config.node_count ? view->answers[leader].status.commit_index : 0;
+        count_lacking_records(view, leader);
     }
     raft_set lagging = 0;
     for (uint32_t i = 0; i < view->config.node_count; i++) {

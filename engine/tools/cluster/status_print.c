@@ -126,9 +126,10 @@ void status_print_table(const struct config *config,
     if (health->leader != 0) {
         printf("node %u leads in term %" PRIu64, health->leader, health->term);
     } else {
-        printf(health->reachable_count == 0 ? "no node answers"
-               : health->naming != 0        ? "no leader answers"
-                                            : "no leader");
+        printf(health->reachable_count == 0
+                   ? (health->learners != 0 ? "no voter answers" : "no node answers")
+               : health->naming != 0 ? "no leader answers"
+                                     : "no leader");
     }
     if (health->level != 0) {
         printf(", feature level %u", health->level);

@@ -56,6 +56,7 @@ struct answer_tests {
     raft_set unreached_peers; /* They do not answer the node. */
     bool lags;     /* Still lacks entries a while after the leader reported them as committed. */
     bool advances; /* It has got entries during that while. */
+    uint64_t lag_records; /* Committed ones that it lacked when it first answered. */
     enum lag_verdict trend;
     uint64_t lag_entries;     /* With LAG_PERSISTS: the committed entries that its disk lacks. */
     enum lag_cause lag_cause; /* With LAG_PERSISTS, as the leader sees it. */

@@ -384,7 +384,8 @@ static void note_no_leader(struct health *health)
                    "reach each other, as behind a firewall that drops UDP");
     } else if (health->reachable_count > 0) {
         health_add(health, FINDING_no_leader,
-                   "no leader: a majority of the voters must be running");
+                   "no leader: a majority of the voters must be running. Only if it is lost for "
+                   "good: `thole recover`");
         health->implied_count++;
     }
 }
@@ -543,9 +544,9 @@ void health_judge(struct health *health,
     voter_config.node_count = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         health->has_members |= answers[i].member != ANSWER_UNDECIDED;
-        if (answers[i].member == ANSWER_LEARNER && answers[i].reachable &&
-            answers[i].stray == ANSWER_NO_STRAY && answers[i].status.diverged) {
-            health->diverged |= set_of(config->nodes[i].id);
+        if (answers[i].member == ANSWER_LEARNER && answer_is_of_member(&answers[i])) {
+            health->learners |= set_of(config->nodes[i].id);
+            health->diverged |= answers[i].status.diverged ? set_of(config->nodes[i].id) : 0;
         }
         if (answer_counts_as_voter(&answers[i])) {
             voter_config.nodes[voter_config.node_count] = config->nodes[i];
@@ -562,6 +563,9 @@ void health_judge(struct health *health,
     warn_overload(health, &nodes);
     health_note_strays(health, &nodes);
     note_stopped_group(health, &nodes);
+    if ((voters.reachable | voters.strays) == 0 && health->learners != 0) {
+        health_note_only_learners(health, &nodes);
+    }
     judge_voters(health, &voters);
     health_note_paths(health, &nodes);
     health->reachable_count += set_count(voters.strays);
@@ -588,9 +592,10 @@ const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES
                       health->leader, health->node_count, health->node_count == 1 ? "" : "s",
                       (unsigned long long)health->term);
     } else {
-        at = snprintf(line, HEALTH_LINE_BYTES, "%s: %u of %u nodes answer",
+        at = snprintf(line, HEALTH_LINE_BYTES, "%s: %u of %u %s answer",
                       health->available ? "degraded" : "unavailable", health->reachable_count,
-                      health->node_count);
+                      health->node_count,
+                      health->learners != 0 && !health->available ? "voters" : "nodes");
     }
     if (health->posix != 0) {
         char names[HEALTH_NAMES_BYTES];

@@ -52,12 +52,13 @@ struct health {
     bool has_members; /* The replicated configuration decides; the counts are of its voters. */
     uint32_t node_count;
     uint32_t reachable_count;
-    bool available;  /* The leader accepts appends, and has not reported that none commit. */
-    bool healthy;    /* Available, and no notes. */
-    bool mismatch;   /* Configuration files contradict each other. The cluster stays unhealthy
-                        until one is corrected and its node restarted. */
-    raft_set slowed; /* Nodes whose disk is slowed on request, which is healthy. */
-    raft_set posix;  /* Nodes whose disk does not use io_uring, on request; likewise. */
+    raft_set learners; /* Those that answer. The counts leave them out. */
+    bool available;    /* The leader accepts appends, and has not reported that none commit. */
+    bool healthy;      /* Available, and no notes. */
+    bool mismatch;     /* Configuration files contradict each other. The cluster stays unhealthy
+                          until one is corrected and its node restarted. */
+    raft_set slowed;   /* Nodes whose disk is slowed on request, which is healthy. */
+    raft_set posix;    /* Nodes whose disk does not use io_uring, on request; likewise. */
     const char *no_lifelines; /* Why no voter has a lifeline; or NULL. */
     raft_set behind;          /* Nodes that need entries below the leader's log start. */
     raft_set diverged;        /* Nodes that have committed entries which the leader lacks. */

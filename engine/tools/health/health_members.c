@@ -209,20 +209,44 @@ static void note_learner(struct health *health,
 
 static void note_silent_learner(struct health *health, uint8_t id, const struct node_answer *answer)
 {
+    char removal[64] = "";
+    if (health->leader != 0) {
+        (void)snprintf(removal, sizeof removal, ", or remove it with `thole member remove %u`", id);
+    }
     if (answer_is_overloaded(answer)) {
         health_add(health, FINDING_learner_silent, "node %u, a learner, does not answer", id);
         return;
     }
-    health_add(health, FINDING_learner_silent,
-               "node %u, a learner, does not answer: %sstart it, or remove it with `thole member "
-               "remove %u`",
-               id, answer->probe == ANSWER_PROBE_NO_REPLY ? "unless it is overloaded, " : "", id);
+    health_add(health, FINDING_learner_silent, "node %u, a learner, does not answer: %sstart it%s",
+               id, answer->probe == ANSWER_PROBE_NO_REPLY ? "unless it is overloaded, " : "",
+               removal);
+}
+
+/* Only a leader knows how far they are behind, and can promote them. */
+static void warn_learners(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    uint64_t lag_records = 0;
+    health_name_nodes(health->learners, names);
+    if (nodes->leader == NULL) {
+        health_add(health, FINDING_learner_present, "a learner does not vote: %s", names);
+        return;
+    }
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (set_has(health->learners, nodes->ids[i])) {
+            lag_records = max_u64(nodes->answers[i].tests.lag_records, lag_records);
+        }
+    }
+    health_add(health, FINDING_learner_present,
+               "a learner does not vote: %s, %s%" PRIu64
+               " record%s behind the leader. `thole member "
+               "promote` makes it a voter",
+               names, set_count(health->learners) > 1 ? "up to " : "", lag_records,
+               lag_records == 1 ? "" : "s");
 }
 
 void health_note_others(struct health *health, const struct health_nodes *nodes)
 {
-    char names[HEALTH_NAMES_BYTES];
-    raft_set learners = 0;
     raft_set outsiders = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
         if (nodes->answers[i].stray != ANSWER_NO_STRAY) {
@@ -231,7 +255,6 @@ void health_note_others(struct health *health, const struct health_nodes *nodes)
         uint8_t id = nodes->ids[i];
         outsiders |= nodes->answers[i].member == ANSWER_OUTSIDER ? 1ull << id : 0;
         if (nodes->answers[i].member == ANSWER_LEARNER && nodes->answers[i].reachable) {
-            learners |= 1ull << id;
             if (nodes->leader != NULL && !set_has(health->diverged, id)) {
                 note_learner(health, id, &nodes->answers[i], &nodes->leader->status);
             }
@@ -240,10 +263,8 @@ void health_note_others(struct health *health, const struct health_nodes *nodes)
             note_silent_learner(health, id, &nodes->answers[i]);
         }
     }
-    if (learners != 0) {
-        health_add(health, FINDING_learner_present,
-                   "a learner does not vote: %s. `thole member promote` makes it a voter",
-                   health_name_nodes(learners, names));
+    if (health->learners != 0) {
+        warn_learners(health, nodes);
     }
     if (health->has_members) {
         warn_file(health, nodes, outsiders);

@@ -39,8 +39,11 @@ typedef void health_rule(struct health *health, const struct health_nodes *nodes
 /* Note why answers[slot] is unreachable, as far as that is known. */
 void health_note_silent(struct health *health, const struct health_nodes *nodes, uint32_t slot);
 
-/* The same if no node answers. The note with a command that helps comes first. */
+/* The same if no voter answers. The note with a command that helps comes first. */
 health_rule health_note_all_silent;
+
+/* Note that only learners answer, and what helps. `nodes` are all nodes. */
+health_rule health_note_only_learners;
 
 /* ---- health_members.c ---- */
 

@@ -8,6 +8,7 @@
 #include "engine/client/protocol/unavailable.h"
 #include "engine/identity/node_mark.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 static bool may_listen(const struct node_answer *answer)
@@ -23,6 +24,12 @@ static bool is_remote(const struct health_nodes *nodes, uint32_t slot)
 static bool bypasses_kernel(const struct node_answer *answer)
 {
     return answer->has_bypass_mark;
+}
+
+/* A change of the members needs a majority of the voters. */
+static bool can_replace(const struct health *health)
+{
+    return health->has_members && 2 * health->reachable_count > health->node_count;
 }
 
 void health_note_silent(struct health *health, const struct health_nodes *nodes, uint32_t slot)
@@ -73,7 +80,7 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
                    "it is overloaded or "
                    "hangs, %sor a node of another cluster uses its address%s",
                    id, answer->was_asked_with_key ? "it has no keys, " : "",
-                   health->has_members ? ". Only if it is lost for good: `thole member replace`"
+                   can_replace(health) ? ". Only if it is lost for good: `thole member replace`"
                                        : "");
     } else {
         health_add(health, FINDING_node_silent,
@@ -85,6 +92,39 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
     }
 }
 
+/* A learner that follows a leader shows that the voters serve, so a recovery would split the log.
+ */
+void health_note_only_learners(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    uint64_t end_offset = 0;
+    uint32_t leader = 0;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (set_has(health->learners, nodes->ids[i])) {
+            const struct wire_status_reply *status = &nodes->answers[i].status;
+            end_offset = max_u64(status->end_offset, end_offset);
+            leader = status->leader != 0 ? status->leader : leader;
+            health->term = max_u64(status->term, health->term);
+            health->level = max_u32(answer_level(&nodes->answers[i], REPORT_level), health->level);
+        }
+    }
+    const char *who = set_count(health->learners) == 1 ? "a learner answers" : "learners answer";
+    health_name_nodes(health->learners, names);
+    if (leader != 0) {
+        health_add(
+            health, FINDING_node_silent,
+            "only %s (%s), which still follows node %u: the voters have just failed, or "
+            "cannot be reached from here. Repeat this command before you consider `thole recover`",
+            who, names, leader);
+        return;
+    }
+    health_add(health, FINDING_node_silent,
+               "only %s (%s), with committed records before offset %" PRIu64 ". A learner cannot "
+               "lead: start the voters, or repair the network to them. Only if they are lost for "
+               "good, stop the learner and create a new cluster from its log with `thole recover`",
+               who, names, end_offset);
+}
+
 void health_note_all_silent(struct health *health, const struct health_nodes *nodes)
 {
     char addresses[UNAVAILABLE_ADDRESSES_BYTES];
@@ -92,7 +132,8 @@ void health_note_all_silent(struct health *health, const struct health_nodes *no
                  answers_select(nodes->config, nodes->answers, bypasses_kernel)) != 0;
     bool may_run = answers_select(nodes->config, nodes->answers, may_listen) != 0;
     unavailable_addresses(nodes->config, 0, addresses);
-    if (!runs) {
+    bool is_noted = health->learners != 0;
+    if (!runs && !is_noted) {
         health_add(
             health, FINDING_node_silent,
             "no node answers at %s: %s%sno node runs there, or it has another [cluster] id%s. "
@@ -104,8 +145,8 @@ void health_note_all_silent(struct health *health, const struct health_nodes *no
     for (uint32_t i = 0; i < nodes->count; i++) {
         health_note_silent(health, nodes, i);
     }
-    if (runs) {
+    if (runs && !is_noted) {
         health_add(health, FINDING_node_silent, "no node answers at %s", addresses);
     }
-    health->implied_count += runs ? 1 : nodes->count;
+    health->implied_count += runs && !is_noted ? 1 : nodes->count;
 }

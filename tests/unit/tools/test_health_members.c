@@ -60,6 +60,70 @@ static void learner_is_a_warning_and_a_silent_one_a_note(void **state)
     assert_int_equal(health.reachable_count, 3);
 }
 
+static void verdict_says_how_far_the_last_learner_is_behind(void **state)
+{
+    (void)state;
+    char line[HEALTH_LINE_BYTES];
+    begin(5, ANSWER_LEARNER);
+    answers[3].tests.lag_records = 12019;
+    answers[4].tests.lag_records = 7;
+    assert_healthy_with_warning("nodes 4, 5");
+    assert_non_null(strstr(health_line(&health, line), "12019 records"));
+}
+
+static bool mentions(const char *part)
+{
+    bool is_found = false;
+    for (uint32_t i = 0; i < health.note_count; i++) {
+        is_found = is_found || strstr(health.notes[i].text, part) != NULL;
+    }
+    for (uint32_t i = 0; i < health.warning_count; i++) {
+        is_found = is_found || strstr(health.warnings[i].text, part) != NULL;
+    }
+    return is_found;
+}
+
+/* `voter_count` voters answer, with learner 4. Learner 5 is silent. */
+static void lose_majority(uint32_t voter_count)
+{
+    begin(5, ANSWER_LEARNER);
+    for (uint32_t i = 0; i < 5; i++) {
+        answers[i].reachable = i == 3 || i < voter_count;
+        answers[i].probe = answers[i].reachable ? ANSWER_PROBE_NONE : ANSWER_PROBE_NO_REPLY;
+        answers[i].status = (struct wire_status_reply){
+            .role = WIRE_FOLLOWER, .bootstrapped = true, .term = 5, .end_offset = 1000};
+    }
+}
+
+static void without_a_majority_only_a_recovery_is_advised(void **state)
+{
+    (void)state;
+    for (uint32_t voter_count = 0; voter_count <= 1; voter_count++) {
+        lose_majority(voter_count);
+        health_judge(&health, &config, answers);
+        assert_false(health.available);
+        assert_true(mentions("`thole recover`"));
+        assert_false(mentions("thole member"));
+        assert_false(mentions("no node answers"));
+    }
+}
+
+static void verdict_names_the_learner_that_alone_answers(void **state)
+{
+    (void)state;
+    char line[HEALTH_LINE_BYTES];
+    lose_majority(0);
+    health_judge(&health, &config, answers);
+    health_line(&health, line);
+    assert_non_null(strstr(line, "node 4"));
+    assert_non_null(strstr(line, "offset 1000"));
+    assert_non_null(strstr(line, "`thole recover`"));
+    answers[3].status.leader = 2; /* The voters may serve other clients. */
+    health_judge(&health, &config, answers);
+    assert_non_null(strstr(health_line(&health, line), "follows node 2"));
+    assert_false(mentions("stop the learner"));
+}
+
 static void node_of_the_file_that_is_no_member_is_only_a_warning(void **state)
 {
     (void)state;
@@ -201,6 +265,9 @@ int main(void)
         cmocka_unit_test(learner_that_lags_is_a_note_unless_it_advances),
         cmocka_unit_test(lag_that_persists_is_one_warning_or_part_of_a_note),
         cmocka_unit_test(learner_is_a_warning_and_a_silent_one_a_note),
+        cmocka_unit_test(verdict_says_how_far_the_last_learner_is_behind),
+        cmocka_unit_test(without_a_majority_only_a_recovery_is_advised),
+        cmocka_unit_test(verdict_names_the_learner_that_alone_answers),
         cmocka_unit_test(node_of_the_file_that_is_no_member_is_only_a_warning),
         cmocka_unit_test(member_that_the_file_lacks_or_misplaces_is_only_a_warning),
         cmocka_unit_test(follower_with_an_older_configuration_is_no_mismatch),
