@@ -6,6 +6,7 @@
 #include "engine/base/text/units.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
 _Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what a session takes");
 
@@ -105,6 +106,16 @@ __attribute__((cold, noinline)) static int fail_large(struct thole *client)
                           : "");
 }
 
+static int fail_skipped(struct thole *client)
+{
+    uint64_t next = writer_refusal(client->writer).detail;
+    return thole_fail(client, -ESHUTDOWN,
+                      "the session has stopped: the log lacks its numbers %" PRIu64 " to %" PRIu64
+                      ", as after a recovery or a restore. Call thole_reopen(), and repeat the "
+                      "records from number %" PRIu64 " on",
+                      next, writer_skipped_to(client->writer) - 1, next);
+}
+
 int thole_fail_stopped(struct thole *client)
 {
     struct thole_session session;
@@ -155,6 +166,9 @@ int thole_fail_stopped(struct thole *client)
                           "this is another log: the cluster was formatted anew since the session "
                           "was opened, and does not know the session. When every append has its "
                           "outcome, thole_reopen() starts a session in the new log");
+    }
+    if (writer_skipped_to(client->writer) != 0) {
+        return fail_skipped(client);
     }
     if (writer_names_max(client->writer) != 0) {
         return thole_fail(

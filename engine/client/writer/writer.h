@@ -257,6 +257,9 @@ bool writer_open_is_busy(const struct writer *writer);
  * remembers its maximum of names, which is this number. */
 uint32_t writer_names_max(const struct writer *writer);
 
+/* With WRITER_GAP: the number of writer_set_first() if that has skipped numbers, or else 0. */
+uint64_t writer_skipped_to(const struct writer *writer);
+
 /* Whether the nodes serve another log than the one in which the session was opened. */
 bool writer_log_changed(const struct writer *writer);
 

@@ -46,6 +46,11 @@ void writer_set_first(struct writer *writer, uint64_t sequence)
     writer->first_wanted = sequence;
 }
 
+uint64_t writer_skipped_to(const struct writer *writer)
+{
+    return writer->state == WRITER_GAP ? writer->first_wanted : 0;
+}
+
 void writer_cancel_open(struct writer *writer)
 {
     if (writer->state == WRITER_OPENING && writer_pending(writer) == 0) {

@@ -166,8 +166,11 @@ static void gap_fault(const struct append *append, const char *where, struct fau
     uint64_t next = append->failure.detail;
     if (append->first > next) {
         fault_set(fault, FAULT_FAILED,
-                  "--first skips numbers: session %s expects %" PRIu64 " next; %s",
-                  session_name(append), next, where);
+                  "--first skips numbers: session %s expects %" PRIu64
+                  " next, so the log lacks its numbers %" PRIu64 " to %" PRIu64
+                  "; %s. If a recovery or a restore has lost them, repeat those lines with --first "
+                  "%" PRIu64,
+                  session_name(append), next, next, append->first - 1, where, next);
         return;
     }
     fault_set(fault, FAULT_FAILED,

@@ -87,6 +87,8 @@ class Sessions(Records):
         self.append(made, b"a\nb\n", "--session", "s")
         done = run("append", "-c", made.path, "--session", "s", "--first", "4", stdin=b"d\n")
         self.assert_ran(done, 1, "expects 3 next", "line 1 and those after it are not in the log")
+        done = run("append", "-c", made.path, "--session", "s", "--first", "10", stdin=b"j\n")
+        self.assert_ran(done, 1, "numbers 3 to 9", "--first 3")
         self.assertEqual(self.read(made), [(0, b"a"), (1, b"b")])
 
     def test_a_second_writer_fences_the_first(self):
