@@ -51,6 +51,7 @@ python_tests += {
   'cluster_library': ['client/test_library.py', ['default'], {'depends': installed_targets, 'priority': 10}],
   'cluster_lock': ['client/test_lock.py', ['default', 'asan'], {'priority': 10}],
   'cluster_log': ['storage/test_log.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_second_site': ['members/test_second_site.py', ['faults'], {'priority': 10}],
   'cluster_machine_died': ['members/test_machine_died.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_members': ['members/test_members.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_mend': ['storage/test_mend.py', ['ci', 'asan'], {'priority': 10}],
