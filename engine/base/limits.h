@@ -107,7 +107,7 @@
 #define SEAL_REFUSALS_PER_S 10000u
 #define SEAL_RATE_BURST     64u /* Handshakes, or refusals, that may exceed their rate. */
 
-/* ---- Probes for late replies (engine/base/time/round_trip.h) ---- */
+/* ---- Probes for late replies (engine/base/flow/round_trip.h) ---- */
 
 #define PROBES_MAX 2u /* For one reply. So a pause causes a fixed number of frames. */
 /* A thread that sleeps may answer this much later than usual. */
@@ -118,7 +118,7 @@
 /* A longer round trip is taken for a pause of the sender. */
 #define ROUND_TRIP_MAX_NS 4000000000ull
 
-/* ---- Windows (engine/base/time/window.h), and full ports (engine/wire/backlog.h) ---- */
+/* ---- Windows (engine/base/flow/window.h), and full ports (engine/wire/backlog.h) ---- */
 
 #define WINDOW_BYTES_MIN   4096u
 #define WINDOW_FIRST_BYTES (16u * 1024u) /* Of a client. As in TCP: many may begin at once. */
@@ -471,11 +471,11 @@
 #define CLIENT_EMPTY_BURSTS   16u /* Of such a poll, in which the port has refused all frames. */
 
 /* A client repeats a request after CLIENT_RETRY_FIRST_NS. When it has measured a round trip, it
- * derives the time from that (engine/base/time/round_trip.h). */
+ * derives the time from that (engine/base/flow/round_trip.h). */
 #define CLIENT_RETRY_FIRST_NS 50000000u
 #define CLIENT_RETRY_MAX_NS   200000000u
 
-/* The waits before a repeat (engine/base/time/backoff.h). */
+/* The waits before a repeat (engine/base/flow/backoff.h). */
 #define BACKOFF_REFUSED_NS  200000u   /* The first one after a refusal. */
 #define BACKOFF_DOUBLING_NS 20000000u /* They double up to this time. */
 #define BACKOFF_PARTS       8u /* Later they are this part of the time without progress, ... */

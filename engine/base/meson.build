@@ -1,8 +1,8 @@
 base_sources = files(
   'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'piece.c', 'prng.c', 'ring.c',
   'siphash.c',
-  'text/ascii.c', 'text/date.c', 'text/units.c', 'thread/preemptions.c', 'time/backoff.c', 'time/round_trip.c',
-  'time/window.c',
+  'flow/backoff.c', 'flow/round_trip.c', 'flow/window.c',
+  'text/ascii.c', 'text/date.c', 'text/units.c', 'thread/preemptions.c',
 )
 base_lib = static_library(
   'base', base_sources, include_directories: root, dependencies: isal, c_args: commit_path_args,

@@ -6,9 +6,9 @@
 #ifndef ENGINE_SEAL_INTERNAL_H
 #define ENGINE_SEAL_INTERNAL_H
 
+#include "engine/base/flow/backoff.h"
 #include "engine/base/mem.h"
 #include "engine/base/min_max.h"
-#include "engine/base/time/backoff.h"
 #include "engine/seal/noise.h"
 #include "engine/seal/replay_window.h"
 #include "engine/seal/seal.h"

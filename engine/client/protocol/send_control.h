@@ -12,10 +12,10 @@
 #ifndef ENGINE_CLIENT_PROTOCOL_SEND_CONTROL_H
 #define ENGINE_CLIENT_PROTOCOL_SEND_CONTROL_H
 
-#include "engine/base/time/backoff.h"
-#include "engine/base/time/reordering.h"
-#include "engine/base/time/round_trip.h"
-#include "engine/base/time/window.h"
+#include "engine/base/flow/backoff.h"
+#include "engine/base/flow/reordering.h"
+#include "engine/base/flow/round_trip.h"
+#include "engine/base/flow/window.h"
 
 #include <stdbool.h>
 #include <stdint.h>

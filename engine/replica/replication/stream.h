@@ -13,9 +13,9 @@
 #ifndef ENGINE_REPLICA_REPLICATION_STREAM_H
 #define ENGINE_REPLICA_REPLICATION_STREAM_H
 
-#include "engine/base/time/reordering.h"
-#include "engine/base/time/round_trip.h"
-#include "engine/base/time/window.h"
+#include "engine/base/flow/reordering.h"
+#include "engine/base/flow/round_trip.h"
+#include "engine/base/flow/window.h"
 #include "engine/log/damaged_ranges.h"
 #include "engine/log/log.h"
 #include "engine/raft/raft.h"

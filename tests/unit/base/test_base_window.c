@@ -1,8 +1,8 @@
 /* test_base_window.c: the states of a window, its pacer, and the reordering window, rule by rule.
  * test_client_window.c runs the window against a model of a path. */
-#include "engine/base/time/reordering.h"
+#include "engine/base/flow/reordering.h"
+#include "engine/base/flow/window.h"
 #include "engine/base/time/units.h"
-#include "engine/base/time/window.h"
 #include "tests/support/cmocka.h"
 
 #define KIB         1024u

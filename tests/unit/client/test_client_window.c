@@ -4,9 +4,9 @@
  */
 #include "engine/client/protocol/send_control.h"
 
+#include "engine/base/flow/round_trip.h"
 #include "engine/base/limits.h"
 #include "engine/base/prng.h"
-#include "engine/base/time/round_trip.h"
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 

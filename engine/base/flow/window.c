@@ -1,5 +1,5 @@
 /* window.c: see window.h. */
-#include "engine/base/time/window.h"
+#include "engine/base/flow/window.h"
 
 #include "engine/base/limits.h"
 #include "engine/base/min_max.h"

@@ -6,8 +6,8 @@
  * that time up to BACKOFF_MAX_NS, so that a waiting crowd sends little. Jitter takes away up to
  * half of what exceeds the usual wait.
  */
-#ifndef ENGINE_BASE_TIME_BACKOFF_H
-#define ENGINE_BASE_TIME_BACKOFF_H
+#ifndef ENGINE_BASE_FLOW_BACKOFF_H
+#define ENGINE_BASE_FLOW_BACKOFF_H
 
 #include "engine/base/limits.h"
 

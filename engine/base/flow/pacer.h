@@ -3,8 +3,8 @@
  * A sender that cannot keep its times, such as a program that polls seldom, makes up for them. One
  * pause earns it nothing. Must not know where the rate comes from.
  */
-#ifndef ENGINE_BASE_TIME_PACER_H
-#define ENGINE_BASE_TIME_PACER_H
+#ifndef ENGINE_BASE_FLOW_PACER_H
+#define ENGINE_BASE_FLOW_PACER_H
 
 #include "engine/base/min_max.h"
 

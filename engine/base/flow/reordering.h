@@ -4,11 +4,11 @@
  * It is twice the longest recent delay of such a frame, and 0 on a path that keeps the order. The
  * struct begins with all members zero. Must not know how its owner recognizes a late frame.
  */
-#ifndef ENGINE_BASE_TIME_REORDERING_H
-#define ENGINE_BASE_TIME_REORDERING_H
+#ifndef ENGINE_BASE_FLOW_REORDERING_H
+#define ENGINE_BASE_FLOW_REORDERING_H
 
+#include "engine/base/flow/round_trip.h"
 #include "engine/base/min_max.h"
-#include "engine/base/time/round_trip.h"
 
 #include <stdint.h>
 

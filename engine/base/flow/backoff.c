@@ -1,5 +1,5 @@
 /* backoff.c: see backoff.h. */
-#include "engine/base/time/backoff.h"
+#include "engine/base/flow/backoff.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/min_max.h"

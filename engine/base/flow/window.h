@@ -7,12 +7,12 @@
  *
  * Must not know what the frames carry, or how the owner finds the lost ones.
  */
-#ifndef ENGINE_BASE_TIME_WINDOW_H
-#define ENGINE_BASE_TIME_WINDOW_H
+#ifndef ENGINE_BASE_FLOW_WINDOW_H
+#define ENGINE_BASE_FLOW_WINDOW_H
 
 #include "engine/base/assert.h"
+#include "engine/base/flow/pacer.h"
 #include "engine/base/limits.h"
-#include "engine/base/time/pacer.h"
 
 #include <stdbool.h>
 #include <stdint.h>

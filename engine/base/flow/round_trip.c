@@ -1,5 +1,5 @@
 /* round_trip.c: see round_trip.h. */
-#include "engine/base/time/round_trip.h"
+#include "engine/base/flow/round_trip.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/min_max.h"

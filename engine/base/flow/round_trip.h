@@ -5,8 +5,8 @@
  * *probe* comes earlier and concludes nothing. It repeats one frame, in case that or its reply was
  * lost. Both structs begin with all members zero.
  */
-#ifndef ENGINE_BASE_TIME_ROUND_TRIP_H
-#define ENGINE_BASE_TIME_ROUND_TRIP_H
+#ifndef ENGINE_BASE_FLOW_ROUND_TRIP_H
+#define ENGINE_BASE_FLOW_ROUND_TRIP_H
 
 #include "engine/base/limits.h"
 #include "engine/base/min_max.h"
