@@ -8,6 +8,7 @@
 #include "engine/base/text/units.h"
 #include "engine/config/group.h"
 #include "engine/config/host_names.h"
+#include "engine/config/schema.h"
 #include "engine/os/host.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -50,6 +51,7 @@ struct start {
     struct option_words eal;
     struct slow_disk slow;
     bool no_lifelines;
+    const char *lifeline; /* NULL: that of the node's section. */
     uint64_t name_wait_ns;
     bool has_name_wait;
     struct config *file;
@@ -128,6 +130,10 @@ static const struct option_row start_options[] = {
      "Use no TCP port, as with `lifeline = off`, which programs before 0.7.0 refuse in a file. A "
      "crash of the leader may then cost an election timeout",
      OPTION_SWITCH(struct start, no_lifelines)},
+    {"lifeline", "IPV4[:PORT]",
+     "An address of the kernel for the lifelines, instead of `lifeline` in the node's section, "
+     "which programs before 0.8.0 refuse",
+     OPTION_TEXT(struct start, lifeline), .void_with = {"no-lifelines"}},
     {"name-wait", "DURATION",
      "How long to wait while the node's own host name is missing, or has an address that this "
      "machine lacks (40s; 0 in a service, which systemd starts again)",
@@ -184,7 +190,6 @@ static int choose_node(struct start *start, struct fault *fault)
         own_node_resolve(&cluster, &start->node, fault) != 0) {
         return fault_errno(fault);
     }
-    cluster.has_lifeline = cluster.has_lifeline && !start->no_lifelines;
     cluster.founding_delay_ns = start->formats || start->joins ? FOUNDING_DELAY_NS : 0;
     start->file = &cluster;
     config->file = &cluster;
@@ -197,6 +202,21 @@ static int choose_node(struct start *start, struct fault *fault)
                   "gets the damaged entries from the other nodes");
     }
     return fault_errno(fault);
+}
+
+static int choose_lifeline(const struct start *start, struct fault *fault)
+{
+    struct config *file = start->file;
+    struct config_node *self = &file->nodes[start->config.self - file->nodes];
+    file->has_lifeline = file->has_lifeline && !start->no_lifelines;
+    if (start->lifeline != NULL &&
+        !config_key_set(file, self, CONFIG_KEY_NODE_LIFELINE, start->lifeline)) {
+        return fault_set(fault, FAULT_USAGE,
+                         "--lifeline: `%.64s` is not IPV4 or IPV4:PORT, e.g. 192.168.0.5; "
+                         "--no-lifelines turns them off",
+                         start->lifeline);
+    }
+    return start->lifeline != NULL ? config_check_group_count(file, fault) : 0;
 }
 
 static int choose_groups(struct start *start, struct fault *fault)
@@ -406,10 +426,11 @@ static int start_run(void *arguments)
     struct fault fault = {0};
     messages_begin();
     ignore_discard_of_service(&start->config);
-    if (choose_node(start, &fault) != 0 || choose_groups(start, &fault) != 0 ||
-        check_cpus(start, &fault) != 0 || choose_port(start, &fault) != 0 ||
-        find_addresses(start, &fault) != 0 || format_missing(start, &fault) != 0 ||
-        choose_disks(start, configs, &fault) != 0 || choose_captures(start, configs, &fault) != 0 ||
+    if (choose_node(start, &fault) != 0 || choose_lifeline(start, &fault) != 0 ||
+        choose_groups(start, &fault) != 0 || check_cpus(start, &fault) != 0 ||
+        choose_port(start, &fault) != 0 || find_addresses(start, &fault) != 0 ||
+        format_missing(start, &fault) != 0 || choose_disks(start, configs, &fault) != 0 ||
+        choose_captures(start, configs, &fault) != 0 ||
         choose_disk_delay(start, configs, &fault) != 0 ||
         check_memory(configs, start->groups.count, &fault) != 0 ||
         (start->joins && start_join_begin(&start->config, &fault) != 0) ||

@@ -3,12 +3,13 @@
 measures the times (tests/sim/latency/of_failovers.c)."""
 import json
 import pathlib
+import re
 import resource
 import signal
 import socket
 
 import harness
-from harness import cluster, metrics, thole
+from harness import cluster, metrics, network, thole
 from harness.disks.logfile import LogFile, dump
 
 ESTABLISHED, LISTENING = "01", "0A"
@@ -20,10 +21,10 @@ def port_of(address):
     return int(address.rsplit(":", 1)[1])
 
 
-def count_sockets(address, state):
-    """The TCP sockets at this address that a process holds."""
-    rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text("ascii").splitlines())
-    local = f"0100007F:{port_of(address):04X}"
+def count_sockets(address, state, pid="self"):
+    """The TCP sockets at this address that a process holds, in the network of `pid`."""
+    rows = map(str.split, pathlib.Path(f"/proc/{pid}/net/tcp").read_text("ascii").splitlines())
+    local = f"{socket.inet_aton(address.split(':')[0])[::-1].hex().upper()}:{port_of(address):04X}"
     return sum(row[1] == local and row[3] == state and row[9] != "0" for row in rows)
 
 
@@ -115,6 +116,17 @@ class Lifelines(cluster.Light):
             self.assert_exit(thole("member", *words, "-c", made.path), 0)
         self.watched_leader(made)
 
+    def test_a_follower_learns_the_address_of_a_leader_that_only_the_leader_knows(self):
+        made = self.cluster(groups=1, raft=cluster.HASTY, durability="memory")
+        port = port_of(made[1].address)
+        made[1].flags += ["--lifeline", "127.0.0.2"]
+        made[2].flags += ["--lifeline", "127.0.0.3"]
+        made.start()
+        made.wait_healthy()
+        made.wait(lambda: thole("leader", "transfer", "1", "-c", made.path).returncode == 0 and
+                  count_sockets(f"127.0.0.2:{port}", ESTABLISHED) == 2, "both followers connect")
+        self.assertEqual(count_sockets(made[1].address, LISTENING), 0)
+
     def test_a_survivor_with_evidence_gets_a_leader_after_two_voters_were_under_repair(self):
         made, _ = self.healthy(groups=1, raft=cluster.HASTY)
         records = []
@@ -133,6 +145,52 @@ class Lifelines(cluster.Light):
                 node.start(waits=False)
             made.wait_healthy()
         self.assertEqual(made.read("--linearizable"), records)
+
+
+class OwnAddresses(cluster.Light):
+    """The kernels have addresses in 10.78.0.0/24, and the ports their own in 10.77.0.0/24."""
+
+    def start(self, spec):
+        network.need()
+        net = network.Network(["n1", "n2", "n3", "home"])
+        self.addCleanup(net.close)
+        made = self.cluster(net=net, groups=2, raft=PATIENT)
+        for node in made.nodes:
+            name = f"n{node.number}"
+            net.do(node.place, ["ip", "-batch", "-"],
+                   f"address flush dev eth0\naddress add 10.78.0.{node.number}/24 dev eth0\n")
+            net.do(net.switch, ["ip", "link", "set", name, "gso_max_segs", "1"], "")
+            if spec == "af_xdp":
+                net.set_queues(name, 2)
+            node.flags += ["--net", f"{spec}:eth0", "--idle", "block"]
+        made.format()
+        made.start()
+        return made
+
+    def kill_leader_with_lifelines(self, spec):
+        made = self.start(spec)
+        self.assertFalse(misses_lifeline(made.wait_healthy()))
+        done = thole("check", "-c", made.path, place=made.place)
+        self.assertIn("`lifeline` in [node", done.stdout)
+        made.stop()
+        path = pathlib.Path(made.path)
+        path.write_text(re.sub(r"\[node (\d)\]\n", r"\g<0>lifeline = 10.78.0.\1\n",
+                               path.read_text("ascii")), "ascii")
+        made.start()
+        leader = made[made.wait_healthy()["leader"]]
+        address = made.watched.address(f"10.78.0.{leader.number}:{cluster.PORT}")
+        made.wait(lambda: count_sockets(address, ESTABLISHED, leader.process.pid) == 2,
+                  "the followers are connected")
+        leader.process.kill()
+        made.watched.append([b"soon"], "--timeout", f"{ELECTION_S - 0.5}s")
+
+    @harness.part("network")
+    def test_a_killed_leader_on_af_packet_needs_no_timeout(self):
+        self.kill_leader_with_lifelines("af_packet")
+
+    @harness.part("network")
+    def test_a_killed_leader_on_af_xdp_needs_no_timeout(self):
+        self.kill_leader_with_lifelines("af_xdp")
 
 
 class SlowDisks(cluster.Light):
