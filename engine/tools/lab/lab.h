@@ -23,7 +23,8 @@
  *     hosts           [{name, address, namespace, inode, node}], ascending by address: `namespace`
  *                     is a path for `nsenter --net=PATH`, `inode` its inode, `node` the number of
  *                     the host's node or null. The interface is eth0, the network 10.77.0.0/24. A
- *                     node on a raw port has the address itself, its kernel has none
+ *                     node on a raw port has the address itself. Its kernel has the same host
+ *                     number in 10.78.0.0/24, for the lifelines
  *     nodes           [{id, pid, start, said}]: the last process of each node, and the file with
  *                     its output
  *
@@ -52,6 +53,9 @@
 
 /* The address of node 1; those of the other nodes follow. */
 #define LAB_FIRST_IPV4 (10u << 24 | 77u << 16 | 1u)
+
+/* The address of the kernel beside a node on a raw port, by the node's number. */
+#define LAB_KERNEL_ADDRESS "10.78.0.%u"
 
 struct lab_host {
     char name[LAB_NAME_BYTES];

@@ -150,6 +150,7 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
     char program[PATH_MAX];
     char node[16];
     char slow[64];
+    char lifeline[64];
     bool is_known = child_find_sibling("thole", program);
     int null = open("/dev/null", O_RDONLY);
     if (!is_known || null < 0 || chdir(lab->dir) != 0 || dup2(null, 0) != 0 ||
@@ -160,8 +161,10 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
     leave_terminal();
     (void)snprintf(node, sizeof node, "%u", number);
     (void)snprintf(slow, sizeof slow, "0,file=n%u.slow", number);
+    /* A flag, because the lab's clients share its file, and released programs refuse the key. */
+    (void)snprintf(lifeline, sizeof lifeline, "--lifeline=" LAB_KERNEL_ADDRESS, number);
     (void)execl(program, "thole", "start", "-c", LAB_CONFIG, "--node", node, "--idle", lab->idle,
-                "--slow-disk", slow, (char *)NULL);
+                "--slow-disk", slow, strcmp(lab->spec, "udp") != 0 ? lifeline : NULL, (char *)NULL);
     dprintf(2, "cannot run %s: %s\n", program, strerror(errno));
     _exit(FAULT_ENVIRONMENT);
 }

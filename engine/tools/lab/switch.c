@@ -78,6 +78,9 @@ set_up_host(const struct lab *lab, uint32_t number, bool with_address, struct fa
     lab_text_add(&text, "link set lo up\nlink set eth0 addrgenmode none\n");
     if (with_address) {
         lab_text_add(&text, "addr add %s/24 dev eth0\n", lab->hosts[number].address);
+    } else {
+        lab_text_add(&text, "addr add " LAB_KERNEL_ADDRESS "/24 dev eth0\n",
+                     lab->hosts[number].node);
     }
     lab_text_add(&text, "link set eth0 up\n");
     return ip(lab, number, &text, fault);

@@ -13,8 +13,8 @@
 _Static_assert(LAB_HOSTS_MAX <= 64, "a set of hosts is one word");
 
 /* Create the network, and wait until the bridge forwards between all hosts. The kernel of each host
- * gets the host's address, except in `without_address`. This and the functions below return 0, or
- * -errno with the fault set. */
+ * gets the host's address, or in `without_address` LAB_KERNEL_ADDRESS. This and the functions below
+ * return 0, or -errno with the fault set. */
 MUST_USE int switch_make(const struct lab *lab, uint64_t without_address, struct fault *fault);
 
 /* Drop all frames between two sets of hosts, in both directions. */

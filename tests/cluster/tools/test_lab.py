@@ -130,7 +130,17 @@ class LabCase(Case):
         self.assertEqual(self.read()[:len(LINES)], LINES)
         self.down()
 
+    def has_lifelines(self, found):
+        """Whether the leader's kernel has a listener and two connections on the lab's port."""
+        leader = found["cluster"]["leader"]
+        if not leader:
+            return False
+        with open(f"/proc/{found['nodes'][leader - 1]['pid']}/net/tcp", encoding="ascii") as file:
+            states = [row[3] for row in map(str.split, file) if row[1].endswith(f":{7001:04X}")]
+        return states.count("0A") == 1 and states.count("01") == 2
+
     def kill_and_start(self):
+        self.wait_status(self.has_lifelines, "the followers have lifelines")
         old = self.wait_healthy()["cluster"]["leader"]
         self.lab("kill", str(old))
         self.append(["while one is away"])
