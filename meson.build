@@ -112,26 +112,16 @@ thole = executable(
   link_depends: thole_bench,
 )
 
-# The benchmark's driver for libraft is a program of its own, so that thole does not depend on that library. It is
+# The benchmark's server for libraft is a program of its own, so that thole does not depend on that library. It is
 # defined here to be built beside thole, which looks for it there.
 libraft = dependency('raft', version: ['>=0.15', '<0.16'], required: get_option('libraft'))
 libuv = dependency('libuv', required: get_option('libraft'))
-libraft_driver = []
+libraft_server = []
 if libraft.found() and libuv.found()
-  libraft_driver = executable(
-    'thole-libraft', libraft_driver_sources,
+  libraft_server = executable(
+    'thole-libraft', libraft_server_sources,
     c_args: '-DLIBRAFT_VERSION="@0@"'.format(libraft.version()),
     dependencies: [base, libraft.as_system(), libuv.as_system()], build_by_default: get_option('tests'),
-  )
-endif
-
-# Likewise for NATS.
-libnats = dependency('libnats', version: '>=3.4', required: get_option('libnats'))
-nats_driver = []
-if libnats.found()
-  nats_driver = executable(
-    'thole-nats', nats_driver_sources,
-    dependencies: [base, libnats.as_system()], build_by_default: get_option('tests'),
   )
 endif
 

@@ -17,8 +17,9 @@ bench_sources = files(
   'processes/node_processes.c', 'processes/run_folder.c',
   'targets/flush_call.c', 'targets/flush_trace.c', 'targets/line_client.c', 'targets/line_stream.c',
   'targets/programs.c', 'targets/proof.c', 'targets/servers.c', 'targets/target_sender.c', 'targets/tcp_meter.c',
-  'peer_clients/connection.c', 'peer_clients/etcd.c', 'peer_clients/grpc.c', 'peer_clients/peer_group.c',
-  'peer_clients/protobuf.c', 'peer_clients/redis.c',
+  'peer_clients/connection.c', 'peer_clients/etcd.c', 'peer_clients/grpc.c', 'peer_clients/libraft.c',
+  'peer_clients/nats.c', 'peer_clients/peer_group.c', 'peer_clients/peer_writers.c', 'peer_clients/protobuf.c',
+  'peer_clients/redis.c',
   'options/generator.c', 'options/log_size.c', 'options/options.c', 'options/options_bench.c',
   'run/phases.c', 'run/run.c', 'run/team.c',
   'systems/early_records.c',
@@ -34,9 +35,7 @@ bench_sources = files(
   'commands/cmd_bench.c', 'commands/cmd_floor.c', 'commands/cmd_floor_serve.c', 'commands/floor_port.c',
   'commands/floor_report.c', 'commands/floor_writes.c', 'commands/echo.c',
 )
-driver_sources = files('ports/free_ports.c', 'targets/line_driver.c')
-nats_driver_sources = driver_sources + files('targets/nats_driver.c')
-libraft_driver_sources = driver_sources + files('targets/libraft_driver.c', 'targets/libraft_node.c')
+libraft_server_sources = files('targets/libraft_node.c', 'targets/libraft_server.c')
 bench_dependencies = [
   engine, storage, net, jansson, dependency('zlib'), cc.find_library('m'),
   dependency('hiredis').as_system(), dependency('libnghttp2'),

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 BUILD = REPOSITORY / "build"
-DRIVERS = {"libraft": "libraft 0.15", "nats": "libnats"}  # The library that each one needs.
+DRIVERS = {"libraft": "libraft 0.15"}  # The library that each one needs.
 MESSAGE_LINES = 30
 
 # Runs a program of the unpacked packages with their libraries. Redis chooses what to do by the name

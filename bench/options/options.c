@@ -250,7 +250,7 @@ struct load_config options_load(const struct options *options)
         .closed = closed,
         .uniform = options->arrivals.is_uniform,
         .burst = closed ? 0 : options->arrivals.burst,
-        .early = options->early,
+        .early = options->early && options->target == NULL, /* No other reports its flush. */
         .phase = interleaves ? (double)(generator->number - 1) / generator->count : 0,
         .rate_per_s = closed ? 0 : (double)options->rate_per_s,
         .outstanding_max = options->closed ? options->clients : options->outstanding,

@@ -222,8 +222,8 @@ find_given(const struct options *options, const char *const *flags, const char *
 
 static int check_target(const struct options *options, struct fault *fault)
 {
-    static const char *const of_thole[] = {"log-size", "retention", "net", "slow-disk",
-                                           "groups",   "ack",       NULL};
+    static const char *const of_thole[] = {"log-size",  "retention", "net",
+                                           "slow-disk", "groups",    NULL};
     const struct flags *flags = &options->flags;
     const char *name = find_given(options, of_thole, reader_flag(options));
     if (name != NULL) {

@@ -25,6 +25,15 @@ void byte_buffer_append(struct byte_buffer *buffer, const void *data, size_t byt
     buffer->used_bytes += bytes;
 }
 
+void byte_buffer_consume(struct byte_buffer *buffer, size_t bytes)
+{
+    ASSERT(bytes <= buffer->used_bytes);
+    buffer->used_bytes -= bytes;
+    if (buffer->used_bytes > 0) {
+        memmove(buffer->data, buffer->data + bytes, buffer->used_bytes);
+    }
+}
+
 void byte_buffer_fini(struct byte_buffer *buffer)
 {
     free(buffer->data);
@@ -76,8 +85,7 @@ int connection_flush(struct connection *connection, struct fault *fault)
     size_t rest_bytes = output->used_bytes - connection->written_bytes;
     /* A congested buffer may never become empty. Moving at the half copies each byte once. */
     if (rest_bytes <= connection->written_bytes) {
-        memmove(output->data, output->data + connection->written_bytes, rest_bytes);
-        output->used_bytes = rest_bytes;
+        byte_buffer_consume(output, connection->written_bytes);
         connection->written_bytes = 0;
     }
     if (connection->congested != (rest_bytes > 0)) {

@@ -24,6 +24,7 @@ struct byte_buffer {
 };
 
 void byte_buffer_append(struct byte_buffer *buffer, const void *data, size_t bytes);
+void byte_buffer_consume(struct byte_buffer *buffer, size_t bytes); /* From the front. */
 void byte_buffer_fini(struct byte_buffer *buffer);
 
 /* All zero is a closed connection. Its epoll events have its address in `data.ptr`. */

@@ -266,7 +266,7 @@ static int start_server(struct etcd *etcd, uint32_t server, struct fault *fault)
         "--election-timeout", "5000", /* In ms. A disk that stalls must not end the run. */
         "--logger", "zap",
         "--log-level", "error", /* A warning about each slow request would cost time. */
-        config->durable ? NULL : "-" NO_FSYNC_FLAG,
+        config->storage == TARGET_DURABLE ? NULL : "-" NO_FSYNC_FLAG,
         NULL,
     };
     /* clang-format on */
@@ -368,7 +368,8 @@ int target_open_etcd(struct target **target,
         if (lacks_no_fsync(&etcd->group)) {
             fault_set(fault, FAULT_ENVIRONMENT,
                       "this etcd always flushes, because it has no flag -" NO_FSYNC_FLAG
-                      ". Use a newer etcd, or leave out --durability memory");
+                      ". Use a newer etcd, or leave out %s",
+                      target_storage_flag(config->storage));
         }
         return fault_errno(fault);
     }
@@ -376,7 +377,7 @@ int target_open_etcd(struct target **target,
     (void)snprintf(
         etcd->group.target.settings, TARGET_TEXT_BYTES,
         "one Put for each record, in one Txn if due together, over gRPC to the leader; %s",
-        config->durable ? "acknowledged when flushed at a quorum and applied"
-                        : "-" NO_FSYNC_FLAG ": nothing is flushed");
+        config->storage == TARGET_DURABLE ? "acknowledged when flushed at a quorum and applied"
+                                          : "-" NO_FSYNC_FLAG ": nothing is flushed");
     return 0;
 }

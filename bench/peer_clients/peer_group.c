@@ -39,21 +39,17 @@ const char *peer_group_folder(const struct peer_group *group, uint32_t server, c
     return path;
 }
 
-int peer_group_start(struct peer_group *group, const char **argv, struct fault *fault)
+int peer_group_run(const struct peer_group *group,
+                   struct child *child,
+                   const char **argv,
+                   const char *messages,
+                   struct fault *fault)
 {
     const struct peer_group_kind *kind = group->kind;
     const char *given = group->config.argument;
-    uint32_t server = group->count;
-    ASSERT(server < group->config.node_count);
-    char path[PATH_MAX];
-    if (mkdir(peer_group_folder(group, server, path), 0700) != 0) {
-        return fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.256s: %s", path,
-                         strerror(errno));
-    }
-    (void)snprintf(path, sizeof path, "%s/n%u.log", group->config.folder, server + 1);
     argv[0] = given != NULL ? given : kind->program;
-    struct child *child = &group->children[server];
-    int result = child_start(child, &(struct child_config){.argv = argv, .messages = path}, fault);
+    const struct child_config config = {.argv = argv, .messages = messages};
+    int result = child_start(child, &config, fault);
     if (result == -ENOENT && given == NULL) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s is not on PATH. Name the program with --target %s:FILE; `bench/peers "
@@ -62,7 +58,22 @@ int peer_group_start(struct peer_group *group, const char **argv, struct fault *
                   kind->program, kind->name, kind->name);
         fault_remedy(fault, "sudo apt-get install %s", kind->package);
     }
-    if (result != 0) {
+    return result;
+}
+
+int peer_group_start(struct peer_group *group, const char **argv, struct fault *fault)
+{
+    const struct peer_group_kind *kind = group->kind;
+    uint32_t server = group->count;
+    ASSERT(server < group->config.node_count);
+    char path[PATH_MAX];
+    if (mkdir(peer_group_folder(group, server, path), 0700) != 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.256s: %s", path,
+                         strerror(errno));
+    }
+    (void)snprintf(path, sizeof path, "%s/n%u.log", group->config.folder, server + 1);
+    struct child *child = &group->children[server];
+    if (peer_group_run(group, child, argv, path, fault) != 0) {
         return fault_errno(fault);
     }
     int descriptor = pidfd_open(child->pid, 0);
@@ -170,7 +181,7 @@ void peer_group_serve(struct peer_group *group, uint32_t leader)
 void peer_group_close(struct peer_group *group)
 {
     /* After SIGTERM etcd would try for seconds to hand its leadership to a member that is stopping,
-     * too. Both systems recover their data after a kill. */
+     * too. All these systems recover their data after a kill. */
     child_stop_all(group->children, group->count, 0);
     for (uint32_t i = 0; i < group->count; i++) {
         if (group->end_descriptors[i] >= 0) {

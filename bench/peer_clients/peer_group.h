@@ -47,6 +47,14 @@ MUST_USE int peer_group_open(struct peer_group *group,
 /* Write the folder of a server's data into `path`, and return it. Servers count from 0. */
 const char *peer_group_folder(const struct peer_group *group, uint32_t server, char path[PATH_MAX]);
 
+/* Start the system's program as a child of the caller, with its output in the file `messages`.
+ * `argv` is as below. */
+MUST_USE int peer_group_run(const struct peer_group *group,
+                            struct child *child,
+                            const char **argv,
+                            const char *messages,
+                            struct fault *fault);
+
 /* Create the next server's folder and start it. `argv` ends with NULL; argv[0] is set here. */
 MUST_USE int peer_group_start(struct peer_group *group, const char **argv, struct fault *fault);
 

@@ -188,8 +188,7 @@ static int send_batches(struct redis *redis, struct fault *fault)
             return -EIO;
         }
     }
-    values->used_bytes -= sent_bytes;
-    memmove(values->data, values->data + sent_bytes, values->used_bytes);
+    byte_buffer_consume(values, sent_bytes);
     return 0;
 }
 
@@ -283,8 +282,8 @@ static int start_server(struct redis *redis, uint32_t server, struct fault *faul
         "--bind", "127.0.0.1",
         "--port", format_number(redis->ports[server], port),
         "--dir", peer_group_folder(&redis->group, server, folder),
-        "--appendonly", config->durable ? "yes" : "no",
-        "--appendfsync", "always",
+        "--appendonly", config->storage == TARGET_MEMORY ? "no" : "yes",
+        "--appendfsync", config->storage == TARGET_EARLY ? "everysec" : "always",
         "--auto-aof-rewrite-percentage", "0",
         "--save", "",
         "--maxmemory", format_number(machine_bytes / 2 / config->node_count, memory),
@@ -353,6 +352,12 @@ static int await_replication(struct redis *redis, struct fault *fault)
     return query_number(redis, wait_for_all, &number, fault);
 }
 
+static const char *const storage_texts[] = {
+    [TARGET_DURABLE] = "appendfsync always, but WAIT does not promise a replica's flush",
+    [TARGET_EARLY] = "appendfsync everysec: no answer waits for a flush",
+    [TARGET_MEMORY] = "appendonly no: nothing is written",
+};
+
 static const struct target_ops ops = {redis_send, redis_poll, redis_count, redis_close};
 static const struct peer_group_kind redis_kind = {"redis", "redis-server", "redis-server", &ops};
 static const struct peer_group_kind valkey_kind = {"valkey", "valkey-server", "valkey-server",
@@ -394,9 +399,6 @@ int target_open_redis(struct target **target,
     peer_group_serve(&redis->group, 0);
     (void)snprintf(redis->group.target.settings, TARGET_TEXT_BYTES,
                    "one RPUSH for records that are due together, then WAIT %u; no consensus; %s",
-                   redis->replica_quorum,
-                   config->durable
-                       ? "appendfsync always, but WAIT does not promise a replica's flush"
-                       : "appendonly no: nothing is written");
+                   redis->replica_quorum, storage_texts[config->storage]);
     return 0;
 }

@@ -47,7 +47,7 @@ static const struct target_kind kinds[] = {
     {"redis", target_open_redis, "own process, tcp"},
     {"valkey", target_open_redis, "own process, tcp"},
     {"libraft", target_open_libraft, "own process, tcp"},
-    {"nats", target_open_nats, "own process, pipes to a driver, tcp", .may_lose = true},
+    {"nats", target_open_nats, "own process, tcp", .may_lose = true},
     {"exec", target_open_exec, "own process, pipes", .may_lose = true},
 };
 
@@ -148,7 +148,9 @@ static int open_target(struct run *run, struct fault *fault)
         .record_bytes = options->size_bytes,
         .outstanding_max = options_load(options).outstanding_max,
         .writer_count = options->writers,
-        .durable = !options->memory,
+        .storage = options->memory  ? TARGET_MEMORY
+                   : options->early ? TARGET_EARLY
+                                    : TARGET_DURABLE,
         .interrupted = run->interrupted,
     };
     if (options->writers > 1) {
@@ -175,7 +177,8 @@ static int open_floor(struct run *run, struct nic_address *leader, struct fault 
     struct floor_run *floor = &run->floor;
     struct nic_address address = {INADDR_LOOPBACK, 1}; /* The kernel chooses the real ports. */
     struct floor_nodes_config nodes = {
-        .floor = {.node_count = own->sender.target->server_count, .durable = !run->options.memory},
+        .floor = {.node_count = own->sender.target->server_count,
+                  .durable = own->sender.config.storage == TARGET_DURABLE},
         .loop = {.idle = run->placement.idle, .common_cpu = run->placement.common_cpu}};
     for (uint32_t i = 0; i < nodes.floor.node_count; i++) {
         nodes.floor.ids[i] = (uint8_t)(i + 1);
@@ -258,10 +261,6 @@ static void describe(struct run *run)
     struct fault fault = {0};
     result->cost = cost_meter_result(&run->meter, 0);
     result->cost.wire_bytes = tcp_meter_growth(&own->before, &own->after);
-    if (own->kind->open ==
-        target_open_nats) { /* Its driver is a client that the meters do not see. */
-        result->cost.wire_bytes.known = result->cost.client_cpu_ns.known = false;
-    }
     fill_config(run, &result->config);
     if (own->sender.servers.suspended != 0) { /* Before the proof, which stops the servers too. */
         result_invalid(result,

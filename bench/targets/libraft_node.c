@@ -1,11 +1,9 @@
 /* libraft_node.c: see libraft_node.h. */
 #include "bench/targets/libraft_node.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #define ADDRESS_BYTES 24u
 
@@ -148,12 +146,7 @@ void libraft_node_start(struct libraft_node *node,
                         const struct libraft_cluster *cluster,
                         uint32_t id)
 {
-    char folder[PATH_MAX];
     char address[ADDRESS_BYTES];
-    (void)snprintf(folder, sizeof(folder), "%s/node%u", cluster->folder, id);
-    if (mkdir(folder, 0755) != 0) {
-        libraft_fail(folder, strerror(errno));
-    }
     int error = uv_loop_init(&node->loop);
     if (error != 0) {
         libraft_fail("uv_loop_init", uv_strerror(error));
@@ -161,7 +154,7 @@ void libraft_node_start(struct libraft_node *node,
     check(raft_uv_tcp_init(&node->transport, &node->loop), "raft_uv_tcp_init", "");
     node->plain_transport = node->transport;
     node->transport.connect = connect_without_delay;
-    check(raft_uv_init(&node->io, &node->loop, folder, &node->transport), "raft_uv_init",
+    check(raft_uv_init(&node->io, &node->loop, cluster->folder, &node->transport), "raft_uv_init",
           node->io.errmsg);
     raft_uv_set_connect_retry_delay(&node->io, CONNECT_RETRY_MS);
     node->fsm = (struct raft_fsm){

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 struct libraft_cluster {
-    const char *folder; /* Each node makes its own below it. */
+    const char *folder; /* Of this node. It exists and is empty. */
     uint32_t node_count;
     uint16_t ports[VOTERS_MAX]; /* On 127.0.0.1. */
 };

@@ -319,14 +319,11 @@ static size_t append_bytes(const struct target_config *config)
     return APPEND_HEAD_BYTES + 2 * (size_t)config->record_bytes;
 }
 
-static int start(struct line_client *client,
-                 const char *const *argv,
-                 enum line_channel channel,
-                 struct fault *fault)
+static int start(struct line_client *client, const char *const *argv, struct fault *fault)
 {
     const struct target_config *config = &client->config;
     size_t waiting_bytes = config->outstanding_max * append_bytes(config) + CONTROL_LINE_BYTES;
-    int result = line_stream_open(&client->stream, channel, waiting_bytes);
+    int result = line_stream_open(&client->stream, waiting_bytes);
     if (result != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot connect to %.128s: %s", argv[0],
                          strerror(-result));
@@ -351,7 +348,7 @@ static int start(struct line_client *client,
     line_stream_hand_over(&client->stream);
     (void)snprintf(text, sizeof(text), "start %d %u %u %u %s %s", LINE_CLIENT_VERSION,
                    config->node_count, config->record_bytes, config->outstanding_max,
-                   config->durable ? "dsync" : "memory", config->folder);
+                   config->storage == TARGET_DURABLE ? "dsync" : "memory", config->folder);
     int error = request(client, text, PHASE_GREETING, "ready NAME VERSION", fault);
     if (error == 0 && client->writer_count != config->writer_count) {
         return fault_set(fault, FAULT_USAGE,
@@ -441,7 +438,6 @@ static void line_client_close(struct target *target)
 int line_client_open(struct target **target,
                      const struct target_config *config,
                      const char *const *argv,
-                     enum line_channel channel,
                      struct fault *fault)
 {
     static const struct target_ops ops = {line_client_send, line_client_poll, line_client_count,
@@ -453,7 +449,7 @@ int line_client_open(struct target **target,
     *target = &client->target;
     client->target.ops = &ops;
     client->config = *config;
-    int result = start(client, argv, channel, fault);
+    int result = start(client, argv, fault);
     client->failed = result != 0;
     if (client->target.server_count == 0) {
         client->target.servers[client->target.server_count++] = client->program.pid;

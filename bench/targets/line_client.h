@@ -16,7 +16,6 @@
 MUST_USE int line_client_open(struct target **target,
                               const struct target_config *config,
                               const char *const *argv,
-                              enum line_channel channel,
                               struct fault *fault);
 
 #endif

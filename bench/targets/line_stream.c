@@ -1,15 +1,12 @@
 /* line_stream.c: see line_stream.h. */
-#define _GNU_SOURCE /* accept4, pipe2 */
+#define _GNU_SOURCE /* pipe2 */
 #include "bench/targets/line_stream.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* The queue is this many times as large as what may wait, so waiting output is rarely moved. */
@@ -25,8 +22,9 @@ static void close_descriptor(int *descriptor)
     *descriptor = -1;
 }
 
-/* ---- Opening. These return false with errno set. ---- */
+/* ---- Opening. ---- */
 
+/* Returns false with errno set. */
 static bool open_pipe(int *reading, int *writing)
 {
     int ends[2];
@@ -38,45 +36,7 @@ static bool open_pipe(int *reading, int *writing)
     return true;
 }
 
-/* Each end sends at once, and has a second descriptor, as a pair of pipes would. */
-static bool prepare_socket(int end, int *second)
-{
-    int on = 1;
-    *second = fcntl(end, F_DUPFD_CLOEXEC, 0);
-    return *second >= 0 && setsockopt(end, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0;
-}
-
-static bool connect_to(struct line_stream *stream, int listener)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct sockaddr *general = (struct sockaddr *)&address;
-    socklen_t bytes = sizeof(address);
-    stream->input = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (stream->input < 0 || bind(listener, general, bytes) != 0 || listen(listener, 1) != 0 ||
-        getsockname(listener, general, &bytes) != 0 ||
-        connect(stream->input, general, bytes) != 0) {
-        return false;
-    }
-    stream->program_input = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-    return stream->program_input >= 0 && prepare_socket(stream->input, &stream->output) &&
-           prepare_socket(stream->program_input, &stream->program_output);
-}
-
-static bool open_channel(struct line_stream *stream, enum line_channel channel)
-{
-    if (channel == LINE_PIPES) {
-        return open_pipe(&stream->input, &stream->program_output) &&
-               open_pipe(&stream->program_input, &stream->output);
-    }
-    int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool connected = listener >= 0 && connect_to(stream, listener);
-    int error = errno;
-    close_descriptor(&listener);
-    errno = error;
-    return connected;
-}
-
-int line_stream_open(struct line_stream *stream, enum line_channel channel, size_t waiting_bytes)
+int line_stream_open(struct line_stream *stream, size_t waiting_bytes)
 {
     *stream = (struct line_stream){.input = -1,
                                    .output = -1,
@@ -86,7 +46,9 @@ int line_stream_open(struct line_stream *stream, enum line_channel channel, size
     struct epoll_event readable = {.events = EPOLLIN};
     stream->queue = malloc(stream->queue_bytes);
     stream->events = epoll_create1(EPOLL_CLOEXEC);
-    bool opened = stream->queue != NULL && stream->events >= 0 && open_channel(stream, channel) &&
+    bool opened = stream->queue != NULL && stream->events >= 0 &&
+                  open_pipe(&stream->input, &stream->program_output) &&
+                  open_pipe(&stream->program_input, &stream->output) &&
                   fcntl(stream->input, F_SETFL, O_NONBLOCK) == 0 &&
                   fcntl(stream->output, F_SETFL, O_NONBLOCK) == 0 &&
                   epoll_ctl(stream->events, EPOLL_CTL_ADD, stream->input, &readable) == 0;
@@ -101,12 +63,11 @@ void line_stream_hand_over(struct line_stream *stream)
 
 void line_stream_widen(struct line_stream *stream)
 {
-    (void)fcntl(stream->output, F_SETPIPE_SZ, PIPE_BYTES); /* A socket grows by itself. */
+    (void)fcntl(stream->output, F_SETPIPE_SZ, PIPE_BYTES);
 }
 
 void line_stream_end_output(struct line_stream *stream)
 {
-    (void)shutdown(stream->output, SHUT_WR); /* For a socket; it fails for a pipe. */
     close_descriptor(&stream->output);
 }
 

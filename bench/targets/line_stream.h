@@ -13,11 +13,6 @@
 #define LINE_STREAM_LINE_BYTES_MAX 1024u /* Of a line from the program, without its end. */
 #define LINE_STREAM_INPUT_BYTES    65536u
 
-enum line_channel {
-    LINE_PIPES,
-    LINE_TCP, /* One connection over loopback, as the client of a server has. */
-};
-
 struct line_stream {
     int events; /* An epoll descriptor: readable when there is input, or room for waiting output. */
     int input;
@@ -36,10 +31,9 @@ struct line_stream {
     char received[LINE_STREAM_INPUT_BYTES + 1];
 };
 
-/* Create the channel, and a queue for `waiting_bytes` of output. Returns 0 or -errno. The caller
+/* Create the pipes, and a queue for `waiting_bytes` of output. Returns 0 or -errno. The caller
  * calls line_stream_close() in both cases. */
-MUST_USE int
-line_stream_open(struct line_stream *stream, enum line_channel channel, size_t waiting_bytes);
+MUST_USE int line_stream_open(struct line_stream *stream, size_t waiting_bytes);
 
 /* Close the program's ends here, after the program has started with them. */
 void line_stream_hand_over(struct line_stream *stream);

@@ -33,11 +33,13 @@ __attribute__((format(printf, 2, 3))) static void deny(struct proof *proof, cons
 }
 
 /* Whether a flush in the folder can make anything durable. */
-static bool can_be_durable(struct proof *proof, bool is_asked_to, const struct disk_device *device)
+static bool
+can_be_durable(struct proof *proof, enum target_storage storage, const struct disk_device *device)
 {
     const struct durability *durability = &device->durability;
-    if (!is_asked_to) {
-        deny(proof, "durability memory, a crash loses acknowledged records");
+    if (storage != TARGET_DURABLE) {
+        deny(proof, "%s, a crash loses acknowledged records",
+             storage == TARGET_EARLY ? "ack early" : "durability memory");
     } else if (strstr(device->filesystem, "tmpfs") != NULL ||
                strstr(device->filesystem, "ramfs") != NULL) {
         deny(proof, "the folder is on %.32s, which is memory; name one on a disk with --dir",
@@ -110,7 +112,7 @@ int proof_run(struct target_sender *sender, struct result *result, struct fault 
     struct proof *proof = &storage;
     proof->server_count = sender->target->server_count;
     proof->quorum = proof->server_count / 2 + 1;
-    if (can_be_durable(proof, sender->config.durable, &result->machine.device) &&
+    if (can_be_durable(proof, sender->config.storage, &result->machine.device) &&
         prove(proof, sender, fault) != 0) {
         return fault_errno(fault);
     }

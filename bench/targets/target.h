@@ -27,6 +27,18 @@ struct target_range {
     uint32_t count;
 };
 
+enum target_storage {
+    TARGET_DURABLE, /* An answer waits for flushes. */
+    TARGET_EARLY,   /* The servers write files, but no answer waits for a flush. */
+    TARGET_MEMORY,  /* The servers need not write. */
+};
+
+/* The flag that has chosen a storage other than the default. */
+static inline const char *target_storage_flag(enum target_storage storage)
+{
+    return storage == TARGET_EARLY ? "--ack early" : "--durability memory";
+}
+
 struct target_config {
     const char *system;   /* The name of its kind. */
     const char *folder;   /* For the servers' data and messages. It exists and is empty. */
@@ -35,7 +47,7 @@ struct target_config {
     uint32_t record_bytes;
     uint32_t outstanding_max; /* Records in flight at once. */
     uint32_t writer_count;    /* Connections that share them; 1: as many as suit the system. */
-    bool durable;             /* False: ask the system not to flush. */
+    enum target_storage storage;
     const volatile sig_atomic_t *interrupted;
     /* Receives the answer to records. `acknowledged` is false if the system refused them. */
     void (*answered)(void *context, struct target_range range, bool acknowledged);

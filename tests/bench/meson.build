@@ -1,5 +1,4 @@
 # The benchmark. Each folder has the tests of one of its commands.
-peer_drivers = [libraft_driver, nats_driver]
 python_tests += {
   'bench_compare': ['report/test_compare.py', ['default', 'asan']],
   'bench_comparisons': ['load/test_comparisons.py', ['measure']],
@@ -14,14 +13,14 @@ python_tests += {
   'bench_folder': ['results/test_folder.py', ['ci', 'asan']],
   'bench_generators': ['groups/test_generators.py', ['ci', 'asan']],
   'bench_groups': ['groups/test_groups.py', ['ci', 'asan', 'tsan']],
-  'bench_hlog_java': ['results/test_hlog_java.py', ['peers'], {'depends': peer_drivers}],
+  'bench_hlog_java': ['results/test_hlog_java.py', ['peers'], {'depends': libraft_server}],
   'bench_library_speed': ['load/test_library_speed.py', ['measure'], {'depends': speed_programs}],
   'bench_machines': ['groups/test_machines.py', ['network']],
   'bench_overload': ['load/test_overload.py', ['ci', 'asan', 'tsan']],
   'bench_nodes': ['results/test_nodes.py', ['commands']],
-  'bench_page': ['report/test_page.py', ['peers'], {'depends': peer_drivers}],
+  'bench_page': ['report/test_page.py', ['peers'], {'depends': libraft_server}],
   'bench_peers_script': ['peers/test_script.py', ['ci']],
-  'bench_peers_servers': ['peers/test_servers.py', ['peers'], {'depends': peer_drivers}],
+  'bench_peers_servers': ['peers/test_servers.py', ['peers'], {'depends': libraft_server}],
   'bench_processes': ['failover/test_processes.py', ['ci', 'asan', 'tsan']],
   'bench_readers': ['results/test_readers.py', ['ci', 'asan', 'tsan']],
   'bench_report': ['report/test_report.py', ['default', 'asan']],
@@ -30,7 +29,7 @@ python_tests += {
   'bench_sweep': ['sweep/test_sweep.py', ['ci', 'asan']],
   'bench_sweep_long': ['sweep/test_sweep_long.py', ['measure']],
   'bench_target_batches': ['targets/test_batches.py', ['measure'], {'depends': speed_programs}],
-  'bench_target_libraft': ['targets/test_libraft.py', ['peers'], {'depends': peer_drivers}],
+  'bench_target_libraft': ['targets/test_libraft.py', ['peers'], {'depends': libraft_server}],
   'bench_target_proof': ['targets/test_proof.py', ['ci', 'asan', 'tsan']],
   'bench_target_run': ['targets/test_run.py', ['ci', 'asan']],
   'bench_target_silence': ['targets/test_silence.py', ['commands']],

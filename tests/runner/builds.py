@@ -6,8 +6,7 @@ import shlex
 from . import CPUS, ROOT
 
 CONFIGURED = ["build.ninja", "meson-info/intro-tests.json"]
-DRIVERS = [("thole-libraft", "libraft", "raft >= 0.15 raft < 0.16 libuv"),
-           ("thole-nats", "libnats", "libnats >= 3.4")]
+DRIVERS = [("thole-libraft", "libraft", "raft >= 0.15 raft < 0.16 libuv")]
 
 
 def introspect(build, what):

@@ -29,8 +29,8 @@ class Early(CommandCase):
                          found["early"]["counts"]["acked"])
         self.assertIn("early ack", thole("compare", "durable", "early", cwd=self.folder).stdout)
 
-    def test_another_system_and_an_unknown_mode_are_refused(self):
-        for flags in ["early", "--target", "etcd"], ["soon"]:
+    def test_a_system_that_always_flushes_and_an_unknown_mode_are_refused(self):
+        for flags in ["early", "--target", "libraft"], ["early", "--target", "exec:cat"], ["soon"]:
             self.assert_exit(thole("bench", "run", "--ack", *flags, cwd=self.folder), 2, "--ack")
 
 

@@ -1,4 +1,4 @@
-"""libraft under the benchmark's load, through its driver."""
+"""libraft under the benchmark's load, with thole-libraft as its servers."""
 import glob
 import os
 import signal
@@ -30,11 +30,17 @@ class Libraft(TargetCase):
                 self.assertTrue(result["durable"], result["durability_proof"])
                 self.assertEqual(len(result["durability_proof"]["flushes"]), nodes)
 
+    def test_each_writer_has_a_connection(self):
+        result = self.result_of("libraft", "--writers", "5", "--clients", "12")
+        self.assertEqual(result["verify"]["records"], result["verify"]["acked"])
+        process = self.loaded("--writers", "300")
+        self.assertGreater(len(os.listdir(f"/proc/{self.servers(process)[0]}/fd")), 300)
+
     def test_a_long_log_is_cut_by_snapshots(self):
         process = self.start("libraft", "--closed", "--clients", "32", "--size", "60000",
                              "--duration", "100s", "--no-floor", "--idle", "block", "--json")
-        first = self.path("*", "node1", "0000000000000001-*")
-        wait_for(lambda: glob.glob(self.path("*", "node1", "snapshot-*.meta"))
+        first = self.path("*", "n1", "0000000000000001-*")
+        wait_for(lambda: glob.glob(self.path("*", "n1", "snapshot-*.meta"))
                  and not glob.glob(first), "a snapshot")
         self.assertIsNone(process.poll())
         process.send_signal(signal.SIGINT)
@@ -46,21 +52,23 @@ class Libraft(TargetCase):
         self.assert_exit(process, 2)
         self.assert_says(process, "always flushes")
 
-    def loaded(self):
-        process = self.start("libraft", *ENDLESS, "--no-floor")
+    def servers(self, process):
+        """In the order of their start, so the leader is first."""
+        with open(f"/proc/{process.pid}/task/{process.pid}/children", encoding="ascii") as file:
+            return [int(pid) for pid in file.read().split()]
+
+    def loaded(self, *flags):
+        process = self.start("libraft", *ENDLESS, "--no-floor", *flags)
         # The watcher's thread starts with the load.
         wait_for(lambda: len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the threads of the run")
         return process
 
     def test_a_killed_follower_ends_the_run(self):
         process = self.loaded()
-        with open(f"/proc/{process.pid}/task/{process.pid}/children", encoding="ascii") as file:
-            leader = int(file.read())
-        follower = min(set(processes_in(self.folder)) - {process.pid, leader})
-        os.kill(follower, signal.SIGKILL)
+        os.kill(self.servers(process)[-1], signal.SIGKILL)
         process = self.finished(process)
         self.assert_exit(process, 4)
-        self.assert_says(process, "a follower of libraft", "signal 9")
+        self.assert_says(process, "libraft server 3", "signal 9")
         self.assert_nothing_is_left()
 
     def test_sigkill_leaves_no_server(self):
