@@ -22,7 +22,7 @@ FIGURES = {
     "client_cpu_ns": ("cost_per_record", "client_cpu_ns"),
 }
 HEADINGS = ["load", "system", "records/s", "p50, us", "p99, us", "floor p50, us", "CPU, us",
-            "durable", "valid"]
+            "CPUs", "durable", "valid"]
 PERCENTILES = ["p50", "p90", "p99"]  # A run judges its latencies up to p99.
 TEXT_COLUMNS = 2  # The others are aligned to the right.
 
@@ -65,6 +65,12 @@ def spread_of(values: Sequence[float | None]) -> Json | None:
     return {"median": statistics.median(known), "min": min(known), "max": max(known)}
 
 
+def servers_cpus(result: Json | None) -> float | None:
+    """How many CPUs all servers together kept busy."""
+    each_ns = value_at(result, "cost_per_record", "servers_cpu_ns")
+    return None if each_ns is None else each_ns * value_at(result, "achieved_per_s") / 1e9
+
+
 def trusted_ns(result: Json, percentile: str) -> Any:
     """None after an election or too short a warm-up, or if pauses have raised this percentile or a
     lower one."""
@@ -97,6 +103,7 @@ def row_of(runs: Sequence[Run]) -> Json:
         **{name: spread_of([value_at(result, *keys) for result in valid
                             if keys[0] != "floors_ns" or result.get("floor_valid") is not False])
            for name, keys in FIGURES.items()},
+        "servers_cpus": spread_of([servers_cpus(result) for result in valid]),
         "durable": all(result["durable"] for result in valid) if valid else None,
         "durability_proved": all(proof.get("proved") for proof in proofs) if valid else None,
         "durability_why": next(filter(None, (proof.get("why_not") for proof in proofs)), None),
@@ -117,8 +124,9 @@ def rows_of(runs: Sequence[Run]) -> list[Json]:
 
 
 def describe_load(name: str) -> str:
-    """JSON and folders name a closed loop after `--clients`, although one writer sends it."""
-    return re.sub(r" client(s?)$", r" record\1 in flight", name)
+    """JSON and folders name a closed loop after its flag, although `--clients` has one client."""
+    name = re.sub(r" client(s?)$", r" record\1 in flight", name)
+    return re.sub(r" writer(s?)$", r" separate client\1", name)
 
 
 def format_number(value: float) -> str:
@@ -161,7 +169,8 @@ def cells_of(row: Json) -> list[str]:
     return [describe_load(row["load"]), row["system"], rate,
             format_spread(row, "p50_ns", format_us), format_spread(row, "p99_ns", format_us),
             format_median(row["floor_p50_ns"], format_us),
-            format_median(row["servers_cpu_ns"], format_us), format_durability(row),
+            format_median(row["servers_cpu_ns"], format_us),
+            format_median(row["servers_cpus"], format_number), format_durability(row),
             valid + ("*" if row["latency_trusted"] is False else " ")]
 
 
@@ -174,7 +183,7 @@ def notes_on_moves(rows: Sequence[Json]) -> list[str]:
 def notes_of(rows: Sequence[Json]) -> list[str]:
     """What a reader needs beside the figures: their meaning, the systems, and the bad runs."""
     notes = ["Figures are the median (lowest-highest) of the valid runs. CPU: of all servers, "
-             "for one record."]
+             "for one record. CPUs: how many they kept busy."]
     if any(row["latency_trusted"] is False for row in rows):
         notes.append("*: in at least one run, the latencies are not trusted; the page says why.")
     notes += notes_on_moves(rows)

@@ -119,6 +119,25 @@ class Script(PeersCase):
         self.assert_says(process, "[4/4] round 2, 4 records in flight, thole: ")
         self.assert_nothing_is_left()
 
+    @harness.part("commands")
+    def test_separate_clients_and_an_open_loop_get_rows_with_the_cpus_of_the_servers(self):
+        process = self.peers_until(["servers_cpus"], SMALL_THOLE, "--writers", "3", "--rates",
+                                   "200", "--ack", "Early", "--rounds", "1", "--", "--no-floor")
+        self.assertRegex(process.stdout, r"(?s)before any flush.*3 separate clients .* NO .*200/s")
+        for row, writers in zip(json.loads(self.read("out", "peers.json"))["rows"], [3, 1]):
+            result = json.loads(self.read("out", row["runs"][0]["folder"], "result.json"))
+            self.assertEqual([result["config"][key] for key in ("writers", "ack")],
+                             [writers, "early"])
+            self.assertAlmostEqual(row["servers_cpus"]["median"], row["servers_cpu_ns"]["median"] *
+                                   result["achieved_per_s"] / 1e9)
+
+    @harness.part("commands")
+    def test_default_loads_that_a_command_line_cannot_have_are_left_out(self):
+        for arguments in [EXAMPLE], ["thole", "--size", "1"], ["thole", "--", "--writers", "1"]:
+            process = self.peers("--out", os.devnull, *arguments)  # It ends before the first run.
+            self.assert_exit(process, 3, "are left out")
+        self.assertNotIn("left out", self.peers("--out", os.devnull, "thole").stderr)
+
     def test_a_system_that_fails_does_not_stop_the_others(self):
         broken = self.script("broken", "echo 'the disk is on fire' >&2; exit 7")
         process = self.peers(f"ETCD:{broken}", EXAMPLE, "--clients", "1", "--rounds", "1", "--json",

@@ -100,6 +100,11 @@ class Server:
         result = self.valid_run("--nodes", "1", "--size", "0", "--durability", "memory")
         self.assertFalse(result["durable"])
 
+    def test_early_answers_are_not_durable_and_name_their_setting(self):
+        result = self.valid_run("--nodes", "1", "--ack", "early")
+        self.assertFalse(result["durable"])
+        self.assertIn(self.early_setting, result["config"]["target_settings"])
+
     def test_servers_listen_on_loopback_and_the_end_of_one_fails_the_run(self):
         process, servers = self.start_long_run()
         self.assertEqual(listening_addresses(servers), {"0100007F"})
@@ -116,7 +121,7 @@ class Server:
 
 
 class Etcd(Server, PeersCase):
-    system = "etcd"
+    system, early_setting = "etcd", "--unsafe-no-fsync"
 
     def test_records_that_are_due_together_share_a_transaction(self):
         strict = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --max-txn-ops 9')
@@ -155,11 +160,16 @@ class Etcd(Server, PeersCase):
 
 
 class Nats(Server, PeersCase):
-    system = "nats"
+    system, early_setting = "nats", "file storage with the default sync_interval"
+
+    def test_the_meters_see_the_whole_client(self):
+        cost = self.valid_run("--nodes", "1")["cost_per_record"]
+        self.assertGreater(cost["client_cpu_ns"], 0)
+        self.assertGreater(cost["wire_bytes"], 256)
 
 
 class Redis(Server, PeersCase):
-    system = "redis"
+    system, early_setting = "redis", "everysec"
 
     def test_records_that_are_due_together_share_a_command(self):
         result = self.valid_run("--nodes", "1", "--size", "0", "--clients", "100")
@@ -200,12 +210,14 @@ class AllSystems(PeersCase):
         self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
         data = re.search(r'<script id="data".*?>(.*?)</script>', self.read(page))[1]
         groups = json.loads(data)["groups"]
-        self.assertEqual([(group["load"]["loop"], group["system"]) for group in groups],
-                         [(f"{count} outstanding", system) for count in [1, 64, 256]
-                          for system in ["thole", "etcd"]])
+        self.assertEqual(sorted(group["system"] for group in groups), ["etcd"] * 6 + ["thole"] * 6)
+        self.assertEqual([row["load"] for row in json.loads(self.read("out", "peers.json"))["rows"]
+                          if row["system"] == "etcd"],
+                         ["1 client", "64 clients", "256 clients", "64 writers", "1000 writers",
+                          "1000/s"])
         self.assertTrue(all(group["response"]["points"] for group in groups))
         for system in ["thole", "etcd"]:
-            self.assertEqual(len(re.findall(rf" {system} .* 1 of 1", process.stdout)), 3)
+            self.assertEqual(len(re.findall(rf" {system} .* 1 of 1", process.stdout)), 6)
         self.assert_nothing_is_left()
 
     def test_one_command_measures_all_four_systems_beside_their_floors(self):
