@@ -320,7 +320,7 @@ int backup_output_finish(struct backup_output *output,
     }
     if (fsync(fileno(output->file)) != 0) {
         write_fault(output, errno, fault);
-    } else if (groups_is_one_of_many()) {
+    } else if (set.group_count > 1) {
         wait_for_set(output);
     } else {
         name_file(output, fault);

@@ -9,19 +9,19 @@
  * not return them, so the command reports how many it left out.
  */
 #include "engine/base/min_max.h"
+#include "engine/tools/backup/archive_verify.h"
 #include "engine/tools/backup/backup_output.h"
+#include "engine/tools/backup/backup_source.h"
 #include "engine/tools/backup/backup_verify.h"
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/cluster/group_agreement.h"
+#include "engine/tools/common/archive_folder.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/records/record_reader.h"
 
 #include "engine/base/text/units.h"
-
-#include "engine/base/level.h"
-#include "engine/base/piece.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -38,13 +38,7 @@ struct backup {
     const struct fetch *fetch;
     struct backup_output output;
     struct backup_writer writer;
-    uint32_t level;       /* Of the node, like the next three. */
-    uint32_t group;       /* A configuration of one group does not name it. */
-    uint32_t group_count; /* Or of another node, if that runs more. */
-    uint8_t protection;
-    bool has_outgrown_level; /* A record has what that level lacks. */
-    uint32_t batch_count;    /* Of the unfinished batch, like the next. */
-    uint32_t batch_bytes;
+    struct backup_source source;
     bool begun; /* The header is written. */
     /* Only with --node: the member that knew of the most committed records before the copy began.
      */
@@ -68,7 +62,8 @@ static const struct option_row backup_options[] = {
      OPTION_SWITCH(struct backup, reader.range.linearizable)},
     {"timeout", "DURATION", "Give up after this time without an answer (5s)",
      OPTION_DURATION(struct backup, reader.timeout_ns, 1, UINT64_MAX), .void_with = {"verify"}},
-    {"verify", "FILE", "Only check whether this backup is whole; - for stdin. May be repeated",
+    {"verify", "FILE",
+     "Only check whether this backup or archive is whole; - for stdin. May be repeated",
      OPTION_TEXTS(struct backup, verify_paths, 0, UINT64_MAX)},
     OPTION_TABLE(backup_output_options),
     {0},
@@ -130,76 +125,26 @@ static int check_source(struct backup *backup, struct fault *fault)
     return fault_errno(fault);
 }
 
-/* Follows key_file_required_protection(). */
-static uint8_t reported_protection(const struct report *report)
-{
-    if (!report->is_present[REPORT_keys_send] ||
-        strcmp(report_text(report, REPORT_keys_accept_plain), "node") == 0) {
-        return 0;
-    }
-    bool encrypts = strcmp(report_text(report, REPORT_keys_send), "encrypted") == 0;
-    return encrypts ? PROTECTION_ALL : PROTECTION_KEYS;
-}
-
-/* Ask the node for the facts of the backup's header. Returns 0 or -errno. */
-static int ask_facts(struct backup *backup, struct fault *fault)
-{
-    static struct report report; /* Large. */
-    struct thole *client = backup->reader.client;
-    uint8_t node = backup->fetch->view.node;
-    const struct ask_target target = {
-        thole_core(client), {node, client_address(thole_core(client), node)}, ASK_TIMEOUT_NS};
-    struct ask ask = {0};
-    ask_report(&ask, target, REPORT_FACTS, &report);
-    if (thole_await(client, &ask) != 0 || ask.state != ASK_ANSWERED || !report.is_complete) {
-        return fault_set(fault, FAULT_UNAVAILABLE,
-                         "node %u has not reported its feature level: see `thole status`", node);
-    }
-    uint64_t level = report_number(&report, REPORT_level);
-    if (level == 0) { /* An upgrade is not known to be committed. The newest level loses nothing. */
-        level = report_number(&report, REPORT_level_known);
-    }
-    backup->level = level < LEVEL_NEWEST ? (uint32_t)level : LEVEL_NEWEST;
-    backup->group = (uint32_t)report_number_or(&report, REPORT_group, 0);
-    uint32_t count = (uint32_t)report_number(&report, REPORT_groups);
-    backup->group_count = max_u32(count, backup->group_count);
-    backup->protection = reported_protection(&report);
-    return 0;
-}
-
 static void begin(struct backup *backup, uint64_t first_offset)
 {
     uint64_t end_offset = backup->reader.bounds.period_end;
     struct backup_header header = {
         .node = backup->fetch->view.node,
-        .protection = backup->protection,
+        .protection = backup->source.protection,
         .cluster = backup->config->cluster,
         .first_offset = first_offset,
         .end_offset = max_u64(end_offset, first_offset),
     };
-    backup_describe(&header, backup->level, backup->group, backup->group_count);
+    backup_describe(&header, backup->source.level, backup->source.group,
+                    backup->source.group_count);
     backup_begin(&backup->writer, backup->output.file, &header);
     backup->begun = true;
-}
-
-/* Count the record in its batch, and return the feature level that both need. */
-static uint32_t level_for(struct backup *backup, const struct thole_item *record)
-{
-    uint32_t count = backup->batch_count + 1;
-    uint32_t bytes = backup->batch_bytes + record_body_bytes(record->bytes);
-    backup->batch_count = record->continues ? count : 0;
-    backup->batch_bytes = record->continues ? bytes : 0;
-    if (batch_is_large(count, bytes, record->bytes)) {
-        return LEVEL_LARGE;
-    }
-    return record->continues ? LEVEL_BATCHES : record->time_ns != 0 ? LEVEL_TIME : LEVEL_FIRST;
 }
 
 static bool write_record(void *context, const struct thole_item *record)
 {
     struct backup *backup = context;
-    if (level_for(backup, record) > backup->level) {
-        backup->has_outgrown_level = true; /* The node was behind when it reported its level. */
+    if (!backup_source_admits(&backup->source, record)) {
         return false;
     }
     if (!backup->begun) {
@@ -230,29 +175,14 @@ static void count_left_out(struct backup *backup)
     }
 }
 
-/* Refuse a backup that would lack groups. A file with the id of a higher group comes from `thole
- * config --group`. That of group 0 looks like the file from before the cluster grew. */
-static int check_groups(const struct backup *backup, struct fault *fault)
-{
-    uint32_t own = groups_file()->group_count;
-    if (groups_has_choice() || backup->group_count <= own || (own == 1 && backup->group != 0)) {
-        return 0;
-    }
-    return option_refuse(
-        fault,
-        "nothing was copied: the cluster runs %u groups, but %.200s has %u. Set `groups = %u` in "
-        "its [cluster], or give --group 0 to copy only that group",
-        backup->group_count, backup->reader.path, own, backup->group_count);
-}
-
 /* Copy the reader's range. Returns 0 or -errno; after -EAGAIN another attempt may succeed. */
 static int try_copy(struct backup *backup, struct fault *fault)
 {
     const struct fetch *fetch = backup->fetch;
-    if (ask_facts(backup, fault) != 0) {
+    if (backup_source_ask(&backup->source, &backup->reader, fault) != 0) {
         return -EAGAIN;
     }
-    if (check_groups(backup, fault) != 0) {
+    if (backup_source_check_groups(&backup->source, backup->reader.path, fault) != 0) {
         return fault_errno(fault);
     }
     if (record_reader_deliver(&backup->reader, fault) != 0 && fetch->ended == FETCH_TRIMMED) {
@@ -263,7 +193,7 @@ static int try_copy(struct backup *backup, struct fault *fault)
                   fetch->view.node, fetch->view.start_offset, fetch->offset);
         return -EAGAIN;
     }
-    if (backup->has_outgrown_level) {
+    if (backup->source.has_outgrown_level) {
         fault_set(fault, FAULT_FAILED, "the feature level rose during the copy: try again");
         return -EAGAIN;
     }
@@ -279,17 +209,11 @@ static int reopen(struct backup *backup, struct fault *fault)
     }
     *fault = (struct fault){0};
     backup->begun = false;
-    backup->has_outgrown_level = false;
-    backup->batch_count = 0;
-    backup->batch_bytes = 0;
     backup->writer = (struct backup_writer){0};
-    thole_reader_close(reader->reader);
-    if (thole_reader_open(reader->client, &reader->range, &reader->reader) != 0) {
-        *fault = *thole_fault(reader->client);
-        return fault_errno(fault);
+    if (record_reader_begin(reader, fault) == 0) {
+        backup->fetch = thole_reader_fetch(reader->reader);
     }
-    backup->fetch = thole_reader_fetch(reader->reader);
-    return record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault);
+    return fault_errno(fault);
 }
 
 static int copy(struct backup *backup, struct fault *fault)
@@ -380,7 +304,7 @@ static int print_summary(const struct backup *backup)
         {"payload_bytes", output_number(writer->payload_bytes)},
         {"file_bytes", output_number(writer->file_bytes)},
         {"file", output_path(backup->output.path)},
-        {"groups", output_number(backup->group_count)},
+        {"groups", output_number(backup->source.group_count)},
         {"entries_left_out", output_number(backup->left_out_count)},
         {"records_missing", output_number(count_missing(backup))},
         {0},
@@ -426,11 +350,29 @@ static int check_flags(void *arguments, struct fault *fault)
         int result = option_default_config(NULL, NULL, &backup->reader.path, fault);
         return result != 0 ? result : backup_check_flags(arguments, fault);
     }
-    bool copies = backup->flags.path != NULL || backup->flags.replace || groups_has_choice() ||
-                  backup->reader.range.node != 0 || backup->reader.range.linearizable;
+    bool has_file = false; /* Only an archive has several groups to choose from. */
+    for (uint32_t i = 0; i < backup->verify_paths.count; i++) {
+        has_file |= !archive_is_folder(backup->verify_paths.list[i]);
+    }
+    bool copies = backup->flags.path != NULL || backup->flags.replace ||
+                  (groups_has_choice() && has_file) || backup->reader.range.node != 0 ||
+                  backup->reader.range.linearizable;
     return copies ? option_refuse(fault, "--verify copies nothing: make the backup with one "
                                          "command, and check it with another")
                   : 0;
+}
+
+/* Returns the highest exit code. */
+static int verify_all(struct option_texts names, bool json)
+{
+    int worst = 0;
+    for (uint32_t i = 0; i < names.count; i++) {
+        int code = archive_is_folder(names.list[i])
+                       ? archive_verify(names.list[i], json)
+                       : backup_verify((struct option_texts){1, &names.list[i]}, json);
+        worst = code > worst ? code : worst;
+    }
+    return worst;
 }
 
 static int backup_run(void *arguments)
@@ -438,9 +380,9 @@ static int backup_run(void *arguments)
     struct backup *backup = arguments;
     struct fault fault = {0};
     if (backup->verify_paths.count > 0) {
-        return backup_verify(backup->verify_paths, backup->flags.json);
+        return verify_all(backup->verify_paths, backup->flags.json);
     }
-    if (group_agreement_load(backup->reader.path, &backup->group_count, &fault) != 0) {
+    if (group_agreement_load(backup->reader.path, &backup->source.group_count, &fault) != 0) {
         return command_fail(&fault);
     }
     return backup_each_group(&backup->flags, sizeof *backup, groups_covered(), back_up_group);
@@ -458,7 +400,8 @@ const struct command command_backup = {
             "left out, and their number is reported. With several groups, group G goes to FILE.G, "
             "and older files are replaced only if all groups were copied. If a trim overtakes the "
             "copy, it begins again at the new log start."
-            "\vExit codes: 0 copied; 1 --verify finds damage, the log is trimmed faster than it is "
+            "\vExit codes: 0 copied; 1 --verify finds damage or a gap, the log is trimmed faster "
+            "than it is "
             "copied, or "
             "--node is no member and lacks records; 2 the configuration lacks groups; 3 "
             "cannot read or write, or FILE holds a backup that reaches further; 4 there is no "

@@ -3,6 +3,7 @@
 
 #include "engine/base/min_max.h"
 #include "engine/base/text/date.h"
+#include "engine/tools/common/archive_folder.h"
 #include "engine/tools/common/groups.h"
 
 #include <errno.h>
@@ -61,6 +62,12 @@ static int check_name(const struct restore_arguments *arguments, struct fault *f
     (void)snprintf(first, sizeof first, "%s.0", name);
     bool is_file = access(name, F_OK) == 0;
     bool is_set = access(first, F_OK) == 0;
+    if (archive_is_folder(name) && !is_set) {
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "%.150s is a folder. To restore an archive, first cut a backup out of it "
+                         "with `thole archive read %.150s --output FILE`",
+                         name, name);
+    }
     if (groups_covered() > 1 && is_file && !is_set) {
         return option_refuse(fault,
                              "%.150s is the backup of one group, and %.150s has %u: name FILE for "

@@ -46,6 +46,13 @@ bool groups_has_choice(void)
     return groups.has_number || groups.key != NULL;
 }
 
+void groups_choose_among(uint32_t count)
+{
+    if (groups.key != NULL) {
+        groups.current = config_group_of_key(groups.key, strlen(groups.key), count);
+    }
+}
+
 int groups_load(const char *path, struct fault *fault)
 {
     if (groups.path != NULL) {
@@ -54,10 +61,7 @@ int groups_load(const char *path, struct fault *fault)
     if (config_load(&groups.file, path, fault) != 0) {
         return fault_errno(fault);
     }
-    if (groups.key != NULL) {
-        groups.current =
-            config_group_of_key(groups.key, strlen(groups.key), groups.file.group_count);
-    }
+    groups_choose_among(groups.file.group_count);
     if (config_check_group(&groups.file, path, groups.current, fault) != 0) {
         return fault_errno(fault);
     }

@@ -48,6 +48,9 @@ MUST_USE int groups_config(const char *path, struct config *config, struct fault
 /* The current group. */
 uint32_t groups_current(void);
 
+/* For a command without a configuration: apply the choice to this many groups. */
+void groups_choose_among(uint32_t count);
+
 /* ---- All groups. ---- */
 
 /* How many groups the command covers, after groups_load(): one if it is chosen, else all. */

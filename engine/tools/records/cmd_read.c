@@ -1,57 +1,35 @@
 /* cmd_read.c: `thole read` and `thole tail`: print committed records. The two commands differ only
  * in how they choose the range. */
-#define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/base/text/date.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
-#include "engine/tools/common/json_output.h"
-#include "engine/tools/common/payload.h"
+#include "engine/tools/records/record_archive.h"
+#include "engine/tools/records/record_print.h"
 #include "engine/tools/records/record_reader.h"
 
 #include "engine/base/clock.h"
 
 #include <inttypes.h>
-#include <unistd.h>
 
 #define TAIL_RECORDS 10u
-#define OUTPUT_BYTES 65536u /* What a pipe holds. */
 
 #define RECORDS_HELP                                                                               \
     "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \
     "data_base64 if the bytes are not UTF-8. It has continues if the next record is in the same "  \
-    "batch.\n\n"                                                                                   \
-    "TIME is a duration before now (10min, '2 days ago'), or a date (yesterday, 14:30, "           \
-    "2026-12-28, 'Dec 28 2:30pm', 2026-12-28T14:30:00Z). Without a zone it is local time, and "    \
-    "the earlier one if that occurs twice. "                                                       \
-    "Records from before feature level 4 have no time, and count as older than any."
+    "batch. Records from --archive have no term.\n\n" RECORD_TIME_HELP
 
 struct read_command {
     struct record_reader reader; /* Its read begins at THOLE_START unless --from is given. */
     uint64_t count;
     bool has_count;
     bool json;
-    bool is_terminal;
+    struct option_texts archives;
 };
-
-static int
-read_time(const struct option_row *row, const char *text, void *member, struct fault *fault)
-{
-    (void)row;
-    const char *wrong = date_parse(text, clock_wall_ns(), member);
-    return wrong != NULL ? option_refuse(fault, "%s", wrong) : 0;
-}
 
 static int check_period(void *arguments, struct fault *fault)
 {
     const struct thole_range *period = &((struct read_command *)arguments)->reader.range;
-    char since[DATE_TEXT_BYTES];
-    char until[DATE_TEXT_BYTES];
-    if (period->until_ns != 0 && period->since_ns > period->until_ns) {
-        return option_refuse(fault, "--since (%s) is later than --until (%s)",
-                             date_format(period->since_ns, since),
-                             date_format(period->until_ns, until));
-    }
-    return 0;
+    return record_check_period(period->since_ns, period->until_ns, fault);
 }
 
 /* Such a period is valid, but people seldom mean it. */
@@ -77,67 +55,44 @@ static const struct option_row common_options[] = {
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
      OPTION_NUMBER(struct read_command, reader.range.from, 0, CLIENT_OFFSET_MAX)},
     {"since", "TIME", "Only records from this time on",
-     OPTION_READ(struct read_command, reader.range.since_ns, read_time)},
+     OPTION_READ(struct read_command, reader.range.since_ns, record_read_time)},
     {"until", "TIME", "Only records before this time",
-     OPTION_READ(struct read_command, reader.range.until_ns, read_time)},
+     OPTION_READ(struct read_command, reader.range.until_ns, record_read_time)},
     {"linearizable", NULL,
      "Everything that was committed before the call: a leader confirms the end (what the node "
      "knows)",
      OPTION_SWITCH(struct read_command, reader.range.linearizable)},
+    {"archive", "FOLDER",
+     "Take trimmed records from this archive or backup; the log then starts where that does. May "
+     "be repeated, oldest first",
+     OPTION_TEXTS(struct read_command, archives, 1, UINT64_MAX)},
     {"json", NULL, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
      .letter = 'j'},
     {0},
 };
 
-static bool print_json(void *context, const struct thole_item *record)
+static bool print(void *context, const struct thole_item *record)
 {
-    static char base64[OUTPUT_BASE64_BYTES];
     (void)context;
-    uint64_t time_ns = record->time_ns;
-    char date[DATE_TEXT_BYTES];
-    json_t *object = json_object();
-    json_object_set_new(object, "offset", output_number(record->offset));
-    json_object_set_new(object, "term", output_number(record->term));
-    if (time_ns != THOLE_NO_TIME) {
-        json_object_set_new(object, "time", json_string(date_format(time_ns, date)));
-        json_object_set_new(object, "time_ns", output_number(time_ns));
-    }
-    if (record->continues) {
-        json_object_set_new(object, "continues", json_true());
-    }
-    output_add_record(object, record->data, record->bytes, base64);
-    (void)output_print_json(object, JSON_COMPACT);
-    return true;
-}
-
-static bool print_line(void *context, const struct thole_item *record)
-{
-    const struct read_command *command = context;
-    if (command->is_terminal) {
-        payload_print(record->data, record->bytes);
-    } else {
-        (void)fwrite_unlocked(record->data, 1, record->bytes, stdout);
-    }
-    (void)putchar_unlocked('\n');
+    record_print(record);
     return true;
 }
 
 /* Learn the bounds of the log, choose a range within them, and print it. Returns the exit code. */
 static int print_records(struct read_command *command, void (*choose_range)(struct read_command *))
 {
-    static char output[OUTPUT_BYTES];
     struct record_reader *reader = &command->reader;
     struct fault fault = {0};
-    reader->on_record = command->json ? print_json : print_line;
-    reader->context = command;
-    command->is_terminal = isatty(STDOUT_FILENO) == 1;
-    (void)setvbuf(stdout, output, _IOFBF, sizeof output);
+    reader->on_record = print;
+    record_print_begin(command->json);
     if (record_reader_open(reader, &fault) != 0) {
         return command_fail(&fault);
     }
     warn_empty_period(reader);
     choose_range(command);
-    int code = record_reader_deliver(reader, &fault);
+    int code = command->archives.count > 0
+                   ? record_archive_deliver(reader, command->archives, &fault)
+                   : record_reader_deliver(reader, &fault);
     thole_close(reader->client);
     return code != 0 ? command_fail(&fault) : 0;
 }
@@ -230,9 +185,23 @@ static void choose_tail_range(struct read_command *command)
     }
 }
 
+/* The same with an archive, where the last -n may reach back beyond the log's start. */
+static void choose_archived_tail_range(struct read_command *command)
+{
+    struct thole_range *read = &command->reader.range;
+    if (command->has_count || (read->from == THOLE_START && read->since_ns == 0)) {
+        bool is_passed =
+            read->from == THOLE_START || read->from <= command->reader.bounds.period_end;
+        read->last = command->count;
+        read->from = command->count == 0 && is_passed ? THOLE_END : read->from;
+    }
+}
+
 static int tail_run(void *arguments)
 {
-    return print_records(arguments, choose_tail_range);
+    struct read_command *command = arguments;
+    return print_records(command, command->archives.count > 0 ? choose_archived_tail_range
+                                                              : choose_tail_range);
 }
 
 const struct command command_tail = {

@@ -1,6 +1,7 @@
 /* record_reader.c: see record_reader.h. */
 #include "engine/tools/records/record_reader.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/records/record_print.h"
 
 #include "engine/base/clock.h"
 
@@ -14,25 +15,21 @@
 #define STATUS_INTERVAL_NS 200000000u
 #define STATUS_TIMEOUT_NS  1000000000u
 
-static int output_flush(struct fault *fault)
-{
-    if (fflush(stdout) != 0 || ferror(stdout) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot write the records to stdout: is it full?");
-    }
-    return fault_errno(fault);
-}
-
-/* Whether the configuration file names another cluster by now. Its nodes do not answer requests to
- * the old one. */
-static bool is_other_cluster(struct record_reader *reader, uint64_t now_ns)
+int record_reader_check_cluster(struct record_reader *reader, uint64_t now_ns, struct fault *fault)
 {
     static struct config now; /* Large. */
     struct fault ignored = {0};
     if (now_ns - reader->config_read_ns < CONFIG_INTERVAL_NS) {
-        return false;
+        return 0;
     }
     reader->config_read_ns = now_ns;
-    return config_load(&now, reader->path, &ignored) == 0 && now.cluster != groups_file()->cluster;
+    if (config_load(&now, reader->path, &ignored) == 0 && now.cluster != groups_file()->cluster) {
+        return fault_set(fault, FAULT_FAILED,
+                         "this is another log: %.200s names another [cluster] id than when this "
+                         "command began",
+                         reader->path);
+    }
+    return 0;
 }
 
 /* An idle log has no record that shows the end of the period. So once this machine's clock has
@@ -117,19 +114,16 @@ static int run(struct record_reader *reader, struct fault *fault)
         int result = deliver(reader);
         bool goes_on = result == -EINPROGRESS || (result == -ETIMEDOUT && reader->range.follow);
         if (!goes_on || has_all) {
-            if (output_flush(fault) == 0 && !goes_on && result != 0) {
+            if (record_print_flush(fault) == 0 && !goes_on && result != 0) {
                 *fault = *thole_fault(reader->client);
             }
             return fault_errno(fault);
         }
-        if (is_in_outage(reader, result, now_ns) && is_other_cluster(reader, now_ns)) {
-            return fault_set(
-                fault, FAULT_FAILED,
-                "this is another log: %.200s names another [cluster] id than when this "
-                "command began",
-                reader->path);
+        if (is_in_outage(reader, result, now_ns) &&
+            record_reader_check_cluster(reader, now_ns, fault) != 0) {
+            return fault_errno(fault);
         }
-        if ((work == 0 || ferror(stdout) != 0) && output_flush(fault) != 0) {
+        if ((work == 0 || ferror(stdout) != 0) && record_print_flush(fault) != 0) {
             return fault_errno(fault);
         }
         if (work == 0 && status_is_due(reader, now_ns)) {
@@ -170,7 +164,7 @@ static void await_node(struct thole *client, uint8_t node)
     }
 }
 
-int record_reader_open(struct record_reader *reader, struct fault *fault)
+int record_reader_connect(struct record_reader *reader, struct fault *fault)
 {
     const struct thole_settings settings = {
         .config_path = reader->path,
@@ -185,6 +179,13 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
     if (reader->range.node != 0) {
         await_node(reader->client, (uint8_t)reader->range.node);
     }
+    return 0;
+}
+
+int record_reader_begin(struct record_reader *reader, struct fault *fault)
+{
+    thole_reader_close(reader->reader);
+    reader->reader = NULL;
     reader->range.size = sizeof reader->range;
     reader->range.large = true;
     int result = thole_reader_open(reader->client, &reader->range, &reader->reader);
@@ -193,10 +194,17 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
     } else if (result != 0) {
         fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->range.node,
                   reader->path);
-    } else if (record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault) == 0) {
-        return 0;
+    } else {
+        return record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault);
     }
-    thole_close(reader->client);
+    return fault_errno(fault);
+}
+
+int record_reader_open(struct record_reader *reader, struct fault *fault)
+{
+    if (record_reader_connect(reader, fault) == 0 && record_reader_begin(reader, fault) != 0) {
+        thole_close(reader->client);
+    }
     return fault_errno(fault);
 }
 
@@ -216,7 +224,8 @@ int record_reader_deliver(struct record_reader *reader, struct fault *fault)
     if (run(reader, fault) != 0 && fault->code == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
         fault_set(fault, FAULT_FAILED,
                   "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
-                  ". Continue there with --from %" PRIu64,
+                  ". Continue there with --from %" PRIu64
+                  ", or get the trimmed records with --archive FOLDER",
                   fetch->offset, fetch->view.node, fetch->view.start_offset,
                   fetch->view.start_offset);
     }

@@ -1,4 +1,4 @@
-/* record_reader.h: runs a read of the library for `thole read`, `thole tail` and `thole backup`.
+/* record_reader.h: runs a read of the library for the commands that print or copy records.
  *
  * It flushes stdout whenever it waits, and fails if stdout does. It does not know what the command
  * does with a record.
@@ -20,13 +20,23 @@ struct record_reader {
     struct thole_bounds bounds;
     bool has_warned;         /* That the period may be incomplete. */
     uint64_t timed_out_ns;   /* When a read that follows the log last timed out; 0: never. */
-    uint64_t config_read_ns; /* When is_other_cluster() last read the configuration. */
+    uint64_t config_read_ns; /* When the configuration was last read. */
     uint64_t status_due_ns;  /* When has_all_accepted() may ask again. */
 };
 
 /* Connect, and set reader->bounds. Returns 0, or non-zero with the fault set and nothing open.
  * Afterwards the caller may narrow reader->range, and must close reader->client. */
 MUST_USE int record_reader_open(struct record_reader *reader, struct fault *fault);
+
+/* The two steps of that. The second may be repeated: it replaces the read by one of reader->range,
+ * and leaves the client open if it fails. They return 0 or -errno. */
+MUST_USE int record_reader_connect(struct record_reader *reader, struct fault *fault);
+MUST_USE int record_reader_begin(struct record_reader *reader, struct fault *fault);
+
+/* In an outage: fail if the configuration file names another cluster by now, whose nodes do not
+ * answer requests to the old one. Returns 0 or -errno. */
+MUST_USE int
+record_reader_check_cluster(struct record_reader *reader, uint64_t now_ns, struct fault *fault);
 
 /* Wait for the bounds of another reader of the client. Returns 0 or -errno. */
 MUST_USE int record_reader_bounds(struct thole *client,

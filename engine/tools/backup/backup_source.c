@@ -1,0 +1,86 @@
+/* backup_source.c: see backup_source.h. */
+#include "engine/tools/backup/backup_source.h"
+
+#include "engine/base/keys/protection.h"
+#include "engine/base/level.h"
+#include "engine/base/min_max.h"
+#include "engine/base/piece.h"
+#include "engine/tools/cluster/cluster.h"
+#include "engine/tools/common/groups.h"
+
+#include <string.h>
+
+/* Follows key_file_required_protection(). */
+static uint8_t reported_protection(const struct report *report)
+{
+    if (!report->is_present[REPORT_keys_send] ||
+        strcmp(report_text(report, REPORT_keys_accept_plain), "node") == 0) {
+        return 0;
+    }
+    bool encrypts = strcmp(report_text(report, REPORT_keys_send), "encrypted") == 0;
+    return encrypts ? PROTECTION_ALL : PROTECTION_KEYS;
+}
+
+int backup_source_ask(struct backup_source *source,
+                      const struct record_reader *reader,
+                      struct fault *fault)
+{
+    static struct report report; /* Large. */
+    struct thole *client = reader->client;
+    uint8_t node = thole_reader_fetch(reader->reader)->view.node;
+    const struct ask_target target = {
+        thole_core(client), {node, client_address(thole_core(client), node)}, ASK_TIMEOUT_NS};
+    struct ask ask = {0};
+    ask_report(&ask, target, REPORT_FACTS, &report);
+    if (thole_await(client, &ask) != 0 || ask.state != ASK_ANSWERED || !report.is_complete) {
+        return fault_set(fault, FAULT_UNAVAILABLE,
+                         "node %u has not reported its feature level: see `thole status`", node);
+    }
+    uint64_t level = report_number(&report, REPORT_level);
+    if (level == 0) { /* An upgrade is not known to be committed. The newest level loses nothing. */
+        level = report_number(&report, REPORT_level_known);
+    }
+    *source = (struct backup_source){.group_count = source->group_count};
+    source->level = level < LEVEL_NEWEST ? (uint32_t)level : LEVEL_NEWEST;
+    source->group = (uint32_t)report_number_or(&report, REPORT_group, 0);
+    uint32_t count = (uint32_t)report_number(&report, REPORT_groups);
+    source->group_count = max_u32(count, source->group_count);
+    source->protection = reported_protection(&report);
+    return 0;
+}
+
+/* A file with the id of a higher group comes from `thole
+ * config --group`. That of group 0 looks like the file from before the cluster grew. */
+int backup_source_check_groups(const struct backup_source *source,
+                               const char *config_path,
+                               struct fault *fault)
+{
+    uint32_t own = groups_file()->group_count;
+    if (groups_has_choice() || source->group_count <= own || (own == 1 && source->group != 0)) {
+        return 0;
+    }
+    return option_refuse(
+        fault,
+        "nothing was copied: the cluster runs %u groups, but %.200s has %u. Set `groups = %u` in "
+        "its [cluster], or give --group 0 to copy only that group",
+        source->group_count, config_path, own, source->group_count);
+}
+
+/* Count the record in its batch, and return the feature level that both need. */
+static uint32_t level_for(struct backup_source *source, const struct thole_item *record)
+{
+    uint32_t count = source->batch_count + 1;
+    uint32_t bytes = source->batch_bytes + record_body_bytes(record->bytes);
+    source->batch_count = record->continues ? count : 0;
+    source->batch_bytes = record->continues ? bytes : 0;
+    if (batch_is_large(count, bytes, record->bytes)) {
+        return LEVEL_LARGE;
+    }
+    return record->continues ? LEVEL_BATCHES : record->time_ns != 0 ? LEVEL_TIME : LEVEL_FIRST;
+}
+
+bool backup_source_admits(struct backup_source *source, const struct thole_item *record)
+{
+    source->has_outgrown_level = level_for(source, record) > source->level;
+    return !source->has_outgrown_level;
+}

@@ -1,0 +1,32 @@
+/* backup_source.h: what the header of a backup says about the running node that its records come
+ * from. Does not know which records are copied, or where they go. */
+#ifndef ENGINE_TOOLS_BACKUP_BACKUP_SOURCE_H
+#define ENGINE_TOOLS_BACKUP_BACKUP_SOURCE_H
+
+#include "engine/tools/records/record_reader.h"
+
+struct backup_source {
+    uint32_t level;       /* Of the node, like the next three. */
+    uint32_t group;       /* A configuration of one group does not name it. */
+    uint32_t group_count; /* Only rises, so the caller may set what another node runs. */
+    uint8_t protection;
+    bool has_outgrown_level; /* A record has what that level lacks. */
+    uint32_t batch_count;    /* Of the unfinished batch, like the next. */
+    uint32_t batch_bytes;
+};
+
+/* Before each copy: ask the node that has given the reader its bounds. Returns 0 or -errno. */
+MUST_USE int backup_source_ask(struct backup_source *source,
+                               const struct record_reader *reader,
+                               struct fault *fault);
+
+/* Refuse a configuration that lacks some of the node's groups. Returns 0 or -errno. */
+MUST_USE int backup_source_check_groups(const struct backup_source *source,
+                                        const char *config_path,
+                                        struct fault *fault);
+
+/* Whether the next record of the copy fits the reported level. If not, the node was behind when it
+ * reported, and the copy must begin again. */
+MUST_USE bool backup_source_admits(struct backup_source *source, const struct thole_item *record);
+
+#endif

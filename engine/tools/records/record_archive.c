@@ -1,0 +1,240 @@
+/* record_archive.c: see record_archive.h. */
+#include "engine/tools/records/record_archive.h"
+
+#include "engine/base/min_max.h"
+#include "engine/tools/common/archive_reader.h"
+#include "engine/tools/common/groups.h"
+#include "engine/tools/records/record_print.h"
+
+#include <inttypes.h>
+
+struct joined_read {
+    struct record_reader *reader;
+    struct option_texts sources;
+    bool (*on_record)(void *context, const struct thole_item *record); /* The caller's. */
+    void *context;
+    uint64_t next_offset;
+    bool needs_next; /* Otherwise the read may begin later, at the oldest record. */
+    uint64_t end;    /* Of the log when the read began; UINT64_MAX if it follows the log. */
+    uint64_t count;  /* Of the records that may still be delivered. */
+    bool is_over;
+    struct record_mark mark; /* Of the first record of the log. */
+    bool has_mark_too;       /* The archive has a record at that offset, ... */
+    bool has_other_history;  /* ... and it differs. */
+};
+
+static struct archive_reader describe_read(struct joined_read *read, uint64_t from, uint64_t before)
+{
+    return (struct archive_reader){read->sources.list, read->sources.count, groups_current(),
+                                   .from = from,       .before = before,    .context = read};
+}
+
+static bool is_trimmed(const struct record_reader *reader, const struct fault *fault)
+{
+    return fault->code == FAULT_FAILED &&
+           thole_reader_fetch(reader->reader)->ended == FETCH_TRIMMED;
+}
+
+/* ---- One history. ---- */
+
+static bool mark_record(void *context, const struct thole_item *record)
+{
+    ((struct joined_read *)context)->mark = record_mark_of(record);
+    return false;
+}
+
+static bool compare_record(void *context, const struct thole_item *record)
+{
+    struct joined_read *read = context;
+    read->has_mark_too = record->offset == read->mark.offset;
+    read->has_other_history = record_mark_contradicts(&read->mark, record);
+    return false;
+}
+
+/* Compare the first record of the log with the archive's. If they agree, so do all earlier ones. */
+static int compare_histories(struct joined_read *read, struct fault *fault)
+{
+    struct record_reader *reader = read->reader;
+    const struct thole_range range = reader->range;
+    read->mark.is_set = false;
+    read->has_mark_too = false;
+    reader->range = (struct thole_range){.from = THOLE_START, .count = 1, .node = range.node};
+    reader->on_record = mark_record;
+    bool has_read =
+        record_reader_begin(reader, fault) == 0 && record_reader_deliver(reader, fault) == 0;
+    reader->range = range;
+    if (has_read && read->mark.is_set) {
+        struct archive_reader archive = describe_read(read, read->mark.offset, UINT64_MAX);
+        struct fault ignored = {0}; /* The read reports it, if it needs that piece. */
+        archive.on_record = compare_record;
+        read->has_mark_too = archive_read(&archive, &ignored) == 0 && read->has_mark_too;
+        reader->bounds.start = read->mark.offset;
+    }
+    return fault_errno(fault);
+}
+
+/* ---- The records. ---- */
+
+static bool pass_on(void *context, const struct thole_item *record)
+{
+    struct joined_read *read = context;
+    read->next_offset = record->offset + 1;
+    read->needs_next = true;
+    read->is_over = !read->on_record(read->context, record) || --read->count == 0;
+    return !read->is_over;
+}
+
+struct archive_pass {
+    struct joined_read *read;
+    struct archive_reader archive;
+};
+
+/* Without a common record, only the cluster id shows the history. */
+static bool pass_on_archived(void *context, const struct thole_item *record)
+{
+    struct archive_pass *pass = context;
+    struct joined_read *read = pass->read;
+    bool is_proven = read->has_mark_too && record->offset <= read->mark.offset;
+    if (!is_proven && pass->archive.header.cluster != thole_config(read->reader->client)->cluster) {
+        read->has_other_history = !read->has_mark_too;
+        return false;
+    }
+    return pass_on(read, record) && ferror(stdout) == 0;
+}
+
+/* Deliver the trimmed records. A read that the retention keeps overtaking `runs_ahead`: it goes on
+ * to the end of the archive, to get away from the start of the log. */
+static int read_archive(struct joined_read *read, bool runs_ahead, struct fault *fault)
+{
+    const struct thole_range *range = &read->reader->range;
+    if (compare_histories(read, fault) != 0) {
+        return fault_errno(fault);
+    }
+    const struct thole_bounds *bounds = &read->reader->bounds;
+    uint64_t needed = min_u64(bounds->start, read->end);
+    uint64_t before = runs_ahead ? min_u64(bounds->end, read->end) : needed;
+    struct archive_pass pass = {read, describe_read(read, read->next_offset, before)};
+    struct archive_reader *archive = &pass.archive;
+    archive->needs_from = read->needs_next;
+    archive->since_ns = range->since_ns;
+    archive->until_ns = range->until_ns;
+    archive->on_record = pass_on_archived;
+    archive->context = &pass;
+    if (!read->has_other_history && archive_read(archive, fault) != 0 &&
+        read->next_offset >= needed) {
+        *fault = (struct fault){0}; /* The log has the rest. */
+    }
+    if (read->has_other_history) {
+        return fault_set(fault, FAULT_FAILED,
+                         "the archive %.200s has another history than this cluster. Read it by "
+                         "itself, with `thole archive read`",
+                         read->sources.list[read->sources.count - 1]);
+    }
+    if (record_print_flush(fault) != 0 || read->is_over) {
+        return fault_errno(fault);
+    }
+    if (!archive->is_done && archive->next_offset < needed) {
+        return fault_set(fault, FAULT_FAILED,
+                         "the records from offset %" PRIu64 " to before %" PRIu64
+                         " are trimmed, and not in the archive. Continue with --from %" PRIu64,
+                         max_u64(archive->next_offset, read->next_offset), needed, needed);
+    }
+    if (range->since_ns != 0 && archive->first_offset > archive->from &&
+        archive->first_time_ns >= range->since_ns) {
+        fprintf(stderr,
+                "thole: the period of --since may be incomplete: the records before offset %" PRIu64
+                " are trimmed, and not in the archive\n",
+                archive->first_offset);
+    }
+    read->is_over = archive->next_offset < needed; /* The period has ended. */
+    read->next_offset = max_u64(read->next_offset, needed);
+    read->needs_next = true;
+    return 0;
+}
+
+static bool ignore_record(void *context, const struct thole_item *record)
+{
+    (void)context;
+    (void)record;
+    return false;
+}
+
+/* Begin `last` records before the end of the period, which may lie in the archive. */
+static int count_back(struct joined_read *read, uint64_t last, struct fault *fault)
+{
+    const struct record_reader *reader = read->reader;
+    uint64_t end = reader->bounds.period_end;
+    if (reader->range.until_ns != 0 && end > 0 && end <= reader->bounds.start) {
+        struct archive_reader archive = describe_read(read, 0, end);
+        archive.since_ns = reader->range.until_ns;
+        archive.until_ns = reader->range.until_ns;
+        archive.on_record = ignore_record;
+        if (archive_read(&archive, fault) == 0 && archive.is_done) {
+            end = min_u64(end, archive.next_offset);
+        }
+    }
+    read->next_offset = max_u64(read->next_offset, end - min_u64(last, end));
+    return fault_errno(fault);
+}
+
+static int read_cluster(struct joined_read *read, struct fault *fault)
+{
+    struct record_reader *reader = read->reader;
+    reader->range.from = read->next_offset;
+    reader->range.last = 0;
+    reader->range.count = read->end > read->next_offset && read->end != UINT64_MAX
+                              ? read->end - read->next_offset
+                              : 0;
+    reader->on_record = pass_on;
+    reader->has_warned = true; /* The archive has the trimmed part of the period. */
+    if (record_reader_begin(reader, fault) == 0 && record_reader_deliver(reader, fault) == 0) {
+        read->is_over = true;
+    }
+    return fault_errno(fault);
+}
+
+int record_archive_deliver(struct record_reader *reader,
+                           struct option_texts sources,
+                           struct fault *fault)
+{
+    const struct thole_range range = reader->range;
+    const struct thole_bounds *bounds = &reader->bounds;
+    struct joined_read read = {
+        reader,
+        sources,
+        reader->on_record,
+        reader->context,
+        .next_offset = range.from < THOLE_END ? range.from : 0,
+        .needs_next = range.from < THOLE_END,
+        .end = range.follow ? UINT64_MAX : bounds->end,
+        .count = range.count != 0 ? range.count : UINT64_MAX,
+    };
+    for (uint32_t i = 0; i < sources.count; i++) {
+        if (archive_check_source(sources.list[i], groups_current(), fault) != 0) {
+            return fault_errno(fault); /* Now, and not days later when the read needs it. */
+        }
+    }
+    reader->context = &read;
+    if ((range.last != 0 || range.from == THOLE_END) && count_back(&read, range.last, fault) != 0) {
+        read.is_over = true;
+    }
+    if (bounds->period_start > bounds->start) {
+        read.next_offset = max_u64(read.next_offset, bounds->period_start);
+    }
+    bool needs_archive = read.next_offset < bounds->start;
+    for (bool runs_ahead = false; !read.is_over && read.next_offset != read.end;
+         runs_ahead = true) {
+        if (needs_archive && read_archive(&read, runs_ahead, fault) != 0) {
+            break;
+        }
+        if (!read.is_over && read.next_offset != read.end && read_cluster(&read, fault) != 0) {
+            if (!is_trimmed(reader, fault)) {
+                break;
+            }
+            *fault = (struct fault){0};
+            needs_archive = true;
+        }
+    }
+    reader->context = read.context;
+    return fault_errno(fault);
+}
