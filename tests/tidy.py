@@ -94,6 +94,7 @@ FOLDER_USES = {
     'engine/tools/admin': [*COMMANDS_USE, 'engine/tools/records'],
     'engine/tools/inspect': COMMANDS_USE,
     'engine/tools/backup': [*COMMANDS_USE, 'engine/tools/records', 'engine/tools/inspect'],
+    'engine/tools/archive': [*COMMANDS_USE, 'engine/tools/records', 'engine/tools/backup'],
     'engine/tools/doctor': [*COMMANDS_USE, 'engine/tools/inspect'],
     'engine/tools/lab': COMMANDS_USE,
     'engine/tools/metrics': COMMANDS_USE,

@@ -56,6 +56,8 @@ static const struct {
     {&command_upgrade},
     {&command_key_forget},
     {&command_backup, "Back up and recover"},
+    {&command_archive_write},
+    {&command_archive_read},
     {&command_log_backup},
     {&command_restore},
     {&command_recover},

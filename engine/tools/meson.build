@@ -31,6 +31,8 @@ tool_sources = view_sources + files(
   'admin/cmd_status.c', 'admin/cmd_trim.c', 'admin/cmd_upgrade.c', 'admin/member_refusal.c',
   'admin/check_node.c', 'admin/cmd_member_join.c', 'cluster/standing.c', 'common/own_node.c',
   'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
+  'archive/archive_copy.c', 'archive/archive_release.c', 'archive/archiver.c',
+  'archive/cmd_archive_read.c', 'archive/cmd_archive_write.c',
   'common/archive_folder.c', 'common/archive_reader.c', 'backup/archive_verify.c', 'backup/backup_source.c',
   'common/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c', 'backup/backup_verify.c',
   'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',

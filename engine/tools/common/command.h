@@ -55,6 +55,8 @@ bool command_has_colors(FILE *stream);
 /* The width of the terminal in columns; UINT32_MAX if `stream` is no terminal. */
 uint32_t command_columns(FILE *stream);
 
+extern const struct command command_archive_read;
+extern const struct command command_archive_write;
 extern const struct command command_backup;
 extern const struct command command_check;
 extern const struct command command_append;

@@ -90,7 +90,8 @@ static void warn_readers(struct health *health, const struct node_answer *leader
     if (leader->passed.count > 0) {
         health_add(health, FINDING_reader_passed,
                    "a trim has passed %s: the log begins at offset %" PRIu64
-                   ". `thole position NAME --forget` removes a position",
+                   ". `thole read --archive FOLDER` gets trimmed records, and `thole position NAME "
+                   "--forget` removes a position",
                    health_name_readers(&leader->passed, readers), leader->status.start_offset);
     }
     if (leader->threatened.count > 0) {

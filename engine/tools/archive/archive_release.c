@@ -1,0 +1,167 @@
+/* archive_release.c: see archive_release.h. */
+#include "engine/tools/archive/archive_release.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/min_max.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SLOW_COMMAND_NS (60 * NS_PER_SEC) /* An upload that takes longer may hang. */
+
+int archive_release_begin(struct archive_release *release, uint64_t position, struct fault *fault)
+{
+    struct archive_folder *folder = &release->copy->folder;
+    release->offset = min_u64(position, release->end->offset);
+    if (release->then == NULL) {
+        return 0;
+    }
+    if (position != UINT64_MAX) {
+        return archive_folder_find(folder, release->offset, 0, &release->pending, fault);
+    }
+    if (archive_folder_next(folder, &release->pending, fault) == 1) {
+        release->offset = release->pending.first_offset;
+    }
+    return fault_errno(fault);
+}
+
+/* The shell gets the path as a parameter, so no character of it has a meaning. */
+static int start_command(struct archive_release *release, const char *path, struct fault *fault)
+{
+    const char *text = release->then;
+    bool names_path =
+        strstr(text, "$1") != NULL || strstr(text, "${1") != NULL || strstr(text, "$@") != NULL;
+    bool is_program = strchr(text, '/') != NULL && access(text, X_OK) == 0;
+    size_t length = strlen(text);
+    while (length > 0 && strchr(" \t\r\n;", text[length - 1]) != NULL) {
+        length--;
+    }
+    char *script = malloc(length + sizeof " \"$1\"");
+    ASSERT(script != NULL);
+    (void)sprintf(script, "%.*s \"$1\"", (int)length, text);
+    const char *const argv[] = {"/bin/sh",
+                                "-c",
+                                is_program   ? "exec \"$0\" \"$1\""
+                                : names_path ? text
+                                             : script,
+                                is_program ? text : "sh",
+                                path,
+                                NULL};
+    if (child_start(&release->command, &(struct child_config){argv}, fault) == 0) {
+        release->command_ns = clock_now_ns();
+    }
+    free(script);
+    return fault_errno(fault);
+}
+
+/* No piece has the records from release->offset to before `limit`: the archive has a gap, or a
+ * piece was deleted before its release. Copy them again if that is possible. */
+static int fill_gap(struct archive_release *release, uint64_t limit, struct fault *fault)
+{
+    struct archive_copy *copy = release->copy;
+    struct archive_end end = {.piece.day = release->passed.day,
+                              .offset = release->offset,
+                              .joint_offset = release->offset};
+    if (archive_copy_begin(copy, fault) != 0) {
+        return fault_errno(fault);
+    }
+    if (copy->reader.bounds.start <= end.offset) {
+        bool is_copied = archive_copy_piece(copy, &end, limit, false, fault) == 0;
+        release->pending = is_copied ? end.piece : (struct archive_piece){0};
+        archive_folder_forget(&copy->folder);
+    } else if (release->accepts_gap) {
+        release->offset = min_u64(copy->reader.bounds.start, limit);
+    } else {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "--then has not got the records from offset %" PRIu64 " to before %" PRIu64
+                  ", and no piece has them. The position waits until you give --accept-gap",
+                  release->offset, limit);
+    }
+    return fault_errno(fault);
+}
+
+static void pass_pending(struct archive_release *release)
+{
+    release->passed = release->pending;
+    release->pending = (struct archive_piece){0};
+}
+
+/* Start the command for the next piece, or come one step closer to that. */
+static int release_next(struct archive_release *release, struct fault *fault)
+{
+    static struct backup_reader file; /* Large. */
+    struct archive_folder *folder = &release->copy->folder;
+    char path[PATH_MAX];
+    if (!release->pending.exists) {
+        struct archive_piece next = release->passed;
+        folder->is_complete = false; /* Pieces were added since it was listed. */
+        if (archive_folder_next(folder, &next, fault) != 1) {
+            return fault->code == 0 ? fill_gap(release, release->end->offset, fault)
+                                    : fault_errno(fault);
+        }
+        release->pending = next;
+    }
+    if (release->pending.first_offset > release->offset) {
+        return fill_gap(release, release->pending.first_offset, fault);
+    }
+    if (archive_piece_open(folder, release->pending, &file, path, fault) != 0) {
+        if (access(path, F_OK) != 0 && errno == ENOENT) {
+            *fault = (struct fault){0};
+            pass_pending(release);
+        }
+        return fault_errno(fault);
+    }
+    backup_close(&file);
+    release->pending_end = file.header.end_offset;
+    if (release->pending_end <= release->offset && !release->pending.is_empty) {
+        pass_pending(release);
+        return 0;
+    }
+    return start_command(release, path, fault);
+}
+
+/* Returns like archive_release_step(). */
+static int collect_command(struct archive_release *release, struct fault *fault)
+{
+    char path[PATH_MAX];
+    char end[CHILD_TEXT_BYTES];
+    (void)archive_piece_path(&release->copy->folder, release->pending, path);
+    if (!child_has_ended(&release->command)) {
+        if (clock_now_ns() - release->command_ns >= SLOW_COMMAND_NS) {
+            fprintf(stderr, "thole: --then still runs for %s, and the position waits\n", path);
+            release->command_ns = clock_now_ns();
+        }
+        return 0;
+    }
+    release->command_ns = 0;
+    if (child_has_succeeded(&release->command)) {
+        release->offset = max_u64(release->offset, release->pending_end);
+        pass_pending(release);
+    } else {
+        fault_set(fault, FAULT_FAILED,
+                  "--then has failed for %.200s: it %.100s. The position waits at offset %" PRIu64,
+                  path, child_describe_end(&release->command, end), release->offset);
+    }
+    return fault->code == 0 ? 1 : fault_errno(fault);
+}
+
+void archive_release_add(struct archive_release *release, struct archive_piece piece, uint64_t from)
+{
+    if (release->offset == from && !release->pending.exists) {
+        release->pending = piece;
+    }
+}
+
+bool archive_release_has_work(const struct archive_release *release)
+{
+    return release->pending.exists || release->offset < release->end->offset;
+}
+
+int archive_release_step(struct archive_release *release, struct fault *fault)
+{
+    return release->command_ns != 0 ? collect_command(release, fault)
+                                    : release_next(release, fault);
+}

@@ -1,0 +1,408 @@
+/* archiver.c: see archiver.h. */
+#include "engine/tools/archive/archiver.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/min_max.h"
+#include "engine/tools/archive/archive_release.h"
+#include "engine/tools/common/groups.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#define RETRY_NS        (5 * NS_PER_SEC)  /* After a failure, unless --every is shorter. */
+#define REMINDER_NS     (60 * NS_PER_SEC) /* A lasting failure must not flood the journal. */
+#define COMMAND_POLL_NS 5000000u          /* Small beside the time of an upload. */
+#define ATTEMPTS_MAX    8u                /* For one piece, while trims overtake the copy. */
+#define NO_OFFSET       UINT64_MAX
+
+/* One of the archiver's tasks, each of which goes on while another one fails. */
+struct task {
+    const char *name;
+    struct fault fault; /* Of its last attempt. */
+    uint64_t due_ns;
+    uint64_t reported_ns; /* 0: its failure is not reported. */
+};
+
+struct archiver {
+    const struct archiver_settings *settings;
+    struct archive_copy copy;
+    struct archive_end end;
+    bool has_begun;   /* The position was read, and `end` is valid. */
+    bool is_proven;   /* The log continues the archive. */
+    bool needs_piece; /* Even an empty one, which shows that the group has no record to archive. */
+    uint64_t round_end;    /* The end of the log when the round began, or NO_OFFSET. */
+    uint64_t first_offset; /* Of this run. */
+    struct archive_release release;
+    uint64_t stored; /* The position, or NO_OFFSET. */
+    struct task copying, releasing, storing;
+};
+
+/* ---- The position. ---- */
+
+/* Returns like thole_ask(). Only -ENOENT sets no fault. */
+static int
+ask_position(struct archiver *archiver, enum thole_verb verb, uint64_t *offset, struct fault *fault)
+{
+    struct thole *client = archiver->copy.reader.client;
+    const struct thole_query query = {sizeof query, archiver->settings->position,
+                                      verb == THOLE_GET_POSITION ? 0 : *offset, .verb = verb};
+    struct thole_answer answer = {sizeof answer};
+    int result = thole_ask(client, &query, &answer);
+    *offset = result == 0 ? answer.value : NO_OFFSET;
+    if (result != 0 && result != -ENOENT) {
+        fault_set(fault, result == -EACCES ? FAULT_DENIED : FAULT_UNAVAILABLE,
+                  "cannot %s the position `%s`: %.400s",
+                  verb == THOLE_GET_POSITION ? "get" : "store", query.name,
+                  thole_error_text(client));
+    }
+    return result;
+}
+
+static int store_position(struct archiver *archiver, struct fault *fault)
+{
+    uint64_t offset = archiver->release.offset;
+    (void)ask_position(archiver, THOLE_SET_POSITION, &offset, fault);
+    if (fault->code == 0 && offset > archiver->release.offset) {
+        fprintf(stderr,
+                "warning: the position `%s` is at offset %" PRIu64 ", beyond this archive, and "
+                "returns to %" PRIu64 ". If another reader has that name, give --position NAME\n",
+                archiver->settings->position, offset, archiver->release.offset);
+        offset = archiver->release.offset;
+        (void)ask_position(archiver, THOLE_REWIND_POSITION, &offset, fault);
+    }
+    archiver->stored = fault->code == 0 ? archiver->release.offset : archiver->stored;
+    return fault_errno(fault);
+}
+
+/* ---- Copying. ---- */
+
+/* A log that was formatted anew has the old id, but no position. */
+static int refuse_unproven(const struct archiver *archiver, struct fault *fault)
+{
+    const struct archiver_settings *settings = archiver->settings;
+    return fault_set(
+        fault, FAULT_FAILED,
+        "the archive %.150s may have another history than this cluster: they share no "
+        "record, and there is no position `%s`. A cluster that was restored or "
+        "formatted anew needs a new folder. If it is the same log, store the archive's "
+        "end with `thole position NAME OFFSET`",
+        settings->folder, settings->position);
+}
+
+/* Without a piece, the position says where to begin. */
+static int begin_folder(struct archiver *archiver, struct fault *fault)
+{
+    struct archive_copy *copy = &archiver->copy;
+    archiver->needs_piece = groups_file()->group_count > 1;
+    if (archiver->stored == NO_OFFSET) {
+        copy->may_begin_later = copy->reader.bounds.start < copy->reader.bounds.end;
+        archiver->release.offset = copy->reader.bounds.start;
+        archiver->end.offset = archiver->release.offset;
+        archiver->end.joint_offset = archiver->release.offset;
+        return archiver->settings->is_emptied ? refuse_unproven(archiver, fault)
+                                              : store_position(archiver, fault);
+    }
+    archiver->release.offset = archiver->stored;
+    archiver->end.offset = archiver->stored;
+    if (archiver->stored > copy->reader.bounds.start) {
+        fprintf(stderr,
+                "thole: the folder has no piece, so it begins at the position `%s`, offset %" PRIu64
+                "\n",
+                archiver->settings->position, archiver->stored);
+    }
+    return archive_copy_find_joint(copy, &archiver->end, fault);
+}
+
+static int begin(struct archiver *archiver, struct fault *fault)
+{
+    struct archive_copy *copy = &archiver->copy;
+    (void)ask_position(archiver, THOLE_GET_POSITION, &archiver->stored, fault);
+    if (fault->code == 0 && archiver->end.piece.exists) {
+        (void)archive_release_begin(&archiver->release, archiver->stored, fault);
+    } else if (fault->code == 0 && archive_copy_begin(copy, fault) == 0) {
+        (void)begin_folder(archiver, fault);
+    }
+    archiver->has_begun = fault->code == 0;
+    archiver->first_offset = archiver->end.offset;
+    return fault_errno(fault);
+}
+
+/* Check what the bounds of the log say about its history, and about a gap. */
+static int check_bounds(struct archiver *archiver, struct fault *fault)
+{
+    const struct thole_bounds *bounds = &archiver->copy.reader.bounds;
+    struct archive_end *end = &archiver->end;
+    uint64_t position = 0;
+    if (bounds->end < end->offset) {
+        char cause[FAULT_TEXT_BYTES];
+        (void)snprintf(cause, sizeof cause,
+                       "it reaches offset %" PRIu64 ", but the log ends at %" PRIu64, end->offset,
+                       bounds->end);
+        return archive_refuse_history(&archiver->copy, cause, fault);
+    }
+    bool lacks_joint = end->joint_offset < bounds->start || !end->last.is_set;
+    if (end->piece.exists && lacks_joint && (bounds->end > end->offset || !archiver->is_proven) &&
+        ask_position(archiver, THOLE_GET_POSITION, &position, fault) != 0) {
+        return fault->code == 0 ? refuse_unproven(archiver, fault) : fault_errno(fault);
+    }
+    if (bounds->start <= end->offset) {
+        return 0;
+    }
+    if (archiver->copy.may_begin_later) {
+        archiver->release.offset = bounds->start;
+        archiver->first_offset = bounds->start;
+    } else if (archiver->settings->accepts_gap) {
+        fprintf(stderr,
+                "warning: the archive goes on without the records from offset %" PRIu64
+                " to before %" PRIu64 ", which were trimmed\n",
+                end->offset, bounds->start);
+        archiver->needs_piece = true;
+        archiver->first_offset += bounds->start - end->offset;
+    } else {
+        return fault_set(fault, FAULT_FAILED,
+                         "the records from offset %" PRIu64 " to before %" PRIu64
+                         " were trimmed before they were archived. Give --accept-gap to go on "
+                         "without them",
+                         end->offset, bounds->start);
+    }
+    *end = (struct archive_end){end->piece, end->cluster, bounds->start, bounds->start};
+    return 0;
+}
+
+/* Returns like archive_copy_piece(). */
+static int try_piece(struct archiver *archiver, struct fault *fault)
+{
+    struct archive_copy *copy = &archiver->copy;
+    struct archive_end *end = &archiver->end;
+    if ((!archiver->has_begun && begin(archiver, fault) != 0) ||
+        archive_copy_begin(copy, fault) != 0 || check_bounds(archiver, fault) != 0) {
+        return fault_errno(fault);
+    }
+    uint64_t limit = copy->reader.bounds.end;
+    archiver->round_end = min_u64(archiver->round_end, limit);
+    if (limit == end->offset && archiver->is_proven && !archiver->needs_piece) {
+        return 0;
+    }
+    uint64_t from = end->offset;
+    int result = archive_copy_piece(copy, end, limit, archiver->needs_piece, fault);
+    bool has_piece = end->offset > from || (result == 0 && archiver->needs_piece);
+    archiver->is_proven |= result == 0 || has_piece;
+    archiver->needs_piece &= !has_piece;
+    if (has_piece) {
+        archive_release_add(&archiver->release, end->piece, from);
+    }
+    return result;
+}
+
+/* The lock is on the folder that had this name at the start. */
+static int check_folder(const struct archiver_settings *settings, struct fault *fault)
+{
+    struct stat locked;
+    struct stat named;
+    if (fstat(settings->folder_fd, &locked) != 0 || stat(settings->folder, &named) != 0 ||
+        locked.st_ino != named.st_ino || locked.st_dev != named.st_dev) {
+        fault_set(fault, FAULT_FAILED, "the folder %.200s was removed or replaced",
+                  settings->folder);
+    }
+    return fault_errno(fault);
+}
+
+static int copy_piece(struct archiver *archiver, struct fault *fault)
+{
+    int result = check_folder(archiver->settings, fault) == 0 ? -EAGAIN : 0;
+    for (uint32_t i = 0; i < ATTEMPTS_MAX && result == -EAGAIN && fault->code == 0; i++) {
+        result = try_piece(archiver, fault);
+    }
+    archiver->copy.may_begin_later = false;
+    if (result != 0 && fault->code == 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the log is trimmed faster than it is copied: increase the retention");
+    } else if (fault->code == FAULT_UNAVAILABLE) {
+        return record_reader_check_cluster(&archiver->copy.reader, clock_now_ns(), fault);
+    }
+    return fault_errno(fault);
+}
+
+/* ---- The loop. ---- */
+
+/* Note the result of an attempt. One round alone repeats nothing. */
+static void
+end_attempt(const struct archiver *archiver, struct task *task, const struct fault *fault)
+{
+    uint64_t every_ns = archiver->settings->every_ns;
+    uint64_t now_ns = clock_now_ns();
+    task->fault = *fault;
+    if (fault->code != 0) {
+        task->due_ns = every_ns != 0 ? now_ns + min_u64(every_ns, RETRY_NS) : UINT64_MAX;
+    }
+    if (fault->code == 0 && task->reported_ns != 0) {
+        fprintf(stderr, "thole: %s works again\n", task->name);
+        task->reported_ns = 0;
+    } else if (fault->code != 0 && every_ns != 0 &&
+               (task->reported_ns == 0 || now_ns - task->reported_ns >= REMINDER_NS)) {
+        fprintf(stderr, "thole: %s. Trying on\n", fault->text);
+        task->reported_ns = now_ns;
+    }
+}
+
+/* Returns -errno for a failure that no repetition ends. */
+static int step_copying(struct archiver *archiver, struct fault *fault)
+{
+    struct task *task = &archiver->copying;
+    uint64_t every_ns = archiver->settings->every_ns;
+    uint64_t now_ns = clock_now_ns();
+    struct fault failure = {0};
+    if (now_ns < task->due_ns) {
+        return 0;
+    }
+    (void)copy_piece(archiver, &failure);
+    if (failure.code != 0 && failure.code != FAULT_UNAVAILABLE &&
+        failure.code != FAULT_ENVIRONMENT) {
+        *fault = failure;
+        return fault_errno(fault);
+    }
+    if (archiver->end.offset >= archiver->round_end) {
+        archiver->round_end = NO_OFFSET;
+        task->due_ns = every_ns != 0 ? now_ns + every_ns : UINT64_MAX;
+    }
+    end_attempt(archiver, task, &failure);
+    return 0;
+}
+
+static bool has_unreleased(const struct archiver *archiver)
+{
+    return archiver->is_proven && archiver->settings->then != NULL &&
+           archive_release_has_work(&archiver->release);
+}
+
+static void step_releasing(struct archiver *archiver)
+{
+    struct task *task = &archiver->releasing;
+    struct fault failure = {0};
+    if (archiver->settings->then == NULL) {
+        /* An accepted gap counts once a piece shows it. */
+        archiver->release.offset =
+            archiver->needs_piece ? archiver->release.offset : archiver->end.offset;
+    } else if (has_unreleased(archiver) && clock_now_ns() >= task->due_ns &&
+               archive_release_step(&archiver->release, &failure) != 0) {
+        end_attempt(archiver, task, &failure);
+    }
+}
+
+static bool has_unstored(const struct archiver *archiver)
+{
+    return archiver->is_proven && archiver->stored != archiver->release.offset;
+}
+
+static void step_storing(struct archiver *archiver)
+{
+    struct fault failure = {0};
+    if (has_unstored(archiver) && clock_now_ns() >= archiver->storing.due_ns) {
+        (void)store_position(archiver, &failure);
+        end_attempt(archiver, &archiver->storing, &failure);
+    }
+}
+
+/* UINT64_MAX: no task is left. */
+static uint64_t next_due_ns(const struct archiver *archiver)
+{
+    uint64_t due_ns = archiver->copying.due_ns;
+    if (archiver->release.command_ns != 0) {
+        due_ns = min_u64(due_ns, clock_now_ns() + COMMAND_POLL_NS);
+    } else if (has_unreleased(archiver)) {
+        due_ns = min_u64(due_ns, archiver->releasing.due_ns);
+    }
+    return has_unstored(archiver) ? min_u64(due_ns, archiver->storing.due_ns) : due_ns;
+}
+
+static bool must_stop(void)
+{
+    sigset_t pending;
+    return sigpending(&pending) == 0 && sigismember(&pending, ARCHIVER_STOP_SIGNAL) == 1;
+}
+
+/* The client keeps following the leader and the members meanwhile. */
+static void idle(struct record_reader *reader, uint64_t until_ns)
+{
+    thole_reader_close(reader->reader);
+    reader->reader = NULL;
+    if (thole_step(reader->client, clock_now_ns()) == 0) {
+        (void)thole_wait(reader->client, NULL, 0, until_ns);
+    }
+}
+
+static int run_tasks(struct archiver *archiver, struct fault *fault)
+{
+    uint64_t stop_ns = UINT64_MAX;
+    while (step_copying(archiver, fault) == 0) {
+        step_releasing(archiver);
+        step_storing(archiver);
+        uint64_t due_ns = next_due_ns(archiver);
+        uint64_t now_ns = clock_now_ns();
+        if (archiver->settings->every_ns != 0 && must_stop()) {
+            stop_ns = min_u64(stop_ns, now_ns + RETRY_NS);
+            due_ns =
+                archiver->round_end != NO_OFFSET || has_unreleased(archiver) ? due_ns : UINT64_MAX;
+        }
+        if (due_ns == UINT64_MAX || now_ns >= stop_ns) {
+            return 0;
+        }
+        if (due_ns > now_ns) {
+            idle(&archiver->copy.reader, min_u64(due_ns, now_ns + CONNECT_WAIT_MAX_NS));
+        }
+    }
+    return fault_errno(fault);
+}
+
+/* The result of a single round. */
+static int report_round(const struct archiver *archiver, struct fault *fault)
+{
+    const struct task *tasks[] = {&archiver->copying, &archiver->releasing, &archiver->storing};
+    if (archiver->is_proven) {
+        fprintf(stderr,
+                "archived %" PRIu64 " new records; the archive ends before offset %" PRIu64 "\n",
+                archiver->end.offset - archiver->first_offset, archiver->end.offset);
+    }
+    for (size_t i = 0; i < sizeof tasks / sizeof tasks[0]; i++) {
+        if (tasks[i]->fault.code != 0 && fault->code != 0) {
+            fprintf(stderr, "thole: %s\n", tasks[i]->fault.text);
+        } else if (tasks[i]->fault.code != 0) {
+            *fault = tasks[i]->fault;
+        }
+    }
+    return fault_errno(fault);
+}
+
+int archiver_run(const struct archiver_settings *settings, struct fault *fault)
+{
+    static struct archiver archiver; /* Large. */
+    struct archive_copy *copy = &archiver.copy;
+    archiver = (struct archiver){
+        .settings = settings,
+        .copy = {.reader = {.path = settings->config_path, .timeout_ns = settings->timeout_ns},
+                 .folder = {.path = settings->folder, .group = groups_current()},
+                 .piece_bytes = settings->piece_bytes},
+        .release = {copy, &archiver.end, settings->then, settings->accepts_gap},
+        .round_end = NO_OFFSET,
+        .copying.name = "copying",
+        .releasing.name = "--then",
+        .storing.name = "storing the position",
+    };
+    if (archive_end_load(copy, &archiver.end, fault) != 0 ||
+        record_reader_connect(&copy->reader, fault) != 0) {
+        return fault_errno(fault);
+    }
+    uint64_t cluster = thole_config(copy->reader.client)->cluster;
+    if (archiver.end.piece.exists && archiver.end.cluster != cluster) {
+        char cause[FAULT_TEXT_BYTES];
+        (void)snprintf(cause, sizeof cause, "it is of cluster %016" PRIx64 ", not of %016" PRIx64,
+                       archiver.end.cluster, cluster);
+        (void)archive_refuse_history(copy, cause, fault);
+    } else if (run_tasks(&archiver, fault) == 0 && settings->every_ns == 0) {
+        (void)report_round(&archiver, fault);
+    }
+    child_stop(&archiver.release.command, CHILD_STOP_NS);
+    thole_close(copy->reader.client);
+    return fault_errno(fault);
+}

@@ -1,0 +1,39 @@
+/* archiver.h: keeps the archive of one group up to date. Offsets move through it in this order:
+ *
+ *     the log's end  >=  in a durable piece  >=  released by --then  >=  the stored position
+ *
+ * It stores nothing of its own: the newest piece says where to copy on, and the position says which
+ * pieces still need the command. It stores no position before the log has proved to continue the
+ * archive.
+ */
+#ifndef ENGINE_TOOLS_ARCHIVE_ARCHIVER_H
+#define ENGINE_TOOLS_ARCHIVE_ARCHIVER_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* If this signal is blocked and pending, the archiver ends after its current round. */
+#define ARCHIVER_STOP_SIGNAL SIGUSR1
+
+struct archiver_settings {
+    const char *config_path;
+    const char *folder;
+    const char *position; /* The name of the reader. */
+    const char *then;     /* NULL: no command. */
+    uint64_t every_ns;    /* 0: one round. */
+    uint64_t timeout_ns;  /* 0: the default. */
+    uint64_t piece_bytes;
+    bool accepts_gap;
+    int folder_fd;   /* It holds the lock. */
+    bool is_emptied; /* The folder had pieces once, and has none now. */
+};
+
+/* Archive the current group (groups.h). With `every_ns` only a failure that needs an operator ends
+ * it. Returns 0 or -errno. */
+MUST_USE int archiver_run(const struct archiver_settings *settings, struct fault *fault);
+
+#endif

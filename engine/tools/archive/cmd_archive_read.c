@@ -1,0 +1,326 @@
+/* cmd_archive_read.c: `thole archive read`: print records of archives and backups, or cut them out
+ * as one backup. A cut reads its sources twice, because the header of a backup names its end. */
+#include "engine/base/level.h"
+#include "engine/base/min_max.h"
+#include "engine/base/text/date.h"
+#include "engine/client/protocol/client.h"
+#include "engine/tools/backup/backup_output.h"
+#include "engine/tools/common/archive_reader.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
+#include "engine/tools/common/json_output.h"
+#include "engine/tools/records/record_print.h"
+
+#include <inttypes.h>
+
+struct archive_read {
+    struct backup_flags flags; /* Without a path it prints. */
+    struct option_words sources;
+    struct archive_reader reader;
+    uint64_t count;
+    uint64_t seen_count;
+    uint32_t group_count;
+
+    struct backup_header header; /* Of the cut, like the next. */
+    uint32_t level;
+    uint64_t first_seen; /* The first offset in the range, which may lie within a batch. */
+    uint64_t last_time_ns;
+    struct backup_writer writer;
+};
+
+static const struct option_row read_options[] = {
+    {NULL, "SOURCE", "the folder of an archive, or a backup",
+     OPTION_WORDS(struct archive_read, sources), .required = true},
+    OPTION_GROUP,
+    {"from", "OFFSET", "Start here (the oldest record)",
+     OPTION_NUMBER(struct archive_read, reader.from, 0, CLIENT_OFFSET_MAX),
+     OPTION_GIVEN(struct archive_read, reader.needs_from)},
+    {"before", "OFFSET", "Only records before this offset",
+     OPTION_NUMBER(struct archive_read, reader.before, 0, CLIENT_OFFSET_MAX)},
+    {"since", "TIME", "Only records from this time on",
+     OPTION_READ(struct archive_read, reader.since_ns, record_read_time)},
+    {"until", "TIME", "Only records before this time",
+     OPTION_READ(struct archive_read, reader.until_ns, record_read_time)},
+    {"count", "N", "At most N records (all)",
+     OPTION_NUMBER(struct archive_read, count, 0, CLIENT_OFFSET_MAX)},
+    {"output", "FILE", "Write the records as one backup, for `thole restore`; - for stdout",
+     OPTION_TEXT(struct archive_read, flags.path), .letter = 'o'},
+    {"replace", NULL,
+     "Replace FILE even if it holds a backup that reaches further, or one of another cluster",
+     OPTION_SWITCH(struct archive_read, flags.replace), .needs = "output"},
+    {"json", NULL, "Print one JSON object a line; with --output, a summary",
+     OPTION_SWITCH(struct archive_read, flags.json), .letter = 'j'},
+    {0},
+};
+
+static int check_flags(void *arguments, struct fault *fault)
+{
+    struct archive_read *command = arguments;
+    const struct archive_reader *reader = &command->reader;
+    if (reader->from > reader->before) {
+        return option_refuse(fault, "--from is higher than --before");
+    }
+    if (command->flags.path != NULL && backup_check_flags(&command->flags, fault) != 0) {
+        return fault_errno(fault);
+    }
+    return record_check_period(reader->since_ns, reader->until_ns, fault);
+}
+
+/* Read the range, and check that the sources cover it. Returns 0 or -errno. */
+static int read_range(struct archive_read *command, struct fault *fault)
+{
+    struct archive_reader *reader = &command->reader;
+    reader->group = groups_current();
+    reader->context = command;
+    if (archive_read(reader, fault) != 0) {
+        return fault_errno(fault);
+    }
+    const struct backup_header *header = &reader->header;
+    if (groups_has_choice() && header->group != reader->group &&
+        (header->group_count != 0 || command->group_count == 1)) {
+        return option_refuse(fault, "that backup is not of group %u", reader->group);
+    }
+    uint64_t needed = reader->before != UINT64_MAX ? reader->before : reader->from;
+    if (!reader->is_done && reader->next_offset < needed) {
+        return fault_set(fault, FAULT_FAILED,
+                         "the records from offset %" PRIu64 " to before %" PRIu64
+                         " are missing: %.200s ends there",
+                         reader->next_offset, needed, reader->sources[reader->source_count - 1]);
+    }
+    if (reader->since_ns != 0 && reader->first_offset > reader->from &&
+        reader->first_time_ns >= reader->since_ns) {
+        fprintf(stderr,
+                "thole: the period of --since may be incomplete: the records before offset %" PRIu64
+                " are missing\n",
+                reader->first_offset);
+    }
+    return 0;
+}
+
+/* ---- Printing. ---- */
+
+static bool print_record(void *context, const struct thole_item *record)
+{
+    struct archive_read *command = context;
+    if (command->count > 0) {
+        record_print(record);
+    }
+    return ++command->seen_count < command->count && ferror(stdout) == 0;
+}
+
+static int print_records(struct archive_read *command)
+{
+    struct fault fault = {0};
+    record_print_begin(command->flags.json);
+    command->reader.on_record = print_record;
+    (void)read_range(command, &fault);
+    return record_print_flush(&fault) != 0 ? command_fail(&fault) : 0;
+}
+
+/* ---- Cutting. ---- */
+
+static void describe_source(struct archive_read *command)
+{
+    const struct backup_header *source = &command->reader.header;
+    command->header.cluster = source->cluster;
+    command->header.node = source->node;
+    command->header.protection = source->protection;
+    command->level = max_u32(command->level, backup_level(source));
+}
+
+/* The cut begins with the batch of the first record, and ends with the last whole batch. */
+static bool measure_record(void *context, const struct thole_item *record)
+{
+    struct archive_read *command = context;
+    if (command->seen_count++ == 0) {
+        command->first_seen = record->offset;
+        command->header.first_offset = command->reader.batch_offset;
+        command->header.end_offset = command->reader.batch_offset;
+    }
+    if (!record->continues && command->seen_count <= command->count) {
+        command->header.end_offset = record->offset + 1;
+        command->last_time_ns = record->time_ns;
+        describe_source(command);
+    }
+    return command->seen_count < command->count;
+}
+
+static int measure(struct archive_read *command, struct fault *fault)
+{
+    struct archive_reader *reader = &command->reader;
+    struct backup_header *header = &command->header;
+    reader->on_record = measure_record;
+    if (read_range(command, fault) != 0) {
+        return fault_errno(fault);
+    }
+    if (command->seen_count == 0) {
+        header->first_offset = reader->batch_offset;
+        header->end_offset = reader->batch_offset;
+    }
+    if (header->first_offset == header->end_offset) {
+        describe_source(command);
+        /* One of several groups may well be quiet for a whole period. */
+        return groups_is_one_of_many()
+                   ? 0
+                   : fault_set(fault, FAULT_FAILED,
+                               "nothing was written: no whole batch is in the range");
+    }
+    if (header->first_offset < command->first_seen) {
+        fprintf(stderr,
+                "thole: offset %" PRIu64 " lies within a batch, so the backup begins at %" PRIu64
+                "\n",
+                command->first_seen, header->first_offset);
+    }
+    if (header->end_offset < reader->next_offset) {
+        fprintf(stderr,
+                "thole: offset %" PRIu64 " lies within a batch, so the backup ends before %" PRIu64
+                "\n",
+                reader->next_offset, header->end_offset);
+    }
+    if (reader->until_ns != 0 && !reader->is_done) {
+        fprintf(
+            stderr,
+            "thole: the records end before --until, so later ones of the period may be missing\n");
+    }
+    return 0;
+}
+
+static bool copy_record(void *context, const struct thole_item *record)
+{
+    struct backup_writer *writer = context;
+    if (record->offset != writer->next_offset) {
+        return false;
+    }
+    backup_put(writer, record->time_ns, record->data, record->bytes, record->continues);
+    return writer->error == 0;
+}
+
+static int
+copy_records(struct archive_read *command, struct backup_output *output, struct fault *fault)
+{
+    struct backup_header *header = &command->header;
+    struct backup_writer *writer = &command->writer;
+    struct archive_reader reader = {
+        command->reader.sources,  command->reader.source_count,
+        command->reader.group,    .from = header->first_offset,
+        .needs_from = true,       .before = header->end_offset,
+        .on_record = copy_record, .context = writer,
+    };
+    backup_describe(header, command->level, reader.group, 0);
+    backup_begin(writer, output->file, header);
+    if (reader.from < reader.before && archive_read(&reader, fault) != 0) {
+        return fault_errno(fault);
+    }
+    if (writer->error == 0 && writer->next_offset != writer->end_offset) {
+        return fault_set(fault, FAULT_FAILED,
+                         "the sources changed while they were read: try again");
+    }
+    return backup_output_finish(output, writer, fault);
+}
+
+static int print_summary(const struct archive_read *command)
+{
+    const struct backup_header *header = &command->header;
+    char date[DATE_TEXT_BYTES];
+    if (command->flags.json) {
+        json_t *object = output_object((struct output_member[]){
+            {"cluster", output_id(header->cluster)},
+            {"first_offset", output_number(header->first_offset)},
+            {"end_offset", output_number(header->end_offset)},
+            {"records", output_number(command->writer.record_count)},
+            {"file", output_path(command->flags.path)},
+            {0},
+        });
+        return output_print_json(object, JSON_INDENT(2));
+    }
+    fprintf(stderr, "wrote %" PRIu64 " records, offsets %" PRIu64 " to before %" PRIu64 "%s%s\n",
+            command->writer.record_count, header->first_offset, header->end_offset,
+            command->last_time_ns != 0 ? "; the last is of " : "",
+            command->last_time_ns != 0 ? date_format(command->last_time_ns, date) : "");
+    return 0;
+}
+
+static int cut_group(void *arguments)
+{
+    static struct backup_output output; /* Large. */
+    struct archive_read *command = arguments;
+    struct fault fault = {0};
+    if (measure(command, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    const struct backup_extent extent = {command->header.cluster, command->header.end_offset};
+    if (backup_output_open(&output, command->flags.path, command->flags.replace ? NULL : &extent,
+                           &fault) == 0) {
+        (void)copy_records(command, &output, &fault);
+        backup_output_close(&output);
+    }
+    return fault.code != 0 ? command_fail(&fault) : print_summary(command);
+}
+
+/* ---- The groups. ---- */
+
+static int choose_groups(struct archive_read *command, struct fault *fault)
+{
+    const struct archive_reader *reader = &command->reader;
+    const char *newest = reader->sources[reader->source_count - 1];
+    if (archive_count_groups(newest, &command->group_count, fault) != 0) {
+        return fault_errno(fault);
+    }
+    groups_choose_among(command->group_count);
+    bool rereads = command->flags.path != NULL || reader->source_count > 1;
+    for (uint32_t i = 0; rereads && i < reader->source_count; i++) {
+        if (archive_check_source(reader->sources[i], groups_current(), fault) != 0) {
+            return fault_errno(fault);
+        }
+    }
+    bool has_offsets = reader->needs_from || reader->before != UINT64_MAX;
+    if (command->group_count > 1 && !groups_has_choice() &&
+        (command->flags.path == NULL || has_offsets)) {
+        return option_refuse(fault,
+                             "%.200s has %u groups, each with its own offsets: add --group G, from "
+                             "0 to %u, or --group-by TEXT",
+                             newest, command->group_count, command->group_count - 1);
+    }
+    return 0;
+}
+
+static int read_run(void *arguments)
+{
+    struct archive_read *command = arguments;
+    struct fault fault = {0};
+    command->reader.sources = (const char *const *)command->sources.list;
+    command->reader.source_count = (uint32_t)command->sources.count;
+    if (choose_groups(command, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    if (command->flags.path == NULL) {
+        return print_records(command);
+    }
+    return backup_each_group(&command->flags, sizeof *command,
+                             groups_has_choice() ? 1 : command->group_count, cut_group);
+}
+
+const struct command command_archive_read = {
+    .name = "archive read",
+    .summary = "Print records of archives and backups, or cut out a backup",
+    .usage = "SOURCE...",
+    .help =
+        "Print records like `thole read`, but from the folder of an archive or from a backup. It "
+        "needs no cluster. It returns each offset once, or fails and names the piece that is "
+        "missing or damaged. Name several sources from the oldest to the newest: each replaces the "
+        "earlier ones from its first offset on. Records have no term in JSON.\n\n"
+        "With --output it writes the range as one backup, so that `thole restore` begins or ends "
+        "at "
+        "an offset or a time. Such a backup has whole batches: it includes one that --from "
+        "divides, "
+        "and leaves out one that --before or --count divides. With several groups, group G goes to "
+        "FILE.G. " RECORD_TIME_HELP
+        "\vExit codes: 0 done; 1 records are missing, or a piece is damaged or of another history; "
+        "3 cannot read or write, or FILE holds a backup that reaches further.\n\n"
+        "Examples:\n  thole archive read archive --from 100 --count 10 --json\n"
+        "  thole archive read archive --since 9am --until 14:30 --output cut.bak",
+    .options = read_options,
+    .arguments = &(struct archive_read){.reader.before = UINT64_MAX, .count = UINT64_MAX},
+    .check = check_flags,
+    .run = read_run,
+};
