@@ -8,6 +8,7 @@ This file has the names that most tests use. The other modules are imported by n
     keys                     key files, and clusters with keys
     pods                     nodes that start unattended, with names and changing addresses
     records, library         commands that keep running; the Python binding
+    archive                  archivers, and pieces that a test makes itself
     early                    nodes whose writes a test holds, for early acknowledgements
     languages                programs in Rust, C++, Go and Java
     metrics                  the output and the server of `thole metrics`; Prometheus

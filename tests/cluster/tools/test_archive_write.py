@@ -1,0 +1,319 @@
+"""`thole archive write`: its position, --then, one history, and gaps."""
+import os
+import pathlib
+import resource
+import shutil
+import signal
+
+import harness
+from harness import archive, thole, wait_for
+from harness.archive import RETENTION, extent, lines, pieces
+from harness.records import NEW_ID, renamed
+
+UPLOAD = 'test ! -e down && echo "$1" >>uploaded'
+
+
+class Pieces(archive.Case):
+    @harness.part("ci")
+    def test_each_run_copies_what_is_new_and_stores_the_position(self):
+        made = self.one_node()
+        self.write(made)
+        self.assertEqual((pieces(self.archive), self.position(made)), ([], 0))
+        for batch in (["a"], ["b", "c"], [], ["d", "e", "f"], ["g"]):
+            made.append(batch, "--atomic")
+            self.write(made)
+        self.assertEqual([extent(piece) for piece in pieces(self.archive)],
+                         [(0, 1), (1, 3), (3, 6), (6, 7)])
+        made.append(["h", "i"])
+        self.write(made)
+        made.append(["j"])
+        self.write(made)
+        self.assertEqual(self.position(made), 10)
+        self.assertEqual(self.records(self.read("--json")), self.records(made.read("--json")))
+        self.assert_exit(thole("backup", "--verify", self.archive), 0)
+
+    def test_a_piece_ends_at_its_size_and_begins_with_the_batch_before(self):
+        made = self.one_node()
+        made.append(lines(5))
+        for _ in range(3):
+            made.append(lines(4), "--atomic")
+        self.write(made, "--piece-size", "3 KiB")
+        self.assertEqual([extent(piece) for piece in pieces(self.archive)],
+                         [(0, 3), (2, 5), (4, 9), (5, 13), (9, 17)])
+        self.assertEqual(self.read(), made.read())
+
+    def test_large_batches_are_archived_whole(self):
+        made = self.one_node(size="32MiB")
+        for _ in range(3):
+            made.append([b"x" * 900000, b"y" * 200000], "--atomic")
+            self.write(made)
+        self.assertEqual(self.records(self.read("--json")), self.records(made.read("--json")))
+
+    def test_a_second_archiver_is_refused_even_if_all_files_were_deleted(self):
+        made = self.one_node()
+        made.append(["a"])
+        self.archiver(made)
+        self.wait_position(made, 1)
+        for entry in pathlib.Path(self.archive).iterdir():
+            shutil.rmtree(entry)
+        self.write(made, "--position", "other", code=3, says=["another archiver"])
+
+    def test_an_archiver_ends_when_its_folder_is_replaced(self):
+        made = self.one_node()
+        process = self.archiver(made)
+        self.wait_position(made, 0)
+        os.rename(self.archive, self.path("moved"))
+        self.assertEqual(self.finished(process).returncode, 1)
+
+    def test_a_new_folder_continues_at_the_position_with_a_joint(self):
+        made = self.one_node()
+        made.append(["a"])
+        made.append(list("bcdefgh"), "--atomic")
+        self.write(made)
+        made.append(["i"])
+        self.write(made, folder=self.path("new"))
+        self.assertEqual([extent(piece) for piece in pieces(self.path("new"))], [(1, 9)])
+        self.assertEqual(self.read(sources=[self.archive, self.path("new")]), made.read())
+
+    def test_the_position_returns_when_the_newest_piece_is_lost(self):
+        made = self.one_node()
+        expected = self.fill(made, 2)
+        newest = pieces(self.archive)[-1]
+        newest.write_bytes(newest.read_bytes()[:-1])
+        self.write(made, code=1, says=[newest.name, "damaged"])
+        newest.unlink()
+        self.write(made, "--then", "false", code=1)
+        self.assertEqual(self.position(made), 1000)
+        self.assertEqual(self.read(), expected)
+
+    def test_a_full_disk_leaves_whole_pieces_and_the_archiver_goes_on_after_it(self):
+        made = self.one_node()
+        expected = self.fill(made, 1)
+        process = self.archiver(made, restore_signals=False)  # Python ignores SIGXFSZ.
+        resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (100000, resource.RLIM_INFINITY))
+        expected += [b"x" * 200000]
+        made.append(expected[-1:])
+        wait_for(lambda: "cannot write" in self.said(), "a write has failed", self.said)
+        self.assertEqual((self.position(made), self.read()), (1000, expected[:1000]))
+        resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        self.wait_position(made, 1001)
+        self.assertEqual(self.read(), expected)
+
+    def test_an_archiver_outlasts_an_outage_also_at_its_start(self):
+        made = self.one_node()
+        made.append(["a"])
+        made.stop()
+        self.write(made, "--timeout", "200ms", code=4)
+        self.archiver(made, "--timeout", "1s")
+        wait_for(lambda: "Trying on" in self.said(), "the archiver has failed")
+        made.start()
+        self.wait_position(made, 1)
+
+
+class Then(archive.Case):
+    def uploaded(self):
+        return pathlib.Path(self.path("uploaded")).read_text(encoding="utf-8").splitlines()
+
+    def test_the_command_gets_the_path_as_an_argument_in_each_spelling(self):
+        made = self.one_node()
+        script = pathlib.Path(self.path("my upload"))
+        script.write_text('#!/bin/sh\ntest $# = 1 && cp "$1" copies\n', encoding="ascii")
+        script.chmod(0o755)
+        os.mkdir(self.path("copies"))
+        for command in ("cp -t copies\n", 'cp "$1" copies', str(script), "'./my upload'"):
+            made.append(["a", "b"])
+            self.write(made, "--then", command)
+        self.assertEqual(self.read(sources=["copies/"]), made.read())
+        self.write(made, "--then", " ", code=2)
+
+    def test_pieces_go_on_while_the_command_fails_and_the_position_waits(self):
+        made = self.one_node()
+        down = pathlib.Path(self.path("down"))
+        down.touch()
+        for turn in range(1, 4):
+            process = self.archiver(made, "--then", UPLOAD)
+            made.append(["a", "b"])
+            wait_for(lambda end=2 * turn: end in [extent(one)[1] for one in pieces(self.archive)],
+                     "there is a further piece", self.said)
+            wait_for(lambda: "--then has failed" in self.said(), "the archiver reports it")
+            self.assertEqual(self.position(made), 0)
+            if turn < 3:
+                process.kill()
+                process.wait()
+        down.unlink()
+        self.wait_position(made, 6)
+        self.assertEqual(self.uploaded(), [str(piece) for piece in pieces(self.archive)])
+
+    def test_pieces_go_on_while_the_command_hangs(self):
+        made = self.one_node()
+        made.append(["a", "b"])
+        self.archiver(made, "--then", "touch began; exec tail -f /dev/null")
+        wait_for(lambda: os.path.exists(self.path("began")), "the command runs", self.said)
+        made.append(["c"])
+        wait_for(lambda: len(pieces(self.archive)) == 2, "there is a second piece", self.said)
+        self.assertEqual(self.position(made), 0)
+
+    def test_a_piece_that_is_deleted_before_its_command_is_copied_again(self):
+        made = self.one_node()
+        expected = self.fill(made, 1)
+        for _ in range(3):
+            expected += [b"a", b"b"]
+            made.append(expected[-2:])
+            self.write(made, "--then", "false", code=1, says=["--then has failed"])
+        pieces(self.archive)[2].unlink()
+        self.write(made, "--then", UPLOAD)
+        self.assertEqual(self.read(sources=self.uploaded()), expected[999:])
+
+    def test_the_position_waits_for_records_that_neither_a_piece_nor_the_log_has(self):
+        made = self.one_node(**RETENTION)
+        for _ in range(6):
+            made.append(lines(1000))
+            self.write(made, "--then", "false", code=1)
+        self.wait_trimmed(made, 0)
+        pieces(self.archive)[0].unlink()
+        self.write(made, "--then", UPLOAD, code=4, says=["offset 0 to before 999"])
+        self.assertEqual(self.position(made), 0)
+        self.write(made, "--then", UPLOAD, "--accept-gap")
+        self.assertEqual((self.position(made), len(self.uploaded())), (6000, 5))
+
+    def test_a_command_may_move_the_pieces_away(self):
+        made = self.one_node()
+        os.mkdir(self.path("moved"))
+        expected = self.fill(made, 3, "--then", "mv -n -t moved")
+        self.assertEqual(self.read(sources=["moved"]), expected)
+        self.reformat(made)
+        made.append(["other"])
+        self.write(made, "--then", "mv -t moved", code=1, says=["another history"])
+
+
+class History(archive.Case):
+    def assert_refused(self, made, *says):
+        before = pieces(self.archive)
+        self.write(made, "--accept-gap", "--then", "touch ran", code=1,
+                   says=["another history", *says])
+        self.assertEqual((pieces(self.archive), self.position(made)), (before, None))
+        self.assertFalse(os.path.exists(self.path("ran")))
+
+    def test_a_cluster_that_was_formatted_anew_is_refused_at_any_length(self):
+        made = self.one_node(**RETENTION)
+        expected = self.fill(made, 1)
+        self.reformat(made)
+        self.assert_refused(made, "ends at 0")
+        made.append(expected)
+        self.assert_refused(made, "offset 999")
+        made.append(lines(6000))
+        self.wait_trimmed(made, 1000)
+        self.assert_refused(made)
+
+    def test_a_running_archiver_notices_a_cluster_that_was_formatted_anew(self):
+        made = self.one_node()
+        made.append(["a", "b"])
+        process = self.archiver(made)
+        self.wait_position(made, 2)
+        self.reformat(made)
+        made.append(["a", "b", "c"])
+        self.assertEqual(self.finished(process).returncode, 1)
+        self.assertEqual(self.read(), [b"a", b"b"])
+
+    def test_a_restored_cluster_gets_a_new_folder_and_both_are_read_in_order(self):
+        made = self.one_node()
+        made.append(["a", "b", "c", "lost"])
+        self.write(made)
+        self.read("--from", 1, "--before", 3, "--output", "cut.bak")
+        new = renamed(self.cluster(1, groups=1))
+        self.assert_exit(thole("restore", "-c", new.path, self.path("cut.bak")), 0)
+        new.start()
+        new.append(["d", "e"])
+        self.assert_refused(new, NEW_ID)
+        self.write(new, folder=self.path("new"))
+        self.assertEqual(b"".join(self.read(sources=[self.archive, "new"])), b"abcde")
+        self.assertEqual(b"".join(new.read("--archive", self.archive)), b"abcde")
+        self.read("--from", 3, "--output", "late.bak", sources=["new"])
+        self.assertEqual(self.read(sources=[self.archive, "late.bak"], code=1,
+                                   says=["another history"]), [b"a", b"b", b"c"])
+
+    def test_a_gap_is_named_and_needs_to_be_accepted(self):
+        made = self.one_node(**RETENTION)
+        expected = self.fill(made, 1) + lines(6000, "later")
+        made.append(expected[1000:])
+        self.wait_trimmed(made, 4000)
+        self.write(made, code=1, says=["offset 1000 to before", "--accept-gap"])
+        self.assertEqual(self.position(made), 1000)
+        self.write(made, "--accept-gap", says=["offset 1000 to before"])
+        self.write(made)
+        start = extent(pieces(self.archive)[1])[0]
+        gap = f"offset 1000 to before {start}"
+        self.assertEqual(self.read(code=1, says=[gap]), expected[:1000])
+        self.assertEqual(self.read("--from", start), expected[start:])
+        self.assertEqual(self.read("--before", 1000), expected[:1000])
+        self.assert_exit(thole("backup", "--verify", self.archive), 1, gap)
+
+    def test_a_new_archive_of_an_empty_log_has_a_gap_if_its_first_records_are_trimmed(self):
+        made = self.one_node(**RETENTION)
+        process = self.archiver(made)
+        self.wait_position(made, 0)
+        process.send_signal(signal.SIGSTOP)
+        made.append(lines(6000))
+        self.wait_trimmed(made, 0)
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(self.finished(process).returncode, 1)
+        self.assertIn("offset 0 to before", self.said())
+
+    def test_an_age_may_trim_the_joint_of_a_quiet_log(self):
+        made = self.one_node(storage="retention_age = 2s\n")
+        process = self.archiver(made)
+        self.wait_position(made, 0)
+        made.append(["a", "b"])
+        self.wait_position(made, 2)
+        process.kill()
+        self.wait_trimmed(made, 1)
+        self.write(made)
+        self.archiver(made)
+        made.append(["c"])
+        self.wait_position(made, 3)
+        self.assertEqual(self.read(), [b"a", b"b", b"c"])
+        self.assertEqual(made.read("--archive", self.archive), [b"a", b"b", b"c"])
+
+
+class Groups(archive.Case):
+    def test_all_groups_are_archived_and_restored_also_one_without_records(self):
+        made = self.one_node(groups=3)
+        os.mkdir(self.path("copies"))
+        made.group(0).append(["zero"])
+        made.group(2).append(["two", "more"])
+        self.write(made, "--then", "cp -t copies")
+        self.assertEqual([self.position(group) for group in made.groups], [1, 0, 2])
+        self.assertEqual([self.read("--group", group, sources=["copies"]) for group in range(3)],
+                         [[b"zero"], [], [b"two", b"more"]])
+        self.read(code=2, says=["--group"])
+        self.read("--before", 1, "--output", "cut.bak", code=2, says=["--group"])
+        self.read("--until", "+1min", "--output", "cut.bak")
+        self.assertEqual(self.read("--group", 2, sources=["cut.bak"]), [b"two", b"more"])
+        new = renamed(self.cluster(1, groups=3))
+        self.assert_exit(thole("restore", "-c", new.path, self.path("cut.bak")), 0)
+        made.append(["keyed"], "--group-by", "key")
+        made.group(1).append(["one"])
+        self.write(made)
+        self.assertEqual(self.read("--group-by", "key"), made.read("--group-by", "key"))
+        self.assert_exit(thole("backup", "--verify", self.archive), 0)
+        for piece in pathlib.Path(self.archive).rglob("*.2.bak"):
+            piece.unlink()
+        self.assert_exit(thole("backup", "--verify", self.archive), 1, "group 2")
+
+    def test_a_file_that_lacks_groups_is_refused(self):
+        made = self.one_node(groups=2)
+        self.write(made.group(0), code=2, says=["2 groups"])
+
+    def test_a_gap_in_one_group_ends_the_archiver_after_the_others_are_copied(self):
+        made = self.one_node(groups=2, **RETENTION)
+        self.write(made)
+        made.group(0).append(["zero"])
+        made.group(1).append(lines(6000))
+        self.wait_trimmed(made.group(1), 0)
+        self.assertEqual(self.finished(self.archiver(made)).returncode, 1)
+        self.assertIn("group 1: thole: the records from offset 0", self.said())
+        self.assertEqual(self.read("--group", 0), [b"zero"])
+
+
+if __name__ == "__main__":
+    harness.main()
