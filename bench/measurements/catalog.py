@@ -5,9 +5,9 @@ import shutil
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from . import (built, bypass, catch_up, commands, crowd, curve, early, engine, failover, floor,
-               instrument, keys, library, model, overhead, peers, ports, python, rust, sites, start,
-               storm, switch, testpmd)
+from . import (archive, built, bypass, catch_up, commands, crowd, curve, early, engine, failover,
+               floor, instrument, keys, library, model, overhead, peers, ports, python, rust, sites,
+               start, storm, switch, testpmd)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -59,6 +59,8 @@ COMPARISONS = {
     "catch-up": Comparison("an empty learner, and a client beside it", catch_up.measure,
                            [built.LOAD]),
     "start": Comparison("the bytes that a node reads after a crash", start.measure, [built.LOAD]),
+    "archive": Comparison("the archiver beside a backup, beside a writer, and with many pieces",
+                          archive.measure, [built.LOAD], ["strace", "time"]),
     "idle": Comparison("the CPU time of idle nodes", overhead.measure_idle),
     "scrape": Comparison("a load with and without scrapes of the metrics", overhead.measure_scrape),
     "storm": Comparison("a client in a storm of invalid datagrams", storm.measure, [built.STORM],
