@@ -49,6 +49,7 @@ packages_part_tools=(
     cargo golang-go librust-tokio-dev
 )
 packages_part_peers=(
+    jq rclone zstd
     chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"
     "${packages_nats[@]}" "${packages_processes[@]}"
 )

@@ -29,14 +29,16 @@ thole_service = configure_file(
   configuration: {'bindir': get_option('prefix') / get_option('bindir')},
   install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
 )
-configure_file(
-  input: 'metrics.service.in', output: 'thole-metrics.service',
-  configuration: {'bindir': get_option('prefix') / get_option('bindir')},
-  install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
-)
+foreach name : ['archive', 'metrics']
+  configure_file(
+    input: name + '.service.in', output: 'thole-' + name + '.service',
+    configuration: {'bindir': get_option('prefix') / get_option('bindir')},
+    install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
+  )
+endforeach
 # Alert rules for Prometheus, and a dashboard for Grafana.
 install_subdir('monitoring', install_dir: datadir / 'thole', install_tag: 'monitoring')
-# The user of the nodes, and the folder of their logs.
+# The users of the nodes and of the archiver, and the folder of the logs.
 foreach kind : ['sysusers', 'tmpfiles']
   install_data(
     'thole.' + kind, rename: 'thole.conf',

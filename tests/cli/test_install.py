@@ -145,6 +145,7 @@ class Service(Installation):
     def test_systemd_finds_no_fault_in_the_services(self):
         self.verify("thole@.service")
         self.verify("thole-metrics.service")
+        self.verify("thole-archive.service")
 
     def verify(self, name):
         # The program stands in the scratch folder and not where the service will look for it.

@@ -304,6 +304,22 @@ class Packages(unittest.TestCase):
     def test_the_metrics_service_reaches_a_cluster_with_keys(self) -> None:
         self.assertIn("thole_seal_rx_plain_total", self.scrape(KEYS + CLUSTER).types)
 
+    def test_the_archive_service_copies_the_records_with_its_key(self) -> None:
+        self.boot(KEYS + CLUSTER + """
+            test "$(systemctl is-enabled thole-archive)" = disabled
+            cp metrics.keys archive.keys
+            settings=/run/systemd/system/thole-archive.service.d
+            mkdir -p $settings
+            sed -n 's/^#     //p' /lib/systemd/system/thole-archive.service >$settings/keys.conf
+            systemctl daemon-reload
+            seq 10 | thole append
+            systemctl start thole-archive
+            timeout 60 sh -c 'until [ "$(thole position archive)" = 10 ]; do sleep 1; done' ||
+                { journalctl --unit thole-archive; exit 1; }
+            test "$(thole archive read /var/lib/thole-archive)" = "$(seq 10)"
+            systemctl stop thole-archive
+            test "$(systemctl show --value --property Result thole-archive)" = success""")
+
     def test_an_upgrade_restarts_a_running_metrics_service_and_no_node(self) -> None:
         self.boot(CLUSTER + """
             pid() { systemctl show --value --property MainPID $1; }

@@ -150,7 +150,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} records that reader {{ $labels.reader }} needs are trimmed."
-          description: Get them from a backup, or use `thole position NAME --forget`.
+          description: >-
+            Get them with `thole read --from OFFSET --archive FOLDER`, which also takes a backup.
+            Or use `thole position NAME --forget`.
+
+      # It compares the archiver's position with the end that the log had two minutes ago.
+      - alert: TholeArchiveBehind
+        expr: |
+          max by (cluster_id, group, reader) (
+            thole_reader_offset{reader=~"archive(-.+)?"} offset 2m + thole_reader_lag_records offset 2m)
+          - max by (cluster_id, group, reader) (thole_reader_offset) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} records of group {{ $labels.group }} have waited two minutes for the archive."
+          description: See `journalctl -u thole-archive`. The archiver is down or slow, or its uploads fail.
 
       - alert: TholeCommitsSlow
         expr: |

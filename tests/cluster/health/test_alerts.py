@@ -88,6 +88,19 @@ class Alerts(cluster.Light):
              SILENT[1:]),
             ([series("cluster_available", [0, 0, 1] * 27)], ['alertname="TholeUnavailable"']))
 
+    def test_only_an_archiver_that_falls_behind_fires_its_alert(self):
+        def reader(name, offset_at, end_at):
+            return [series("reader_offset", map(offset_at, range(SAMPLES)), reader=name),
+                    series("reader_lag_records", [end_at(at) - offset_at(at)
+                                                  for at in range(SAMPLES)], reader=name)]
+        behind = ['alertname="TholeArchiveBehind"']
+        self.assert_fired(
+            (reader("archive", lambda at: 100 * at, lambda at: 100 * at + 200), []),
+            (reader("archive", lambda at: 7, lambda at: 7), []),
+            (reader("archive", lambda at: 7, lambda at: 8), behind),
+            (reader("archive-s3", lambda at: 50 * at, lambda at: 100 * at), behind),
+            (reader("billing", lambda at: 0, lambda at: 100 * at), []))
+
     def test_a_machine_that_dies_with_its_exporter_is_named(self):
         inputs = [series("node_up", [1] * 8 + ["stale"], node=3, instance="c"),
                   series("node_up", ALWAYS, node=1, instance="a"),

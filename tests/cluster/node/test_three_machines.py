@@ -15,22 +15,24 @@ FIREWALL = """table inet filter { chain input { type filter hook input priority 
     iif lo accept; ct state established,related accept; }; }"""
 STAND_INS = r"""
 apt() {
-    mkdir /etc/thole
+    mkdir /etc/thole /etc/tmpfiles.d
     cp "$PACKAGE/cluster.ini" /etc/thole
     echo thole:x:7001:7001::/var/lib/thole:/bin/false >>/etc/passwd
     echo thole:x:7001: >>/etc/group
     install -d -m 750 /var/lib/thole  # Like a new disk, it belongs to root.
 }
 scp() { local to=${!#}; cp "${@:1:$#-1}" "$HOSTS/${to/:/}"; }
-setting() { cat "${units[@]}" | sed -n "s|%i|$N|; s|%d|/var/lib|; s|@bindir@/||; s|^$1=||p"; }
+setting() { cat "${units[@]}" | sed -n "s|%i|$N|; s|%d|$credentials|; s|@bindir@/||; s|^$1=||p"; }
 systemctl() (
     case $* in
     daemon-reload) exit ;;
     "enable --now thole@$N") user=7001 units=("$PACKAGE/node.service.in") ;;
-    "enable --now thole-metrics")
-        user=61184 units=("$PACKAGE/metrics.service.in" /etc/systemd/system/$3.service.d/*.conf)
+    "enable --now thole-metrics" | "enable --now thole-archive")
+        user=$((61184 + $(ls /etc/systemd/system | wc -l))) credentials=/var/lib/$3.credentials
+        units=("$PACKAGE/${3#thole-}.service.in" /etc/systemd/system/$3.service.d/*.conf)
         credential=$(setting LoadCredential)
-        install -o $user -m 400 "${credential#*:}" "/var/lib/${credential%:*}" ;;
+        install -D -o $user -m 400 "${credential#*:}" "$credentials/${credential%:*}"
+        for state in $(setting StateDirectory); do install -d -o $user "/var/lib/$state"; done ;;
     *) exit 1 ;;
     esac
     cd /
@@ -62,7 +64,7 @@ class ThreeMachines(harness.Case):
             "env", "-i", "PATH=/var/lib/bin:/usr/sbin:/usr/bin", f"N={number}",
             f"HOSTS={self.folder}", f"PACKAGE={harness.REPOSITORY}/engine/package"])
 
-    def test_the_recipe_leads_to_a_cluster_with_keys_a_retention_and_metrics(self):
+    def test_the_recipe_leads_to_a_cluster_with_keys_a_retention_metrics_and_an_archive(self):
         network.need()
         harness.need_io_uring()
         self.net = network.Network(["n1", "n2", "n3"])
@@ -84,6 +86,9 @@ class ThreeMachines(harness.Case):
                                   place=self.net["n2"]).stdout, "another host gets the metrics"))
         self.assertEqual(samples.by("node", "log_retention_bytes"), dict.fromkeys("123", 8 << 20))
         self.assertEqual(samples.by("node", "seal_rx_plain_total"), dict.fromkeys("123", 0))
+        harness.wait_for(lambda: harness.thole("archive", "read", "/var/lib/thole-archive",
+                                               program="thole", place=next(iter(shells))).stdout
+                         == "hello\n", "the archive has the record")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,97 @@
+"""Follows docs/operating/archive.md against SeaweedFS on loopback.
+
+Its program `weed` must be in PATH: `micromamba create -p DIR -c conda-forge seaweedfs`. The scratch
+folder stands in for /etc, and the test starts the archiver as the service would.
+"""
+import json
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+
+import harness
+from harness import archive, manual, thole, wait_for
+from harness.archive import lines, pieces
+from harness.records import renamed
+
+STAND_INS = "apt() { :; }; systemctl() { :; }\n"
+IDENTITIES = {"identities": [{
+    "name": "thole", "actions": ["Admin", "Read", "Write", "List"],
+    "credentials": [{"accessKey": "ACCESS_KEY", "secretKey": "SECRET_KEY"}]}]}
+
+
+class ObjectStore(archive.Case):
+    def start_store(self):
+        ports = [f"-{name}={port}" for name, port in zip(
+            ["s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port",
+             "volume.port.grpc", "filer.port", "filer.port.grpc"], self.ports)]
+        with open(self.path("store.log"), "a", encoding="utf-8") as log:
+            store = self.background(
+                "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=store", "-s3",
+                "-s3.config=identities.json", "-master.volumeSizeLimitMB=64", "-volume.max=100",
+                "-master.telemetry=false", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock",
+                "-filer.localSocket=filer.sock", *ports, program="weed", stdout=log, stderr=log)
+        wait_for(lambda: subprocess.run(
+            ["rclone", "lsd", "--retries=1", "--low-level-retries=1", "--s3-provider=Other",
+             f"--s3-endpoint={self.endpoint}", "--s3-access-key-id=ACCESS_KEY",
+             "--s3-secret-access-key=SECRET_KEY", ":s3:"], capture_output=True,
+            env=self.environment).returncode == 0,
+            "the store answers", pathlib.Path(self.path("store.log")).read_text)
+        return store
+
+    def follow(self, words):
+        """Run the recipe that has these words."""
+        text, = [one for one in manual.recipes("operating/archive.md") if words in one]
+        text = text.replace("/etc/", f"{self.folder}/etc/")
+        done = thole("-ec", STAND_INS + text.replace("https://s3.example.com", self.endpoint),
+                     program="bash", cwd=self.folder, env=self.environment)
+        self.assert_exit(done, 0)
+
+    def set_up(self):
+        harness.need_programs("weed", "rclone", "zstd", "jq")
+        self.ports = harness.free_ports(8)
+        self.endpoint = f"http://127.0.0.1:{self.ports[0]}"
+        self.environment = {
+            "HOME": self.folder, "RCLONE_CONFIG": self.path("etc", "thole", "rclone.conf"),
+            "PATH": f"{os.path.dirname(os.path.abspath(harness.THOLE))}:{os.environ['PATH']}"}
+        os.makedirs(self.path("etc", "thole"))
+        os.mkdir(self.path("store"))
+        pathlib.Path(self.path("identities.json")).write_text(json.dumps(IDENTITIES), "ascii")
+
+    def test_records_return_from_s3_after_its_outage_and_restore_to_before_a_bad_write(self):
+        self.set_up()
+        store = self.start_store()
+        self.follow("apt install")
+        settings = pathlib.Path(self.path("etc/systemd/system/thole-archive.service.d/s3.conf"))
+        options = shlex.split(re.search("OPTIONS=(.*)", settings.read_text("ascii"))[1])
+        made = self.one_node(size="16MiB", storage="retention = 8MiB\n")
+        self.archiver(made, *options, "--every", "300ms", env=self.environment)
+        for turn in range(1, 7):
+            made.append(lines(2000, turn))
+            if turn == 3:
+                wait_for(lambda: "--then has failed" in self.said(), "an upload fails", self.said)
+                self.assertEqual(self.position(made), 4000)
+                store = self.start_store()
+            self.wait_position(made, 2000 * turn)
+            if turn == 2:
+                store.kill()
+                store.wait()
+        bad = made.append(["DROP TABLE orders", "and more"], "--atomic")[0]
+        made.append(["later"])
+        self.wait_position(made, bad + 3)
+        records = self.records(self.read("--json"))
+        self.assertEqual(len(records), bad + 3)
+        self.follow("rclone copy")
+        self.assertEqual([piece.read_bytes() for piece in pieces(self.path("fetched"))],
+                         [piece.read_bytes() for piece in pieces(self.archive)])
+        new = renamed(self.cluster(1, groups=1, size="32MiB"))
+        pathlib.Path(self.path("new.ini")).write_text(
+            pathlib.Path(new.path).read_text("ascii").replace("= n1", f"= {new[1].data}"), "ascii")
+        self.follow("DROP TABLE")
+        new.start()
+        self.assertEqual(self.records(new.read("--json", "--linearizable")), records[:bad])
+
+
+if __name__ == "__main__":
+    harness.main()
