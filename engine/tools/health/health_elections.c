@@ -39,7 +39,7 @@ bool health_note_slow_votes(struct health *health, const struct health_nodes *no
 void health_warn_lifelines(struct health *health, const struct health_nodes *nodes)
 {
     static const char *const causes[LIFELINE_STATES] = {
-        [LIFELINE_OFF] = "--no-lifelines, `lifeline = off`, or a version before 0.7.0",
+        [LIFELINE_OFF] = "`lifeline = off`, `--lifeline off`, or a version before 0.7.0",
         [LIFELINE_OWN_ADDRESS] = ("the DPDK port has its own address: " OWN_ADDRESS_REMEDY),
         [LIFELINE_NO_LISTENER] = "cannot listen: see the node's messages",
         [LIFELINE_NO_CONNECTION] = "no connection to the leader: let firewalls and NATs pass TCP",
@@ -61,7 +61,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
         bool is_off = in[LIFELINE_OFF] != 0 && answer_has(nodes->leader, REPORT_lifeline);
         health->no_lifelines = in[LIFELINE_OWN_ADDRESS] != 0
                                    ? "the DPDK ports have their own addresses: " OWN_ADDRESS_REMEDY
-                               : is_off ? "--no-lifelines or `lifeline = off`"
+                               : is_off ? "`lifeline = off` or `--lifeline off`"
                                         : NULL;
         return;
     }

@@ -50,8 +50,7 @@ struct start {
     struct capture_file pcap; /* Its path is empty: no capture. */
     struct option_words eal;
     struct slow_disk slow;
-    bool no_lifelines;
-    const char *lifeline; /* NULL: that of the node's section. */
+    const char *lifeline; /* NULL: as the configuration says. */
     uint64_t name_wait_ns;
     bool has_name_wait;
     struct config *file;
@@ -126,14 +125,10 @@ static const struct option_row start_options[] = {
      OPTION_WITHIN(struct start, cpus, read_list, 0, CPU_SETSIZE - 1)},
     {"group", "LIST", "Run only these groups, such as 1 or 0,2-3 (all)",
      OPTION_WITHIN(struct start, groups, read_list, 0, GROUPS_MAX - 1)},
-    {"no-lifelines", NULL,
-     "Use no TCP port, as with `lifeline = off`, which programs before 0.7.0 refuse in a file. A "
-     "crash of the leader may then cost an election timeout",
-     OPTION_SWITCH(struct start, no_lifelines)},
-    {"lifeline", "IPV4[:PORT]",
-     "An address of the kernel for the lifelines, instead of `lifeline` in the node's section, "
-     "which programs before 0.8.0 refuse",
-     OPTION_TEXT(struct start, lifeline), .void_with = {"no-lifelines"}},
+    {"lifeline", "off|IPV4[:PORT]",
+     "Use no TCP port for lifelines, or this address of the kernel. It does what `lifeline` does "
+     "in the configuration, which older programs refuse",
+     OPTION_TEXT(struct start, lifeline)},
     {"name-wait", "DURATION",
      "How long to wait while the node's own host name is missing, or has an address that this "
      "machine lacks (40s; 0 in a service, which systemd starts again)",
@@ -208,15 +203,16 @@ static int choose_lifeline(const struct start *start, struct fault *fault)
 {
     struct config *file = start->file;
     struct config_node *self = &file->nodes[start->config.self - file->nodes];
-    file->has_lifeline = file->has_lifeline && !start->no_lifelines;
-    if (start->lifeline != NULL &&
-        !config_key_set(file, self, CONFIG_KEY_NODE_LIFELINE, start->lifeline)) {
+    if (start->lifeline == NULL) {
+        return 0;
+    }
+    if (!config_key_set(file, self, CONFIG_KEY_NODE_LIFELINE, start->lifeline) &&
+        !config_key_set(file, NULL, CONFIG_KEY_LIFELINE, start->lifeline)) {
         return fault_set(fault, FAULT_USAGE,
-                         "--lifeline: `%.64s` is not IPV4 or IPV4:PORT, e.g. 192.168.0.5; "
-                         "--no-lifelines turns them off",
+                         "--lifeline: `%.64s` is not on, off, IPV4 or IPV4:PORT, e.g. 192.168.0.5",
                          start->lifeline);
     }
-    return start->lifeline != NULL ? config_check_group_count(file, fault) : 0;
+    return config_check_group_count(file, fault);
 }
 
 static int choose_groups(struct start *start, struct fault *fault)

@@ -92,7 +92,7 @@ class Lifelines(cluster.Light):
         self.assertEqual(made.status()["nodes"][0]["term"], before["nodes"][0]["term"])
 
     def test_the_setting_and_the_flag_turn_the_listener_off(self):
-        for extra, flags in ("lifeline = Off\n", []), ("", ["--no-lifelines"]):
+        for extra, flags in ("lifeline = Off\n", []), ("", ["--lifeline", "off"]):
             made = self.cluster(groups=1, durability="memory", raft=cluster.HASTY, extra=extra)
             for node in made.nodes:
                 node.flags += flags
@@ -117,11 +117,10 @@ class Lifelines(cluster.Light):
         self.watched_leader(made)
 
     def test_a_follower_learns_the_address_of_a_leader_that_only_the_leader_knows(self):
-        made = self.cluster(groups=1, raft=cluster.HASTY, durability="memory")
+        made, _ = self.healthy(groups=1, raft=cluster.HASTY)
         port = port_of(made[1].address)
-        made[1].flags += ["--lifeline", "127.0.0.2"]
-        made[2].flags += ["--lifeline", "127.0.0.3"]
-        made.start()
+        made[1].stop()  # The reports from the cluster's first start are outdated now.
+        made[1].start("--lifeline", "127.0.0.2")
         made.wait_healthy()
         made.wait(lambda: thole("leader", "transfer", "1", "-c", made.path).returncode == 0 and
                   count_sockets(f"127.0.0.2:{port}", ESTABLISHED) == 2, "both followers connect")
