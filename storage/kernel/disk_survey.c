@@ -179,7 +179,11 @@ const char *disk_cache_text(const struct disk_device *device)
     case DURABILITY_UNKNOWN:
         return "unknown";
     case DURABILITY_WRITE:
-        return "write through: a write that is done is durable";
+        return device->durability.has_unflushed_virtio
+                   ? "unknown to a guest: virtio offers no flushes, so a write is durable only if "
+                     "the "
+                     "host makes it so"
+                   : "write through: a write that is done is durable";
     case DURABILITY_FUA:
         return "volatile, with FUA: a durable write is one request";
     case DURABILITY_FLUSH:

@@ -71,6 +71,13 @@ static enum cache virtio_cache(const char *disk)
     return features[VIRTIO_BLK_F_FLUSH] == '1' ? CACHE_VOLATILE : CACHE_NOT_VOLATILE;
 }
 
+static bool is_virtio_without_flushes(const char *disk)
+{
+    char features[2 * DURABILITY_NAME_BYTES];
+    file_read_line(features, sizeof features, "%s/device/features", disk);
+    return strlen(features) > VIRTIO_BLK_F_FLUSH && features[VIRTIO_BLK_F_FLUSH] == '0';
+}
+
 /* The disk's report when the kernel found it. If "temporary write through" was written to this
  * file, it looks like a report, too. */
 static enum cache scsi_cache(const char *disk)
@@ -223,6 +230,7 @@ static void disks_examine(struct durability *found, const char *root, const char
         uint32_t with_below = layers_add_below(layers, count, layer);
         if (with_below == count) {
             disk_count(found, layer, disk_means(layer, kernels_view));
+            found->has_unflushed_virtio |= is_virtio_without_flushes(layer->path);
         }
         count = with_below;
     }

@@ -36,6 +36,9 @@ struct durability {
     char option[FILESYSTEM_KIND_BYTES];
     char stopped_at[DURABILITY_NAME_BYTES]; /* NOTHING: the device that passes no flushes on. */
     bool ignores_fua; /* NOTHING: the kernel relies on FUA, and the disk ignores it. */
+    /* A virtio disk offers no flushes. By the standard it then has no volatile cache, but
+     * Firecracker offers none by default, although its writes stay in the host's memory. */
+    bool has_unflushed_virtio;
 };
 
 /* Examine the device `major`:`minor` and the filesystem mounted from it, or NULL. `root` is put

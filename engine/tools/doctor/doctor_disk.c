@@ -97,10 +97,12 @@ static void judge_cache(const struct doctor_facts *facts, struct doctor_rows *ro
         doctor_add_fault(rows, "write cache", required, &fault, "");
         return;
     }
-    bool noted = means != DURABILITY_WRITE && means != DURABILITY_FUA;
-    doctor_add(rows, "write cache", noted ? DOCTOR_NOTE : DOCTOR_OK, required, "%s%s",
-               disk_cache_text(device),
-               means == DURABILITY_NOTHING ? ", as the configuration says" : "");
+    bool is_unflushed = device->durability.has_unflushed_virtio;
+    bool noted = is_unflushed || (means != DURABILITY_WRITE && means != DURABILITY_FUA);
+    doctor_add(
+        rows, "write cache", noted ? DOCTOR_NOTE : DOCTOR_OK, required, "%s%s%s",
+        disk_cache_text(device), means == DURABILITY_NOTHING ? ", as the configuration says" : "",
+        is_unflushed ? ". A Firecracker drive is unsafe without `cache_type` Writeback" : "");
 }
 
 static void judge_device(const struct doctor_facts *facts, struct doctor_rows *rows)

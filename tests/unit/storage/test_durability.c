@@ -98,7 +98,13 @@ static void write_through_set_by_hand_does_not_make_a_cache_durable(void **state
         assert_int_equal(means(i, NULL), disks[i].means);
         bool lost = disks[i].means == DURABILITY_NOTHING;
         assert_string_equal(found.stopped_at, lost ? disks[i].disk : "");
+        assert_int_equal(found.has_unflushed_virtio, strcmp(disks[i].disk, "vdd") == 0);
     }
+    device_put("md0", 20, "write through\n", "0\n");
+    device_stack("md0", "vdd");
+    device_stack("md0", "vde");
+    assert_int_equal(means(20, NULL), DURABILITY_WRITE);
+    assert_true(found.has_unflushed_virtio);
 }
 
 static void nvme_of_qemu_is_refused_unless_its_cache_is_known_to_be_off(void **state)

@@ -377,7 +377,10 @@ static void cache_that_is_never_flushed_is_an_error_unless_protected(void **stat
     struct durability *durability = &facts.disk.device.durability;
     sound();
     expect(name, DOCTOR_OK, "");
-    durability->means = DURABILITY_FUA;
+    durability->has_unflushed_virtio = true;
+    expect(name, DOCTOR_NOTE, "");
+    assert_non_null(strstr(row_of(name)->current, "Writeback"));
+    *durability = (struct durability){.means = DURABILITY_FUA};
     expect(name, DOCTOR_OK, "");
     durability->means = DURABILITY_FLUSH;
     expect(name, DOCTOR_NOTE, "");
