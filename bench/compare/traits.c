@@ -233,7 +233,8 @@ static json_t *settings_of(const json_t *result)
     const json_t *nodes = input_at(result, "nodes");
     const json_t *config = input_at(result, "config");
     json_t *settings = json_object();
-    if (input_at(config, "log_size_bytes") != NULL) {
+    if (input_at(config, "log_size_bytes") != NULL &&
+        input_at(json_array_get(nodes, 0), "settings") == NULL) {
         set_number(settings, "size", input_at(config, "log_size_bytes"), units_exact_size);
         set_number(settings, "retention", input_at(config, "retention_bytes"), units_exact_size);
     }

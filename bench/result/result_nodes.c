@@ -1,8 +1,11 @@
 /* result_nodes.c: see result_nodes.h. */
 #include "bench/result/result_nodes.h"
 
+#include "engine/base/report/lifeline_state.h"
+#include "engine/base/text/units.h"
 #include "engine/config/config.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 const struct node_item_name node_fact_names[NODE_FACT_COUNT] = {
@@ -29,6 +32,64 @@ const struct node_item_name node_count_names[NODE_COUNT_COUNT] = {
     [NODE_PAUSES] = {"pauses", REPORT_loop_pauses},
     [NODE_PAUSE_NS] = {"pause_ns", REPORT_loop_pause_ns},
 };
+
+struct result_node_settings result_node_settings_of(const struct report *report,
+                                                    const struct config *file)
+{
+    struct result_node_settings settings = {
+        .are_reported = report_state(report, REPORT_setting_heartbeat_ns) == REPORT_PRESENT,
+        .has_lifeline = report_number(report, REPORT_lifeline) != LIFELINE_OFF,
+        .ring_bytes = report_number_or(report, REPORT_log_ring_bytes, 0),
+        .segment_bytes = report_number_or(report, REPORT_log_segment_bytes, file->segment_bytes),
+        .numbers = file->settings,
+    };
+    struct config_settings *numbers = &settings.numbers;
+    const struct {
+        enum report_item item;
+        uint64_t *number;
+    } items[] = {
+        {REPORT_log_retention_bytes, &numbers->retention_bytes},
+        {REPORT_setting_small_entries, &numbers->small_entries_per_s},
+        {REPORT_setting_election_min_ns, &numbers->election_min_ns},
+        {REPORT_setting_election_max_ns, &numbers->election_max_ns},
+        {REPORT_setting_heartbeat_ns, &numbers->heartbeat_ns},
+        {REPORT_setting_disk_stall_ns, &numbers->disk_stall_ns},
+        {REPORT_setting_catchup_bytes, &numbers->catchup_bytes_per_s},
+        {REPORT_setting_scrub_bytes, &numbers->scrub_bytes_per_s},
+        {REPORT_setting_scrub_every_ns, &numbers->scrub_every_ns},
+    };
+    for (size_t i = 0; i < sizeof items / sizeof items[0]; i++) {
+        *items[i].number = report_number_or(report, items[i].item, *items[i].number);
+    }
+    numbers->retention_age_ns = report_number_or(report, REPORT_log_age_ns, 0);
+    return settings;
+}
+
+json_t *result_node_settings_json(const struct result_node_settings *settings)
+{
+    static const enum config_key keys[] = {
+        CONFIG_KEY_SEGMENT,       CONFIG_KEY_RETENTION,  CONFIG_KEY_RETENTION_AGE,
+        CONFIG_KEY_SMALL_ENTRIES, CONFIG_KEY_ELECTION,   CONFIG_KEY_HEARTBEAT,
+        CONFIG_KEY_LIFELINE,      CONFIG_KEY_DISK_STALL, CONFIG_KEY_CATCHUP,
+        CONFIG_KEY_SCRUB,         CONFIG_KEY_SCRUB_EVERY};
+    char text[CONFIG_VALUE_BYTES];
+    struct config *config = calloc(1, sizeof *config);
+    ASSERT(config != NULL);
+    config->settings = settings->numbers;
+    config->segment_bytes = settings->segment_bytes;
+    config->has_lifeline = settings->has_lifeline;
+    json_t *object = json_object();
+    if (settings->ring_bytes != 0) {
+        json_object_set_new(object, "ring",
+                            json_string(units_exact_size(settings->ring_bytes, text)));
+    }
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        json_object_set_new(object, config_key_name(keys[i]),
+                            json_string(config_key_value(config, NULL, keys[i], text)));
+    }
+    free(config);
+    return object;
+}
 
 static bool have_one_device(const struct result_node *a, const struct result_node *b)
 {

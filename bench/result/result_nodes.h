@@ -5,8 +5,11 @@
 #define BENCH_RESULT_RESULT_NODES_H
 
 #include "bench/result/cost.h"
+#include "engine/config/settings.h"
 #include "engine/wire/report.h"
 #include "net/nic.h"
+
+#include <jansson.h>
 
 enum node_fact {
     NODE_VERSION,
@@ -42,6 +45,14 @@ struct node_item_name {
 extern const struct node_item_name node_fact_names[NODE_FACT_COUNT];
 extern const struct node_item_name node_count_names[NODE_COUNT_COUNT];
 
+struct result_node_settings {
+    bool are_reported; /* Otherwise the client's file stands in for those that the node lacks. */
+    bool has_lifeline;
+    uint64_t ring_bytes;
+    uint64_t segment_bytes;
+    struct config_settings numbers;
+};
+
 struct result_node {
     uint8_t id;
     struct nic_address address;
@@ -51,6 +62,7 @@ struct result_node {
     char facts[NODE_FACT_COUNT][STATS_TEXT_MAX + 1]; /* Printable ASCII; "": unknown. */
     uint32_t cpu_count;                              /* 0: unknown, as for the next. */
     uint32_t mtu;
+    struct result_node_settings settings; /* If it has answered. */
     const char *floor_port; /* The kind of port of the floor beside it; NULL: there is none. */
     struct cost_count counts[NODE_COUNT_COUNT];
     int64_t clock_offset_ns; /* Its wall clock minus the client's, ... */
@@ -61,6 +73,14 @@ struct result_nodes {
     uint32_t count; /* 0: the run measured no running nodes of thole. */
     struct result_node list[VOTERS_MAX];
 };
+
+/* Read a node's settings from its complete report. `file` is the client's configuration. */
+struct config;
+struct result_node_settings result_node_settings_of(const struct report *report,
+                                                    const struct config *file);
+
+/* Return them as they are written in a file, by key. The caller owns the object. */
+json_t *result_node_settings_json(const struct result_node_settings *settings);
 
 /* What the nodes run on; 0: a node did not say. */
 struct result_places {

@@ -192,6 +192,9 @@ static struct result_node describe_node(const struct cost_cluster *cost, uint32_
         node.counts[i] =
             growth(&cost->before.stats[place], &cost->after.stats[place], node_count_names[i].item);
     }
+    if (first->is_complete) {
+        node.settings = result_node_settings_of(first, cost->cluster);
+    }
     if (!first->is_complete) {
         node.absence = "did not answer";
     } else if (cost->after.asked_ns != 0 &&

@@ -389,6 +389,16 @@
       "Cache flushes of the device since boot, by any process; absent if the kernel does not " \
       "count them.")
 
+#define SETTING_ITEMS(X, WORD) \
+    X(setting, small_entries, NUMBER, "`small_entries`.", IN_EXTRA_LIST) \
+    X(setting, election_min_ns, NUMBER, "The shortest time of `election`.", IN_EXTRA_LIST) \
+    X(setting, election_max_ns, NUMBER, "The longest time of `election`.", IN_EXTRA_LIST) \
+    X(setting, heartbeat_ns, NUMBER, "`heartbeat`.", IN_EXTRA_LIST) \
+    X(setting, disk_stall_ns, NUMBER, "`disk_stall`.", IN_EXTRA_LIST) \
+    X(setting, catchup_bytes, NUMBER, "`catchup`, in bytes a second.", IN_EXTRA_LIST) \
+    X(setting, scrub_bytes, NUMBER, "`scrub`, in bytes a second.", IN_EXTRA_LIST) \
+    X(setting, scrub_every_ns, NUMBER, "`scrub_every`.", IN_EXTRA_LIST)
+
 #define RAFT_COUNTERS(X) \
     X(raft, elections_started, COUNTER, \
       "Elections in which this node was a candidate.", IN_EXTRA_LIST) \
@@ -448,7 +458,7 @@
 #define REPORT_TABLE(X, WORD) \
     FIRST_REPLY_FACTS(X, WORD) FURTHER_FACTS(X, WORD) PORT_COUNTERS(X) FRAME_COUNTERS(X) \
     REPLICA_COUNTERS(X) CAPTURE_COUNTERS(X) SEAL_COUNTERS(X) MACHINE_ITEMS(X, WORD) \
-    RAFT_COUNTERS(X)
+    RAFT_COUNTERS(X) SETTING_ITEMS(X, WORD)
 
 /* clang-format on */
 

@@ -34,6 +34,18 @@ static void add_log(const struct replica *r, struct report *report)
     }
 }
 
+static void add_settings(const struct config_settings *settings, struct report *report)
+{
+    report_set(report, REPORT_setting_small_entries, settings->small_entries_per_s);
+    report_set(report, REPORT_setting_election_min_ns, settings->election_min_ns);
+    report_set(report, REPORT_setting_election_max_ns, settings->election_max_ns);
+    report_set(report, REPORT_setting_heartbeat_ns, settings->heartbeat_ns);
+    report_set(report, REPORT_setting_disk_stall_ns, settings->disk_stall_ns);
+    report_set(report, REPORT_setting_catchup_bytes, settings->catchup_bytes_per_s);
+    report_set(report, REPORT_setting_scrub_bytes, settings->scrub_bytes_per_s);
+    report_set(report, REPORT_setting_scrub_every_ns, settings->scrub_every_ns);
+}
+
 static bool leads(const struct replica *r)
 {
     return r->opened && raft_is_leader(r->raft);
@@ -201,6 +213,7 @@ void replica_fill_report(struct replica *r, struct report *report)
     static const enum report_item of_raft[] = {RAFT_COUNTERS(REPORT_ID) REPORT_ITEMS};
     *report = r->config.host.report != NULL ? *r->config.host.report : (struct report){0};
     add_log(r, report);
+    add_settings(&r->config.settings, report);
     add_state(r, report);
     add_readers(r, report);
     add_peers(r, report);

@@ -37,8 +37,11 @@ class Nodes(Light):
         made, _ = self.healthy(size="256MiB")
         path = os.path.join(made.folder, "client.ini")  # As on a machine without the logs.
         with open(made.path, encoding="ascii") as config, open(path, "w", encoding="ascii") as out:
-            out.writelines(line for line in config if not line.startswith("data"))
-        self.bench(path)  # Its commits must not count in the next run.
+            out.writelines(line.replace("[storage]", "[storage]\nsmall_entries = 700")
+                           for line in config if not line.startswith("data"))
+        # Its commits must not count in the next run.
+        done = thole("bench", "run", "-c", path, "--duration", "1s", *LOAD)
+        self.assertNotIn("cannot read a log file", done.stderr)
         for duration in harness.longer_and_longer(1000):
             found = self.bench(path, *duration, "--out", os.path.join(self.folder, "run"))
             if found["latency_ns"]["service"]["p50"]:
@@ -48,6 +51,8 @@ class Nodes(Light):
         for node in found["nodes"]:
             self.assertEqual((node["version"], node["kernel"], node["port"], node["idle"]),
                              (found["tool"]["version"], platform.release(), "udp", "block"))
+            self.assertEqual((node["settings_reported"], node["settings"]["small_entries"]),
+                             (True, "0"), "not that of the client's file")
             self.assertEqual(node["cpus"], found["env"]["cpus"])
             self.assertGreater(min(node["cpu_ns"], node["busy_ns"], node["rx_bytes"]), 0)
             self.assertLessEqual(abs(node["clock_offset_ns"]), node["clock_error_ns"])
