@@ -22,6 +22,7 @@ python_tests += {
   'bench_peers_script': ['peers/test_script.py', ['ci']],
   'bench_peers_servers': ['peers/test_servers.py', ['peers'], {'depends': libraft_server}],
   'bench_processes': ['failover/test_processes.py', ['ci', 'asan', 'tsan']],
+  'bench_questions': ['report/test_questions.py', ['ci', 'asan']],
   'bench_readers': ['results/test_readers.py', ['ci', 'asan', 'tsan']],
   'bench_report': ['report/test_report.py', ['default', 'asan']],
   'bench_early': ['results/test_early.py', ['ci', 'asan']],
