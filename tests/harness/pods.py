@@ -18,7 +18,6 @@ class Case(cluster.Light):
     def pods(self, count=3, groups=2, **more):
         self.made = made = self.cluster(count, groups=groups, **more)
         keys.configure(made, keys.ALL)
-        self.hosts = os.path.join(made.folder, "hosts")
         self.start_count = 0
         self.publish()
         with open(os.path.join(made.folder, "nsswitch.conf"), "w", encoding="ascii") as out:
@@ -37,11 +36,11 @@ class Case(cluster.Light):
         self.list_nodes(min(count, 3))
         return made
 
-    def place(self, name):
-        script = ('mount --bind "$1/hosts" /etc/hosts && hostname "$2" && '
-                  'mount --bind "$1/nsswitch.conf" /etc/nsswitch.conf && shift 2 && exec "$@"')
+    def place(self, name, hosts="hosts"):
+        script = ('mount --bind "$1/$3" /etc/hosts && hostname "$2" && '
+                  'mount --bind "$1/nsswitch.conf" /etc/nsswitch.conf && shift 3 && exec "$@"')
         return Place([*harness.OWN_MOUNTS, "--uts", "sh", "-c", script, "sh", self.made.folder,
-                      name])
+                      name, hosts])
 
     def list_nodes(self, count, replace=("", "")):
         """Let the file list the first `count` nodes."""
@@ -51,19 +50,22 @@ class Case(cluster.Light):
             out.write(text.replace(*replace))
         self.made.write_group_files(self.made.path)
 
-    def publish(self):
+    def publish(self, hosts="hosts"):
         """The file keeps its length, so that no lookup finds it empty."""
-        with open(os.open(self.hosts, os.O_WRONLY | os.O_CREAT), "w", encoding="ascii") as out:
+        path = os.path.join(self.made.folder, hosts)
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT), "w", encoding="ascii") as out:
             out.write("".join(f"{node.address.split(':')[0]:15} pod-{node.number}.test\n"
                               for node in self.made.nodes if self.start_count > 0))
 
-    def start(self, *numbers):
-        """Start these pods on new addresses, and wait until they serve."""
+    def start(self, *numbers, hosts="hosts"):
+        """Start these pods on new addresses, and wait until they serve. With another file of
+        `hosts`, the other pods go on finding the old addresses."""
         for number in numbers:
             self.start_count += 1
             node = self.made[number]
+            node.place = self.place(f"pod-{number}", hosts)
             node.address = f"127.0.1.{self.start_count}:{node.address.split(':')[1]}"
-        self.publish()
+        self.publish(hosts)
         for node in (self.made[number] for number in numbers):
             with open(node.said_path, "w", encoding="utf-8") as said:
                 node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--",

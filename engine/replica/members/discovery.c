@@ -9,6 +9,8 @@
  *   cluster instead of beginning one.
  * - all nodes, when it has had no leader for long. It may have been removed.
  * - all other nodes, and each that sends to it, while it is the only voter (own_log.c).
+ * - its leader, while a peer with a host name may have moved. The leader may hear that peer long
+ *   before this node's name server knows the new address.
  * - a silent peer at each of its addresses, if these differ.
  * - a peer at each of its addresses, if a sealed frame with its id comes from another one.
  *
@@ -16,6 +18,9 @@
  * votes and acknowledgements count (engine/raft/senders.c).
  */
 #include "engine/replica/members/members_internal.h"
+
+/* Between two queries for the addresses at which the leader hears the peers. */
+#define ASK_LEADER_NS 100000000u
 
 static bool has_empty_log(const struct replica *r)
 {
@@ -114,6 +119,30 @@ static bool is_lost(const struct replica *r)
                : r->context.now_ns - r->members->discovery.led_ns > 2 * r->config.election_max_ns;
 }
 
+static bool wants_address(const struct replica *r, uint8_t peer)
+{
+    return r->members->addresses[peer].is_host && !replica_peer_is_heard(r, peer) &&
+           replica_may_have_moved(r, peer);
+}
+
+static uint32_t ask_leader(struct replica *r)
+{
+    uint8_t leader = r->context.leader;
+    uint64_t *leader_ns = &r->members->discovery.leader_ns;
+    if (leader == RAFT_NO_NODE || leader == r->config.self || r->context.now_ns < *leader_ns ||
+        replica_address_of(r, leader).port == 0) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        if (wants_address(r, r->context.peers[i].id)) {
+            *leader_ns = r->context.now_ns + ASK_LEADER_NS;
+            ask(r, leader, replica_address_of(r, leader));
+            return 1;
+        }
+    }
+    return 0;
+}
+
 uint32_t replica_discovery_poll(struct replica *r)
 {
     struct discovery *discovery = &r->members->discovery;
@@ -142,7 +171,7 @@ uint32_t replica_discovery_poll(struct replica *r)
         uint8_t node = r->context.peers[i].id;
         nodes |= lost || !replica_peer_is_heard(r, node) ? set_of(node) : 0;
     }
-    uint32_t count = 0;
+    uint32_t count = ask_leader(r);
     for (raft_set rest = nodes & ~set_of(r->config.self); rest != 0; rest &= rest - 1) {
         count += ask_everywhere(r, set_first(rest), lost ? 1 : 2);
     }
@@ -220,6 +249,20 @@ static void receive_report(struct replica *r, const struct wire_frame *reply)
     replica_peers_update(r);
 }
 
+/* The next round asks the peer there. Frames go there once it has answered. */
+static void note_heard_by_leader(struct replica *r, const struct wire_frame *reply)
+{
+    struct log_report report;
+    log_report_read(reply, &report);
+    for (uint32_t i = 0; i < report.reply->count; i++) {
+        const struct wire_member *member = &report.members[i];
+        if (member->is_working && member->port != 0 && member->id != r->config.self &&
+            wants_address(r, member->id)) {
+            r->members->addresses[member->id].reported = wire_member_address(member);
+        }
+    }
+}
+
 void replica_discovery_receive(struct replica *r,
                                const struct wire_frame *reply,
                                struct nic_address from)
@@ -234,6 +277,9 @@ void replica_discovery_receive(struct replica *r,
         const struct log_claim claim =
             log_claim_of(log_sender_of(&reply->header), &reply->members_reply);
         replica_note_learner(r, sender.id, &claim);
+        if (sender.id == r->context.leader) {
+            note_heard_by_leader(r, reply);
+        }
     }
 }
 

@@ -62,13 +62,15 @@ struct node_addresses {
     struct nic_address current;  /* Frames go here. */
     struct nic_address listed;   /* In the configuration file. */
     struct nic_address member;   /* In the replicated configuration, resolved. */
-    struct nic_address reported; /* By a node with a newer configuration. */
+    struct nic_address reported; /* By a node with a newer configuration, or by the leader. */
     uint32_t text_crc;           /* Of the replicated address as typed. */
     bool is_newer_than_file;     /* That text has changed since this node started. */
     bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
     bool is_own_host;            /* That text names this machine, by a loopback address. */
+    bool is_host;                /* That text names a host. */
     uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
-    /* When a frame last came from an unknown address, or a test of `current` failed; 0: never. */
+    /* When a frame last came from an unknown address, a test of `current` failed, or the node was
+     * added; 0: never since `current` was set. */
     uint64_t doubted_ns;
 };
 
@@ -87,6 +89,7 @@ struct discovery {
     bool was_led;              /* It has known a leader since it started. */
     uint64_t round_ns;         /* When the next round of queries is due. */
     uint64_t alone_ns;         /* When the only voter asks the other nodes next. */
+    uint64_t leader_ns;        /* When a follower may ask its leader for addresses again. */
     raft_set unanswered; /* Learners of the only voter that have not answered since it started. */
     struct learner_wait waits[NODE_ID_MAX + 1];
     uint64_t query_ns[NODE_ID_MAX + 1];  /* When an unknown sender may be queried again. */
@@ -172,6 +175,10 @@ void replica_note_learner(struct replica *r, uint8_t learner, const struct log_c
 void replica_keep_members(struct replica *r);
 
 /* peers.c */
+
+/* Whether the peer has no address, or one that was doubted while name servers may still be stale.
+ */
+bool replica_may_have_moved(const struct replica *r, uint8_t peer);
 
 /* Give each other member a stream, and no other node. */
 void replica_set_peers(struct replica *r, raft_set members, raft_set learners);

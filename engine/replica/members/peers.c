@@ -160,7 +160,9 @@ static void update_member_address(struct replica *r, uint8_t node, const char *t
         addresses->is_newer_than_file = r->opened;
         addresses->awaits_lookup = false;
         addresses->is_own_host = false;
+        addresses->is_host = false;
         if (!config_parse_address(text, &addresses->member)) {
+            addresses->is_host = text[0] != '\0';
             bool is_listed = is_listed_text(r, node, text);
             addresses->member = is_listed ? addresses->listed : (struct nic_address){0};
             addresses->awaits_lookup = !is_listed && text[0] != '\0';
@@ -169,6 +171,9 @@ static void update_member_address(struct replica *r, uint8_t node, const char *t
     if (addresses->current.port == 0 || is_bound_to_address(r, node) ||
         (is_added && r->opened && !replica_peer_is_heard(r, node))) {
         use_address(r, node, addresses->member);
+    }
+    if (is_added && addresses->is_host) {
+        addresses->doubted_ns = r->context.now_ns; /* The name server may not know it yet. */
     }
 }
 
@@ -351,6 +356,13 @@ static bool is_recent(const struct replica *r, uint64_t time_ns, uint64_t within
     return time_ns != 0 && r->context.now_ns - time_ns < within_ns;
 }
 
+bool replica_may_have_moved(const struct replica *r, uint8_t peer)
+{
+    const struct node_addresses *addresses = &r->members->addresses[peer];
+    return addresses->current.port == 0 ||
+           is_recent(r, addresses->doubted_ns, REPLICA_STALE_NAME_NS);
+}
+
 /* Followers seldom get a sign that another one has moved, but must know its address by the next
  * election. So they go on looking after one such sign. */
 enum replica_reach replica_reach(const struct replica *replica, uint8_t peer)
@@ -365,9 +377,8 @@ enum replica_reach replica_reach(const struct replica *replica, uint8_t peer)
         return REPLICA_DOUBTED;
     }
     bool is_peer = replica_peer_slot(replica, peer) < replica->context.peer_count;
-    bool has_moved = addresses->current.port == 0 ||
-                     is_recent(replica, addresses->doubted_ns, REPLICA_STALE_NAME_NS);
-    bool is_needed = leader == RAFT_NO_NODE || (is_peer && (leads || has_moved));
+    bool is_needed =
+        leader == RAFT_NO_NODE || (is_peer && (leads || replica_may_have_moved(replica, peer)));
     return is_needed ? REPLICA_LOST : REPLICA_UNPROVEN;
 }
 
@@ -376,6 +387,7 @@ void replica_move_peer(struct replica *replica, uint8_t peer, struct nic_address
     ASSERT(peer != replica->config.self);
     ASSERT(address.port != 0);
     replica->members->addresses[peer].listed = address;
+    replica->members->addresses[peer].reported = (struct nic_address){0};
     if (is_listed_text(replica, peer, member_text(replica, peer))) {
         replica->members->addresses[peer].member = address;
     }

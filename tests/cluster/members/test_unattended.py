@@ -66,6 +66,18 @@ class Unattended(pods.Case):
             self.assertEqual(group.read("--linearizable"), RECORDS)
         self.assert_records(3)
 
+    def test_the_leader_may_stop_before_the_name_server_knows_the_node_that_has_joined(self):
+        made = self.serving(groups=1)
+        leader = made.wait_healthy()["leader"]
+        new = leader % 3 + 1
+        self.lose_volumes(new)
+        self.start(new, hosts="own_hosts")
+        self.wait_ready(new)
+        self.assertEqual(self.run_in(new, "check", "--wait", "30s").returncode, 0)
+        made[leader].stop()
+        made.place = made[new].place
+        self.assertEqual(made.append([b"three"]), [2])
+
     def test_the_lost_log_of_one_group_joins(self):
         made = self.serving()
         before = self.members()
