@@ -16,6 +16,7 @@ This file has the names that most tests use. The other modules are imported by n
     network, ethernet        hosts in namespaces; nodes on Ethernet ports of their own
     card                     a NIC with several queues
     nat                      nodes that are each behind a NAT
+    sites                    two sites with a long link between them
     disks/                   damaged logs; slow and failing disks; loop devices
     platforms/               files and systems of other Debian releases
 """

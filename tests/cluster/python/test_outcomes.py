@@ -156,6 +156,15 @@ class Outcomes(OneNode):
         await check(*calls, log.tail().__anext__, log.tail().bounds, log.flush, log.session,
                     log.status, log.lease_left, lambda: log.lock("job").__aenter__())
 
+    @harness.part("ci")
+    def test_a_writer_beyond_the_numbers_of_its_session_learns_the_missing_ones(self):
+        self.client(session="orders").append(b"first")
+        log = self.client(session="orders")
+        log.set_first(10)
+        with self.assertRaisesRegex(thole.Refused, "numbers 2 to 9") as caught:
+            log.append(b"tenth")
+        self.assertEqual((caught.exception.reason, caught.exception.detail), ("gap", 2))
+
     def test_the_end_of_a_program_warns(self):
         for rest in "log.submit(b'x')", "kept = log.submit(b'x', expect=7); log.flush()":
             done = self.python(f"import sys, thole; log = thole.Client(sys.argv[1]); {rest}")

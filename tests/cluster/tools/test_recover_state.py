@@ -185,8 +185,34 @@ class Damage(State):
         self.assertEqual((summary["state"], self.sessions(new)),
                          ("partial", {"old": 2, "young": 2}))
 
+    def test_of_two_logs_that_end_alike_the_one_with_all_sessions_is_chosen(self):
+        old, _ = self.trimmed()
+        old.start()
+        last = old.append(["last"])[0]
+        old.stop()
+        file, snapshots = LogFile(old[1].data), snapshot_offsets(old[1].data)
+        self.damage(old, lambda entry: entry["record_count"] > 0 and entry["first_offset"] == last)
+        better = shutil.copytree(old[1].data, os.path.join(old.folder, "better"))
+        file.flip_at(*snapshots)
+        for survivors in ([better, old[1].data], [old[1].data, better]):
+            self.assertEqual(self.recovered(*survivors, "--accept-damage")[1]["state"], "whole")
 
+
+@harness.part("commands")
 class Formats(State):
+    def test_a_backup_that_is_cut_from_one_with_a_state_has_none(self):
+        old = self.one_node()
+        for line in "ab":
+            old.append([line], "--session", "orders")
+        old.stop()
+        whole, cut = (os.path.join(old.folder, name) for name in ("whole", "cut"))
+        self.on(old, "log", "backup", old[1].data, "--output", whole, "--with-state")
+        self.assertEqual(thole("archive", "read", whole).stdout, "a\nb\n")
+        self.assert_exit(thole("archive", "read", whole, "--before", "1", "--output", cut), 0)
+        self.assertLess(format_of(cut), STATE_FORMAT)
+        summary = json.loads(self.on(renamed(self.cluster(1)), "restore", cut, "--json"))
+        self.assertEqual((summary["end_offset"], summary["state"]), (1, "none"))
+
     def test_only_a_backup_with_a_state_has_the_new_format(self):
         old = self.one_node()
         old.append(["a"])
