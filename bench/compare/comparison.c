@@ -21,7 +21,7 @@ const char *side_name(enum side side)
 
 const char *comparison_noun(enum saved_kind kind)
 {
-    static const char *const nouns[SAVED_KINDS] = {"run", "sweep", "failover"};
+    static const char *const nouns[SAVED_KINDS] = {"run", "curve", "failover"};
     ASSERT(kind < SAVED_KINDS);
     return nouns[kind];
 }
@@ -207,7 +207,8 @@ static bool has_assumed_settings(const json_t *result)
     return has_assumed;
 }
 
-static void note_side(const struct saved_group *group, enum side side, json_t *notes)
+static void
+note_side(const struct saved_group *group, enum side side, const char *noun, json_t *notes)
 {
     struct {
         const char *subject;
@@ -244,8 +245,8 @@ static void note_side(const struct saved_group *group, enum side side, json_t *n
     for (uint32_t i = 0; i < DOUBT_COUNT; i++) {
         if (doubts[i].count > 0) {
             json_t *note =
-                json_sprintf("the %s of %s %s in %u of %u runs", doubts[i].subject, side_name(side),
-                             doubts[i].words, doubts[i].count, group->valid_count);
+                json_sprintf("the %s of %s %s in %u of %u %ss", doubts[i].subject, side_name(side),
+                             doubts[i].words, doubts[i].count, group->valid_count, noun);
             json_array_append_new(notes, note);
         }
     }
@@ -272,7 +273,7 @@ static void note_shared_runs(const struct pair *pair, json_t *notes)
     }
 }
 
-static json_t *make_notes(const struct pair *pair)
+static json_t *make_notes(const struct pair *pair, const char *noun)
 {
     json_t *notes = json_array();
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
@@ -304,7 +305,7 @@ static json_t *make_notes(const struct pair *pair)
         json_array_append_new(notes, unfair);
     }
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
-        note_side(pair->groups[side], side, notes);
+        note_side(pair->groups[side], side, noun, notes);
     }
     return notes;
 }
@@ -318,7 +319,7 @@ static void compare_sides(struct comparison *comparison)
             pair->differences[metric] = differ(pair, &metrics[metric]);
         }
         pair->b_is_invalid_more_often = b_is_invalid_more_often(pair);
-        pair->notes = make_notes(pair);
+        pair->notes = make_notes(pair, comparison_noun(comparison->kind));
     }
 }
 

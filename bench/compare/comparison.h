@@ -52,7 +52,7 @@ MUST_USE int comparisons_init(struct comparison comparisons[SAVED_KINDS],
                               struct fault *fault);
 void comparisons_fini(struct comparison comparisons[SAVED_KINDS]);
 
-/* What a comparison of this kind counts: "run", "sweep" or "failover". */
+/* What a comparison of this kind counts: "run", "curve" or "failover". */
 const char *comparison_noun(enum saved_kind kind);
 
 /* Whether both sides of the pair have a valid run. */

@@ -114,7 +114,9 @@ static json_t *obstacle(const struct condition *condition, const struct pair *pa
 {
     if (pair == NULL) {
         return json_sprintf("%s needs %ss on both sides", condition->metric->name,
-                            comparison_noun(condition->metric->kind));
+                            condition->metric->kind == SAVED_SWEEP
+                                ? "sweep"
+                                : comparison_noun(condition->metric->kind));
     }
     const struct difference *difference = &pair->differences[condition->metric - metrics];
     bool needs_a = condition->kind != CONDITION_VALUE;
