@@ -86,12 +86,13 @@ function failoverCard({path, content: failover}, index) {
     ];
     return card(`failover-${index + 1}`, "Failover: time without commits", caption,
         element("h3", failoverSystem(failover)), outageTable(failover),
-        table(["repetitions", "acknowledged", "lost", "duplicated", "pauses of the machine",
-            "longest pause", "valid"], [row], 0),
         failover.valid ? null
             : element("p.alert", `INVALID: ${failover.invalid_reasons.join("; ")}`),
         failover.times_trusted === false
             ? element("p.alert.mild", "Times are NOT TRUSTED: they include pauses of the machine.")
             : null,
-        outagePlot(repetitions), folded(path, failover));
+        outagePlot(repetitions),
+        table(["repetitions", "acknowledged", "lost", "duplicated", "pauses of the machine",
+            "longest pause", "valid"], [row], 0),
+        folded(path, failover));
 }
