@@ -61,6 +61,8 @@ BEFORE = {
     "member move": "cluster; stop 2; sed s/10.0.0.2/db2.example/ cluster.ini >moved.ini; "
                    "start 2 moved.ini",
     "restore": "cluster; thole backup -c cluster.ini --output cluster.bak; stop 1 2 3",
+    "archive write": "cluster; cp report.sh upload",
+    "archive read": "cluster; thole archive write -c cluster.ini archive",
     "log |recover": "cluster; stop 1 2 3",
     "report": "runs runs/thole runs/etcd",
     "compare": "runs before after main branch",
@@ -69,7 +71,7 @@ BEFORE = {
     "lab resume": "thole lab up; thole lab pause 2",
     "lab ": "thole lab up",
 }
-SERVES = r"thole (start|floor serve)|--listen| -f$"  # Until a signal ends it.
+SERVES = r"thole (start|floor serve)|--listen|--every| -f$"  # Until a signal ends it.
 JUDGES = r"thole (demo|doctor|bench)"  # A busy machine may get a bad verdict.
 # Flags behind an example, which make it shorter.
 SHORTER = {

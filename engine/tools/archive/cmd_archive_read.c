@@ -318,7 +318,7 @@ const struct command command_archive_read = {
         "\vExit codes: 0 done; 1 records are missing, or a piece is damaged or of another history; "
         "3 cannot read or write, or FILE holds a backup that reaches further.\n\n"
         "Examples:\n  thole archive read archive --from 100 --count 10 --json\n"
-        "  thole archive read archive --since 9am --until 14:30 --output cut.bak",
+        "  thole archive read archive --since 1h --before 5000 --output cut.bak",
     .options = read_options,
     .arguments = &(struct archive_read){.reader.before = UINT64_MAX, .count = UINT64_MAX},
     .check = check_flags,

@@ -232,6 +232,26 @@ class History(archive.Case):
         self.assertEqual(self.read(sources=[self.archive, "late.bak"], code=1,
                                    says=["another history"]), [b"a", b"b", b"c"])
 
+    def test_a_recovery_that_lacks_archived_records_replaces_them_in_a_read(self):
+        made = self.one_node()
+        made.append(["a", "b"], "--session", "orders")
+        self.write(made)
+        made.stop()
+        shutil.copytree(made[1].data, self.path("survivor"))
+        made.start()
+        made.append(["lost", "too"])
+        self.write(made)
+        new = renamed(self.cluster(1, groups=1))
+        self.assert_exit(thole("recover", "-c", new.path, "survivor", cwd=self.folder), 0)
+        self.assertEqual(self.read(sources=["recovered.bak"]), [b"a", b"b"])
+        self.read("--output", "cut.bak", sources=["recovered.bak"])
+        self.assertNotIn(b"orders", pathlib.Path(self.path("cut.bak")).read_bytes())
+        new.start()
+        new.append(["c", "d", "e"])
+        self.write(new, code=1, says=["another history"])
+        self.write(new, folder="new")
+        self.assertEqual(b"".join(self.read(sources=[self.archive, "new"])), b"abcde")
+
     def test_a_gap_is_named_and_needs_to_be_accepted(self):
         made = self.one_node(**RETENTION)
         expected = self.fill(made, 1) + lines(6000, "later")
