@@ -66,11 +66,15 @@ void sessions_restate(const struct sessions *sessions,
     }
 }
 
-uint64_t sessions_restated_bytes(const struct sessions *sessions)
+uint64_t sessions_restated_bytes_of(uint32_t count)
 {
-    uint32_t count = session_table_count(sessions->tail);
     uint32_t entries = count == 0 ? 0 : (count - 1) / SESSIONS_RESTATED_MAX;
     return (uint64_t)entries * SESSIONS_RESTATED_ENTRY_BYTES;
+}
+
+uint64_t sessions_restated_bytes(const struct sessions *sessions)
+{
+    return sessions_restated_bytes_of(session_table_count(sessions->tail));
 }
 
 uint64_t sessions_reserve_bytes(const struct sessions *sessions)

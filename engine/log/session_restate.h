@@ -46,6 +46,9 @@ void sessions_restate(const struct sessions *sessions,
 uint64_t sessions_restated_bytes(const struct sessions *sessions);
 uint64_t sessions_reserve_bytes(const struct sessions *sessions);
 
+/* sessions_restated_bytes() for this many sessions. */
+uint64_t sessions_restated_bytes_of(uint32_t count);
+
 /* Whether a log of this size can begin to trim a segment with all sessions restated, and then still
  * has room. Otherwise its leader would trim and restate without end. This holds for every log that
  * limited the number of sessions. */

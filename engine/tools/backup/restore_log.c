@@ -263,11 +263,18 @@ static void check_cluster(const struct restore *restore, struct fault *fault)
     }
 }
 
+/* The entries, and the room that the leader keeps free to restate their sessions. */
+static uint64_t occupied_bytes(const struct restore *restore)
+{
+    uint32_t count = restore->start_position == 0 ? restore->reader.state.header.session_count : 0;
+    return restore->log_bytes + sessions_restated_bytes_of(count);
+}
+
 /* Which `size` leaves room for appends behind the records. */
 static const char *advise_size(const struct restore *restore, char advice[ADVICE_BYTES])
 {
     char size[UNITS_TEXT_BYTES];
-    uint64_t size_bytes = config_size_for(restore->config, restore->log_bytes);
+    uint64_t size_bytes = config_size_for(restore->config, occupied_bytes(restore));
     if (size_bytes <= restore->config->size_bytes) {
         return "increase `size` and `segment` in [storage]";
     }
@@ -324,7 +331,7 @@ static void check_room(const struct restore *restore, uint64_t largest_bytes, st
                 "thole: the records take %s, so `retention = %s` may trim the oldest ones as soon "
                 "as the cluster starts. To keep them, increase it or leave it out before that\n",
                 needed, units_exact_size(config->retention_bytes, room));
-    } else if (restore->log_bytes + PAGE_BYTES > room_bytes) { /* With the first leader's no-op. */
+    } else if (occupied_bytes(restore) + PAGE_BYTES > room_bytes) { /* With a leader's no-op. */
         fprintf(stderr,
                 "thole: the records fill the log, so the cluster will refuse appends. Set "
                 "`retention`, or remove the new logs, %s, and repeat this command\n",

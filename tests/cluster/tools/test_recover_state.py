@@ -3,6 +3,7 @@ import json
 import os
 import shutil
 import struct
+import time
 from pathlib import Path
 
 import harness
@@ -18,6 +19,25 @@ SHOW_TOKEN = ["--", "printenv", "THOLE_LOCK_TOKEN"]
 def format_of(path):
     with open(path, "rb") as file:
         return struct.unpack("<8xH", file.read(10))[0]
+
+
+def write_largest_state(path, record_count):
+    """Write a backup by docs/reference/disk-format.md, with 10,000 sessions of 12 runs each."""
+    def sealed(data):
+        return data + struct.pack("<I", harness.crc32c(data))
+    body = struct.pack("<Q", time.time_ns()) + bytes(60000)
+    body_crc = harness.crc32c(body)
+    names = [b"w%d" % number for number in range(10000)]
+    sessions = b"".join(struct.pack("<4QIBB2x40s", number, 2**64 - 1, 13, 1, 1, len(name), 12, name)
+                        + struct.pack("<QI", 0, 1) * 12 for number, name in enumerate(names, 1))
+    data = b"".join([
+        sealed(struct.pack("<8sHBB4x3Q20x", b"THBACKUP", STATE_FORMAT, 1, 6, 7, 0, record_count)),
+        *(sealed(struct.pack("<4sIQI", b"THRC", 60000, offset, body_crc)) + body
+          for offset in range(record_count)),
+        struct.pack("<8s4I", b"THCLIENT", 0, len(names), len(sessions), 0), sessions])
+    Path(path).write_bytes(data + sealed(struct.pack(
+        "<8s3Q8xI", b"THBACKED", record_count, record_count * 60000, len(data),
+        harness.crc32c(data))))
 
 
 class State(records.Level):
@@ -246,6 +266,16 @@ class Limits(State):
         self.on(new, "trim", "--before", summary["end_offset"])
         self.assertEqual(new.append(["last"]), [summary["end_offset"]])
         self.assertEqual(self.sessions(new), names)
+
+    def test_the_largest_state_is_restored_and_its_reserve_counts_towards_a_full_log(self):
+        new = self.cluster(1, size="16MiB")
+        write_largest_state(self.path("largest"), 160)
+        self.on(new, "restore", self.path("largest"), says=["fill the log"])
+        new.start()
+        new.wait_full()
+        self.on(new, "trim", "--before", 160)
+        self.assertEqual(new.append(["a"], "--session", "w9999", "--first", 13), [160])
+        self.assertEqual(len(self.sessions(new)), 10000)
 
     def test_a_log_that_is_too_small_for_the_sessions_is_refused(self):
         old = self.one_node(size="32MiB")
