@@ -17,7 +17,8 @@
 
 #define STALL_RATIO     10u /* To the median write. */
 #define STALL_MIN_NS    5000000u
-#define STALL_SHARE_MIN 0.005 /* Of the records, that long writes must have met. */
+#define CROWDED_NS      20000000u /* Below it, a node that pauses has most likely waited for a CPU. */
+#define STALL_SHARE_MIN 0.005     /* Of the records, that long writes must have met. */
 
 const char *const stages_titles[STAGE_COUNT] = {
     [STAGE_RECEIVE] = "received -> sealed",
@@ -135,29 +136,45 @@ static bool has_node_paused(const struct result_nodes *nodes, uint64_t for_ns)
     return has_paused;
 }
 
-/* The kernel can also block a write in the call that submits it. */
+/* Copy the writes that can have held up this stage. A much longer one was that of a minority. The
+ * kernel can also block a write in the call that submits it. */
+static void select_writes(const struct result *result,
+                          const struct histogram *writes,
+                          enum replica_stage stage,
+                          struct histogram *selected)
+{
+    const struct histogram *entries = &result->stages[stage];
+    *selected = stage == STAGE_SUBMIT && entries->max > 2 * writes->max ? *entries : *writes;
+    for (uint32_t i = histogram_counter(2 * entries->max) + 1; i < HISTOGRAM_COUNTERS; i++) {
+        selected->count -= selected->counters[i];
+        selected->counters[i] = 0;
+    }
+    selected->max = histogram_percentile(selected, 100);
+}
+
 static void find_stall(const struct result *result, struct stages_tail *tail)
 {
     const struct histogram *writes =
         result->disk_writes != NULL ? result->disk_writes : &result->stages[STAGE_LOCAL_DURABLE];
-    const struct histogram *slow =
-        tail->stage == STAGE_SUBMIT && result->stages[STAGE_SUBMIT].max > 2 * writes->max
-            ? &result->stages[STAGE_SUBMIT]
-            : writes;
     uint64_t usual_ns = histogram_percentile(writes, 50);
-    uint64_t half_ns = tail->stage_ns / 2;
     if (writes->count == 0 || tail->stage_ns < max_u64(STALL_RATIO * usual_ns, STALL_MIN_NS)) {
         return;
     }
+    struct histogram *slow = malloc(sizeof *slow);
+    ASSERT(slow != NULL);
+    select_writes(result, writes, tail->stage, slow);
+    uint64_t half_ns = tail->stage_ns / 2;
     double of_time = time_above_ns(slow, half_ns, 0, NULL) / (result->load_s * 1e9);
     double of_entries =
         (double)count_above(slow, half_ns) / (double)result->stages[tail->stage].count;
-    if (fmax(result->config.closed ? 0 : of_time, of_entries) >= STALL_SHARE_MIN) {
-        tail->stall =
-            has_node_paused(&result->nodes, slow->max / 2) ? STAGES_DISK_OR_NODE : STAGES_DISK;
+    bool has_paused = has_node_paused(&result->nodes, slow->max / 2);
+    if (fmax(result->config.closed ? 0 : of_time, of_entries) >= STALL_SHARE_MIN &&
+        (!has_paused || tail->stage_ns >= CROWDED_NS)) {
+        tail->stall = has_paused ? STAGES_DISK_OR_NODE : STAGES_DISK;
         tail->usual_write_ns = usual_ns;
         tail->longest_write_ns = slow->max;
     }
+    free(slow);
 }
 
 struct stages_tail stages_find_tail(const struct result *result)

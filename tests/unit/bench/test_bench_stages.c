@@ -61,6 +61,7 @@ static void a_stall_is_the_disks_only_if_nothing_else_explains_it(void **state)
     result.nodes = (struct result_nodes){1, {{.counts[NODE_PAUSE_NS] = {true, 400 * NS_PER_MS}}}};
     assert_int_equal(stages_find_tail(&result).stall, STAGES_DISK_OR_NODE);
     histogram_record_many(&writes, 250 * NS_PER_US, 27000); /* So it was the network. */
+    histogram_record(&writes, 2 * NS_PER_SEC);              /* No commit has waited for this one. */
     result.disk_writes = &writes;
     assert_int_equal(stages_find_tail(&result).stall, STAGES_NO_STALL);
     assert_int_equal(stages_find_tail(&result).stage, STAGE_QUORUM);
