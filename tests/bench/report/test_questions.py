@@ -57,6 +57,13 @@ class Questions(CommandCase):
             self.summaries("sweep.json", fixtures.sweep({3: 8000}), b)
             self.compare(gate, code=1)
 
+    def test_a_search_of_a_version_without_answers_has_its_highest_rate(self):
+        old = fixtures.sweep({3: 8000})
+        old["searches"] = [{key: answer[key] for key in ["highest_rate_per_s", "failed_rate_per_s"]}
+                           for answer in old.pop("answers")]
+        self.summaries("sweep.json", old, fixtures.sweep({3: 4000}))
+        self.assertIn("FAILED: highest_rate", self.compare("--fail-if=knee<-5%", code=1)[0])
+
     def test_each_repetition_of_a_failover_is_one_value(self):
         slow = fixtures.failover([n * MS for n in [200, 210, 220, 230]], election_max_ns=400 * MS)
         self.summaries("failover.json", fixtures.failover([n * MS for n in range(8, 13)]), slow)
