@@ -110,6 +110,7 @@ python_tests += {
   'cluster_group_disks': ['node/test_group_disks.py', ['faults', 'asan', 'tsan']],
   'cluster_forks': ['client/test_forks.py', ['ci'], {'depends': forks}],
   'cluster_causes': ['client/test_causes.py', ['commands']],
+  'cluster_fingerprints': ['client/test_fingerprints.py', ['commands', 'asan']],
   'cluster_languages': ['client/test_languages.py', ['tools']],
   'cluster_bad_days': ['client/test_bad_days.py', ['tools'], {'priority': 10}],
   'cluster_diverged': ['storage/test_diverged.py', ['faults']],

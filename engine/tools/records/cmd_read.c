@@ -9,9 +9,13 @@
 
 #include "engine/base/clock.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
-#define TAIL_RECORDS 10u
+#define TAIL_RECORDS       10u
+#define FINGERPRINT_DIGITS 16u
 
 #define RECORDS_HELP                                                                               \
     "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \
@@ -23,13 +27,40 @@ struct read_command {
     uint64_t count;
     bool has_count;
     bool json;
+    bool prints_fingerprints;
+    uint64_t previous;
     struct option_texts archives;
 };
 
-static int check_period(void *arguments, struct fault *fault)
+/* It accepts the quotes and blanks that jq or a file may add. */
+static int
+read_fingerprint(const struct option_row *row, const char *text, void *member, struct fault *fault)
 {
-    const struct thole_range *period = &((struct read_command *)arguments)->reader.range;
-    return record_check_period(period->since_ns, period->until_ns, fault);
+    (void)row;
+    static const char padding[] = "\" \t\r\n";
+    const char *digits = text + strspn(text, padding);
+    digits += digits[0] == '0' && tolower((unsigned char)digits[1]) == 'x' ? 2 : 0;
+    const char *end = digits + strspn(digits, "0123456789abcdefABCDEF");
+    if (end - digits != FINGERPRINT_DIGITS || end[strspn(end, padding)] != '\0') {
+        return option_refuse(fault,
+                             "is no fingerprint: give the %u hexadecimal digits that "
+                             "--fingerprints has printed",
+                             FINGERPRINT_DIGITS);
+    }
+    *(uint64_t *)member = strtoull(digits, NULL, 16);
+    return 0;
+}
+
+static int check_flags(void *arguments, struct fault *fault)
+{
+    const struct read_command *command = arguments;
+    const struct thole_range *range = &command->reader.range;
+    if (command->previous != THOLE_NO_FINGERPRINT &&
+        (range->from == THOLE_START || range->from == 0)) {
+        return option_refuse(fault, "--previous names the record before --from, so give --from "
+                                    "with that record's offset plus 1");
+    }
+    return record_check_period(range->since_ns, range->until_ns, fault);
 }
 
 /* Such a period is valid, but people seldom mean it. */
@@ -54,6 +85,10 @@ static const struct option_row common_options[] = {
      OPTION_NODE(struct read_command, reader.range.node)},
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
      OPTION_NUMBER(struct read_command, reader.range.from, 0, CLIENT_OFFSET_MAX)},
+    {"previous", "FINGERPRINT",
+     "Fail if the record before --from has another fingerprint, because the log has another "
+     "history",
+     OPTION_READ(struct read_command, previous, read_fingerprint)},
     {"since", "TIME", "Only records from this time on",
      OPTION_READ(struct read_command, reader.range.since_ns, record_read_time)},
     {"until", "TIME", "Only records before this time",
@@ -68,6 +103,8 @@ static const struct option_row common_options[] = {
      OPTION_TEXTS(struct read_command, archives, 1, UINT64_MAX)},
     {"json", NULL, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
      .letter = 'j'},
+    {"fingerprints", NULL, "Like --json, with the fingerprint of each record for --previous",
+     OPTION_SWITCH(struct read_command, prints_fingerprints)},
     {0},
 };
 
@@ -78,14 +115,32 @@ static bool print(void *context, const struct thole_item *record)
     return true;
 }
 
+/* With an archive the record of --previous may be trimmed, so the bounds come first. */
+static int open_reader(struct read_command *command, struct fault *fault)
+{
+    struct record_reader *reader = &command->reader;
+    if (command->archives.count == 0 || command->previous == THOLE_NO_FINGERPRINT) {
+        reader->previous = command->previous;
+        return record_reader_open(reader, fault);
+    }
+    if (record_reader_open(reader, fault) == 0 &&
+        record_archive_expect(reader, command->archives, command->previous, fault) != 0) {
+        thole_close(reader->client);
+    }
+    return fault_errno(fault);
+}
+
 /* Learn the bounds of the log, choose a range within them, and print it. Returns the exit code. */
 static int print_records(struct read_command *command, void (*choose_range)(struct read_command *))
 {
     struct record_reader *reader = &command->reader;
     struct fault fault = {0};
     reader->on_record = print;
-    record_print_begin(command->json);
-    if (record_reader_open(reader, &fault) != 0) {
+    record_print_begin(command->json || command->prints_fingerprints);
+    if (command->prints_fingerprints) {
+        record_print_fingerprints();
+    }
+    if (open_reader(command, &fault) != 0) {
         return command_fail(&fault);
     }
     warn_empty_period(reader);
@@ -133,13 +188,14 @@ const struct command command_read = {
         "than its successor. With --linearizable every record is printed that was committed before "
         "the call: the leader confirms its leadership and says where the log ends, and a node "
         "given by --node is read up to there once it has these records. " RECORDS_HELP
-        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log; 4 there is no "
+        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or --previous "
+        "differs; 4 there is no "
         "leader, or no answer.\n\n"
         "Examples:\n  thole read -c cluster.ini --from 100 --count 10 --json\n"
         "  thole read -c cluster.ini --since yesterday --until 10min",
     .options = read_options,
     .arguments = &(struct read_command){.reader.range.from = THOLE_START},
-    .check = check_period,
+    .check = check_flags,
     .run = read_run,
 };
 
@@ -216,12 +272,12 @@ const struct command command_tail = {
         "restart or the leader changes; no record is missing or repeated. -n 0 -f prints only "
         "new records. With --linearizable the command counts from an end that includes every "
         "record committed before the call; -f then adds records when the node knows that they "
-        "are committed. " RECORDS_HELP
-        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or with -f "
+        "are committed. " RECORDS_HELP "\vExit codes: 0 printed; 1 --from is trimmed, or beyond "
+                                       "the end of the log, or --previous differs, or with -f "
         "the nodes serve another log now; 4 there is no leader, or no answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,
     .arguments = &(struct read_command){.reader.range.from = THOLE_START, .count = TAIL_RECORDS},
-    .check = check_period,
+    .check = check_flags,
     .run = tail_run,
 };

@@ -193,6 +193,49 @@ static int read_cluster(struct joined_read *read, struct fault *fault)
     return fault_errno(fault);
 }
 
+static bool note_fingerprint(void *fingerprint, const struct thole_item *record)
+{
+    *(uint64_t *)fingerprint = thole_fingerprint(record->time_ns, record->data, record->bytes);
+    return false;
+}
+
+int record_archive_expect(struct record_reader *reader,
+                          struct option_texts sources,
+                          uint64_t previous,
+                          struct fault *fault)
+{
+    const struct record_reader before = *reader;
+    const uint64_t from = before.range.from;
+    if (from > reader->bounds.start) {
+        reader->previous = previous;
+        return record_reader_begin(reader, fault);
+    }
+    uint64_t found = THOLE_NO_FINGERPRINT;
+    struct joined_read read = {reader,
+                               sources,
+                               note_fingerprint,
+                               &found,
+                               .next_offset = from - 1,
+                               .needs_next = true,
+                               .end = from,
+                               .count = 1};
+    reader->context = &read;
+    reader->range.since_ns = 0;
+    reader->range.until_ns = 0;
+    (void)read_archive(&read, false, fault);
+    reader->range = before.range;
+    reader->on_record = before.on_record;
+    reader->context = before.context;
+    if (fault->code == 0 && found != previous) {
+        fault_set(fault, FAULT_FAILED,
+                  "the log has another history than the one that was read up to offset %" PRIu64
+                  ": its archive has another record at offset %" PRIu64
+                  ". Discard what was derived from the old records, and read from the start",
+                  from, from - 1);
+    }
+    return fault->code != 0 ? fault_errno(fault) : record_reader_begin(reader, fault);
+}
+
 int record_archive_deliver(struct record_reader *reader,
                            struct option_texts sources,
                            struct fault *fault)

@@ -9,6 +9,13 @@
 #include "engine/tools/common/option.h"
 #include "engine/tools/records/record_reader.h"
 
+/* After record_reader_open(): fail unless the record before range.from has this fingerprint, in the
+ * log or else in the archive. Returns 0 or -errno. */
+MUST_USE int record_archive_expect(struct record_reader *reader,
+                                   struct option_texts sources,
+                                   uint64_t previous,
+                                   struct fault *fault);
+
 /* In place of record_reader_deliver(). THOLE_START and `last` of the range reach back to the oldest
  * record of the archive. `last` counts from the end, and `from` then only limits it. Returns 0 or
  * -errno. */

@@ -7,6 +7,7 @@
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/common/payload.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 
 static struct {
     bool json;
+    bool has_fingerprints;
     bool is_terminal;
     char buffer[OUTPUT_BYTES];
 } output;
@@ -46,6 +48,11 @@ void record_print_begin(bool json)
     (void)setvbuf(stdout, output.buffer, _IOFBF, sizeof output.buffer);
 }
 
+void record_print_fingerprints(void)
+{
+    output.has_fingerprints = true;
+}
+
 static void print_json(const struct thole_item *record)
 {
     static char base64[OUTPUT_BASE64_BYTES];
@@ -59,6 +66,10 @@ static void print_json(const struct thole_item *record)
     if (time_ns != THOLE_NO_TIME) {
         json_object_set_new(object, "time", json_string(date_format(time_ns, date)));
         json_object_set_new(object, "time_ns", output_number(time_ns));
+    }
+    if (output.has_fingerprints) { /* As a string, because many parsers round such numbers. */
+        const uint64_t fingerprint = thole_fingerprint(time_ns, record->data, record->bytes);
+        json_object_set_new(object, "fingerprint", json_sprintf("%016" PRIx64, fingerprint));
     }
     if (record->continues) {
         json_object_set_new(object, "continues", json_true());

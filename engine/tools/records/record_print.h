@@ -21,6 +21,9 @@ MUST_USE int record_check_period(uint64_t since_ns, uint64_t until_ns, struct fa
 /* Choose the form of the records. Call it before the first output. */
 void record_print_begin(bool json);
 
+/* Add the fingerprint of each record to its JSON. */
+void record_print_fingerprints(void);
+
 /* Print one record. A backup has no terms, so JSON leaves out a term of 0. */
 void record_print(const struct thole_item *record);
 

@@ -182,6 +182,22 @@ int record_reader_connect(struct record_reader *reader, struct fault *fault)
     return 0;
 }
 
+/* Name the record before the first one, if the caller knows it, and wait for the bounds. */
+static int await_bounds(struct record_reader *reader, struct fault *fault)
+{
+    const uint64_t previous = reader->previous;
+    reader->previous = THOLE_NO_FINGERPRINT;
+    int result = thole_reader_expect(reader->reader, previous);
+    ASSERT(result == 0);
+    result = record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault);
+    if (result == 0 && previous != THOLE_NO_FINGERPRINT &&
+        reader->bounds.start == reader->range.from) {
+        fprintf(stderr, "thole: the log may have another history: the record that --previous names "
+                        "is trimmed\n");
+    }
+    return result;
+}
+
 int record_reader_begin(struct record_reader *reader, struct fault *fault)
 {
     thole_reader_close(reader->reader);
@@ -195,7 +211,7 @@ int record_reader_begin(struct record_reader *reader, struct fault *fault)
         fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->range.node,
                   reader->path);
     } else {
-        return record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault);
+        return await_bounds(reader, fault);
     }
     return fault_errno(fault);
 }

@@ -11,6 +11,7 @@
 struct record_reader {
     const char *path;
     struct thole_range range; /* record_reader_open() sets its size. */
+    uint64_t previous; /* For thole_reader_expect(). It counts for the next read that begins. */
     bool (*on_record)(void *context, const struct thole_item *item); /* False ends the read. */
     void *context;
     uint64_t timeout_ns; /* Without progress; 0: the default. */
