@@ -17,7 +17,7 @@
 
 #define STALL_RATIO     10u /* To the median write. */
 #define STALL_MIN_NS    5000000u
-#define CROWDED_NS      20000000u /* Below it, a node that pauses has most likely waited for a CPU. */
+#define CROWDED_NS      20000000u /* A shorter pause is most likely a wait for a CPU. */
 #define STALL_SHARE_MIN 0.005     /* Of the records, that long writes must have met. */
 
 const char *const stages_titles[STAGE_COUNT] = {
