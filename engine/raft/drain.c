@@ -81,6 +81,9 @@ static void drain_log(struct raft *r, struct drain *drain)
 /* Requests of a leader or a candidate: a change of role clears those of the last role. */
 static void drain_requests(struct raft *r, struct drain *drain)
 {
+    if (r->role == RAFT_FOLLOWER) {
+        return;
+    }
     for (; r->append_due != 0 && !drain_full(drain); r->append_due &= r->append_due - 1) {
         uint8_t to = set_first(r->append_due);
         progress_build_append(r, to, drain_add_send(r, drain, RAFT_APPEND, to));
@@ -97,12 +100,17 @@ static void drain_requests(struct raft *r, struct drain *drain)
     }
 }
 
+/* A candidate's repeats need no durable term: they name the same one as before, and promise
+ * nothing (rule B14). */
 static void drain_pre_votes(struct raft *r, struct drain *drain)
 {
+    const bool is_candidate = r->role == RAFT_CANDIDATE;
+    if (!is_candidate && r->state_durable.term != r->state.term) {
+        return;
+    }
     for (; r->pre_vote_due != 0 && !drain_full(drain); r->pre_vote_due &= r->pre_vote_due - 1) {
         struct raft_message *send =
             drain_add_send(r, drain, RAFT_PRE_VOTE, set_first(r->pre_vote_due));
-        bool is_candidate = r->role == RAFT_CANDIDATE;
         send->term = is_candidate ? r->state.term : r->state.term + 1;
         send->token = is_candidate ? CANDIDATE_TOKEN : r->attempt_token;
         send->vote.last = terms_last(&r->terms);
@@ -175,12 +183,12 @@ uint32_t raft_drain(struct raft *r, struct raft_effect *effects, uint32_t effect
     }
     drain_state(r, &drain);
     drain_log(r, &drain);
+    if (UNLIKELY(r->pre_vote_due != 0)) {
+        drain_pre_votes(r, &drain);
+    }
     if (LIKELY(r->state_durable.term == r->state.term)) {
         drain_requests(r, &drain);
-        drain_pre_votes(r, &drain);
         drain_replies(r, &drain);
-    } else if (r->role == RAFT_CANDIDATE) {
-        drain_pre_votes(r, &drain); /* They name the same term as before, and promise nothing. */
     }
     if (r->commit_index > r->commit_drained && !drain_full(&drain)) {
         drain_add(&drain, RAFT_EFFECT_COMMIT)->commit.index = r->commit_index;
