@@ -30,6 +30,7 @@ void batcher_reset(struct batcher *batcher)
     batcher->body_bytes = 0;
     batcher->record_count = 0;
     batcher->session_record_count = 0;
+    batcher->asked_record_count = 0;
     batcher->run_head = batcher->run_tail;
     batcher->has_early = false;
     batcher->cutting = (struct batcher_cutting){0};
@@ -116,10 +117,17 @@ static inline struct gate_request gate_request_of(const struct batcher *batcher,
     };
 }
 
-enum gate_verdict batcher_ask_gate(struct batcher *batcher, const struct replica_context *context)
+/* Most iterations have no open entry, and must not pay for this function's registers. With the
+ * gate's rules inlined, it computes only the fields that they read. */
+__attribute__((noinline, flatten)) enum gate_verdict
+batcher_ask_gate(struct batcher *batcher, const struct replica_context *context)
 {
     ASSERT(batcher_is_open(batcher));
-    const struct gate_request request = gate_request_of(batcher, context);
+    struct gate_request request = gate_request_of(batcher, context);
+    if (UNLIKELY(context->crowded_since_ns != 0)) {
+        request.crowd_record_count = batcher->record_count - batcher->asked_record_count;
+    }
+    batcher->asked_record_count = batcher->record_count;
     const struct gate_decision decision = gate_decide(&batcher->gate, &request);
     batcher->paced_ns = decision.paced_ns;
     return decision.verdict;
@@ -649,6 +657,7 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     batcher->body_bytes = 0;
     batcher->record_count = 0;
     batcher->session_record_count = 0;
+    batcher->asked_record_count = 0;
     context->counters->entries_sealed++;
     return entry;
 }

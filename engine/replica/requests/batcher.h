@@ -82,6 +82,7 @@ struct batcher {
     uint32_t body_bytes;
     uint32_t record_count;         /* Records that clients appended. */
     uint32_t session_record_count; /* Records of sessions, including registrations and refusals. */
+    uint32_t asked_record_count;   /* record_count at the last batcher_ask_gate(). */
     uint64_t opened_ns;
     struct batcher_run *runs; /* A queue, ordered by index. */
     uint64_t run_head;        /* The next run to answer. */
@@ -137,7 +138,8 @@ static inline bool batcher_holds_requests(const struct batcher *batcher)
  * the open entry must be sealed for the next one: then seal it and call this again. */
 MUST_USE bool batcher_release(struct batcher *batcher, const struct replica_context *context);
 
-/* The gate's verdict on the open entry. It also sets batcher_deadline_ns(). */
+/* The gate's verdict on the open entry, once in each iteration. It also sets
+ * batcher_deadline_ns(). */
 enum gate_verdict batcher_ask_gate(struct batcher *batcher, const struct replica_context *context);
 
 /* Whether there is an open entry, and the verdict on it is GATE_OPEN. */

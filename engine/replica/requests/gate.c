@@ -44,6 +44,11 @@
  * may hide by how much, so the width returns to its minimum, where the gate measures them anew. */
 #define FASTER_PARTS 8u
 
+/* If requests queue in the port, the leader's CPU is the limit, and an entry for each burst would
+ * take more of it. So an entry stays open while each burst adds this many records. It then soon
+ * becomes a bulk entry, and a flood of other frames cannot delay it. */
+#define CROWD_RECORDS (RX_BURST_MAX / 2u)
+
 #define MEAN_PARTS 16u /* The weight of a sample in a mean is 1/MEAN_PARTS. */
 
 void gate_init(struct gate *gate, struct gate_settings settings)
@@ -141,6 +146,9 @@ struct gate_decision gate_decide(const struct gate *gate, const struct gate_requ
     if (request->lacks_room || is_bulk(request)) {
         bool travels_alone = gate->drains || request->yields;
         return pipeline.count == 0 || (!travels_alone && has_room(gate, pipeline)) ? open : closed;
+    }
+    if (request->crowd_record_count >= CROWD_RECORDS) {
+        return closed;
     }
     if (pipeline.count < UNCOMMITTED_MIN) {
         return open;

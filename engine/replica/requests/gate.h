@@ -9,7 +9,8 @@
  * Any other entry is sealed at once while fewer than UNCOMMITTED_MIN wait for their answers, and
  * otherwise at a steady pace. Each costs the disks a request. So unless they are idle, the
  * uncommitted entries must be fewer than the *width*. The width grows while overlapping writes
- * leave the commit time as it is, and shrinks to UNCOMMITTED_MIN when commits queue.
+ * leave the commit time as it is, and shrinks to UNCOMMITTED_MIN when commits queue. Such an entry
+ * also stays open while the leader works off a queue of requests in its port.
  *
  * gate_decide() has all rules, and changes nothing. The other functions only measure. One input
  * closes a loop: the catch-up paces itself by `commit_ns`, and makes writers yield if a voter still
@@ -47,6 +48,8 @@ struct gate_request {
     uint64_t unanswered_count;
     uint32_t body_bytes;
     uint32_t session_record_count;
+    /* The records that it has gained from the latest burst, if further frames wait in the port. */
+    uint32_t crowd_record_count;
     bool has_early;  /* Some of its clients accept early replies. */
     bool lacks_room; /* The next request does not fit. */
     bool yields;     /* Writers give way, so that a voter can catch up. */

@@ -74,11 +74,55 @@ static void port_counts_as_crowded_only_during_a_flood(void **state)
     world_close(w);
 }
 
+/* Queue full bursts in the leader's port, each with this many requests for one record. Returns the
+ * entries that the leader has sealed when it has read them all. */
+static uint64_t entries_after_bursts(struct world *w, uint32_t burst_count, uint32_t record_count)
+{
+    static uint64_t sequence;
+    const uint32_t leader = world_wait_leader(w);
+    world_run(w, 1000);
+    const struct replica_counters *counters = replica_counters(w->replica[leader]);
+    const uint64_t before = counters->entries_sealed;
+    for (uint32_t i = 0; i < burst_count * RX_BURST_MAX; i++) {
+        if (i % RX_BURST_MAX < record_count) {
+            world_send_record(w, leader, ++sequence, 8);
+        } else {
+            world_ask(w, leader, &(struct wire_frame){.header = {.kind = WIRE_STATUS, .token = 1}});
+        }
+    }
+    world_run(w, burst_count);
+    return counters->entries_sealed - before;
+}
+
+static void requests_that_queue_in_the_port_share_one_entry(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    const struct replica_counters *counters = replica_counters(w->replica[world_wait_leader(w)]);
+    for (uint32_t round = 0; round < 2; round++) {
+        assert_int_equal(entries_after_bursts(w, 3, RX_BURST_MAX), 0);
+        const uint64_t before = counters->entries_sealed;
+        world_run(w, 1);
+        assert_int_equal(counters->entries_sealed, before + 1);
+    }
+    world_close(w);
+}
+
+static void flood_of_other_frames_keeps_no_entry_open(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    assert_int_equal(entries_after_bursts(w, 2, RX_BURST_MAX / 2 - 1), 2);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leader_keeps_its_quorum_and_serves_most_of_the_time),
         cmocka_unit_test(port_counts_as_crowded_only_during_a_flood),
+        cmocka_unit_test(requests_that_queue_in_the_port_share_one_entry),
+        cmocka_unit_test(flood_of_other_frames_keeps_no_entry_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
