@@ -18,7 +18,7 @@ CLIENTS, QUICK_CLIENTS = (64, 1000), (8,)
 ROWS = {
     "1, in memory": {"udp": "udp-veth", "af_xdp": "af_xdp", "vhost": "vhost"},
     "1, durable": {"udp": "udp-veth-durable", "vhost": "vhost-durable"},
-    "3, in memory": {"udp": "3-udp-veth", "af_xdp": "3-af_xdp"},
+    "3, in memory": {"udp": "3-udp-veth", "af_xdp": "3-af_xdp", "virtio": "3-virtio"},
     "3, durable": {"udp": "3-udp-veth-durable", "af_xdp": "3-af_xdp-durable"},
 }
 GOALS = {

@@ -44,8 +44,14 @@ class Row:
         return self.node_net.startswith("virtio")
 
     @property
+    def has_defaults(self) -> bool:
+        """Nothing is pinned, and the program waits. Threads that poll on a small machine delay the
+        kernel's work for a disk, so the row would show its set-up. A switch must have its CPU."""
+        return self.durability == "dsync" and not self.has_switch
+
+    @property
     def has_many_clients(self) -> bool:
-        """Such a program always polls, and sends no runs. So some rows would repeat others."""
+        """Rows that differ only in waiting or in runs would repeat each other."""
         return self.nodes > 0 and not self.splits_runs and (self.polls or self.node_net != "udp")
 
     @property
@@ -181,22 +187,25 @@ def run_loads(row: Row, options: argparse.Namespace) -> str:
         call(thole, "format", "-c", "cluster.ini", "--node", number, "--force")
     with path_of(row, options) as pids, hosts_of(row) as hosts, contextlib.ExitStack() as nodes:
         for number, cpu, host in zip(numbers, cpus, hosts):
+            placement = [] if row.has_defaults else ["--cpu", cpu, "--idle", idle]
             pids.append(nodes.enter_context(node_of(
-                [*host, thole], number, "--net", row.node_net.format(number), "--cpu", cpu,
-                "--idle", idle)))
+                [*host, thole], number, "--net", row.node_net.format(number), *placement)))
         if row.node_net.startswith("af_xdp"):
             row.xdp_mode = network.xdp_mode(row.interfaces[0])
         client = [*hosts[-1], "env", f"THOLE_NET={row.client_net}"]
         if row.nodes > 1:  # The leader then has the same CPU in every round.
             call(*client, thole, "leader", "transfer", 1, "-c", "cluster.ini")
-        output = call(*client, "taskset", "-c", cpus[-1], options.build / LOAD, "cluster.ini",
-                      int(options.seconds * 1000),
-                      "wait" if not row.polls else "yield" if is_crowded else "poll",
+        client += [] if row.has_defaults else ["taskset", "-c", str(cpus[-1])]
+        polling = "yield" if is_crowded or row.has_defaults else "poll"
+        output = call(*client, options.build / LOAD, "cluster.ini", int(options.seconds * 1000),
+                      polling if row.polls and not row.has_defaults else "wait",
                       ",".join(map(str, pids)), *(size for load in LOADS.values() for size in load))
         if options.clients and row.has_many_clients:
-            output += call(*client, "taskset", "-c", cpus[-1], options.build / MANY_CLIENTS,
-                           "cluster.ini", int(options.seconds * 1000),
-                           "yield" if is_crowded else "poll", *options.clients)
+            # Shared memory raises no interrupt, so there a program cannot sleep under load.
+            sleeps = row.has_defaults and not row.client_net.startswith(("vhost", "memif"))
+            output += call(*client, options.build / MANY_CLIENTS, "cluster.ini",
+                           int(options.seconds * 1000), "wait" if sleeps else polling,
+                           *options.clients)
     return output
 
 

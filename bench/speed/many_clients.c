@@ -1,12 +1,14 @@
 /* many_clients.c: the load of bench/bypass in which each client has one record in flight.
  *
- *     many-clients CLUSTER.INI MILLISECONDS poll|yield CLIENTS...
+ *     many-clients CLUSTER.INI MILLISECONDS poll|yield|wait CLIENTS...
  *
- * One thread polls clients of thole.h in turn. With `yield` it shares its CPU with a node. The
- * numbers of clients ascend, and the program prints one JSON object for each.
+ * One thread polls clients of thole.h in turn. With `yield` it shares its CPU with a node. With
+ * `wait` it sleeps in an event loop instead. The numbers of clients ascend, and the program prints
+ * one JSON object for each.
  */
 #include "engine/base/clock.h"
 #include "engine/base/histogram.h"
+#include "engine/base/min_max.h"
 #include "engine/client/thole.h"
 #include "engine/node/polling_thread.h"
 
@@ -15,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/resource.h>
 
 #define CLIENTS_MAX   1000u
@@ -27,15 +30,22 @@
 #define EMPTY_POLLS_PER_YIELD   64u
 #define EMPTY_POLLS_BESIDE_NODE 8u
 
+#define EVENTS_MAX 64
+
 struct writer {
     struct thole *client;
     uint64_t sent_ns; /* 0: it has no record in flight. */
+    uint64_t due_ns;  /* In the event loop: when its timeout ends. */
 };
 
 struct load {
     struct writer writers[CLIENTS_MAX];
     uint32_t writer_count;
     uint32_t polls_per_yield;
+    int epoll;       /* -1: the thread polls. */
+    uint64_t end_ns; /* From then on no record is sent. */
+    uint32_t pending_count;
+    uint64_t due_ns; /* No writer has an earlier one. */
     struct histogram latency;
     uint64_t busy_ns; /* In polls that had an outcome, and in the appends after them. */
 };
@@ -57,7 +67,11 @@ static void add_writer(struct load *load, const char *path)
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
     require(client != NULL, error.text);
-    load->writers[load->writer_count++].client = client;
+    struct writer *writer = &load->writers[load->writer_count++];
+    writer->client = client;
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = writer};
+    require(load->epoll < 0 || epoll_ctl(load->epoll, EPOLL_CTL_ADD, thole_fd(client), &event) == 0,
+            "cannot add a client to the epoll set");
 }
 
 static void send_record(struct writer *writer, uint64_t now_ns)
@@ -72,7 +86,7 @@ static void send_record(struct writer *writer, uint64_t now_ns)
 static bool has_committed(const struct writer *writer)
 {
     struct thole_completion outcome;
-    if (writer->sent_ns == 0 || thole_poll(writer->client, 0) == 0) {
+    if (thole_poll(writer->client, 0) == 0) {
         return false;
     }
     require(thole_next(writer->client, &outcome, 1) == 1 && outcome.outcome == THOLE_COMMITTED,
@@ -80,8 +94,84 @@ static bool has_committed(const struct writer *writer)
     return true;
 }
 
-/* Returns the time until the last record was committed. A latency lasts from the start of the turn
- * that sends a record to the start of the turn that gets its outcome. */
+/* Poll a writer, and send its next record if it has an outcome. `*now_ns` advances from the start
+ * of the turn to its end. A latency lasts from the start of the turn that sends a record to the
+ * start of the turn that gets its outcome. */
+static bool take_turn(struct load *load, struct writer *writer, uint64_t *now_ns)
+{
+    const uint64_t turn_ns = *now_ns;
+    if (!has_committed(writer)) {
+        *now_ns = clock_now_ns();
+        return false;
+    }
+    histogram_record(&load->latency, turn_ns - writer->sent_ns);
+    if (turn_ns < load->end_ns) {
+        send_record(writer, turn_ns);
+    } else {
+        writer->sent_ns = 0;
+        load->pending_count--;
+    }
+    *now_ns = clock_now_ns();
+    load->busy_ns += *now_ns - turn_ns;
+    return true;
+}
+
+static void poll_in_turn(struct load *load)
+{
+    uint64_t now_ns = clock_now_ns();
+    for (uint32_t i = 0, empty_polls = 0; load->pending_count > 0;
+         i = (i + 1) % load->writer_count) {
+        if (load->writers[i].sent_ns != 0 && take_turn(load, &load->writers[i], &now_ns)) {
+            empty_polls = 0;
+        } else if (++empty_polls % load->polls_per_yield == 0) {
+            (void)sched_yield();
+            now_ns = clock_now_ns();
+        }
+    }
+}
+
+static void serve_event(struct load *load, struct writer *writer, uint64_t *now_ns)
+{
+    (void)take_turn(load, writer, now_ns);
+    int64_t timeout_ns = thole_timeout_ns(writer->client);
+    writer->due_ns = timeout_ns < 0 ? UINT64_MAX : *now_ns + (uint64_t)timeout_ns;
+    load->due_ns = min_u64(writer->due_ns, load->due_ns);
+}
+
+static void serve_timeouts(struct load *load, uint64_t *now_ns)
+{
+    load->due_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < load->writer_count; i++) {
+        struct writer *writer = &load->writers[i];
+        if (writer->due_ns <= *now_ns) {
+            serve_event(load, writer, now_ns);
+        }
+        load->due_ns = min_u64(writer->due_ns, load->due_ns);
+    }
+}
+
+static void run_event_loop(struct load *load)
+{
+    uint64_t now_ns = clock_now_ns();
+    for (uint32_t i = 0; i < load->writer_count; i++) {
+        serve_event(load, &load->writers[i], &now_ns);
+    }
+    while (load->pending_count > 0) {
+        uint64_t wait_ns = min_u64(max_u64(load->due_ns, now_ns) - now_ns, NS_PER_SEC);
+        struct epoll_event events[EVENTS_MAX];
+        int count = epoll_wait(load->epoll, events, EVENTS_MAX,
+                               (int)((wait_ns + NS_PER_MS - 1) / NS_PER_MS));
+        now_ns = clock_now_ns();
+        for (int i = 0; i < count; i++) {
+            serve_event(load, events[i].data.ptr, &now_ns);
+        }
+        if (load->due_ns <= now_ns) {
+            serve_timeouts(load, &now_ns);
+        }
+    }
+}
+
+/* Returns the time until the last record was committed. */
 static uint64_t run_load(struct load *load, uint64_t length_ns)
 {
     histogram_reset(&load->latency);
@@ -89,31 +179,15 @@ static uint64_t run_load(struct load *load, uint64_t length_ns)
     for (uint32_t i = 0; i < load->writer_count; i++) {
         send_record(&load->writers[i], clock_now_ns());
     }
-    uint64_t now_ns = clock_now_ns();
-    load->busy_ns = now_ns - begin_ns;
-    uint32_t pending = load->writer_count;
-    for (uint32_t i = 0, empty_polls = 0; pending > 0; i = (i + 1) % load->writer_count) {
-        struct writer *writer = &load->writers[i];
-        const uint64_t turn_ns = now_ns;
-        if (!has_committed(writer)) {
-            if (++empty_polls % load->polls_per_yield == 0) {
-                (void)sched_yield();
-            }
-            now_ns = clock_now_ns();
-            continue;
-        }
-        histogram_record(&load->latency, turn_ns - writer->sent_ns);
-        if (turn_ns - begin_ns < length_ns) {
-            send_record(writer, turn_ns);
-        } else {
-            writer->sent_ns = 0;
-            pending--;
-        }
-        empty_polls = 0;
-        now_ns = clock_now_ns();
-        load->busy_ns += now_ns - turn_ns;
+    load->end_ns = begin_ns + length_ns;
+    load->busy_ns = clock_now_ns() - begin_ns;
+    load->pending_count = load->writer_count;
+    if (load->epoll >= 0) {
+        run_event_loop(load);
+    } else {
+        poll_in_turn(load);
     }
-    return now_ns - begin_ns;
+    return clock_now_ns() - begin_ns;
 }
 
 static void measure(struct load *load, uint64_t length_ns)
@@ -141,7 +215,10 @@ static void raise_descriptor_limit(void)
 int main(int argc, char **argv)
 {
     static struct load load; /* Large. */
-    require(argc >= 5, "usage: many-clients CLUSTER.INI MILLISECONDS poll|yield CLIENTS...");
+    require(argc >= 5, "usage: many-clients CLUSTER.INI MILLISECONDS poll|yield|wait CLIENTS...");
+    const bool waits = strcmp(argv[3], "wait") == 0;
+    load.epoll = waits ? epoll_create1(EPOLL_CLOEXEC) : -1;
+    require(!waits || load.epoll >= 0, "cannot create an epoll set");
     load.polls_per_yield = EMPTY_POLLS_PER_YIELD;
     if (strcmp(argv[3], "yield") == 0) {
         load.polls_per_yield = EMPTY_POLLS_BESIDE_NODE;

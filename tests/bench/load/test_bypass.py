@@ -85,6 +85,22 @@ class Bypass(harness.Case):
         process.send_signal(signal.SIGINT)
         self.assert_exit(self.finished(process), 130)
 
+    def test_durable_rows_have_default_nodes_and_a_program_that_waits(self):
+        network.need()
+        build = Path(harness.scratch_folder(self.addCleanup))
+        (build / "engine").symlink_to(Path(harness.BUILD, "engine").resolve())
+        speed = Path("bench", "speed")
+        for name in "thole", speed / "library-load", speed / "many-clients":
+            (build / name).parent.mkdir(parents=True, exist_ok=True)
+            (build / name).write_text(f'#!/bin/sh\necho "$(nproc) {name} $*" >>"{build}/calls"\n'
+                                      f'exec "{Path(harness.BUILD, name).resolve()}" "$@"\n')
+            (build / name).chmod(0o755)
+        self.rows_of(self.finished(self.start("3-udp-durable", *SHORT, "--json", "--build", build)))
+        calls = (build / "calls").read_text()
+        self.assertNotRegex(calls, "--cpu|--idle")
+        self.assertEqual(re.findall(r"(?m)^(\d+) bench/.* wait ", calls),
+                         [str(len(os.sched_getaffinity(0)))] * 2)
+
     def measure(self, *names):
         rows = self.rows_of(self.finished(
             self.start(*names, *SHORT, "--json", "--durability", "dsync")))
