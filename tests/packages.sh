@@ -16,10 +16,9 @@ fi
 packages_test=(libcmocka-dev lld python3)
 # To run guests (tests/vm). Their kernel and busybox are unpacked there, not installed.
 packages_vm=(qemu-system-x86 iproute2 nftables python3 util-linux)
-# To build the benchmark's driver of libraft. etcd and Redis are in no list, because installing them
-# starts a service: bench/peers unpacks their packages instead.
+# To build the benchmark's server for libraft. etcd and Redis are in no list, because installing
+# them starts a service: bench/peers unpacks their packages instead.
 packages_libraft=(libraft-dev libuv1-dev)
-packages_nats=(libnats-dev)
 # To build Debian packages, beside the first group; and to test them.
 packages_package=(build-essential debhelper dh-python git)
 packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
@@ -51,7 +50,7 @@ packages_part_tools=(
 packages_part_peers=(
     jq rclone zstd
     chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"
-    "${packages_nats[@]}" "${packages_processes[@]}"
+    "${packages_processes[@]}"
 )
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)
 packages_part_compilers=("${packages_clang[@]}")
