@@ -151,6 +151,7 @@ static bool advance(struct group_join *group, struct member_steps *steps)
     case STANDING_NOT_FOLLOWING:
     case STANDING_NO_QUORUM:
     case STANDING_LAGS:
+    case STANDING_NO_COMMITS:
     case STANDING_COUNTS:
         break;
     }

@@ -2,6 +2,7 @@
 #include "engine/tools/cluster/standing.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 
 #include <stdio.h>
@@ -74,7 +75,7 @@ static bool has_majority(raft_set voters, raft_set working)
 }
 
 /* For an election timeout the leader takes a node that has ended for a working one. So the process
- * that runs now must name that leader, too. */
+ * that runs now must name that leader, too. The lag is left to await_entries(). */
 static enum standing_kind judge(const struct member_list *members, const struct standing *standing)
 {
     const struct wire_members_reply *own = &standing->own.reply;
@@ -99,11 +100,12 @@ static enum standing_kind judge(const struct member_list *members, const struct 
         !has_majority(members->reply.outgoing, working)) {
         return STANDING_NO_QUORUM;
     }
-    return member->missing_entries > 0 ? STANDING_LAGS : STANDING_COUNTS;
+    return STANDING_COUNTS;
 }
 
 /* Under load a follower always lacks the newest entries. It has little lag if it soon has those
- * that are committed at the beginning. */
+ * that the leader has at the beginning. A leader counts only committed entries as missing, so these
+ * must be committed by then: a node that holds up all commits would else seem to lack nothing. */
 static enum standing_kind await_entries(struct cluster_view *cluster, struct standing *standing)
 {
     uint64_t end_ns = cluster_waited_ns(cluster) + EXAMINE_LAG_NS;
@@ -116,14 +118,16 @@ static enum standing_kind await_entries(struct cluster_view *cluster, struct sta
             return STANDING_NO_LEADER;
         }
         uint64_t commit_index = status.status_reply.commit_index;
-        goal_index = goal_index == 0 ? commit_index : goal_index;
-        enum standing_kind kind = judge(&cluster->members, standing);
-        if (kind == STANDING_LAGS &&
-            commit_index >= goal_index + standing->member.missing_entries) {
-            return STANDING_COUNTS;
+        if (goal_index == 0) {
+            goal_index = max_u64(commit_index, status.status_reply.durable_index);
         }
-        if (kind != STANDING_LAGS || is_last) {
+        enum standing_kind kind = judge(&cluster->members, standing);
+        if (kind != STANDING_COUNTS ||
+            commit_index >= goal_index + standing->member.missing_entries) {
             return kind;
+        }
+        if (is_last) {
+            return standing->member.missing_entries > 0 ? STANDING_LAGS : STANDING_NO_COMMITS;
         }
         clock_sleep_ns(EXAMINE_PAUSE_NS);
     }
@@ -138,7 +142,7 @@ void standing_find(struct cluster_view *cluster, uint8_t node, struct standing *
     } else {
         standing->kind = has_leader ? judge(&cluster->members, standing) : STANDING_NO_LEADER;
     }
-    if (standing->kind == STANDING_LAGS) {
+    if (standing->kind == STANDING_COUNTS) {
         standing->kind = await_entries(cluster, standing);
     }
 }
@@ -155,6 +159,7 @@ const char *standing_explain(const struct standing *standing, char text[STANDING
         [STANDING_LEAVING] = "it is leaving the voters",
         [STANDING_NOT_FOLLOWING] = "it does not follow the leader, or the leader does not hear it",
         [STANDING_NO_QUORUM] = "the leader hears no quorum. See `thole status`",
+        [STANDING_NO_COMMITS] = "the leader does not commit its entries. See `thole status`",
     };
     char detail[64];
     char part[UNITS_TEXT_BYTES > NIC_ADDRESS_BYTES ? UNITS_TEXT_BYTES : NIC_ADDRESS_BYTES];

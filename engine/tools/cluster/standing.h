@@ -21,6 +21,7 @@ enum standing_kind {
     STANDING_NOT_FOLLOWING,
     STANDING_NO_QUORUM,
     STANDING_LAGS,
+    STANDING_NO_COMMITS, /* The leader has entries that it does not commit. */
     STANDING_COUNTS,
 };
 
@@ -33,7 +34,7 @@ struct standing {
     struct wire_member member;  /* As the leader lists the node's id; id 0: it does not. */
 };
 
-/* Call this after plan_status. It takes up to EXAMINE_LAG_NS if the node lags. */
+/* Call this after plan_status. It takes up to EXAMINE_LAG_NS if the node lags, or commits stall. */
 void standing_find(struct cluster_view *cluster, uint8_t node, struct standing *standing);
 
 /* Write one sentence about it, and return `text`. */

@@ -70,6 +70,23 @@ class CheckNode(cluster.Light):
         disk.set(0)
         self.assert_counts(made, slow.number)
 
+    def test_a_node_whose_disk_holds_up_the_commits_fails(self):
+        made, status = self.healthy(groups=1)
+        slow, down = made[status["leader"] % 3 + 1], made[(status["leader"] + 1) % 3 + 1]
+        disk = SlowDisk(slow)
+        slow.stop()
+        slow.start(*disk.flag)
+        self.assert_counts(made, slow.number)
+        down.kill()
+        disk.set(4)
+
+        def stalls():
+            harness.thole("append", "--timeout", "500ms", "-c", made.path, input="one\n")
+            return "does not commit" in self.check(made, slow.number).stdout
+        made.wait(stalls, "the slow node fails")
+        disk.set(0)
+        self.assert_counts(made, slow.number)
+
 
 if __name__ == "__main__":
     harness.main()
