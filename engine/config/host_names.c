@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -105,6 +106,21 @@ static int check_addresses(const struct config *config, const char *path, struct
         }
     }
     return 0;
+}
+
+bool config_host_may_be_stale(const struct config *config)
+{
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct config_node *node = &config->nodes[i];
+        for (uint32_t k = 0; k < i && node->host[0] != '\0' && node->address.port != 0; k++) {
+            const struct config_node *other = &config->nodes[k];
+            if (other->host[0] != '\0' && strcasecmp(node->host, other->host) != 0 &&
+                nic_address_equal(node->address, other->address)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 /* A node cannot start without its own name, and the name server may start later than the node. */

@@ -53,6 +53,10 @@ MUST_USE int config_host_resolve_all(struct config *config,
                                      struct host_search search,
                                      struct fault *fault);
 
+/* Whether two different host names have one address. Either the file is wrong, or a name server
+ * still repeats an address that has another owner by now. */
+bool config_host_may_be_stale(const struct config *config);
+
 /* Set a fault that says why the host of a node was not found, and in which line it is. The code is
  * FAULT_UNAVAILABLE if another attempt may succeed. */
 void config_host_fault(const struct config_node *node, struct fault *fault);

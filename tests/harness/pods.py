@@ -66,13 +66,16 @@ class Case(cluster.Light):
             node.place = self.place(f"pod-{number}", hosts)
             node.address = f"127.0.1.{self.start_count}:{node.address.split(':')[1]}"
         self.publish(hosts)
-        for node in (self.made[number] for number in numbers):
-            with open(node.said_path, "w", encoding="utf-8") as said:
-                node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--",
-                                                harness.THOLE, *START, "-c", self.made.path,
-                                                stderr=said)
+        for number in numbers:
+            self.launch(number)
         for number in numbers:
             self.made[number].wait_serving()
+
+    def launch(self, number):
+        node = self.made[number]
+        with open(node.said_path, "w", encoding="utf-8") as said:
+            node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--", harness.THOLE,
+                                            *START, "-c", self.made.path, stderr=said)
 
     def lose_volumes(self, *numbers):
         for number in numbers:

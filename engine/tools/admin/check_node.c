@@ -68,7 +68,8 @@ int check_node_run(const char *path, uint8_t node, uint64_t wait_ns)
 {
     static struct node_check check; /* Large. */
     struct fault fault = {0};
-    if (groups_load(path, &fault) != 0 || own_node_resolve(groups_file(), &node, &fault) != 0) {
+    if (groups_load_for_node(path, &fault) != 0 ||
+        own_node_resolve(groups_file(), &node, &fault) != 0) {
         return command_fail(&fault);
     }
     check.node = node;

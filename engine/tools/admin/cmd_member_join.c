@@ -214,39 +214,13 @@ static int print_outcome(void *context)
     return group->is_done ? 0 : command_fail(&group->fault);
 }
 
-/* While stale names give two nodes one address, the earlier addresses stay. */
-static void renew_addresses(const char *path)
-{
-    static struct config file; /* Large. */
-    file = *groups_file();
-    if (config_host_resolve_anew(&file, path, &(struct fault){0}) == 0) {
-        groups_replace_file(&file);
-    }
-}
-
-/* The file is right if only its names are at fault, and they may be stale. Returns 0 or -errno. */
-static int load_file(const struct join *join, struct fault *fault)
-{
-    static struct config file; /* Large. */
-    for (bool is_first = true; groups_load(join->path, fault) != 0; is_first = false) {
-        if (is_over(join) || config_load_unresolved(&file, join->path, &(struct fault){0}) != 0) {
-            return fault_errno(fault);
-        }
-        if (is_first) {
-            fprintf(stderr, "waiting for the host names: %s\n", fault->text);
-        }
-        *fault = (struct fault){0};
-        clock_sleep_ns(PAUSE_LAST_NS);
-    }
-    return 0;
-}
-
 static int join_run(void *arguments)
 {
     struct join *join = arguments;
     struct fault fault = {0};
     join->begin_ns = clock_now_ns();
-    if (load_file(join, &fault) != 0 || own_node_resolve(groups_file(), &join->node, &fault) != 0) {
+    if (groups_load_for_node(join->path, &fault) != 0 ||
+        own_node_resolve(groups_file(), &join->node, &fault) != 0) {
         return command_fail(&fault);
     }
     if (answers_slot_of(groups_file(), join->node) == groups_file()->node_count) {
@@ -261,7 +235,7 @@ static int join_run(void *arguments)
             break;
         }
         clock_sleep_ns(pause_ns);
-        renew_addresses(join->path);
+        groups_renew_addresses();
     }
     job.run = print_outcome;
     return groups_each(&job);

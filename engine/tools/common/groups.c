@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* fopencookie */
 #include "engine/tools/common/groups.h"
 
+#include "engine/config/host_names.h"
 #include "engine/tools/common/json_output.h"
 
 #include <stdlib.h>
@@ -53,20 +54,45 @@ void groups_choose_among(uint32_t count)
     }
 }
 
-int groups_load(const char *path, struct fault *fault)
+static int use_loaded(const char *path, struct fault *fault)
 {
-    if (groups.path != NULL) {
-        return 0;
-    }
-    if (config_load(&groups.file, path, fault) != 0) {
-        return fault_errno(fault);
-    }
     groups_choose_among(groups.file.group_count);
     if (config_check_group(&groups.file, path, groups.current, fault) != 0) {
         return fault_errno(fault);
     }
     groups.path = path;
     return 0;
+}
+
+int groups_load(const char *path, struct fault *fault)
+{
+    if (groups.path != NULL) {
+        return 0;
+    }
+    return config_load(&groups.file, path, fault) != 0 ? fault_errno(fault)
+                                                       : use_loaded(path, fault);
+}
+
+int groups_load_for_node(const char *path, struct fault *fault)
+{
+    ASSERT(groups.path == NULL);
+    if (config_load_unresolved(&groups.file, path, fault) != 0 ||
+        (config_host_resolve_anew(&groups.file, path, fault) != 0 &&
+         !config_host_may_be_stale(&groups.file))) {
+        return fault_errno(fault);
+    }
+    *fault = (struct fault){0};
+    return use_loaded(path, fault);
+}
+
+void groups_renew_addresses(void)
+{
+    static struct config file; /* Large. */
+    file = *groups_file();
+    if (config_host_resolve_anew(&file, groups.path, &(struct fault){0}) == 0 ||
+        config_host_may_be_stale(&file)) {
+        groups.file = file;
+    }
 }
 
 const struct config *groups_file(void)

@@ -78,7 +78,7 @@ static int metrics_run(void *arguments)
 {
     struct metrics *metrics = arguments;
     struct fault fault = {0};
-    if (groups_load(metrics->path, &fault) != 0 ||
+    if ((metrics->node != 0 ? groups_load_for_node : groups_load)(metrics->path, &fault) != 0 ||
         own_node_resolve(groups_file(), &metrics->node, &fault) != 0) {
         return command_fail(&fault);
     }

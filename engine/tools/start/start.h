@@ -10,8 +10,8 @@
 #include <limits.h>
 
 /* Look up the hosts of `file`, which `config` points to. Repeat that for up to `wait_ns` while the
- * node's own name is missing or stale. If it stays so, the start fails later. Returns 0 or -errno.
- */
+ * node's own name is missing or stale, or two names have one address. If it stays so, this call or
+ * a later step fails. Returns 0 or -errno. */
 MUST_USE int start_find_addresses(struct config *file,
                                   const struct node_config *config,
                                   uint64_t wait_ns,

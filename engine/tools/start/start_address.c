@@ -1,4 +1,4 @@
-/* start_address.c: `thole start` waits until the node's own host name is right; see start.h.
+/* start_address.c: `thole start` waits while host names seem stale; see start.h.
  *
  * A container often starts before the name server has its new address. An exit would cost more than
  * this wait, because Kubernetes delays each restart longer than the one before.
@@ -39,16 +39,23 @@ static bool is_name_unusable(const struct node_config *config)
            (self->address.port == 0 || (binds_address && machine_lacks(self->address.ipv4)));
 }
 
-static void print_wait(const struct config_node *self, uint64_t wait_ns)
+/* `fault` is that of the last lookup. */
+static void
+print_wait(const struct node_config *config, uint64_t wait_ns, const struct fault *fault)
 {
+    const struct config_node *self = config->self;
     char address[NIC_ADDRESS_BYTES];
-    fprintf(stderr, "node %u waits up to %llu s for its host name %s, which ", self->id,
-            (unsigned long long)((wait_ns + NS_PER_SEC - 1) / NS_PER_SEC), self->host);
-    if (self->address.port == 0) {
-        fprintf(stderr, "is not found\n");
+    fprintf(stderr, "node %u waits up to %llu s for ", self->id,
+            (unsigned long long)((wait_ns + NS_PER_SEC - 1) / NS_PER_SEC));
+    if (!is_name_unusable(config)) {
+        fprintf(stderr, "a host name that may be stale: %s\n", fault->text);
+    } else if (self->address.port == 0) {
+        fprintf(stderr, "its host name %s, which is not found\n", self->host);
     } else {
-        fprintf(stderr, "stands for %s, an address that this machine does not have\n",
-                nic_address_text(self->address, address));
+        fprintf(stderr,
+                "its host name %s, which stands for %s, an address that this machine does not "
+                "have\n",
+                self->host, nic_address_text(self->address, address));
     }
 }
 
@@ -59,13 +66,13 @@ int start_find_addresses(struct config *file,
 {
     uint64_t end_ns = clock_now_ns() + wait_ns;
     for (bool is_first = true;; is_first = false) {
-        /* A stale name may also have the address of a peer. */
         int result = config_host_resolve_anew(file, config->file_path, fault);
-        if (!is_name_unusable(config) || clock_now_ns() >= end_ns) {
+        bool may_be_stale = is_name_unusable(config) || config_host_may_be_stale(file);
+        if (!may_be_stale || clock_now_ns() >= end_ns) {
             return result;
         }
         if (is_first) {
-            print_wait(config->self, wait_ns);
+            print_wait(config, wait_ns, fault);
         }
         *fault = (struct fault){0};
         clock_sleep_ns(PAUSE_NS);

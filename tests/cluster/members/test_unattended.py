@@ -78,6 +78,28 @@ class Unattended(pods.Case):
         made.place = made[new].place
         self.assertEqual(made.append([b"three"]), [2])
 
+    def test_a_stale_name_may_have_the_address_of_another_pod(self):
+        made = self.serving()
+        made[3].stop()
+        old_address = made[3].address
+        made[3].address = made[2].address
+        self.text = self.text.replace(f"pod-3.test:{old_address.split(':')[1]}",
+                                      f"pod-3.test:{made[2].address.split(':')[1]}")
+        self.list_nodes(3)
+        self.publish()
+        self.wait_ready(1, 2)
+        self.assertEqual(self.probe(3).returncode, 1)
+        self.assert_exit(self.run_in(2, "metrics", "--node", "auto"), 0)
+        self.assert_exit(self.run_in(2, "member", "join", "auto", "--timeout", "30s"), 0)
+
+        made[2].stop()
+        self.assert_exit(self.run_in(2, *pods.START, "--name-wait", "300ms"), 2)
+        self.launch(2)
+        self.wait_said(2, "waits up to")
+        made[3].address = old_address
+        self.publish()
+        self.wait_ready(2)
+
     def test_the_lost_log_of_one_group_joins(self):
         made = self.serving()
         before = self.members()
@@ -140,10 +162,12 @@ class Unattended(pods.Case):
         self.lose_volumes(2, 3)
         self.start(2, 3)
         self.assert_no_new_log([2, 3], survivor=1)
-        made[1].stop()
+        self.start(2, 3)
         for group in made.groups:
-            done = harness.thole("log", "dump", "--json", group.data(made[1].data))
-            self.assertIn("two", done.stdout)
+            saved = self.path(f"saved{group.number}")
+            self.assert_exit(self.run_in(1, "backup", "--node", "1", "--group", str(group.number),
+                                         "--output", saved), 0)
+            self.assertEqual(harness.thole("archive", "read", saved).stdout, "one\ntwo\n")
 
     def test_a_majority_of_empty_volumes_waits_for_a_survivor_that_is_silent(self):
         made = self.serving()
