@@ -97,8 +97,9 @@ COMPARISONS = {
                       ["fio"]),
 }
 # These have a table in docs/performance.md, in this order. The manual only quotes the others.
-ON_PAGE = ["peers", "curve", "early", "bypass", "many-clients", "failover", "keys", "sites",
-           "model", "worlds", "instructions", "ports"]
+ON_PAGE = ["peers", "peers-clients", "peers-light", "curve", "early", "peers-early", "bypass",
+           "many-clients", "failover", "archive", "keys", "sites", "model", "worlds",
+           "instructions", "ports"]
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:

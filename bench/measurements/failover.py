@@ -46,7 +46,7 @@ def run(setup: Setup, flags: str, mode: str, count: int) -> Json:
 
 def measure(setup: Setup) -> Table:
     table = Table(["the leader", "flags", "faults", "writer, median", "writer, worst",
-                   "tail, median", "tail, worst"])
+                   "reader, median", "reader, worst"])
     for title, flags, mode, count, goals_ms in ROWS:
         if not setup.permitted([flags]):
             continue
