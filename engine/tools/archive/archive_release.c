@@ -28,12 +28,29 @@ int archive_release_begin(struct archive_release *release, uint64_t position, st
     return fault_errno(fault);
 }
 
+/* Whether the shell would expand the path in this text. A "$1" that is escaped or in single quotes
+ * belongs to an inner program, such as `sh -c`, which needs the path as an argument. */
+static bool names_path(const char *text)
+{
+    char quote = '\0';
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == quote) {
+            quote = '\0';
+        } else if (quote == '\0' && (*at == '\'' || *at == '"')) {
+            quote = *at;
+        } else if (quote != '\'' && *at == '\\' && at[1] != '\0') {
+            at++;
+        } else if (quote != '\'' && *at == '$' && strspn(at + (at[1] == '{' ? 2 : 1), "1@*") > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The shell gets the path as a parameter, so no character of it has a meaning. */
 static int start_command(struct archive_release *release, const char *path, struct fault *fault)
 {
     const char *text = release->then;
-    bool names_path =
-        strstr(text, "$1") != NULL || strstr(text, "${1") != NULL || strstr(text, "$@") != NULL;
     bool is_program = strchr(text, '/') != NULL && access(text, X_OK) == 0;
     size_t length = strlen(text);
     while (length > 0 && strchr(" \t\r\n;", text[length - 1]) != NULL) {
@@ -44,9 +61,9 @@ static int start_command(struct archive_release *release, const char *path, stru
     (void)sprintf(script, "%.*s \"$1\"", (int)length, text);
     const char *const argv[] = {"/bin/sh",
                                 "-c",
-                                is_program   ? "exec \"$0\" \"$1\""
-                                : names_path ? text
-                                             : script,
+                                is_program         ? "exec \"$0\" \"$1\""
+                                : names_path(text) ? text
+                                                   : script,
                                 is_program ? text : "sh",
                                 path,
                                 NULL};

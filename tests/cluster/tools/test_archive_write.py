@@ -120,7 +120,9 @@ class Then(archive.Case):
         script.write_text('#!/bin/sh\ntest $# = 1 && cp "$1" copies\n', encoding="ascii")
         script.chmod(0o755)
         os.mkdir(self.path("copies"))
-        for command in ("cp -t copies\n", 'cp "$1" copies', str(script), "'./my upload'"):
+        for command in ("cp -t copies\n", 'cp "$1" copies', str(script), "'./my upload'",
+                        """sh -c 'cp "$1" copies' sh""", 'sh -c "cp \\"\\$1\\" copies" sh',
+                        """: "it's"; cp "${1}" copies""", 'cp "$*" copies'):
             made.append(["a", "b"])
             self.write(made, "--then", command)
         self.assertEqual(self.read(sources=["copies/"]), made.read())
