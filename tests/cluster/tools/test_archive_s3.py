@@ -1,7 +1,7 @@
 """Follows docs/operating/archive.md against SeaweedFS on loopback.
 
 Its program `weed` must be in PATH: `micromamba create -p DIR -c conda-forge seaweedfs`. The scratch
-folder stands in for /etc, and the test starts the archiver as the service would.
+folder stands in for /etc and /var/lib, and the test starts the archiver as the service would.
 """
 import json
 import os
@@ -22,6 +22,10 @@ IDENTITIES = {"identities": [{
 
 
 class ObjectStore(archive.Case):
+    @property
+    def archive(self):
+        return self.path("thole-archive")
+
     def start_store(self):
         ports = [f"-{name}={port}" for name, port in zip(
             ["s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port",
@@ -43,7 +47,7 @@ class ObjectStore(archive.Case):
     def follow(self, words):
         """Run the recipe that has these words."""
         text, = [one for one in manual.recipes("operating/archive.md") if words in one]
-        text = text.replace("/etc/", f"{self.folder}/etc/")
+        text = text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib", self.folder)
         done = thole("-ec", STAND_INS + text.replace("https://s3.example.com", self.endpoint),
                      program="bash", cwd=self.folder, env=self.environment)
         self.assert_exit(done, 0)
@@ -62,12 +66,14 @@ class ObjectStore(archive.Case):
     def test_records_return_from_s3_after_its_outage_and_restore_to_before_a_bad_write(self):
         self.set_up()
         store = self.start_store()
+        made = self.one_node(size="16MiB", storage="retention = 8MiB\n")
+        made.append(lines(2000, "before the upload is set up"))
+        self.write(made)
         self.follow("apt install")
         settings = pathlib.Path(self.path("etc/systemd/system/thole-archive.service.d/s3.conf"))
         options = shlex.split(re.search("OPTIONS=(.*)", settings.read_text("ascii"))[1])
-        made = self.one_node(size="16MiB", storage="retention = 8MiB\n")
         self.archiver(made, *options, "--every", "300ms", env=self.environment)
-        for turn in range(1, 7):
+        for turn in range(2, 7):
             made.append(lines(2000, turn))
             if turn == 3:
                 wait_for(lambda: "--then has failed" in self.said(), "an upload fails", self.said)
