@@ -240,7 +240,8 @@ static int finish_piece(struct piece_writer *piece, struct fault *fault)
 /* Keep the batches that were copied, even if the read has failed: the log may have lost them. */
 static int keep_piece(struct piece_writer *piece, struct archive_end *end, struct fault *fault)
 {
-    bool has_news = piece->after.offset > end->offset || piece->after.piece.is_empty;
+    bool has_news = piece->after.piece.is_quiet ? piece->after.offset == end->offset
+                                                : piece->after.offset > end->offset;
     bool is_whole = piece->writer.next_offset == piece->after.offset;
     if ((piece->writer.error == 0 && !(has_news && is_whole)) || finish_piece(piece, fault) != 0) {
         return fault_errno(fault);
@@ -263,12 +264,13 @@ int archive_copy_piece(struct archive_copy *copy,
     uint64_t from = end->joint_offset >= reader->bounds.start ? end->joint_offset : end->offset;
     /* A piece of one batch gets no successor with a joint, because both would have one name. */
     bool repeats_name = end->piece.exists && from == end->piece.first_offset;
-    uint64_t first = repeats_name || limit == end->offset ? end->offset : from;
-    bool writes = first < limit || needs_piece;
+    bool is_quiet = limit == end->offset;
+    bool writes = !is_quiet || needs_piece;
+    uint64_t first = !writes || (repeats_name && !is_quiet) ? end->offset : from;
     piece = (struct piece_writer){
         .copy = copy,
         .before = end,
-        .after = {{first, archive_day(clock_wall_ns()), true, first == limit},
+        .after = {{first, archive_day(clock_wall_ns()), true, is_quiet},
                   thole_config(reader->client)->cluster,
                   first,
                   first},

@@ -41,7 +41,7 @@ archive_copy_find_joint(struct archive_copy *copy, struct archive_end *end, stru
 
 /* After archive_copy_begin(): compare the joint with the log, unless it is trimmed. Then write one
  * piece of the records from end->offset to before `limit`, and advance `end`. Without such records
- * it writes an empty piece if `needs_piece` is set, and else none.
+ * it writes a quiet piece if `needs_piece` is set, and else none.
  *
  * Returns 0; -EAGAIN without a fault if the log has changed under the copy, which must begin again;
  * or -errno. FAULT_FAILED means another history. `end` may also advance after a failure. */

@@ -115,11 +115,14 @@ static int release_next(struct archive_release *release, struct fault *fault)
     if (!release->pending.exists) {
         struct archive_piece next = release->passed;
         folder->is_complete = false; /* Pieces were added since it was listed. */
-        if (archive_folder_next(folder, &next, fault) != 1) {
-            return fault->code == 0 ? fill_gap(release, release->end->offset, fault)
-                                    : fault_errno(fault);
+        int result = archive_folder_next(folder, &next, fault);
+        if (result < 0) {
+            return result;
         }
-        release->pending = next;
+        if (result == 0 && release->offset < release->end->offset) {
+            return fill_gap(release, release->end->offset, fault);
+        }
+        release->pending = result == 1 ? next : release->end->piece; /* Which was deleted. */
     }
     if (release->pending.first_offset > release->offset) {
         return fill_gap(release, release->pending.first_offset, fault);
@@ -133,7 +136,7 @@ static int release_next(struct archive_release *release, struct fault *fault)
     }
     backup_close(&file);
     release->pending_end = file.header.end_offset;
-    if (release->pending_end <= release->offset && !release->pending.is_empty) {
+    if (release->pending_end <= release->offset && !release->pending.is_quiet) {
         pass_pending(release);
         return 0;
     }
@@ -174,7 +177,9 @@ void archive_release_add(struct archive_release *release, struct archive_piece p
 
 bool archive_release_has_work(const struct archive_release *release)
 {
-    return release->pending.exists || release->offset < release->end->offset;
+    const struct archive_end *end = release->end;
+    return release->pending.exists || release->offset < end->offset ||
+           (end->piece.is_quiet && archive_piece_precedes(release->passed, end->piece));
 }
 
 int archive_release_step(struct archive_release *release, struct fault *fault)

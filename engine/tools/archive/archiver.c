@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define RETRY_NS        (5 * NS_PER_SEC)  /* After a failure, unless --every is shorter. */
 #define REMINDER_NS     (60 * NS_PER_SEC) /* A lasting failure must not flood the journal. */
@@ -28,10 +29,11 @@ struct archiver {
     const struct archiver_settings *settings;
     struct archive_copy copy;
     struct archive_end end;
-    bool has_begun;   /* The position was read, and `end` is valid. */
-    bool is_proven;   /* The log continues the archive. */
-    bool needs_piece; /* Even an empty one, which shows that the group has no record to archive. */
-    uint64_t round_end;    /* The end of the log when the round began, or NO_OFFSET. */
+    bool has_begun;     /* The position was read, and `end` is valid. */
+    bool is_proven;     /* The log continues the archive. */
+    bool needs_piece;   /* Even a quiet one, which shows that the group has no record to archive. */
+    bool has_announced; /* The proof, to settings->proof_fd. */
+    uint64_t round_end; /* The end of the log when the round began, or NO_OFFSET. */
     uint64_t first_offset; /* Of this run. */
     struct archive_release release;
     uint64_t stored; /* The position, or NO_OFFSET. */
@@ -90,14 +92,22 @@ static int refuse_unproven(const struct archiver *archiver, struct fault *fault)
         settings->folder, settings->position);
 }
 
+static void announce_proof(struct archiver *archiver)
+{
+    if (archiver->settings->proof_fd != 0 && !archiver->has_announced) {
+        archiver->has_announced = write(archiver->settings->proof_fd, "", 1) == 1;
+    }
+}
+
 /* Without a piece, the position says where to begin. */
 static int begin_folder(struct archiver *archiver, struct fault *fault)
 {
     struct archive_copy *copy = &archiver->copy;
-    archiver->needs_piece = groups_file()->group_count > 1;
     if (archiver->stored == NO_OFFSET) {
-        copy->may_begin_later = copy->reader.bounds.start < copy->reader.bounds.end;
-        archiver->release.offset = copy->reader.bounds.start;
+        /* A group that joins an archive owes it all its records. */
+        bool is_late = archiver->settings->is_latecomer;
+        copy->may_begin_later = !is_late && copy->reader.bounds.start < copy->reader.bounds.end;
+        archiver->release.offset = is_late ? 0 : copy->reader.bounds.start;
         archiver->end.offset = archiver->release.offset;
         archiver->end.joint_offset = archiver->release.offset;
         return archiver->settings->is_emptied ? refuse_unproven(archiver, fault)
@@ -149,6 +159,7 @@ static int check_bounds(struct archiver *archiver, struct fault *fault)
     if (bounds->start <= end->offset) {
         return 0;
     }
+    announce_proof(archiver); /* A gap must not hold up the other groups. */
     if (archiver->copy.may_begin_later) {
         archiver->release.offset = bounds->start;
         archiver->first_offset = bounds->start;
@@ -170,7 +181,14 @@ static int check_bounds(struct archiver *archiver, struct fault *fault)
     return 0;
 }
 
-/* Returns like archive_copy_piece(). */
+/* Each day gets a piece of each group, so that a quiet group outlasts the deletion of old days. */
+static bool lacks_piece_of_today(const struct archive_end *end)
+{
+    return groups_file()->group_count > 1 && end->piece.day < archive_day(clock_wall_ns());
+}
+
+/* Even without new records it asks the node, which may have gained groups. Returns like
+ * archive_copy_piece(). */
 static int try_piece(struct archiver *archiver, struct fault *fault)
 {
     struct archive_copy *copy = &archiver->copy;
@@ -181,14 +199,15 @@ static int try_piece(struct archiver *archiver, struct fault *fault)
     }
     uint64_t limit = copy->reader.bounds.end;
     archiver->round_end = min_u64(archiver->round_end, limit);
-    if (limit == end->offset && archiver->is_proven && !archiver->needs_piece) {
-        return 0;
-    }
     uint64_t from = end->offset;
-    int result = archive_copy_piece(copy, end, limit, archiver->needs_piece, fault);
-    bool has_piece = end->offset > from || (result == 0 && archiver->needs_piece);
+    bool needs_piece = archiver->needs_piece || lacks_piece_of_today(end);
+    int result = archive_copy_piece(copy, end, limit, needs_piece, fault);
+    bool has_piece = end->offset > from || (result == 0 && needs_piece);
     archiver->is_proven |= result == 0 || has_piece;
     archiver->needs_piece &= !has_piece;
+    if (archiver->is_proven) {
+        announce_proof(archiver);
+    }
     if (has_piece) {
         archive_release_add(&archiver->release, end->piece, from);
     }

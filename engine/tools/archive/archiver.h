@@ -28,8 +28,10 @@ struct archiver_settings {
     uint64_t timeout_ns;  /* 0: the default. */
     uint64_t piece_bytes;
     bool accepts_gap;
-    int folder_fd;   /* It holds the lock. */
-    bool is_emptied; /* The folder had pieces once, and has none now. */
+    int folder_fd;     /* It holds the lock. */
+    bool is_emptied;   /* The folder had pieces once, and has none now. */
+    bool is_latecomer; /* The folder has pieces, but none of this group. */
+    int proof_fd;      /* Gets a byte once the log has proved to continue the archive; 0: none. */
 };
 
 /* Archive the current group (groups.h). With `every_ns` only a failure that needs an operator ends

@@ -153,6 +153,13 @@ static int measure(struct archive_read *command, struct fault *fault)
     if (read_range(command, fault) != 0) {
         return fault_errno(fault);
     }
+    if (reader->until_ns != 0 && reader->first_offset > reader->from &&
+        reader->first_time_ns >= reader->until_ns && reader->first_time_ns != UINT64_MAX) {
+        return fault_set(fault, FAULT_FAILED,
+                         "nothing was written: the records before offset %" PRIu64
+                         " are missing, and the others are later than --until",
+                         reader->first_offset);
+    }
     if (command->seen_count == 0) {
         header->first_offset = reader->batch_offset;
         header->end_offset = reader->batch_offset;

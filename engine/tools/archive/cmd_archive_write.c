@@ -1,6 +1,7 @@
 /* cmd_archive_write.c: `thole archive write`: lock the folder, and run an archiver for each group.
  *
- * Several groups get a process each, so that a group without a leader delays no other.
+ * Several groups get a process each, so that a group without a leader delays no other. A group
+ * without pieces cannot prove its history, so it begins after one with pieces has done that.
  */
 #define _DEFAULT_SOURCE /* flock(), realpath() */
 #include "engine/base/clock.h"
@@ -28,6 +29,8 @@
 struct archive_write {
     struct archiver_settings settings;
     char folder[PATH_MAX];
+    struct archive_folder names; /* As they were at the start. */
+    bool starts_latecomers;
     pid_t archivers[GROUPS_MAX]; /* 0: it does not run. */
 };
 
@@ -110,21 +113,34 @@ static int lock_folder(struct archiver_settings *settings, struct fault *fault)
 
 static int open_folder(struct archive_write *command, struct fault *fault)
 {
-    static struct archive_folder folder; /* Large. */
-    struct archive_piece first = {0};
-    folder.path = command->folder;
+    struct archive_folder *names = &command->names;
+    struct archive_piece newest;
+    names->path = command->folder;
     if (create_folder(command, fault) == 0 && lock_folder(&command->settings, fault) == 0 &&
-        archive_folder_next(&folder, &first, fault) == 0) {
-        command->settings.is_emptied = folder.has_days && folder.group_count == 0;
+        archive_folder_find(names, UINT64_MAX, 0, &newest, fault) == 0) {
+        command->settings.is_emptied = names->has_days && names->group_count == 0;
+    }
+    if (fault->code == 0 && !groups_has_choice() && names->group_count > groups_covered()) {
+        option_refuse(fault,
+                      "the archive %.150s has %u groups, but %.150s has %u. Set `groups` in its "
+                      "[cluster], or name a new folder for a cluster with another history",
+                      command->folder, names->group_count, command->settings.config_path,
+                      groups_covered());
     }
     return fault_errno(fault);
 }
 
 /* ---- The archivers. ---- */
 
-static int archive_group(const struct archive_write *command)
+static bool is_latecomer(const struct archive_write *command)
+{
+    return command->names.group_count > 0 && !command->names.has_group[groups_current()];
+}
+
+static int archive_group(struct archive_write *command)
 {
     struct fault fault = {0};
+    command->settings.is_latecomer = is_latecomer(command);
     return archiver_run(&command->settings, &fault) != 0 ? command_fail(&fault) : 0;
 }
 
@@ -132,6 +148,9 @@ static int start_archiver(void *context)
 {
     struct archive_write *command = context;
     struct fault fault = {0};
+    if (is_latecomer(command) != command->starts_latecomers) {
+        return 0;
+    }
     pid_t parent = getpid();
     pid_t pid = fork();
     if (pid == 0) {
@@ -144,6 +163,30 @@ static int start_archiver(void *context)
     }
     command->archivers[groups_current()] = pid;
     return 0;
+}
+
+/* Start the groups with pieces, and the others after the first proof. Returns the exit code. */
+static int start_archivers(struct archive_write *command)
+{
+    const struct groups_job job = {groups_covered(), GROUPS_UNTIL_FAILURE, .run = start_archiver,
+                                   .context = command};
+    struct fault fault = {0};
+    int proofs[2];
+    char proof = 0;
+    if (pipe(proofs) != 0) {
+        fault_set(&fault, FAULT_ENVIRONMENT, "cannot create a pipe: %s", strerror(errno));
+        return command_fail(&fault);
+    }
+    command->settings.proof_fd = proofs[1];
+    int code = groups_each(&job);
+    command->settings.proof_fd = 0;
+    (void)close(proofs[1]);
+    command->starts_latecomers = true;
+    if (code == 0 && read(proofs[0], &proof, 1) == 1) {
+        code = groups_each(&job);
+    }
+    (void)close(proofs[0]);
+    return code;
 }
 
 /* Wait for all archivers. When one has failed the others stop too, so that the failure shows.
@@ -196,9 +239,7 @@ static int write_run(void *arguments)
     (void)sigaddset(&stop, ARCHIVER_STOP_SIGNAL);
     (void)sigprocmask(SIG_BLOCK, &stop, NULL);
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the exit codes would be lost. */
-    const struct groups_job job = {groups_covered(), GROUPS_UNTIL_FAILURE, .run = start_archiver,
-                                   .context = command};
-    return await_archivers(command, groups_each(&job));
+    return await_archivers(command, start_archivers(command));
 }
 
 const struct command command_archive_write = {

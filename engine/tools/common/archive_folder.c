@@ -3,7 +3,6 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
-#include "engine/config/group.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -56,7 +55,7 @@ const char *archive_piece_path(const struct archive_folder *folder,
     }
     size_t length = strlen(day_path(folder, piece.day, path));
     (void)snprintf(path + length, NAME_BYTES, "/%020" PRIu64 "%s%s.bak", piece.first_offset, group,
-                   piece.is_empty ? ".empty" : "");
+                   piece.is_quiet ? ".quiet" : "");
     return path;
 }
 
@@ -79,8 +78,8 @@ static bool parse_piece(const char *name, struct archive_piece *piece, uint64_t 
     }
     piece->first_offset = strtoull(name, &rest, 10);
     *group = rest[0] == '.' && rest[1] >= '1' && rest[1] <= '9' ? strtoull(rest + 1, &rest, 10) : 0;
-    piece->is_empty = strcmp(rest, ".empty.bak") == 0;
-    return (piece->is_empty || strcmp(rest, ".bak") == 0) && *group < GROUPS_MAX &&
+    piece->is_quiet = strcmp(rest, ".quiet.bak") == 0;
+    return (piece->is_quiet || strcmp(rest, ".bak") == 0) && *group < GROUPS_MAX &&
            piece->first_offset < BACKUP_OFFSET_LIMIT;
 }
 
@@ -96,16 +95,22 @@ struct listing {
     uint64_t seen;
 };
 
-static uint64_t rank(struct archive_piece piece)
+bool archive_piece_precedes(struct archive_piece a, struct archive_piece b)
 {
-    return piece.exists ? 2 * piece.first_offset + (piece.is_empty ? 1 : 2) : 0;
+    if (!a.exists || !b.exists) {
+        return b.exists;
+    }
+    if (a.first_offset != b.first_offset) {
+        return a.first_offset < b.first_offset;
+    }
+    return a.day != b.day ? a.day < b.day : a.is_quiet && !b.is_quiet;
 }
 
 static int compare_pieces(const void *a, const void *b)
 {
-    uint64_t first = rank(*(const struct archive_piece *)a);
-    uint64_t second = rank(*(const struct archive_piece *)b);
-    return (first > second) - (first < second);
+    const struct archive_piece *first = a;
+    const struct archive_piece *second = b;
+    return archive_piece_precedes(*first, *second) ? -1 : archive_piece_precedes(*second, *first);
 }
 
 static void halve_list(struct listing *listing)
@@ -127,8 +132,8 @@ static void halve_list(struct listing *listing)
 static void offer_piece(struct listing *listing, struct archive_piece piece)
 {
     struct archive_folder *folder = listing->folder;
-    if (rank(piece) > rank(listing->after) &&
-        (!listing->before.exists || rank(piece) < rank(listing->before)) &&
+    if (archive_piece_precedes(listing->after, piece) &&
+        (!listing->before.exists || archive_piece_precedes(piece, listing->before)) &&
         listing->seen++ % listing->stride == 0) {
         folder->list[folder->count++] = piece;
     }
@@ -153,6 +158,7 @@ static uint32_t list_entries(struct listing *listing, DIR *entries, uint32_t day
         uint64_t group = 0;
         if (parse_piece(entry->d_name, &piece, &group)) {
             folder->group_count = max_u32(folder->group_count, (uint32_t)group + 1);
+            folder->has_group[group] = true;
             if (group == folder->group) {
                 offer_piece(listing, piece);
             }
@@ -213,13 +219,14 @@ int archive_folder_next(struct archive_folder *folder,
                         struct archive_piece *piece,
                         struct fault *fault)
 {
-    bool is_listed = folder->count > 0 && rank(folder->list[folder->count - 1]) > rank(*piece);
+    bool is_listed =
+        folder->count > 0 && archive_piece_precedes(*piece, folder->list[folder->count - 1]);
     if (!is_listed && !folder->is_complete &&
         list_pieces((struct listing){folder, .after = *piece}, fault) != 0) {
         return fault_errno(fault);
     }
     for (uint32_t i = 0; i < folder->count; i++) {
-        if (rank(folder->list[i]) > rank(*piece)) {
+        if (archive_piece_precedes(*piece, folder->list[i])) {
             *piece = folder->list[i];
             return 1;
         }

@@ -133,13 +133,13 @@ static int read_file(struct walk *walk, struct fault *fault)
     struct backup_reader *file = &walk->file;
     uint64_t first = file->header.first_offset;
     int result = backup_next(file, fault);
-    if (result >= 0 &&
-        check_beginning(walk, result == 1 ? file->time_ns : UINT64_MAX, fault) != 0) {
+    uint64_t time_ns = result == 1 ? file->time_ns : UINT64_MAX;
+    if (result >= 0 && check_beginning(walk, time_ns, fault) != 0) {
         (void)report(walk, fault);
     }
     if (reader->file_count++ == 0) {
         reader->first_offset = first;
-        reader->first_time_ns = file->time_ns;
+        reader->first_time_ns = time_ns;
     }
     if (!walk->has_previous || first > reader->next_offset) {
         reader->next_offset = first;

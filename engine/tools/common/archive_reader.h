@@ -48,7 +48,7 @@ struct archive_reader {
     struct backup_header header; /* Of the file that was opened last. */
     uint64_t file_count;
     uint64_t first_offset;  /* Of the first file that was opened. */
-    uint64_t first_time_ns; /* Of its first record. */
+    uint64_t first_time_ns; /* Of its first record; UINT64_MAX if it has none. */
     uint64_t batch_offset;  /* Where the batch of the latest record begins. */
     uint64_t next_offset; /* After the latest record that was returned, or lies before the range. */
     bool is_done;         /* The range has ended before the sources. */

@@ -97,6 +97,15 @@ class Made(archive.Case):
             self.verify(1, piece.name)
             piece.unlink()
 
+    def test_pieces_of_one_name_in_two_days_are_both_read(self):
+        self.put(0, "2027-01-01").write_bytes(backup_bytes(0, [(EPOCH_S * SECOND_NS, data(0))]))
+        self.put(0, "2027-01-02")
+        self.put(2, "2027-01-02")
+        self.assertEqual(self.read(), expected(0, 5))
+        self.assertEqual(self.read("--from", 1), expected(1, 5))
+        self.put(2, "2027-01-03", b"!")
+        self.verify(1, "another history")
+
     def test_a_folder_without_pieces_is_no_empty_archive(self):
         self.read(code=3)
         os.mkdir(self.archive)

@@ -322,9 +322,81 @@ class Groups(archive.Case):
             piece.unlink()
         self.assert_exit(thole("backup", "--verify", self.archive), 1, "group 2")
 
+    def test_each_day_has_a_piece_of_a_quiet_group_so_that_older_days_may_be_deleted(self):
+        made = self.one_node(groups=3)
+        made.group(0).append(["zero"])
+        made.group(1).append(["old"])
+        made.group(1).append(["one", "more"], "--atomic")
+        self.write(made, "--then", "true")
+        for day in ("2020-01-01", "2020-01-02"):
+            max(pathlib.Path(self.archive).iterdir()).rename(pathlib.Path(self.archive, day))
+            self.write(made, "--then", UPLOAD)
+            made_today = {str(piece) for piece in pieces(self.archive) if piece.parent.name > day}
+            uploaded = pathlib.Path(self.path("uploaded"))
+            self.assertEqual(len(made_today.intersection(uploaded.read_text().splitlines())), 3)
+            uploaded.unlink()
+        self.assertEqual(self.read("--group", 1), [b"old", b"one", b"more"])
+        for day in ("2020-01-01", "2020-01-02"):
+            shutil.rmtree(pathlib.Path(self.archive, day))
+            self.assert_exit(thole("backup", "--verify", self.archive), 0)
+        self.read("--until", "+1min", "--output", "cut.bak")
+        self.assertEqual(extent(self.path("cut.bak.1")), (1, 3))
+        self.read("--until", "1h", "--output", "early.bak", code=1, says=["before offset 1"])
+        made.group(1).append(["new"])
+        self.write(made)
+        self.assertEqual(self.read("--group", 1, "--from", 2), [b"more", b"new"])
+
+    def test_pieces_that_a_command_has_moved_away_are_read_from_any_offset(self):
+        made = self.one_node(groups=2)
+        os.mkdir(self.path("moved"))
+        for records in (["a", "b"], [], ["c", "d"], [], ["e", "f"]):
+            made.group(1).append(records)
+            self.write(made, "--then", "mv -t moved")
+        for first in range(7):
+            self.assertEqual(b"".join(self.read("--group", 1, "--from", first, sources=["moved"])),
+                             b"abcdef"[first:])
+
     def test_a_file_that_lacks_groups_is_refused(self):
         made = self.one_node(groups=2)
         self.write(made.group(0), code=2, says=["2 groups"])
+
+    def test_an_archiver_of_quiet_groups_ends_when_the_cluster_gains_one(self):
+        made = self.cluster(1, groups=3)
+        config = pathlib.Path(made.path)
+        whole = config.read_text()
+        config.write_text(whole.replace("groups = 3", "groups = 2"))
+        made.format()
+        made[1].start()
+        process = self.archiver(made)
+        wait_for(lambda: len(pieces(self.archive)) == 2, "both groups have a piece", self.said)
+        made[1].stop()
+        config.write_text(whole)
+        made.format()
+        made.start()
+        self.assertEqual(self.finished(process).returncode, 2)
+        made.group(2).append(["two"])
+        self.write(made)
+        self.assertEqual(self.read("--group", 2), [b"two"])
+
+    def test_further_groups_of_another_history_add_no_piece(self):
+        made = self.one_node(groups=2)
+        self.write(made)
+        before = pieces(self.archive)
+        same_id = self.one_node(groups=3)
+        same_id.group(2).append(["other"])
+        self.write(same_id, code=1, says=["another history"])
+        self.assertEqual((pieces(self.archive), self.position(same_id.group(2))), (before, None))
+        self.write(same_id, "--group", "2", folder="last")
+        self.write(made, folder="last", code=2, says=["3 groups", "another history"])
+
+    def test_a_group_that_joins_the_archive_late_names_its_trimmed_records(self):
+        made = self.one_node(groups=2, **RETENTION)
+        self.write(made, "--group", "0")
+        made.group(1).append(lines(6000))
+        self.wait_trimmed(made.group(1), 0)
+        self.write(made, code=1, says=["offset 0 to before"])
+        self.write(made, "--accept-gap", "--then", "true")
+        self.assertEqual(self.position(made.group(1)), 6000)
 
     def test_a_gap_in_one_group_ends_the_archiver_after_the_others_are_copied(self):
         made = self.one_node(groups=2, **RETENTION)
