@@ -1,5 +1,6 @@
 """p50 and p99 over the offered rate, with durable and with early answers, and the floor.
 
+The higher rates are shares of the capacity, so that the curve has its knee on any machine.
 Every run counts, also one that fell behind its schedule. Leaving it out would flatter the median.
 """
 import itertools
@@ -8,14 +9,16 @@ import statistics
 
 from . import curve_chart
 from .peers_table import Json
-from .setup import P50, P99, Setup, alternate, has_floor
+from .processes import Failed
+from .setup import P50, P99, RATE, Setup, alternate, has_floor
 from .table import Figure, Table, numbers
 
 # The two floors of a run take 0.5 s, and a p99 needs 1,000 records.
-RATES, QUICK_RATES = [3000, 10000, 30000, 100000, 250000, 600000], [5000, 30000]
+LOW_RATE, QUICK_LOW_RATE = 3000, 5000
+SHARES, QUICK_SHARES = [0.2, 0.5, 0.7, 0.8, 0.9, 1.0, 1.2], [0.7, 1.2]  # Of the capacity.
 CONDITIONS = "One writer, three processes on one disk, kernel UDP, MTU 1500, records of 256 B."
 ACKS = ["durable", "early"]
-ROUNDS, LENGTH_S = 9, 1
+ROUNDS, CAPACITY_ROUNDS, LENGTH_S = 5, 3, 1
 
 Runs = dict[tuple[int, str], list[Json]]  # By rate and kind of answer.
 
@@ -35,6 +38,16 @@ def point_of(runs: Runs, rate: int, series: str, percentile: str) -> str | Figur
     floors_us = numbers(filter(has_floor, results), f"floors_ns.commit_{percentile}", 1e3)
     is_known = floors_us and all(map(math.isfinite, floors_us))
     return Figure(floors_us, spread="none") if is_known else "not valid"
+
+
+def curve_of(runs: Runs, rates: list[int], series: str) -> curve_chart.Points:
+    """Unlike the table, the chart has the latency of an overload, so that the rise is visible."""
+    if series == "floor":
+        floors = {rate: point_of(runs, rate, series, "p50") for rate in rates}
+        return {rate: curve_chart.Point(us) for rate, us in floors.items()
+                if isinstance(us, Figure)}
+    return {rate: curve_chart.Point(Figure(numbers(runs[rate, series], P50, 1e3)),
+                                    not keeps_up(runs[rate, series])) for rate in rates}
 
 
 def notes_of(results: list[Json]) -> list[str]:
@@ -64,8 +77,25 @@ def table_of(runs: Runs) -> Table:
                   Figure(numbers(runs[rate, "early"], "early.share", 0.01), "%", spread="none"))
     table.details = [f"{rate:,}, {ack}: {why}" for (rate, ack), results in runs.items()
                      for result in results for why in result["invalid_reasons"]]
-    table.chart = curve_chart.as_svg(rates, columns, [CONDITIONS, *table.notes])
+    curves = {series: curve_of(runs, rates, series) for series in curve_chart.LOOKS}
+    table.chart = curve_chart.as_svg(rates, curves, [CONDITIONS, *table.notes])
     return table
+
+
+def measure_capacity(setup: Setup) -> float:
+    results = [setup.bench(LENGTH_S, "--processes --rate max --ack durable --no-floor")
+               for _ in range(setup.rounds(CAPACITY_ROUNDS))]
+    capacity = Figure(numbers(results, RATE)).median
+    if not capacity:
+        raise Failed("the runs with `--rate max` have measured no capacity")
+    return capacity
+
+
+def rates_for(capacity: float, is_quick: bool) -> list[int]:
+    """Two digits are enough, because the capacity differs more from run to run."""
+    rates = [math.ceil(float(f"{share * capacity:.2g}"))
+             for share in (QUICK_SHARES if is_quick else SHARES)]
+    return sorted({QUICK_LOW_RATE if is_quick else LOW_RATE, *rates})
 
 
 def measure(setup: Setup) -> Table:
@@ -76,7 +106,10 @@ def measure(setup: Setup) -> Table:
         if result["ended_early"] or (result["elections"] and not result["valid"]):
             setup.failures.append(f"`{flags}`: " + "; ".join(result["invalid_reasons"]))
         return result
-    loads = itertools.product(QUICK_RATES if setup.is_quick else RATES, ACKS)
+    capacity = measure_capacity(setup)
+    loads = itertools.product(rates_for(capacity, setup.is_quick), ACKS)
     table = table_of(alternate(setup.rounds(ROUNDS), loads, turn))
-    table.notes.insert(0, setup.describe_rounds(ROUNDS, LENGTH_S))
+    table.notes[:0] = [setup.describe_rounds(ROUNDS, LENGTH_S),
+                       f"The higher rates are shares of the {capacity:,.0f} records/s that "
+                       "`--rate max` reached before the rounds."]
     return table

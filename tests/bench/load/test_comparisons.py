@@ -192,30 +192,39 @@ class Figures(harness.Case):
         self.assertEqual(printed.splitlines()[-2:], ["ok: slow-disk", "SKIPPED: model"])
         self.assertIn("0.90", self.only_change("slow-disk"))
 
-    def curve(self, code, *results):
-        """The results are those of durable and early runs at one rate, and then at another."""
+    def curve(self, code, *results, capacity=50000):
+        """The results are those of a durable and an early run at each of three rates."""
         self.add_program("thole", THOLE.replace("--slow-disk", "--processes*--ack"))
-        return self.figures(code, "curve", "--quick", saved=results)
+        return self.figures(code, "curve", "--quick", saved=[*runs(capacity), *results])
 
-    def test_the_curve_draws_its_table_and_no_point_for_an_overload_or_a_bad_floor(self):
-        self.curve(0, open_loop(1000), open_loop(100), open_loop(2000, floor_valid=False),
-                   open_loop(9000, valid=False, backlog_grows=True))
+    def test_the_curve_passes_the_capacity_and_marks_the_overload(self):
+        overload = open_loop(30000, valid=False, backlog_grows=True)
+        self.curve(0, open_loop(1000), open_loop(100), open_loop(3000, floor_valid=False),
+                   *[overload] * 3)
         written = self.only_change("curve")
         for words in ["| 5,000 | 1,000 | 100 | 300 | 10,000 | 1,000 | 3,000 | 90.0 % |",
-                      "| 30,000 | 2,000 | overloaded | not valid |", "](curve.svg)", "16 ms",
-                      "in 0 and the p99 in 4", "1 of 4"]:
+                      "| 35,000 | 3,000 | overloaded | not valid |", "| 60,000 | overloaded |",
+                      "](curve.svg)", "16 ms", "in 0 and the p99 in 6", "3 of 6"]:
             self.assertIn(words, written)
         chart = ElementTree.parse(self.build / "curve.svg")
-        ticks = {round(float(one.get("y"))) - 4: one.text for one in chart.findall("{*}text")}
-        self.assertEqual([ticks.get(round(float(dot.get("cy"))))
+        ticks = {int(one.get("y")) - 4 + rounding: one.text for one in chart.findall("{*}text")
+                 for rounding in (-1, 0, 1)}
+        _, shade = chart.findall("{*}rect")
+        self.assertEqual([(ticks.get(round(float(dot.get("cy")))), dot.get("fill") == "#fff",
+                           float(dot.get("cx")) > float(shade.get("x")))
                           for dot in chart.findall("{*}circle")],
-                         ["300 µs", "100 µs", "1 ms", None, "3 ms", "1 ms", "10 ms", None])
+                         [("300 µs", False, False), ("100 µs", False, False),
+                          ("30 ms", True, False), ("30 ms", True, True), ("1 ms", False, False),
+                          ("3 ms", False, False), ("30 ms", True, True)])
+
+    def test_the_curve_needs_a_capacity(self):
+        self.assertIn("--rate max", self.curve(1, capacity=0))
 
     def test_a_run_of_the_curve_may_be_late_but_not_broken(self):
         lost = {**open_loop(100)["verify"], "lost": 1}
         for fault in {"verify": lost}, {"ended_early": True}, {"elections": 1}:
             broken = open_loop(100, valid=False, invalid_reasons=["the cause"], **fault)
-            self.assertIn("the cause", self.curve(1, broken, *[open_loop(100)] * 3))
+            self.assertIn("the cause", self.curve(1, broken, *[open_loop(100)] * 5))
             self.assertFalse((self.build / "curve.svg").exists())
 
     def test_both_tables_of_bypass_compare_a_port_with_udp_on_the_same_nodes_in_one_run(self):
