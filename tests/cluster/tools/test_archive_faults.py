@@ -1,4 +1,5 @@
 """The archiver under kills and power cuts."""
+import ctypes
 import fcntl
 import os
 import pathlib
@@ -13,6 +14,15 @@ from harness.archive import extent, lines, pieces
 from harness.disks import blocks
 
 SHUTDOWN, WITHOUT_FLUSH = 0x8004587d, 2  # EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+CLONE_NEWNS = 0x20000
+
+
+def enter_own_mounts():
+    """A mount namespace that another test creates would copy a mount of this one. That keeps the
+    file system alive, so the next mount would get it back as it is, shut down."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+        raise unittest.SkipTest("no mount namespace")
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
 
 
 class Kills(archive.Case, keys.Case):
@@ -101,6 +111,7 @@ class PowerCuts(archive.Case):
     def test_a_file_system_that_loses_power_has_every_record_before_the_position(self):
         harness.need_root("mounting a file system")
         harness.need_programs("mkfs.ext4", "mount")
+        enter_own_mounts()
         rng = harness.rng(self)
         disk = self.path("disk")
         os.mkdir(disk)
