@@ -61,20 +61,21 @@ ask_position(struct archiver *archiver, enum thole_verb verb, uint64_t *offset, 
     return result;
 }
 
+/* Returns like thole_ask(). */
 static int store_position(struct archiver *archiver, struct fault *fault)
 {
     uint64_t offset = archiver->release.offset;
-    (void)ask_position(archiver, THOLE_SET_POSITION, &offset, fault);
+    int result = ask_position(archiver, THOLE_SET_POSITION, &offset, fault);
     if (fault->code == 0 && offset > archiver->release.offset) {
         fprintf(stderr,
                 "warning: the position `%s` is at offset %" PRIu64 ", beyond this archive, and "
                 "returns to %" PRIu64 ". If another reader has that name, give --position NAME\n",
                 archiver->settings->position, offset, archiver->release.offset);
         offset = archiver->release.offset;
-        (void)ask_position(archiver, THOLE_REWIND_POSITION, &offset, fault);
+        result = ask_position(archiver, THOLE_REWIND_POSITION, &offset, fault);
     }
     archiver->stored = fault->code == 0 ? archiver->release.offset : archiver->stored;
-    return fault_errno(fault);
+    return result;
 }
 
 /* ---- Copying. ---- */
@@ -110,8 +111,13 @@ static int begin_folder(struct archiver *archiver, struct fault *fault)
         archiver->release.offset = is_late ? 0 : copy->reader.bounds.start;
         archiver->end.offset = archiver->release.offset;
         archiver->end.joint_offset = archiver->release.offset;
-        return archiver->settings->is_emptied ? refuse_unproven(archiver, fault)
-                                              : store_position(archiver, fault);
+        if (archiver->settings->is_emptied) {
+            return refuse_unproven(archiver, fault);
+        }
+        if (store_position(archiver, fault) == -ENOSPC && copy->may_begin_later) {
+            *fault = (struct fault){0}; /* Save the records of a full log first, and try again. */
+        }
+        return fault_errno(fault);
     }
     archiver->release.offset = archiver->stored;
     archiver->end.offset = archiver->stored;

@@ -99,6 +99,18 @@ class Pieces(archive.Case):
         self.wait_position(made, 1001)
         self.assertEqual(self.read(), expected)
 
+    def test_a_log_that_has_no_room_for_the_position_is_archived_too(self):
+        made = self.one_node()
+        thole("append", "-c", made.path, input=b"\n".join(lines(9000)), text=False)
+        for offset in range(1, 1000):
+            if thole("position", "-c", made.path, "other", str(offset)).returncode != 0:
+                break
+        self.write(made, code=4, says=["cannot store the position"])
+        self.assertEqual(self.read(), made.read())
+        self.assert_exit(thole("trim", "-c", made.path, "--before", "4000", "--force"), 0)
+        self.write(made)
+        self.assertEqual(self.position(made), len(self.read()))
+
     def test_an_archiver_outlasts_an_outage_also_at_its_start(self):
         made = self.one_node()
         made.append(["a"])
