@@ -80,6 +80,12 @@ static int read_range(struct archive_read *command, struct fault *fault)
         (header->group_count != 0 || command->group_count == 1)) {
         return option_refuse(fault, "that backup is not of group %u", reader->group);
     }
+    if (reader->unused != NULL) {
+        fprintf(stderr,
+                "thole: %s is not used, because a source after it begins no later. Name the "
+                "sources from the oldest to the newest, and all of one group\n",
+                reader->unused);
+    }
     uint64_t needed = reader->before != UINT64_MAX ? reader->before : reader->from;
     if (!reader->is_done && reader->next_offset < needed) {
         return fault_set(fault, FAULT_FAILED,

@@ -284,6 +284,7 @@ int archive_read(struct archive_reader *reader, struct fault *fault)
         walk.limit = limits[i];
         walk.is_at_limit = false;
         walk.begins_source = true;
+        reader->unused = walk.limit == 0 ? source : reader->unused;
         if (walk.limit <= reader->from) {
             continue;
         }

@@ -46,6 +46,7 @@ struct archive_reader {
 
     /* The rest is valid in on_record() and after the read. */
     struct backup_header header; /* Of the file that was opened last. */
+    const char *unused;          /* A source that later ones replace entirely, or NULL. */
     uint64_t file_count;
     uint64_t first_offset;  /* Of the first file that was opened. */
     uint64_t first_time_ns; /* Of its first record; UINT64_MAX if it has none. */

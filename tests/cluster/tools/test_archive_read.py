@@ -115,7 +115,8 @@ class Made(archive.Case):
     def test_single_backups_are_read_from_files_and_from_a_pipe(self):
         first, second, third = self.make(3)
         self.assertEqual(self.read("--from", 1, sources=[first, second, third]), expected(1, 7))
-        self.assertEqual(self.read(sources=[second, first]), expected(0, 3))
+        self.assertEqual(self.read(sources=[second, first], says=[f"{second} is not used"]),
+                         expected(0, 3))
         self.assertEqual(self.read("--since", at(5), sources=[first, third]), expected(5, 7))
         self.read(sources=[first, third], code=1, says=["3 to before 4"])
         done = thole("archive", "read", "-", input=second.read_bytes(), text=False)
