@@ -78,7 +78,9 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
     struct walk walk;
     struct walk_item item;
     if (backup->keeps_state) {
-        log_replay_save(&backup->replay, &state);
+        if (log_replay_save(&backup->replay, &state, fault) != 0) {
+            return fault_errno(fault);
+        }
         backup->state = state.header;
     }
     const struct backup_header header = describe(backup);

@@ -13,8 +13,7 @@
 #include "engine/tools/inspect/offline.h"
 
 struct backup_log {
-    bool
-        keeps_state; /* Set by the caller: the backup gets the state of clients, if there is any. */
+    bool keeps_state; /* Set by the caller: the backup gets any state of clients. */
     struct offline offline;
     struct log_replay replay; /* With `keeps_state`. */
     struct backup_output output;

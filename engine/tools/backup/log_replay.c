@@ -4,6 +4,7 @@
  */
 #include "engine/tools/backup/log_replay.h"
 
+#include "engine/tools/backup/trimmed_sessions.h"
 #include "storage/layout/superblock.h"
 
 #include <stdlib.h>
@@ -85,14 +86,18 @@ static int compare_use(const void *left, const void *right)
     return (one->id > other->id) - (one->id < other->id);
 }
 
-void log_replay_save(const struct log_replay *replay, struct backup_state *state)
+int log_replay_save(struct log_replay *replay, struct backup_state *state, struct fault *fault)
 {
     static const struct session *by_use[SESSIONS_MAX]; /* Large. */
-    const struct replicated_state *replicated = &replay->replicated;
+    struct replicated_state *replicated = &replay->replicated;
     const struct session_table *table = replicated->sessions.committed;
     if (replay->has_failed) { /* The state before that entry does not match the log's end. */
         backup_state_begin(state, &(struct positions){0}, true);
-        return;
+        return 0;
+    }
+    if (log_replay_is_partial(replay) && replicated->sessions.lost_position != 0 &&
+        trimmed_sessions_replay(&replicated->sessions, replay->offline, fault) != 0) {
+        return fault_errno(fault);
     }
     backup_state_begin(state,
                        replicated->next_positions_index != 0 ? &replicated->next_positions
@@ -105,4 +110,5 @@ void log_replay_save(const struct log_replay *replay, struct backup_state *state
     for (uint32_t i = 0; i < table->named; i++) {
         backup_state_add(state, by_use[i]);
     }
+    return 0;
 }

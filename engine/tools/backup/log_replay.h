@@ -28,7 +28,8 @@ MUST_USE int log_replay_open(struct log_replay *replay,
 /* Whether the log may lack state that its cluster had when it wrote the log's last entry. */
 bool log_replay_is_partial(const struct log_replay *replay);
 
-/* While the log is open: copy the state at its end. */
-void log_replay_save(const struct log_replay *replay, struct backup_state *state);
+/* While the log is open: copy the state at its end. Returns 0 or -errno. */
+MUST_USE int
+log_replay_save(struct log_replay *replay, struct backup_state *state, struct fault *fault);
 
 #endif

@@ -16,11 +16,15 @@ void backup_state_begin(struct backup_state *state,
     memcpy(state->positions, positions->readers, positions_bytes(positions));
 }
 
+bool backup_state_is_lock(const struct session *session)
+{
+    return memcmp(session->name, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;
+}
+
 /* A lock whose epochs are used up can never be released. */
 static bool is_held_lock(const struct session *session)
 {
-    return memcmp(session->name, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0 &&
-           session->epoch % 2 == 1 && session->epoch != UINT32_MAX;
+    return backup_state_is_lock(session) && session->epoch % 2 == 1 && session->epoch != UINT32_MAX;
 }
 
 void backup_state_add(struct backup_state *state, const struct session *session)

@@ -47,6 +47,9 @@ void backup_state_begin(struct backup_state *state,
                         const struct positions *positions,
                         bool is_partial);
 
+/* Whether the epochs of this session are the tokens of a lock. */
+bool backup_state_is_lock(const struct session *session);
+
 /* Add a named session of the old log. */
 void backup_state_add(struct backup_state *state, const struct session *session);
 

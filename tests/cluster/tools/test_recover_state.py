@@ -21,6 +21,10 @@ def format_of(path):
         return struct.unpack("<8xH", file.read(10))[0]
 
 
+def restates(entry):
+    return any(record["kind"] == "restated" for record in entry.get("records", []))
+
+
 def write_largest_state(path, record_count):
     """Write a backup by docs/reference/disk-format.md, with 10,000 sessions of 12 runs each."""
     def sealed(data):
@@ -191,12 +195,50 @@ class Damage(State):
         return old, before
 
     def test_a_log_that_ends_before_its_restated_sessions_says_that_it_may_lack_some(self):
-        old, offset = self.trimmed()
-        self.damage(old, lambda entry: entry["record_count"] > 0 and entry["first_offset"] > offset)
+        old, _ = self.trimmed()
+        self.damage(old, restates)
         new, summary = self.recovered(old[1].data, "--accept-damage")
         self.assertEqual((summary["state"], self.sessions(new)), ("partial", {"young": 2}))
         self.on(renamed(self.cluster(1)), "restore", os.path.join(new.folder, "recovered.bak"),
                 says=["may lack sessions"])
+
+    def test_sessions_that_are_restated_behind_the_damage_end_where_the_records_end(self):
+        old = self.one_node()
+        for name in "idle", "busy", "late", "scattered":
+            old.append(["1"], "--session", name)
+        token = int(self.on(old, "lock", "job", *SHOW_TOKEN))
+        old.append(PADDING)
+        before = old.append(["2", "3"], "--session", "busy")[0]
+        damaged = old.append(["2"], "--session", "late")[0]
+        for number in range(2, 15):  # More runs than a session remembers.
+            old.append([str(number)], "--session", "scattered")
+            old.append([str(number + 2)], "--session", "busy")
+        self.on(old, "trim", "--before", before)
+        old.stop()
+        self.damage(old, lambda entry: entry["record_count"] and entry["first_offset"] == damaged)
+        new, summary = self.recovered(old[1].data, "--accept-damage")
+        self.assertEqual((summary["end_offset"], summary["state"]), (damaged, "partial"))
+        self.assertEqual(self.sessions(new),
+                         {"idle": 2, "busy": 4, "late": 2, "lock:job": 1, "lease:job": 1})
+        self.assertEqual(new.append(["1", "2"], "--session", "late", "--first", 1), [2, damaged])
+        self.assertEqual(new.append(["2", "3", "4"], "--session", "busy", "--first", 2),
+                         [before, before + 1, damaged + 1])
+        self.assertGreater(int(self.on(new, "lock", "--wait", "0s", "job", *SHOW_TOKEN)), token)
+
+    def test_a_log_without_restated_sessions_keeps_those_that_were_opened_again(self):
+        old = self.one_node()
+        old.append(["1"], "--session", "orders")
+        self.on(old, "lock", "job", *SHOW_TOKEN)
+        old.append(PADDING)
+        before = old.append(["2"], "--session", "orders")[0]
+        token = int(self.on(old, "lock", "job", *SHOW_TOKEN))
+        self.on(old, "trim", "--before", before)
+        old.stop()
+        self.damage(old, restates)
+        new, _ = self.recovered(old[1].data, "--accept-damage")
+        self.assertEqual(new.append(["2", "3"], "--session", "orders", "--first", 2),
+                         [before, before + 1])
+        self.assertEqual(int(self.on(new, "lock", "--wait", "0s", "job", *SHOW_TOKEN)), token + 2)
 
     def test_a_log_without_its_snapshot_keeps_the_sessions_of_its_entries(self):
         old, _ = self.trimmed()
