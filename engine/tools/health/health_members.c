@@ -202,8 +202,11 @@ static void note_learner(struct health *health,
     } else if (learner->status.leader == 0 || (learner->tests.lags && !learner->tests.advances)) {
         health_add(health, FINDING_learner_stuck,
                    "node %u, a learner, gets no records: it has %" PRIu64 " of %" PRIu64
-                   " committed entries. Check its disk, its `size`, and the network from node %u",
-                   id, learner->status.commit_index, leader->commit_index, health->leader);
+                   " committed entries, and is %" PRIu64 " record%s behind the leader. Check its "
+                   "disk, its `size`, and the network from node %u",
+                   id, learner->status.commit_index, leader->commit_index,
+                   learner->tests.lag_records, learner->tests.lag_records == 1 ? "" : "s",
+                   health->leader);
     }
 }
 
@@ -239,8 +242,7 @@ static void warn_learners(struct health *health, const struct health_nodes *node
     }
     health_add(health, FINDING_learner_present,
                "a learner does not vote: %s, %s%" PRIu64
-               " record%s behind the leader. `thole member "
-               "promote` makes it a voter",
+               " record%s behind the leader. `thole member promote` makes it a voter",
                names, set_count(health->learners) > 1 ? "up to " : "", lag_records,
                lag_records == 1 ? "" : "s");
 }

@@ -69,6 +69,9 @@ static void verdict_says_how_far_the_last_learner_is_behind(void **state)
     answers[4].tests.lag_records = 7;
     assert_healthy_with_warning("nodes 4, 5");
     assert_non_null(strstr(health_line(&health, line), "12019 records"));
+    answers[3].tests.lags = true; /* It is cut off, and that failure hides the warning. */
+    assert_available_with_note("node 4");
+    assert_non_null(strstr(health_line(&health, line), "12019 records"));
 }
 
 static bool mentions(const char *part)
