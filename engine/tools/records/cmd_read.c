@@ -189,8 +189,7 @@ const struct command command_read = {
         "the call: the leader confirms its leadership and says where the log ends, and a node "
         "given by --node is read up to there once it has these records. " RECORDS_HELP
         "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or --previous "
-        "differs; 4 there is no "
-        "leader, or no answer.\n\n"
+        "differs; 4 there is no leader, or no answer.\n\n"
         "Examples:\n  thole read -c cluster.ini --from 100 --count 10 --json\n"
         "  thole read -c cluster.ini --since yesterday --until 10min",
     .options = read_options,
@@ -272,9 +271,10 @@ const struct command command_tail = {
         "restart or the leader changes; no record is missing or repeated. -n 0 -f prints only "
         "new records. With --linearizable the command counts from an end that includes every "
         "record committed before the call; -f then adds records when the node knows that they "
-        "are committed. " RECORDS_HELP "\vExit codes: 0 printed; 1 --from is trimmed, or beyond "
-                                       "the end of the log, or --previous differs, or with -f "
-        "the nodes serve another log now; 4 there is no leader, or no answer.\n\n"
+        "are committed. " RECORDS_HELP
+        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or --previous "
+        "differs, or with -f the nodes serve another log now; 4 there is no leader, or no "
+        "answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,
     .arguments = &(struct read_command){.reader.range.from = THOLE_START, .count = TAIL_RECORDS},
