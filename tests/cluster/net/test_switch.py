@@ -13,6 +13,7 @@ from pathlib import Path
 import harness
 from harness import keys, library, manual, thole
 from harness.cluster import Case
+from harness.sockets import ESTABLISHED, count_sockets
 
 harness.import_file("bench", "measurements")
 Switch = importlib.import_module("measurements.switch").Switch
@@ -104,6 +105,19 @@ class SwitchListens(SwitchCase):
             self.start_without_switch(made, made[3])
         self.assertEqual([made[1].stop(), made[2].stop()], [0, 0])
         self.assert_exit(self.finished(writer), 0)
+
+    def test_a_killed_leader_with_lifelines_needs_no_timeout(self):
+        made = self.plugged(3, groups=2, raft="election = 4s-4100ms\nheartbeat = 100ms\n")
+        made.place.run("ip", "link", "set", "lo", "up")  # It stands for a management network.
+        with self.forwarding(made):
+            for node in made.nodes:
+                node.start("--lifeline", f"127.0.0.{node.number}")
+            leader = made[made.wait_healthy()["leader"]]
+            address = made.watched.address(f"127.0.0.{leader.number}:7001")
+            made.wait(lambda: count_sockets(address, ESTABLISHED, leader.process.pid) == 2,
+                      "the followers are connected")
+            leader.process.kill()
+            made.watched.append([b"soon"], "--timeout", "3500ms")
 
     def start_writer(self, made):
         writer = self.enterContext(made.place.popen(

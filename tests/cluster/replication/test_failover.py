@@ -11,21 +11,10 @@ import socket
 import harness
 from harness import cluster, metrics, network, thole
 from harness.disks.logfile import LogFile, dump
+from harness.sockets import ESTABLISHED, LISTENING, count_sockets, port_of
 
-ESTABLISHED, LISTENING = "01", "0A"
 ELECTION_S = 4
 PATIENT = f"election = {ELECTION_S}s-4100ms\nheartbeat = 100ms\n"
-
-
-def port_of(address):
-    return int(address.rsplit(":", 1)[1])
-
-
-def count_sockets(address, state, pid="self"):
-    """The TCP sockets at this address that a process holds, in the network of `pid`."""
-    rows = map(str.split, pathlib.Path(f"/proc/{pid}/net/tcp").read_text("ascii").splitlines())
-    local = f"{socket.inet_aton(address.split(':')[0])[::-1].hex().upper()}:{port_of(address):04X}"
-    return sum(row[1] == local and row[3] == state and row[9] != "0" for row in rows)
 
 
 def misses_lifeline(status):
