@@ -206,8 +206,9 @@ static int choose_lifeline(const struct start *start, struct fault *fault)
     if (start->lifeline == NULL) {
         return 0;
     }
-    if (!config_key_set(file, self, CONFIG_KEY_NODE_LIFELINE, start->lifeline) &&
-        !config_key_set(file, NULL, CONFIG_KEY_LIFELINE, start->lifeline)) {
+    if (config_key_set(file, self, CONFIG_KEY_NODE_LIFELINE, start->lifeline)) {
+        file->has_lifeline = true;
+    } else if (!config_key_set(file, NULL, CONFIG_KEY_LIFELINE, start->lifeline)) {
         return fault_set(fault, FAULT_USAGE,
                          "--lifeline: `%.64s` is not on, off, IPV4 or IPV4:PORT, e.g. 192.168.0.5",
                          start->lifeline);

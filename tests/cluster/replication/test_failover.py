@@ -91,6 +91,14 @@ class Lifelines(cluster.Light):
             done = thole("net", "stat", "-c", made.path, "--json")
             self.assertEqual(json.loads(done.stdout)["nodes"][0]["facts"]["lifeline"], 1)
 
+    def test_an_address_in_the_flag_outranks_the_setting(self):
+        made = self.cluster(groups=1, durability="memory", raft=cluster.HASTY,
+                            extra="lifeline = off\n")
+        made[1].flags += ["--lifeline", "127.0.0.2"]
+        made.start()
+        made.wait(lambda: count_sockets(f"127.0.0.2:{port_of(made[1].address)}", LISTENING) == 1,
+                  "it listens")
+
     def test_only_a_group_of_three_voters_has_lifelines(self):
         made, _ = self.healthy(groups=1, raft=cluster.HASTY)
         follower = made[self.watched_leader(made).number % 3 + 1]
