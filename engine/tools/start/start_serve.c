@@ -26,9 +26,20 @@ static void wake_main(void)
     (void)kill(getpid(), WAKE_SIGNAL);
 }
 
+static const struct node_groups *served;
+
+/* The kernel would close the sockets only after a core dump, and after the end of every thread. */
+static void cut_lifelines(void)
+{
+    for (uint32_t i = 0; i < served->count; i++) {
+        lifeline_cut(&served->nodes[i].lifeline);
+    }
+}
+
 /* End the process without its exit handlers: a poll loop may never return from the kernel. */
 static void end_at_once(const struct fault *fault)
 {
+    cut_lifelines();
     int code = fault->code != 0 ? command_fail(fault) : 0;
     messages_end();
     _exit(code);
@@ -253,16 +264,6 @@ find_faults(const struct node_groups *groups, const struct progress *progress, s
         } else {
             (void)command_fail(&own);
         }
-    }
-}
-
-static const struct node_groups *served;
-
-/* The kernel would close the sockets only after the core dump. */
-static void cut_lifelines(void)
-{
-    for (uint32_t i = 0; i < served->count; i++) {
-        lifeline_cut(&served->nodes[i].lifeline);
     }
 }
 

@@ -11,6 +11,7 @@ import socket
 import harness
 from harness import cluster, metrics, network, thole
 from harness.disks.logfile import LogFile, dump
+from harness.disks.sick import forbidden
 from harness.sockets import ESTABLISHED, LISTENING, count_sockets, port_of
 
 ELECTION_S = 4
@@ -55,6 +56,24 @@ class Lifelines(cluster.Light):
             self.assertEqual(made[1].wait_end(), -signal.SIGABRT)
         lines = calls.read_text("ascii").splitlines()
         self.assertEqual(sum(line.endswith("= 0") for line in lines), 2)  # Listener and connection.
+
+    @harness.part("faults")
+    def test_a_node_whose_loop_is_stuck_in_the_kernel_ends_its_lifelines_before_it_exits(self):
+        harness.need_programs("strace")
+        made = self.cluster(groups=1, raft=cluster.HASTY)
+        calls = pathlib.Path(self.path("calls"))
+        made[1].place = harness.Place(["strace", "-D", "-f", "-o", str(calls), "-e",
+                                       "trace=shutdown", *forbidden(f"HOLD@{self.folder}").prefix])
+        made.format()
+        made.start()
+        self.watched_leader(made)
+        for name in pathlib.Path(f"/proc/{made[1].process.pid}/task").glob("*/comm"):
+            if name.read_text("ascii") == "thole-core\n":
+                pathlib.Path(self.path(name.parent.name)).touch()
+        made.append([b"node 1 submits this"])
+        made.wait_status(lambda found: not found["healthy"], "node 1 is silent")
+        self.assertEqual(made[1].stop(), 5, made[1].said())
+        self.assertRegex(calls.read_text("ascii"), r"shutdown.*= 0")
 
     def test_a_node_starts_without_its_port_and_takes_it_only_after_a_restart(self):
         made = self.cluster(groups=1)
