@@ -130,7 +130,7 @@ unit_tests = {
     'leader_report': [engine],
     'lifeline': [engine, declare_dependency(sources: files(
       '../../engine/node/lifeline/connector.c', '../../engine/node/lifeline/listener.c',
-    ))],
+    ), link_args: '-Wl,--wrap=nanosleep')],
     'poll_loop': [engine],
     'polling_thread': [engine, cpus_known],
     'refusal_report': [engine],

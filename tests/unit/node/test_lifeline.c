@@ -1,5 +1,6 @@
 /* test_lifeline.c: both ends of a lifeline over loopback, in one thread and in virtual time. */
 #include "engine/base/min_max.h"
+#include "engine/base/time/units.h"
 #include "engine/identity/node_mark.h"
 #include "engine/node/lifeline/connector.h"
 #include "engine/node/lifeline/listener.h"
@@ -7,6 +8,7 @@
 #include "tests/support/cmocka.h"
 
 #include <fcntl.h>
+#include <time.h>
 
 #define GREETING    77u
 #define MEMBER_IPV4 (INADDR_LOOPBACK + 1)
@@ -16,6 +18,23 @@
 static struct lifeline_listener listener;
 static struct lifeline_connector follower;
 static uint64_t now_ns = CONNECTOR_RETRY_NS;
+
+/* A socket of the node's previous process, which the kernel closes after so much sleep. */
+static int predecessor = -1;
+static uint64_t predecessor_left_ns;
+
+int virtual_sleep(const struct timespec *time, struct timespec *rest) __asm__("__wrap_nanosleep");
+int virtual_sleep(const struct timespec *time, struct timespec *rest)
+{
+    (void)rest;
+    uint64_t slept_ns = (uint64_t)time->tv_sec * NS_PER_SEC + (uint64_t)time->tv_nsec;
+    predecessor_left_ns -= min_u64(slept_ns, predecessor_left_ns);
+    if (predecessor_left_ns == 0) {
+        tcp_close(predecessor);
+        predecessor = -1;
+    }
+    return 0;
+}
 
 static void step_listener(void)
 {
@@ -223,6 +242,23 @@ static void listener_leaves_the_port_to_a_service_that_restarts(void **state)
     }
 }
 
+static void listener_waits_for_a_dying_predecessor_but_not_for_a_service(void **state)
+{
+    (void)state;
+    const struct nic_address address = listener.address;
+    for (uint32_t is_dying = 0; is_dying < 2; is_dying++) {
+        listener_close(&listener);
+        predecessor = serve(address);
+        predecessor_left_ns = is_dying ? 200 * NS_PER_MS : NS_PER_SEC;
+        listener_open(&listener, address, GREETING);
+        assert_int_equal(predecessor < 0, is_dying);
+        tcp_close(predecessor);
+        predecessor = -1;
+        listener_renew(&listener, true);
+        assert_int_equal(listener.fd >= 0, is_dying);
+    }
+}
+
 static void listener_takes_a_port_that_was_only_the_source_of_a_connection(void **state)
 {
     (void)state;
@@ -329,6 +365,8 @@ int main(void)
                                         open_both, close_both),
         cmocka_unit_test_setup_teardown(listener_leaves_the_port_to_a_service_that_restarts,
                                         open_both, close_both),
+        cmocka_unit_test_setup_teardown(
+            listener_waits_for_a_dying_predecessor_but_not_for_a_service, open_both, close_both),
         cmocka_unit_test_setup_teardown(
             listener_takes_a_port_that_was_only_the_source_of_a_connection, open_both, close_both),
         cmocka_unit_test_setup_teardown(
