@@ -119,32 +119,6 @@ driver_fit(struct port_plan *plan, const struct rte_eth_dev_info *info, struct f
     return -EMSGSIZE;
 }
 
-static int queue_count_check(const struct start *start, struct fault *fault)
-{
-    const struct rte_eth_dev_info *info = &start->info;
-    const struct nic_spec *spec = start->plan->spec;
-    uint32_t most =
-        info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
-    /* Unlike vmxnet3, mana accepts no table that would keep packets from spare queues. */
-    if (strcmp(info->driver_name, "net_mana") == 0 && !rte_is_power_of_2(start->pair_count)) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "`pci:%s` needs a power of two of queues, and each of the %u groups needs one. "
-                  "Run such a number of groups on it (`--group LIST`), or use `--net udp`",
-                  spec->device, start->count);
-        return -ENOSPC;
-    }
-    if (start->pair_count == 1 || start->pair_count <= most) {
-        return 0;
-    }
-    bool is_virtio = strncmp(info->driver_name, "net_virtio", strlen("net_virtio")) == 0;
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "`%s:%s` has too few queues: it has %u, and each of the %u groups needs one. %sRun "
-              "fewer groups on it (`--group LIST`), or use `--net udp`",
-              nic_kind_name(spec->kind), spec->device, most, start->count,
-              is_virtio ? "virtio gets more with `queues=N`, and QEMU also needs `mq=on`. " : "");
-    return -ENOSPC;
-}
-
 /* ---- Queues ---- */
 
 static int device_configure(const struct start *start)
@@ -303,8 +277,9 @@ static int driver_start(struct start *start, struct fault *fault)
         device->guard = memif_guard_add(device->id);
     }
     result = rte_eth_dev_info_get(device->id, &start->info);
-    if (result == 0 && (driver_fit(start->plan, &start->info, fault) != 0 ||
-                        queue_count_check(start, fault) != 0)) {
+    if (result == 0 &&
+        (driver_fit(start->plan, &start->info, fault) != 0 ||
+         steering_check_count(start->plan->spec, &start->info, start->pair_count, fault) != 0)) {
         return -ENOTSUP;
     }
     result = result == 0 ? queues_start(start) : result;

@@ -168,6 +168,33 @@ static int hash_start(struct steering *steering)
 
 /* ---- The device ---- */
 
+int steering_check_count(const struct nic_spec *spec,
+                         const struct rte_eth_dev_info *info,
+                         uint32_t queue_count,
+                         struct fault *fault)
+{
+    uint32_t most =
+        info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
+    /* Unlike vmxnet3, mana accepts no table that would keep packets from spare queues. */
+    if (is_driver(info, "net_mana") && !rte_is_power_of_2(queue_count)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "`pci:%s` needs a power of two of queues, and each of the %u groups needs one. "
+                  "Run such a number of groups on it (`--group LIST`), or use `--net udp`",
+                  spec->device, queue_count);
+        return -ENOSPC;
+    }
+    if (queue_count == 1 || queue_count <= most) {
+        return 0;
+    }
+    bool is_virtio = strncmp(info->driver_name, "net_virtio", strlen("net_virtio")) == 0;
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "`%s:%s` has too few queues: it has %u, and each of the %u groups needs one. %sRun "
+              "fewer groups on it (`--group LIST`), or use `--net udp`",
+              nic_kind_name(spec->kind), spec->device, most, queue_count,
+              is_virtio ? "virtio gets more with `queues=N`, and QEMU also needs `mq=on`. " : "");
+    return -ENOSPC;
+}
+
 /* Before its version 6, vmxnet3 needs a power of two. The driver does not reveal the version. */
 uint16_t steering_pair_count(const struct steering *steering, const struct rte_eth_dev_info *info)
 {

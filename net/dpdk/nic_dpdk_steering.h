@@ -29,6 +29,12 @@ struct steering {
     enum nic_steering results[PORT_QUEUES_MAX]; /* By queue. */
 };
 
+/* Returns 0, or -ENOSPC if the driver cannot have so many polled queues. */
+MUST_USE int steering_check_count(const struct nic_spec *spec,
+                                  const struct rte_eth_dev_info *info,
+                                  uint32_t queue_count,
+                                  struct fault *fault);
+
 /* The queue pairs that the device needs. Those beyond `queue_count` are spare, and get no packet.
  */
 uint16_t steering_pair_count(const struct steering *steering, const struct rte_eth_dev_info *info);

@@ -32,6 +32,7 @@ struct model {
 };
 
 static const struct model ena = {"net_ena", ENA_QUEUES, 128};
+static const struct model mana = {"net_mana", 8, 64};
 static const struct model virtio = {"net_virtio", 64, 128};
 static const struct model vmxnet3 = {"net_vmxnet3", 8, 64, .refuses_new_key = true};
 
@@ -230,6 +231,23 @@ static void spare_queues_of_vmxnet3_get_no_packet(void **state)
     assert_int_equal(start(), -EINVAL);
 }
 
+static void mana_refuses_a_number_of_groups_that_is_no_power_of_two(void **state)
+{
+    (void)state;
+    const struct nic_spec spec = {.kind = NIC_PCI, .device = "7870:00:00.0"};
+    for (uint32_t run = 0; run < 2 * 16; run++) {
+        const bool is_mana = run % 2 == 0;
+        const uint32_t count = 1 + run / 2;
+        const bool fits = count <= 8 && (!is_mana || count <= 2 || count == 4 || count == 8);
+        struct rte_eth_dev_info info;
+        struct fault fault = {0};
+        plan(is_mana ? mana : vmxnet3, count);
+        assert_int_equal(rte_eth_dev_info_get(0, &info), 0);
+        assert_int_equal(steering_check_count(&spec, &info, count, &fault), fits ? 0 : -ENOSPC);
+        assert_int_equal(strstr(fault.text, "--group") == NULL, fits);
+    }
+}
+
 static void virtio_keeps_the_steering_of_its_host_where_no_key_separates_the_ports(void **state)
 {
     (void)state;
@@ -287,6 +305,7 @@ int main(void)
         cmocka_unit_test(hash_brings_the_packets_of_any_sender_to_the_queue_of_their_port),
         cmocka_unit_test(card_that_refuses_the_key_or_the_table_starts_without_steering),
         cmocka_unit_test(spare_queues_of_vmxnet3_get_no_packet),
+        cmocka_unit_test(mana_refuses_a_number_of_groups_that_is_no_power_of_two),
         cmocka_unit_test(virtio_keeps_the_steering_of_its_host_where_no_key_separates_the_ports),
         cmocka_unit_test(each_driver_gets_the_rule_for_a_vlan_that_it_accepts),
         cmocka_unit_test(bad_descriptor_in_the_last_queue_of_ena_fails_the_port),
