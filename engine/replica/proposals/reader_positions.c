@@ -56,17 +56,6 @@ static bool is_release(const struct replica *r,
             (request->action == WIRE_POSITION_SET && request->reader.offset >= offset));
 }
 
-static uint32_t unreleased_count(const struct replica *r)
-{
-    const struct positions *positions = &r->replicated.positions;
-    const uint64_t offset = replica_release_offset(r);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < positions->count; i++) {
-        count += positions->readers[i].offset < offset;
-    }
-    return count;
-}
-
 /* Let the next entry use the readers' pages, except for `kept_count` of them. False: the logs of a
  * quorum have no such page. */
 static bool use_readers_pages(struct replica *r, uint32_t kept_count)
@@ -92,7 +81,8 @@ static bool find_room(struct replica *r, const struct wire_position *request)
     if (is_release(r, &r->replicated.positions, request)) {
         return use_readers_pages(r, 0);
     }
-    return request->action == WIRE_POSITION_REMOVE && use_readers_pages(r, unreleased_count(r));
+    return request->action == WIRE_POSITION_REMOVE &&
+           use_readers_pages(r, replica_unreleased_count(r));
 }
 
 static enum wire_position_outcome lack_room(const struct replica *r)

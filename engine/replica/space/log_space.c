@@ -132,6 +132,17 @@ static uint64_t all_releases_bytes(const struct replica *r)
     return releases_bytes(r, r->replicated.positions.count);
 }
 
+/* The pages that readers have not used yet. To count them takes time, so a log that still has its
+ * whole reserve before `space` keeps those of all readers. */
+static uint64_t unused_releases_bytes(const struct replica *r, uint64_t space)
+{
+    uint64_t bytes = all_releases_bytes(r);
+    bool is_roomy =
+        bytes == 0 ||
+        r->log.end_position + LOG_RESERVE_BYTES + replica_extra_reserve_bytes(r) <= space;
+    return LIKELY(is_roomy) ? bytes : releases_bytes(r, replica_unreleased_count(r));
+}
+
 uint64_t replica_extra_reserve_bytes(const struct replica *r)
 {
     return sessions_reserve_bytes(&r->replicated.sessions) +
@@ -165,7 +176,8 @@ void replica_update_limits(struct replica *r)
     /* If a voter of version 0.1.0 has the least space, the size must be estimated. */
     ring_bytes = is_known ? ring_bytes : 0;
     uint64_t remedy_bytes = LOG_TRIM_RESERVE_BYTES +
-                            sessions_reserve_bytes(&r->replicated.sessions) + all_releases_bytes(r);
+                            sessions_reserve_bytes(&r->replicated.sessions) +
+                            unused_releases_bytes(r, space);
     bool trims = replica_trims(r) || replica_trim_is_requested(r);
     /* A newer voter soon reports its size, which may show that a trim has made room. */
     bool awaits_size = !is_known && replica_has_snapshots(r) && r->replicated.trimmed_position > 0;
@@ -187,8 +199,7 @@ void replica_update_limits(struct replica *r)
 static bool has_reserve(const struct replica *r, uint64_t bytes)
 {
     uint64_t sessions_bytes = sessions_reserve_bytes(&r->replicated.sessions);
-    return r->log.end_position + sessions_bytes + all_releases_bytes(r) + bytes <=
-           r->batcher.limits.space_position;
+    return r->log.end_position + sessions_bytes + bytes <= r->batcher.limits.space_position;
 }
 
 uint64_t replica_release_offset(const struct replica *r)
@@ -204,21 +215,35 @@ uint64_t replica_release_offset(const struct replica *r)
     return next != NULL ? next->offset : 0;
 }
 
+uint32_t replica_unreleased_count(const struct replica *r)
+{
+    const struct positions *positions = &r->replicated.positions;
+    const uint64_t offset = replica_release_offset(r);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < positions->count; i++) {
+        count += positions->readers[i].offset < offset;
+    }
+    return count;
+}
+
 uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count)
 {
     return RELEASES_LEAVE_BYTES + sessions_reserve_bytes(&r->replicated.sessions) +
            releases_bytes(r, kept_count);
 }
 
+/* The change may return a reader to the first segment, so it leaves the pages of all readers. */
 bool replica_has_room_for_positions(const struct replica *r)
 {
     bool has_age = replica_age_in_force(r) != 0;
-    return has_reserve(r, has_age ? POSITIONS_WITH_AGE_LEAVE_BYTES : POSITIONS_LEAVE_BYTES);
+    uint64_t leaves_bytes = has_age ? POSITIONS_WITH_AGE_LEAVE_BYTES : POSITIONS_LEAVE_BYTES;
+    return has_reserve(r, leaves_bytes + all_releases_bytes(r));
 }
 
 bool replica_has_room_for_clock(const struct replica *r)
 {
-    return has_reserve(r, CLOCK_LEAVES_BYTES);
+    return has_reserve(r, CLOCK_LEAVES_BYTES +
+                              unused_releases_bytes(r, r->batcher.limits.space_position));
 }
 
 void replica_watch_space(struct replica *r)

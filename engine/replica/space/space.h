@@ -28,6 +28,8 @@ bool replica_has_room_for_positions(const struct replica *r);
 uint64_t replica_extra_reserve_bytes(const struct replica *r);
 /* A trim that heeds the readers frees a segment of every log once all have reached this offset. */
 uint64_t replica_release_offset(const struct replica *r);
+/* The readers below that offset. */
+uint32_t replica_unreleased_count(const struct replica *r);
 /* What the release of a reader must leave free, if `kept_count` other readers keep their pages. */
 uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count);
 /* Leader, once an iteration: note which peers have everything on disk. */

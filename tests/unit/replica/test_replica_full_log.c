@@ -7,6 +7,16 @@ static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_B
 
 #define BUSY_READER 0u /* It stores its position as often as the log allows. */
 
+static struct world *open_with_age(uint64_t age_ns)
+{
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        w->retention_age_ns[i] = age_ns;
+    }
+    world_restart(w, 0);
+    return w;
+}
+
 /* Ask the leader, also one that accepts no proposals. */
 static void ask_leader(struct world *w, struct wire_frame *frame)
 {
@@ -73,6 +83,13 @@ static void trim_and_append(struct world *w, uint64_t before)
     assert_int_equal(fill(w, 10), 10);
 }
 
+static void advance_readers(struct world *w, uint32_t reader_count, uint64_t end)
+{
+    for (uint32_t reader = 0; reader < reader_count; reader++) {
+        assert_int_equal(change(w, WIRE_POSITION_SET, reader, end), WIRE_POSITION_DONE);
+    }
+}
+
 /* Every other reader is forgotten. */
 static void release_readers(struct world *w, uint32_t reader_count, uint64_t end)
 {
@@ -123,16 +140,44 @@ static void leader_without_room_for_its_term_refuses_other_positions(void **stat
 static void each_reader_can_leave_it_in_a_log_with_an_age(void **state)
 {
     (void)state;
-    struct world *w = world_open_sizes(8192, 0, small_disks);
-    for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        w->retention_age_ns[i] = 3600 * NS_PER_SEC;
-    }
-    world_restart(w, 0);
+    struct world *w = open_with_age(3600 * NS_PER_SEC);
     uint64_t end = fill_before_readers(w, READERS_MAX);
     use_room_for_positions(w, end);
     use_room_for_elections(w);
     release_readers(w, READERS_MAX, end);
     trim_and_append(w, end);
+    world_close(w);
+}
+
+/* The last reader may need a linearizable read before it can go on. */
+static void pages_that_readers_have_used_keep_no_leader_from_its_term(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    uint64_t end = fill_before_readers(w, READERS_MAX);
+    use_room_for_positions(w, end);
+    advance_readers(w, READERS_MAX - 1, end);
+    for (uint32_t i = 0; i < 8; i++) {
+        transfer_away(w);
+    }
+    use_room_for_elections(w);
+    assert_int_equal(change(w, WIRE_POSITION_SET, READERS_MAX - 1, end), WIRE_POSITION_DONE);
+    trim_and_append(w, end);
+    world_close(w);
+}
+
+/* Otherwise a change of leader would set the clock back to the last release. */
+static void pages_that_readers_have_used_do_not_stop_the_retention_clock(void **state)
+{
+    (void)state;
+    struct world *w = open_with_age(40 * NS_PER_SEC);
+    uint64_t end = fill_before_readers(w, READERS_MAX);
+    use_room_for_positions(w, end);
+    advance_readers(w, READERS_MAX, end);
+    uint32_t leader = world_wait_leader(w);
+    uint64_t position = status_of(w, leader).log_durable_position;
+    world_run_by(w, 1200, 5 * WORLD_MS);
+    assert_int_equal(status_of(w, leader).log_durable_position, position + PAGE_BYTES);
     world_close(w);
 }
 
@@ -199,6 +244,8 @@ int main(void)
         cmocka_unit_test(each_reader_can_leave_it_after_any_number_of_elections),
         cmocka_unit_test(leader_without_room_for_its_term_refuses_other_positions),
         cmocka_unit_test(each_reader_can_leave_it_in_a_log_with_an_age),
+        cmocka_unit_test(pages_that_readers_have_used_keep_no_leader_from_its_term),
+        cmocka_unit_test(pages_that_readers_have_used_do_not_stop_the_retention_clock),
         cmocka_unit_test(reader_must_leave_the_largest_first_segment_of_any_member),
         cmocka_unit_test(busy_reader_can_be_forgotten),
         cmocka_unit_test(new_retention_frees_a_log_without_any_reserve),
