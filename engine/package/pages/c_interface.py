@@ -41,8 +41,8 @@ def describe_type(source: str) -> list[str]:
         return [code(source, "c")]  # A list would lose a comment.
     made = [code(without_comments(source), "c")]
     for above, members, member, behind in described:
-        names = [f"**`{name}`**" for name in MEMBER.findall(members or member)
-                 if name != "reserved"]
+        found = MEMBER.findall(members or member)
+        names = [f"**`{name}`**" for name in found if name != "reserved" or len(found) == 1]
         text = textwrap.indent("\n\n".join(prose(text_of(above or behind))), "  ")
         made.append(f"- {', '.join(names)}: {text.lstrip()}")
     return made
