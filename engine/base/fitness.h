@@ -9,6 +9,7 @@ enum fitness {
     FITNESS_TOO_SMALL,      /* Its log has no room to restate the sessions. */
     FITNESS_UNSETTLED,      /* It is not sure to which cluster or history it belongs. */
     FITNESS_DAMAGED,        /* As leader it could not read an entry that its quorum needs. */
+    FITNESS_FULL,           /* As leader it had no room for a position that frees the log. */
 };
 
 #endif

@@ -55,7 +55,8 @@
     WORD(unfit, NUMBER, \
       "Why the node must not lead. 0: it may; 1: its disk stalls; 2: its log lacks sessions; 3: " \
       "its log is too small for them; 4: it is not sure to which cluster it belongs; 5: " \
-      "damage in its log has just stopped the commits.") \
+      "damage in its log has just stopped the commits; 6: its log has just had no room for a " \
+      "reader's position.") \
     X(scrub, off, NUMBER, "1 on a durable node with `scrub = 0`; otherwise absent.") \
     X(keys, fingerprint, NUMBER, "The same on nodes with the same secrets and roles.") \
     X(keys, send, TEXT, "How the node sends: `plain`, `authenticated` or `encrypted`.") \

@@ -40,6 +40,8 @@ find_cause(const struct leader_report *report, const struct leader_sample *sampl
         return "it is not sure to which cluster it belongs";
     case FITNESS_DAMAGED:
         return "it cannot read an entry that its quorum needs";
+    case FITNESS_FULL:
+        return "its log is fuller than those of a quorum, and has no room for a reader's position";
     case FITNESS_FIT:
         break;
     }

@@ -85,9 +85,10 @@ static bool find_room(struct replica *r, const struct wire_position *request)
            use_readers_pages(r, replica_unreleased_count(r));
 }
 
-static enum wire_position_outcome lack_room(const struct replica *r)
+static enum wire_position_outcome lack_room(struct replica *r, bool releases)
 {
-    return r->batcher.limits.trims ? WIRE_POSITION_IN_PROGRESS : WIRE_POSITION_FULL;
+    bool gets_room = r->batcher.limits.trims || (releases && replica_yield_for_room(r));
+    return gets_room ? WIRE_POSITION_IN_PROGRESS : WIRE_POSITION_FULL;
 }
 
 /* ---- Requests. ---- */
@@ -106,11 +107,12 @@ static enum wire_position_outcome change_without_noop(struct replica *r,
         return WIRE_POSITION_BEYOND_END;
     }
     replica_update_limits(r);
-    if ((is_release(r, applied, request) || is_release(r, newest, request)) &&
-        use_readers_pages(r, 0) && replica_propose_noop(r)) {
+    const bool releases = is_release(r, applied, request) || is_release(r, newest, request);
+    if (releases && use_readers_pages(r, 0) && replica_propose_noop(r)) {
         return WIRE_POSITION_IN_PROGRESS;
     }
-    return is_done(newest, request) ? WIRE_POSITION_IN_PROGRESS : lack_room(r);
+    const enum wire_position_outcome outcome = lack_room(r, releases);
+    return is_done(newest, request) ? WIRE_POSITION_IN_PROGRESS : outcome;
 }
 
 static enum wire_position_outcome change(struct replica *r, const struct wire_position *request)
@@ -131,7 +133,7 @@ static enum wire_position_outcome change(struct replica *r, const struct wire_po
         return WIRE_POSITION_TOO_MANY;
     }
     if (!find_room(r, request)) {
-        return lack_room(r);
+        return lack_room(r, is_release(r, &r->replicated.positions, request));
     }
     (void)replica_propose_positions(r, &next);
     return WIRE_POSITION_IN_PROGRESS;

@@ -232,6 +232,22 @@ uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_cou
            releases_bytes(r, kept_count);
 }
 
+bool replica_yield_for_room(struct replica *r)
+{
+    /* The next leader needs a page for its no-op too. */
+    uint64_t needed = r->log.end_position + 2ull * PAGE_BYTES + replica_release_leaves_bytes(r, 0);
+    if (needed <= replica_own_space(r) || needed > replica_quorum_space(r)) {
+        return false;
+    }
+    r->space->yields_until_ns = r->context.now_ns + YIELD_ELECTIONS * r->config.election_max_ns;
+    return true;
+}
+
+bool replica_yields_for_room(const struct replica *r)
+{
+    return UNLIKELY(r->context.now_ns < r->space->yields_until_ns);
+}
+
 /* The change may return a reader to the first segment, so it leaves the pages of all readers. */
 bool replica_has_room_for_positions(const struct replica *r)
 {

@@ -7,6 +7,9 @@
 
 #include "engine/replica/members/members.h"
 
+/* A leader that lets others lead does so for this many of the longest election timeouts. */
+#define YIELD_ELECTIONS 4u
+
 /* log_space.c */
 
 uint64_t replica_space_memory_bytes(void);
@@ -32,6 +35,10 @@ uint64_t replica_release_offset(const struct replica *r);
 uint32_t replica_unreleased_count(const struct replica *r);
 /* What the release of a reader must leave free, if `kept_count` other readers keep their pages. */
 uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count);
+/* Leader without room for a release: let others lead for a moment if the logs of a quorum have that
+ * room. False: they lack it too. */
+bool replica_yield_for_room(struct replica *r);
+bool replica_yields_for_room(const struct replica *r);
 /* Leader, once an iteration: note which peers have everything on disk. */
 void replica_watch_space(struct replica *r);
 /* Leader: entries up to this position fit the logs of a quorum. Peers that have not reported their

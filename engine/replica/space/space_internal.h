@@ -36,6 +36,7 @@ struct space_state {
     uint64_t retention_bytes;     /* replica_retention_in_force() in the last full iteration. */
     uint64_t smallest_ring_bytes; /* Of the voters in step; 0: the size of one is unknown. */
     uint64_t hold_trim_position;  /* See replica_hold_trim(). */
+    uint64_t yields_until_ns;     /* See replica_yield_for_room(). */
     struct log_start trim_goal;   /* Only committed entries lie below it. Position 0: none. */
     struct trim_request trim_request;
     struct retention retention;

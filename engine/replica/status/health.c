@@ -3,7 +3,7 @@
  * It must not lead while its disk stalls, while its log lacks client sessions or is too small for
  * them, while other nodes or its superblock dispute that it is a cluster of its own, while it is
  * diverged, or while it joins a cluster that began without it (rule B8, design D11). It also
- * lets others lead for a moment if its own damage stops the commits.
+ * lets others lead for a moment if its own damage stops the commits, or its own log a release.
  */
 #include "engine/replica/status/status_internal.h"
 
@@ -11,8 +11,6 @@
 #include "engine/seal/seal.h"
 
 #include <errno.h>
-
-#define YIELD_ELECTIONS 4u
 
 uint64_t replica_status_memory_bytes(void)
 {
@@ -105,6 +103,9 @@ static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
     }
     if (r->context.now_ns < r->status->yields_until_ns) {
         return FITNESS_DAMAGED;
+    }
+    if (replica_yields_for_room(r)) {
+        return FITNESS_FULL;
     }
     return r->status->stalled ? FITNESS_STALLED : FITNESS_FIT;
 }

@@ -60,6 +60,8 @@ const char *health_explain_fitness(uint64_t fitness)
         return "its log is too small for the sessions of the cluster. It needs a larger `size`";
     case FITNESS_DAMAGED:
         return "its log has damage that stops the commits. Start the nodes that are down";
+    case FITNESS_FULL:
+        return "its log has no room for a reader's position. It needs the `size` of the others";
     default:
         return "see its messages";
     }

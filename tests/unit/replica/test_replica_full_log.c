@@ -181,6 +181,33 @@ static void pages_that_readers_have_used_do_not_stop_the_retention_clock(void **
     world_close(w);
 }
 
+/* Elections use the room of a quorum, so they can fill a smaller log beyond its readers' pages. */
+static void leader_with_the_smallest_log_leaves_a_release_to_another_one(void **state)
+{
+    (void)state;
+    static const uint64_t disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES + (1u << 20),
+                                                SMALL_DISK_BYTES + (1u << 20)};
+    const uint64_t ring_bytes = geometry_of(SMALL_DISK_BYTES).ring_bytes;
+    struct world *w = world_open_sizes(8192, 0, disks);
+    uint64_t end = fill_before_readers(w, 2);
+    while (status_of(w, 0).log_durable_position + 4ull * PAGE_BYTES < ring_bytes) {
+        uint32_t leader = world_wait_leader(w);
+        world_begin_transfer(w, leader, leader == 1 ? 3 : 2);
+        world_run_by(w, 10, WORLD_MS);
+    }
+    world_begin_transfer(w, world_wait_leader(w), 1);
+    world_run_by(w, 500, WORLD_MS);
+    assert_int_equal(status_of(w, 0).role, RAFT_LEADER);
+    assert_int_equal(change(w, WIRE_POSITION_SET, 1, 1), WIRE_POSITION_FULL);
+    assert_int_equal(status_of(w, 0).role, RAFT_LEADER);
+    release_readers(w, 2, end);
+    trim_and_append(w, end);
+    world_run_by(w, 300, 5 * WORLD_MS);
+    check_in_step(w);
+    assert_int_equal(replica_fitness(w->replica[0]), FITNESS_FIT);
+    world_close(w);
+}
+
 /* A trim within that segment would free nothing on node 2. */
 static void reader_must_leave_the_largest_first_segment_of_any_member(void **state)
 {
@@ -246,6 +273,7 @@ int main(void)
         cmocka_unit_test(each_reader_can_leave_it_in_a_log_with_an_age),
         cmocka_unit_test(pages_that_readers_have_used_keep_no_leader_from_its_term),
         cmocka_unit_test(pages_that_readers_have_used_do_not_stop_the_retention_clock),
+        cmocka_unit_test(leader_with_the_smallest_log_leaves_a_release_to_another_one),
         cmocka_unit_test(reader_must_leave_the_largest_first_segment_of_any_member),
         cmocka_unit_test(busy_reader_can_be_forgotten),
         cmocka_unit_test(new_retention_frees_a_log_without_any_reserve),
