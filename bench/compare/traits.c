@@ -252,6 +252,9 @@ static json_t *settings_of(const json_t *result)
             json_object_set_new(settings, json_object_iter_key(at), value_of_nodes(nodes, keys));
         }
     }
+    if (input_at(json_array_get(nodes, 0), "durable_by") != NULL) { /* It shows `write_cache`. */
+        json_object_set_new(settings, "durable_by", value_of_nodes(nodes, "durable_by"));
+    }
     return settings;
 }
 
@@ -348,7 +351,11 @@ uint32_t traits_differing(const struct traits *a, const struct traits *b)
 {
     uint32_t set = 0;
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
-        set |= json_equal(a->texts[i], b->texts[i]) ? 0 : 1u << i;
+        /* Every loop has an idle mode, but not every result has recorded it. */
+        bool is_unknown =
+            (i == TRAIT_IDLE || i == TRAIT_NODE_IDLE) &&
+            (json_string_length(a->texts[i]) == 0 || json_string_length(b->texts[i]) == 0);
+        set |= is_unknown || json_equal(a->texts[i], b->texts[i]) ? 0 : 1u << i;
     }
     json_t *settings = own_settings(a, b);
     set |= json_string_length(settings) > 0 ? 1u << TRAIT_NODE_SETTINGS : 0;

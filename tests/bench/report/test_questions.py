@@ -89,6 +89,16 @@ class Questions(CommandCase):
             "`small_entries = 0 / 100` in B",
             "the nodes' idle mode differs: `auto` in A, `block` in B"])
 
+    def test_an_idle_mode_that_a_result_lacks_is_no_difference(self):
+        self.summaries("failover.json", *(fixtures.failover([8 * MS], idle=idle)
+                                          for idle in [None, "auto"]))
+        self.assertEqual(self.compare()[1]["failovers"]["pairs"][0]["notes"], [])
+
+    def test_a_write_cache_that_is_declared_protected_is_named(self):
+        self.runs(*(result(changes={"nodes": [{"durable_by": means}]})
+                    for means in ["flush", "protected"]))
+        self.assertIn("`durable_by = flush` in A, `durable_by = protected` in B", self.compare()[0])
+
     def test_loopback_against_a_nic_is_unfair(self):
         xdp = result(changes={"config.net": "af_xdp", "config.mtu": 1500})
         for mtu in 65535, 1500:
