@@ -33,7 +33,11 @@ static void print_commit(const struct result *result, FILE *out)
 /* Return what to make of the tail; NULL: it is the engine's. */
 static const char *tail_advice(const struct result *result)
 {
-    if (result->tail.stall != STAGES_NO_STALL) {
+    if (result->tail.stall == STAGES_DISK_OR_NODE) {
+        return "That tail is a stall of the disk or a pause of this machine: repeat on an idle "
+               "one.";
+    }
+    if (result->tail.stall == STAGES_DISK) {
         return "That tail is a stall of the disk, not the engine's work: repeat while no other "
                "program writes to it.";
     }

@@ -73,6 +73,37 @@ time_above_ns(const struct histogram *h, uint64_t from_ns, double per_ns, struct
 /* Each long entry stands for the entries that the leader would have made meanwhile. But several
  * entries meet the same stall, and a slow disk of a minority delays no record. So the estimate is
  * scaled down until no more records have half of the longest time than the client has seen. */
+static void add_waits(const struct histogram *entries,
+                      const struct histogram *seen,
+                      double load_s,
+                      struct histogram *by_records)
+{
+    uint64_t holds_ns = HOLDS_RATIO * histogram_percentile(entries, 50);
+    uint64_t half_ns = max_u64(entries->max / 2, holds_ns);
+    double per_ns = (double)entries->count / (load_s * 1e9);
+    double share = (double)count_above(seen, half_ns) / (double)seen->count;
+    double missing = share * (double)entries->count - (double)count_above(entries, half_ns);
+    double gained = per_ns * (time_above_ns(entries, half_ns, 0, NULL) -
+                              share * time_above_ns(entries, holds_ns, 0, NULL));
+    if (missing > 0) {
+        (void)time_above_ns(entries, holds_ns,
+                            gained > missing ? per_ns * missing / gained : per_ns, by_records);
+    }
+}
+
+/* Raise the count, and keep the shares. */
+static void scale_up(struct histogram *h, uint64_t count)
+{
+    double factor = (double)count / (double)h->count;
+    uint64_t below = 0;
+    h->count = 0;
+    for (uint32_t i = 0; i < HISTOGRAM_COUNTERS; i++) {
+        below += h->counters[i];
+        h->counters[i] = (uint64_t)llround((double)below * factor) - h->count;
+        h->count += h->counters[i];
+    }
+}
+
 void stages_by_records(const struct result *result,
                        enum replica_stage stage,
                        struct histogram *by_records)
@@ -81,19 +112,12 @@ void stages_by_records(const struct result *result,
     const struct histogram *seen =
         result_is_early(result) ? result->until_durable : result->response;
     *by_records = *entries;
-    if (result->config.closed || result->load_s <= 0 || seen->count == 0) {
+    if (result->config.closed || result->load_s <= 0 || seen->count == 0 || entries->count == 0) {
         return;
     }
-    uint64_t holds_ns = HOLDS_RATIO * histogram_percentile(entries, 50);
-    uint64_t half_ns = max_u64(entries->max / 2, holds_ns);
-    double per_ns = (double)entries->count / (result->load_s * 1e9);
-    double share = (double)count_above(seen, half_ns) / (double)seen->count;
-    double missing = share * (double)entries->count - (double)count_above(entries, half_ns);
-    double gained = per_ns * (time_above_ns(entries, half_ns, 0, NULL) -
-                              share * time_above_ns(entries, holds_ns, 0, NULL));
-    if (missing > 0) {
-        (void)time_above_ns(entries, holds_ns,
-                            gained > missing ? per_ns * missing / gained : per_ns, by_records);
+    add_waits(entries, seen, result->load_s, by_records);
+    if (by_records->count < seen->count) {
+        scale_up(by_records, seen->count);
     }
 }
 
@@ -127,9 +151,10 @@ static void find_stage(const struct result *result, struct stages_tail *tail)
     free(by_records);
 }
 
-static bool has_node_paused(const struct result_nodes *nodes, uint64_t for_ns)
+static bool has_node_paused(const struct result *result, uint64_t for_ns)
 {
-    bool has_paused = false;
+    const struct result_nodes *nodes = &result->nodes;
+    bool has_paused = result->in_process && result->pauses.longest_ns >= for_ns;
     for (uint32_t i = 0; i < nodes->count; i++) {
         has_paused |= nodes->list[i].counts[NODE_PAUSE_NS].value >= for_ns;
     }
@@ -167,7 +192,7 @@ static void find_stall(const struct result *result, struct stages_tail *tail)
     double of_time = time_above_ns(slow, half_ns, 0, NULL) / (result->load_s * 1e9);
     double of_entries =
         (double)count_above(slow, half_ns) / (double)result->stages[tail->stage].count;
-    bool has_paused = has_node_paused(&result->nodes, slow->max / 2);
+    bool has_paused = has_node_paused(result, slow->max / 2);
     if (fmax(result->config.closed ? 0 : of_time, of_entries) >= STALL_SHARE_MIN &&
         (!has_paused || tail->stage_ns >= CROWDED_NS)) {
         tail->stall = has_paused ? STAGES_DISK_OR_NODE : STAGES_DISK;

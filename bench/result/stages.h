@@ -39,8 +39,9 @@ struct stages_tail {
 
 struct result;
 
-/* Fill `by_records` with a stage of a result that has stages. Its shares are those of records; its
- * count is not. In a closed loop it is the stage by entries, because a stall holds up the load. */
+/* Fill `by_records` with a stage of a result that has stages. Its shares are those of records, and
+ * it has at least the percentiles of the response. In a closed loop it is the stage by entries,
+ * because a stall holds up the load. */
 void stages_by_records(const struct result *result,
                        enum replica_stage stage,
                        struct histogram *by_records);

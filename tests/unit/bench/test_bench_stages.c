@@ -45,6 +45,19 @@ static void stages_by_records_show_the_stall_that_sets_the_p99(void **state)
     assert_int_equal(p99_by_records_ms(STAGE_QUORUM), 0);
 }
 
+/* As with bursts, or with a slow disk. */
+static void few_entries_with_many_records_have_a_p99(void **state)
+{
+    (void)state;
+    static struct histogram by_records;
+    histogram_record_many(&stages[STAGE_QUORUM], 9 * NS_PER_MS, 290);
+    histogram_record_many(&stages[STAGE_QUORUM], 11 * NS_PER_MS, 10);
+    stages_by_records(&result, STAGE_QUORUM, &by_records);
+    assert_int_equal(by_records.count, response.count);
+    assert_int_equal(histogram_percentile(&by_records, 96) / NS_PER_MS, 9);
+    assert_int_equal(histogram_percentile(&by_records, 97) / NS_PER_MS, 11);
+}
+
 static void a_stall_that_delays_no_record_is_in_no_percentile(void **state)
 {
     (void)state;
@@ -58,6 +71,12 @@ static void a_stall_is_the_disks_only_if_nothing_else_explains_it(void **state)
     (void)state;
     static struct histogram writes;
     stall_a_disk(true);
+    result.pauses.longest_ns = 300 * NS_PER_MS;
+    result.in_process = true; /* So the replicas paused too. */
+    assert_int_equal(stages_find_tail(&result).stall, STAGES_DISK_OR_NODE);
+    assert_report((const char *[]){"a stall of the disk or a pause", NULL}, "not the engine's");
+    result.in_process = false;
+    assert_int_equal(stages_find_tail(&result).stall, STAGES_DISK);
     result.nodes = (struct result_nodes){1, {{.counts[NODE_PAUSE_NS] = {true, 400 * NS_PER_MS}}}};
     assert_int_equal(stages_find_tail(&result).stall, STAGES_DISK_OR_NODE);
     histogram_record_many(&writes, 250 * NS_PER_US, 27000); /* So it was the network. */
@@ -98,6 +117,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(stages_by_records_show_the_stall_that_sets_the_p99, reset_result),
+        cmocka_unit_test_setup(few_entries_with_many_records_have_a_p99, reset_result),
         cmocka_unit_test_setup(a_stall_that_delays_no_record_is_in_no_percentile, reset_result),
         cmocka_unit_test_setup(a_stall_is_the_disks_only_if_nothing_else_explains_it, reset_result),
         cmocka_unit_test_setup(the_demo_ends_with_its_answer, reset_result),
