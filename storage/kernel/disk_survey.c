@@ -181,8 +181,7 @@ const char *disk_cache_text(const struct disk_device *device)
     case DURABILITY_WRITE:
         return device->durability.has_unflushed_virtio
                    ? "unknown to a guest: virtio offers no flushes, so a write is durable only if "
-                     "the "
-                     "host makes it so"
+                     "the host makes it so"
                    : "write through: a write that is done is durable";
     case DURABILITY_FUA:
         return "volatile, with FUA: a durable write is one request";
