@@ -261,6 +261,7 @@ static void leader_pauses_for_a_timeout(struct sim *sim)
 {
     enter_site(sim, SITE_LARGE_VOLUME, 1200 * NS_PER_MS);
     struct waits waits = {0};
+    uint64_t longest_ns = 0;
     for (uint32_t i = 0; i < 3 * ROUNDS; i++) {
         const uint64_t pause_ns =
             prng_between(&sim->random_mode, sim->swarm.election_min_ns, sim->swarm.election_max_ns);
@@ -269,7 +270,10 @@ static void leader_pauses_for_a_timeout(struct sim *sim)
         latency_run(sim, pause_ns);
         settle(sim);
         note_waits(&waits, pause_ns);
+        longest_ns = max_u64(clients.writer->latency->max, longest_ns);
     }
+    latency_expect_ns(sim, "the writer's longest wait", longest_ns,
+                      sim->swarm.election_max_ns + HANDOVER_NS);
     printf("    what the clients wait beyond pauses of 150 to 300 ms\n");
     expect_waits(sim, waits, HANDOVER_NS);
 }
