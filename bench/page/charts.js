@@ -222,21 +222,35 @@ function floorOf(group) {
 }
 
 /**
- * One curve for each system and number of nodes, if `byNodes`. The first curve of a system has the
- * system's colour.
+ * The number of nodes and the arrivals, as far as they differ between the groups.
+ * @param {Group} group
  * @param {Group[]} groups
- * @param {boolean} byNodes
  */
-function curvesOf(groups, byNodes) {
-    const counts = byNodes ? distinct(groups.map((group) => group.load.nodes)).sort() : [];
+function variantOf(group, groups) {
+    /** @type {((one: Group) => string)[]} */
+    const parts = [(one) => one.load.nodes, (one) => shownResult(one).config.arrivals];
+    return parts.filter((part) => groups.some((other) => part(other) !== part(group)))
+        .map((part) => `, ${part(group)}`).join("");
+}
+
+/**
+ * One curve for each system, and if `byVariant` for each of its variants. The first curve of a
+ * system has the system's colour.
+ * @param {Group[]} groups
+ * @param {boolean} byVariant
+ */
+function curvesOf(groups, byVariant) {
+    const variants = groups.map((group) => byVariant ? variantOf(group, groups) : "");
     let colorCount = systems.length;
-    return systems.flatMap((system) => {
-        const own = groups.filter((group) => group.system === system);
-        const curves = counts.length < 2 ? [{name: system, groups: own}] : counts.map((nodes) =>
-            ({name: `${system}, ${nodes}`, groups: own.filter((g) => g.load.nodes === nodes)}));
-        return curves.filter((curve) => curve.groups.length > 0).map((curve, index) =>
-            ({...curve, color: index === 0 ? colorOf(system) : colorAt(colorCount++)}));
-    });
+    return systems.flatMap((system) => distinct(variants).sort()
+        .map((variant) => ({
+            name: system + variant,
+            groups: groups.filter((group, at) =>
+                group.system === system && variants[at] === variant),
+        }))
+        .filter((curve) => curve.groups.length > 0)
+        .map((curve, index) =>
+            ({...curve, color: index === 0 ? colorOf(system) : colorAt(colorCount++)})));
 }
 
 /**

@@ -386,6 +386,15 @@ class OtherRuns(PageCase):
                          ([[1000, 300000], [2000, 600000]], [[1000, 500000], [2000, 1000000]]))
         self.assertNotEqual(three["color"], five["color"])
 
+    def test_bursts_have_a_curve_of_their_own(self):
+        for rate in 1000, 2000:
+            for p50_ns, arrivals in [(100000, "poisson"), (300000, "burst:50")]:
+                save(self.path("runs", f"{rate}-{p50_ns}"),
+                     result(p50_ns=p50_ns, rate=rate, changes={"config.arrivals": arrivals}))
+        self.open("runs")
+        self.assertEqual(self.chart("by-rate")["series"]["thole, burst:50, p50"]["points"],
+                         [[1000, 300000], [2000, 300000]])
+
     def test_early_answers_a_stall_and_an_unfair_network_are_named(self):
         save(self.path("runs", "udp"), result(changes={**fixtures.EARLY, "config.net": "udp"}))
         save(self.path("runs", "xdp"), result(changes={
