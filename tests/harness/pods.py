@@ -57,7 +57,7 @@ class Case(cluster.Light):
             out.write("".join(f"{node.address.split(':')[0]:15} pod-{node.number}.test\n"
                               for node in self.made.nodes if self.start_count > 0))
 
-    def start(self, *numbers, hosts="hosts"):
+    def start(self, *numbers, hosts="hosts", joins=True):
         """Start these pods on new addresses, and wait until they serve. With another file of
         `hosts`, the other pods go on finding the old addresses."""
         for number in numbers:
@@ -67,15 +67,16 @@ class Case(cluster.Light):
             node.address = f"127.0.1.{self.start_count}:{node.address.split(':')[1]}"
         self.publish(hosts)
         for number in numbers:
-            self.launch(number)
+            self.launch(number, joins)
         for number in numbers:
             self.made[number].wait_serving()
 
-    def launch(self, number):
+    def launch(self, number, joins=True):
         node = self.made[number]
+        words = [word for word in START if joins or word != "--join"]
         with open(node.said_path, "w", encoding="utf-8") as said:
             node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--", harness.THOLE,
-                                            *START, "-c", self.made.path, stderr=said)
+                                            *words, "-c", self.made.path, stderr=said)
 
     def lose_volumes(self, *numbers):
         for number in numbers:

@@ -15,13 +15,16 @@
  * campaign in vain: this shows its new address to a leader that has a wrong one.
  *
  * Nodes that format their disks unattended may all be empty while members that their files lack
- * survive. They wait for the founding delay, in which such a member's frames make them join.
+ * survive. They wait for the founding delay, in which such a member's frames make them join. The
+ * delay begins anew with each report of that member, so a short silence is not taken for its end.
  *
  * A cluster of one has no peer to query. If nodes that it does not know send to it as to a member,
  * their clients expect more than one disk, so it accepts no appends. From LEVEL_MEMBERS on that
  * holds only before its first record: later such nodes are waiting to be added (discovery.c).
  */
 #include "engine/replica/members/members_internal.h"
+
+#include "engine/base/min_max.h"
 
 #include <errno.h>
 
@@ -41,8 +44,8 @@ bool replica_joins_late(const struct replica *r)
 
 bool replica_voters_agree(const struct replica *r)
 {
-    bool is_early =
-        r->context.now_ns - r->members->bootstrap.opened_ns < r->config.founding_delay_ns;
+    uint64_t since_ns = max_u64(r->members->bootstrap.opened_ns, r->members->discovery.reported_ns);
+    bool is_early = r->context.now_ns - since_ns < r->config.founding_delay_ns;
     if (r->members->bootstrap.started != 0 || own_voters(r) == 0 || is_early) {
         return false;
     }

@@ -7,6 +7,8 @@
  *   added or moved while this node was away.
  * - the nodes of its file, while its log is empty and one of them has a log. It then joins that
  *   cluster instead of beginning one.
+ * - a node with a log that asks it, while it may begin a log unattended. A learner that its file
+ *   lacks sends nothing else.
  * - all nodes, when it has had no leader for long. It may have been removed.
  * - all other nodes, and each that sends to it, while it is the only voter (own_log.c).
  * - its leader, while a peer with a host name may have moved. The leader may hear that peer long
@@ -47,6 +49,18 @@ void replica_discover(struct replica *r, uint8_t node, struct nic_address addres
     if (is_needed && r->context.now_ns >= *query_ns && replica_level_newest(r) >= LEVEL_MEMBERS) {
         *query_ns = r->context.now_ns + 2 * r->config.heartbeat_ns;
         ask(r, node, address);
+    }
+}
+
+/* The request does not name its sender, and a command may look the same. That one does not reply.
+ */
+void replica_discover_asker(struct replica *r,
+                            const struct wire_members *request,
+                            struct nic_address from)
+{
+    if (r->config.founding_delay_ns != 0 && has_empty_log(r) && !raft_is_joining(r->raft) &&
+        request->joiner == 0 && request->address_of == r->config.self) {
+        replica_discover(r, RAFT_NO_NODE, from);
     }
 }
 

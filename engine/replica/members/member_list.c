@@ -214,6 +214,7 @@ void replica_answer_members(struct replica *r,
         !set_has(configuration_members(raft_configuration(r->raft)), frame->members.joiner)) {
         replica_note_outsider(r, frame->members.joiner);
     }
+    replica_discover_asker(r, &frame->members, from);
     struct member_list list;
     bool has_list = !replica_is_superseded(r) && find_list(r, &list);
     if (would_mislead(r, has_list ? &list : NULL, frame, from)) {

@@ -218,6 +218,11 @@ void replica_paths_keep(struct replica *r, raft_set peers);
 
 /* discovery.c */
 
+/* A MEMBERS request has arrived. Its sender may be a survivor that the file lacks. */
+void replica_discover_asker(struct replica *r,
+                            const struct wire_members *request,
+                            struct nic_address from);
+
 /* Let the layer of the keys find out which running node answers at each address of this one. */
 void replica_verify_addresses(struct replica *r, uint8_t node);
 void replica_discovery_receive(struct replica *r,

@@ -18,11 +18,14 @@ void standing_address_text(const struct config_node *node, char text[MEMBER_ADDR
     }
 }
 
-/* Renew cluster->members and standing->member. False: that node does not lead now. */
+/* Renew cluster->members and standing->member. False: that node does not lead now. A leader with an
+ * empty log gets no request, because it would take this command for a node, and ask back. */
 static bool ask_leader(struct cluster_view *cluster, struct standing *standing)
 {
     const struct member_list *members = &cluster->members;
-    if (standing->leader == 0) {
+    const struct node_answer *leader =
+        answers_find(&cluster->config, cluster->answers, standing->leader);
+    if (standing->leader == 0 || leader == NULL || !leader->status.bootstrapped) {
         return false;
     }
     ask_members(cluster->asks, cluster_target(cluster, standing->leader, ASK_TIMEOUT_NS),

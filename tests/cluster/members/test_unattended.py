@@ -189,6 +189,21 @@ class Unattended(pods.Case):
         made[4].resume()
         self.assert_no_new_log([1, 2, 3], survivor=4)
 
+    def test_empty_volumes_begin_no_log_beside_a_learner_that_their_file_lacks(self):
+        made = self.serving(4)
+        self.list_nodes(4)
+        self.start(4, joins=False)
+        port = made[4].address.split(":")[1]
+        self.assert_exit(self.run_in(1, "member", "add", f"4=pod-4.test:{port}"), 0)
+        for group in made.groups:
+            made.wait(lambda group=group: self.run_in(
+                4, "read", "--node", "4", "--group", str(group.number)).stdout == "one\ntwo\n",
+                "the learner has the records")
+        self.lose_volumes(1, 2, 3)
+        self.list_nodes(3)
+        self.start(1, 2, 3)
+        self.assert_no_new_log([1, 2, 3], survivor=4)
+
     def test_a_node_whose_log_is_too_small_does_not_make_the_cluster_trim(self):
         made = self.serving(4, groups=1, size="32MiB", storage="retention = 16MiB\n")
         made.append([b"x" * 100000] * 120)
