@@ -130,8 +130,9 @@ static const struct option_row start_options[] = {
      "in the configuration, which older programs refuse",
      OPTION_TEXT(struct start, lifeline)},
     {"name-wait", "DURATION",
-     "How long to wait while the node's own host name is missing, or has an address that this "
-     "machine lacks (40s; 0 in a service, which systemd starts again)",
+     "How long to wait while the node's own host name is missing or has an address that this "
+     "machine lacks, or while two host names have one address (40s; 0 in a service, which systemd "
+     "starts again)",
      OPTION_DURATION(struct start, name_wait_ns, 0, NAME_WAIT_MAX_NS),
      OPTION_GIVEN(struct start, has_name_wait)},
     {"pcap", "FILE",
