@@ -3,8 +3,8 @@
     THOLE_KUBECONFIG=FILE THOLE_IMAGE=NAME:TAG ./tests/run.sh -k kubernetes
 
 The test uses only the cluster of that file, never the default one of kubectl. It works in a new
-namespace, and deletes that at its end. It needs seven volumes of 1 GiB. It evicts only its own
-pods, and cordons no machine. It prints the writer's longest wait in each step.
+namespace, and deletes that at its end. It claims ten volumes of 1 GiB in all. It evicts only its
+own pods, and cordons no machine. It prints the writer's longest wait in each step.
 """
 import concurrent.futures
 import datetime
@@ -26,6 +26,10 @@ IMAGE = os.environ.get("THOLE_IMAGE")
 PATIENCE_S = 600
 WAIT_MAX_S = 2  # In an operation that keeps a quorum.
 NODES = "app.kubernetes.io/name=thole"
+
+
+def records_of(output):
+    return [(one["offset"], one["data"]) for one in map(json.loads, output.splitlines())]
 
 
 class Writer:
@@ -189,16 +193,25 @@ class Kubernetes(harness.Case):
         self.kubectl("delete", "pods", "--selector", NODES)
         return 5
 
+    def shrinking(self):
+        for node in ["5", "4"]:
+            self.thole("member", "remove", node)
+        self.kubectl("apply", "--kustomize", self.files / "base")
+        self.kubectl("delete", "persistentvolumeclaim", "log-thole-4", "log-thole-5")
+        return 3
+
     # ---- Cases. ----
 
     def test_every_record_outlives_a_rollout_a_drain_a_lost_volume_growth_and_a_restart(self):
+        self.edit("base/kustomization.yaml", "# - archiver.yaml", "- archiver.yaml")
         self.deploy("base")
         writer = Writer([*self.kubectl_words, "exec", "--stdin", "client", "--",
                          "thole", "append", "--timeout", f"{PATIENCE_S}s"])
         self.addCleanup(writer.close)
         worst_s = {}
         first = writer.wait_for_more()
-        for step in [self.rollout, self.drain, self.lost_volume, self.growth, self.restart_of_all]:
+        for step in [self.rollout, self.drain, self.lost_volume, self.growth, self.restart_of_all,
+                     self.shrinking]:
             self.assert_healthy(step())
             last = writer.wait_for_more()
             worst_s[step.__name__] = max(writer.waits_s[first:last])
@@ -206,12 +219,14 @@ class Kubernetes(harness.Case):
                   f"{worst_s[step.__name__]:.2f} s", flush=True)
             first = last
         writer.stop()
-        for node in range(1, 6):
-            lines = self.thole("read", "--json", "--node", str(node), "--linearizable").splitlines()
-            self.assertEqual([(one["offset"], one["data"]) for one in map(json.loads, lines)],
-                             writer.acknowledged)
-        self.assertIn('node="5"', self.kubectl(
-            "get", "--raw", f"/api/v1/namespaces/{self.namespace}/pods/thole-5:9701/proxy/metrics"))
+        for node in ["1", "2", "3"]:
+            self.assertEqual(records_of(self.thole("read", "--json", "--node", node,
+                                                   "--linearizable")), writer.acknowledged)
+        self.wait(lambda: writer.acknowledged == records_of(self.try_kubectl(
+            "exec", "deployment/thole-archive", "--", "thole", "archive", "read", "--json",
+            "/var/lib/thole/archive").stdout), "the archive has every record")
+        self.assertIn('node="3"', self.kubectl(
+            "get", "--raw", f"/api/v1/namespaces/{self.namespace}/pods/thole-3:9701/proxy/metrics"))
         del worst_s["restart_of_all"]
         self.assertLessEqual(max(worst_s.values()), WAIT_MAX_S, worst_s)
 
