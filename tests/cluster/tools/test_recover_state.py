@@ -314,7 +314,9 @@ class Limits(State):
         write_largest_state(self.path("largest"), 160)
         self.on(new, "restore", self.path("largest"), says=["fill the log"])
         new.start()
-        new.wait_full()
+        # The leader keeps the reserve for the trim, so it has no room even for its no-op.
+        new.wait_status(lambda found: "log_full" in [one["name"] for one in found["findings"]],
+                        "the log is full")
         self.on(new, "trim", "--before", 160)
         self.assertEqual(new.append(["a"], "--session", "w9999", "--first", 13), [160])
         self.assertEqual(len(self.sessions(new)), 10000)
