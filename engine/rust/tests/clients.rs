@@ -157,6 +157,17 @@ fn a_named_session_repeats_a_record_and_fences_its_predecessor() -> thole::Resul
 }
 
 #[test]
+fn a_writer_that_skips_numbers_learns_which_are_missing() -> thole::Result<()> {
+    let node = Node::running();
+    let client = Client::open(node.settings().session("orders"))?;
+    client.set_first(10)?;
+    let error = client.append(b"tenth").unwrap_err();
+    assert_eq!(error.reason(), Some(Reason::Gap));
+    assert!(error.to_string().contains("numbers 1 to 9"), "{error}");
+    Ok(())
+}
+
+#[test]
 fn a_lock_admits_one_client_and_a_position_stops_its_trim() -> thole::Result<()> {
     let node = Node::running();
     let (first, second) = (node.client(), node.client());
