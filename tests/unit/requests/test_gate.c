@@ -273,6 +273,16 @@ static void one_stall_does_not_excuse_the_queues_that_follow(void **state)
     assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), UINT64_MAX);
 }
 
+static void disks_do_not_count_as_faster_after_one_stall(void **state)
+{
+    (void)state;
+    begin_walk(NS_PER_MS);
+    seal(1);
+    commit_after(NS_PER_SEC);
+    overlap_steadily(100, NS_PER_MS);
+    assert_int_equal(overlap_due_ns(UNCOMMITTED_MIN, 0, false), 0);
+}
+
 /* Under a steady load, no commit without overlap would show it. */
 static void steady_overlap_learns_that_the_disks_have_become_faster(void **state)
 {
@@ -308,6 +318,7 @@ int main(void)
         cmocka_unit_test(burst_takes_half_of_the_width_and_the_rest_is_spread),
         cmocka_unit_test(slow_commits_lower_the_first_depth_only_after_a_period),
         cmocka_unit_test(one_stall_does_not_excuse_the_queues_that_follow),
+        cmocka_unit_test(disks_do_not_count_as_faster_after_one_stall),
         cmocka_unit_test(steady_overlap_learns_that_the_disks_have_become_faster),
         cmocka_unit_test(gate_measures_disks_anew_that_have_become_a_little_faster),
     };
