@@ -35,7 +35,7 @@ COMPARISONS = {
                               servers=["etcd", "redis"]),
     "peers-early": Comparison("early answers beside Redis and NATS without flushes",
                               peers.measure_early, servers=["redis", "nats"]),
-    "curve": Comparison("p50 and p99 over the rate: durable, early and the floor", curve.measure),
+    "curve": Comparison("latency over the rate: durable, early and the floor", curve.measure),
     "instrument": Comparison("thole through a driver, and an empty driver", instrument.measure,
                              [built.DRIVER]),
     "bypass": Comparison("one client on udp, AF_XDP, vhost and virtio", bypass.measure_one_client,
