@@ -34,29 +34,23 @@ static void print_commit(const struct result *result, FILE *out)
 static const char *tail_advice(const struct result *result)
 {
     if (result->tail.stall == STAGES_DISK_OR_NODE) {
-        return "That tail is a stall of the disk or a pause of this machine: repeat on an idle "
-               "one.";
+        return "That tail is a stall of the disk or a pause: repeat on an idle machine.";
     }
     if (result->tail.stall == STAGES_DISK) {
-        return "That tail is a stall of the disk, not the engine's work: repeat while no other "
-               "program writes to it.";
+        return "That tail is a stall of the disk, not the engine's work: repeat on an idle disk.";
     }
     if (result->latency_why[0] == '\0') {
         return NULL;
     }
     if (result->warmup_too_short) {
-        return "The machine was still warming up, so these times are too high: repeat with a "
-               "longer --warmup.";
+        return "These times are too high, because the machine was cold: give a longer --warmup.";
     }
     if (!histogram_supports(result->response, 99)) {
-        return "The records are too few to judge the tail: repeat with a higher --rate or a longer "
-               "--duration.";
+        return "The records are too few to judge the tail: raise --rate or --duration.";
     }
     return result_includes_pauses(result, 50)
-               ? "These times include pauses of this machine, so they say little about thole: "
-                 "repeat on an idle one."
-               : "The median holds, but the tail includes pauses of this machine: repeat on an "
-                 "idle one to judge it.";
+               ? "These times include pauses, and say little of thole: repeat on an idle machine."
+               : "The median holds, but the tail includes pauses: repeat on an idle machine.";
 }
 
 void result_print_demo_answer(const struct result *result, FILE *out)
@@ -73,6 +67,6 @@ void result_print_demo_answer(const struct result *result, FILE *out)
     } else {
         return;
     }
-    result_print_text(out, "Next, find the highest rate that this machine keeps: ",
-                      program_invocation_name, " bench sweep\n");
+    result_print_text(out, "Next, find the highest rate: ", program_invocation_name,
+                      " bench sweep\n");
 }

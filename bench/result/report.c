@@ -307,6 +307,12 @@ static void print_ratio(const struct result *result, FILE *out, double at, bool 
     fprintf(out, is_known ? " p%g %.2f" : " p%g -", at, ratio);
 }
 
+/* The demo leaves out details, so that its report fits one screen on a busy machine too. */
+static bool is_brief(const struct result *result)
+{
+    return strcmp(result->config.command, "demo") == 0;
+}
+
 static void print_latencies(const struct result *result, FILE *out)
 {
     print_head(out, "latency, us");
@@ -317,7 +323,9 @@ static void print_latencies(const struct result *result, FILE *out)
     if (result_is_early(result)) {
         print_row(out, "durable, from due time", result->until_durable);
     }
-    print_row(out, "service, from the send", result->service);
+    if (!is_brief(result)) {
+        print_row(out, "service, from the send", result->service);
+    }
     print_row(out, "delay of the sender", result->delay);
     if (result->readers.tail_count > 0) {
         print_row(out, "arrival at tail -f", result->readers.tail_latency);
@@ -358,7 +366,8 @@ static void print_floor(const struct result *result, FILE *out)
     };
     result_print_text(out, "\nno floor: ", result->floors_why, "\n");
     uint32_t printed = 0;
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    size_t row_count = is_brief(result) ? 1 : sizeof(rows) / sizeof(rows[0]);
+    for (size_t i = 0; i < row_count; i++) {
         if (rows[i].latency == NULL) {
             continue;
         }
@@ -616,8 +625,7 @@ static void print_latency_verdict(const struct result *result, FILE *out, bool c
 int result_print_report(const struct result *result, FILE *out, bool colors)
 {
     const char *plain = color(colors, PLAIN);
-    bool is_brief = strcmp(result->config.command, "demo") == 0;
-    if (!is_brief) {
+    if (!is_brief(result)) {
         print_headline(result, out, colors);
         print_origin(result, out);
     }
@@ -628,7 +636,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     print_floor(result, out);
     print_node_counts(&result->nodes, out);
     print_counts(result, out);
-    if (!is_brief) {
+    if (!is_brief(result)) {
         print_writes(result, out);
         print_costs(result, out);
     }
@@ -643,7 +651,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
         result_print_text(out, "LACKS ", result->lacks[i], "\n");
     }
     print_latency_verdict(result, out, colors);
-    if (is_brief) {
+    if (is_brief(result)) {
         result_print_demo_answer(result, out);
     }
     if (result->reason_count == 0) {

@@ -113,6 +113,16 @@ static void the_demo_ends_with_its_answer(void **state)
     assert_report((const char *[]){"RESULT: INVALID", NULL}, "commit took");
 }
 
+static void the_demo_leaves_the_details_to_a_run(void **state)
+{
+    (void)state;
+    histogram_record_many(&floor_commit, 8 * NS_PER_MS, 1000);
+    result.floors.commit = result.floors.commit_outside = result.floors.disk = &floor_commit;
+    assert_report((const char *[]){"commit without engine", NULL}, "one durable write");
+    result.config.command = "bench run";
+    assert_report((const char *[]){"one durable write", "service", NULL}, "commit took");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -121,6 +131,7 @@ int main(void)
         cmocka_unit_test_setup(a_stall_that_delays_no_record_is_in_no_percentile, reset_result),
         cmocka_unit_test_setup(a_stall_is_the_disks_only_if_nothing_else_explains_it, reset_result),
         cmocka_unit_test_setup(the_demo_ends_with_its_answer, reset_result),
+        cmocka_unit_test_setup(the_demo_leaves_the_details_to_a_run, reset_result),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
