@@ -14,6 +14,7 @@
 #define RETRY_NS        (5 * NS_PER_SEC)  /* After a failure, unless --every is shorter. */
 #define REMINDER_NS     (60 * NS_PER_SEC) /* A lasting failure must not flood the journal. */
 #define COMMAND_POLL_NS 5000000u          /* Small beside the time of an upload. */
+#define STORE_NS        100000000u        /* Between positions in a backlog. Each takes a page. */
 #define ATTEMPTS_MAX    8u                /* For one piece, while trims overtake the copy. */
 #define NO_OFFSET       UINT64_MAX
 
@@ -37,6 +38,7 @@ struct archiver {
     uint64_t first_offset; /* Of this run. */
     struct archive_release release;
     uint64_t stored; /* The position, or NO_OFFSET. */
+    uint64_t stored_ns;
     struct task copying, releasing, storing;
 };
 
@@ -320,11 +322,19 @@ static bool has_unstored(const struct archiver *archiver)
     return archiver->is_proven && archiver->stored != archiver->release.offset;
 }
 
+static uint64_t storing_due_ns(const struct archiver *archiver)
+{
+    bool has_backlog = (archiver->round_end != NO_OFFSET && archiver->copying.fault.code == 0) ||
+                       (has_unreleased(archiver) && archiver->releasing.fault.code == 0);
+    return max_u64(archiver->storing.due_ns, has_backlog ? archiver->stored_ns + STORE_NS : 0);
+}
+
 static void step_storing(struct archiver *archiver)
 {
     struct fault failure = {0};
-    if (has_unstored(archiver) && clock_now_ns() >= archiver->storing.due_ns) {
+    if (has_unstored(archiver) && clock_now_ns() >= storing_due_ns(archiver)) {
         (void)store_position(archiver, &failure);
+        archiver->stored_ns = clock_now_ns();
         end_attempt(archiver, &archiver->storing, &failure);
     }
 }
@@ -338,7 +348,7 @@ static uint64_t next_due_ns(const struct archiver *archiver)
     } else if (has_unreleased(archiver)) {
         due_ns = min_u64(due_ns, archiver->releasing.due_ns);
     }
-    return has_unstored(archiver) ? min_u64(due_ns, archiver->storing.due_ns) : due_ns;
+    return has_unstored(archiver) ? min_u64(due_ns, storing_due_ns(archiver)) : due_ns;
 }
 
 static bool must_stop(void)

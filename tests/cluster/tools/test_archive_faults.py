@@ -131,7 +131,8 @@ class PowerCuts(archive.Case):
             made.append(appended[-1000:])
             awaited = len(appended) - rng.choice([0, rng.randrange(1000)])
             process = self.archiver(made, "--piece-size", "20KiB", folder=folder)
-            wait_for(lambda offset=awaited: (self.position(made) or 0) >= offset,
+            wait_for(lambda offset=awaited: self.position(made)
+                     and extent(pieces(folder)[-1])[1] >= offset,
                      "the archiver is at work", self.said)
             descriptor = os.open(disk, os.O_RDONLY)
             fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))

@@ -4,6 +4,7 @@ import pathlib
 import resource
 import shutil
 import signal
+import time
 
 import harness
 from harness import archive, thole, wait_for
@@ -41,6 +42,15 @@ class Pieces(archive.Case):
         self.assertEqual([extent(piece) for piece in pieces(self.archive)],
                          [(0, 3), (2, 5), (4, 9), (5, 13), (9, 17)])
         self.assertEqual(self.read(), made.read())
+
+    def test_many_small_pieces_do_not_fill_the_log_with_positions(self):
+        made = self.one_node(size="16MiB")
+        made.append(["a"] * 300)
+        first, began = made.status()["nodes"][0]["commit_index"], time.monotonic()
+        self.write(made, "--piece-size", "1", "--then", "true")
+        allowed = 3 + 10 * (time.monotonic() - began)
+        self.assertLessEqual(made.status()["nodes"][0]["commit_index"] - first, allowed)
+        self.assertEqual((len(pieces(self.archive)), self.position(made)), (300, 300))
 
     def test_large_batches_are_archived_whole(self):
         made = self.one_node(size="32MiB")
