@@ -2,6 +2,7 @@
 import pathlib
 import resource
 import shutil
+import statistics
 
 from .cluster import ENDLESS, Cluster
 from .processes import PATIENCE_S, Failed, call, call_json, running
@@ -99,7 +100,8 @@ def add_scale(table: Table, setup: Setup) -> None:
             call(cluster.thole, "append", "-c", cluster.config,
                  stdin=f"{'x' * RECORD_BYTES}\n" * more)
             peaks["archiver"].append(peak_kib(*write))
-            peaks["reader"].append(peak_kib(*read))
+            # The kernel's figure for the same small process varies by some percent.
+            peaks["reader"].append(statistics.median_low(peak_kib(*read) for _ in range(5)))
         if call_json(cluster.thole, "backup", "--verify", "many", "--json")["pieces"] != count:
             raise Failed(f"the archive does not have {count} pieces")
         opened = {"the archiver's start": [opened_pieces(*write, "--then", "true")]}
