@@ -28,12 +28,24 @@ int archive_release_begin(struct archive_release *release, uint64_t position, st
     return fault_errno(fault);
 }
 
-/* Whether the shell would expand the path in this text. A "$1" that is escaped or in single quotes
- * belongs to an inner program, such as `sh -c`, which needs the path as an argument. */
-static bool names_path(const char *text)
+struct shell_text {
+    size_t length; /* Without the separators and comments after the last command. */
+    /* The shell would expand the path in it. A "$1" that is escaped or in single quotes belongs to
+     * an inner program, such as `sh -c`, which needs the path as an argument. */
+    bool names_path;
+};
+
+static struct shell_text scan_text(const char *text)
 {
+    struct shell_text found = {0};
     char quote = '\0';
+    bool begins_word = true;
     for (const char *at = text; *at != '\0'; at++) {
+        if (begins_word && *at == '#') {
+            at += strcspn(at, "\n") - 1;
+            continue;
+        }
+        begins_word = quote == '\0' && strchr(" \t\r\n;", *at) != NULL;
         if (*at == quote) {
             quote = '\0';
         } else if (quote == '\0' && (*at == '\'' || *at == '"')) {
@@ -41,10 +53,11 @@ static bool names_path(const char *text)
         } else if (quote != '\'' && *at == '\\' && at[1] != '\0') {
             at++;
         } else if (quote != '\'' && *at == '$' && strspn(at + (at[1] == '{' ? 2 : 1), "1@*") > 0) {
-            return true;
+            found.names_path = true;
         }
+        found.length = begins_word ? found.length : (size_t)(at + 1 - text);
     }
-    return false;
+    return found;
 }
 
 /* The shell gets the path as a parameter, so no character of it has a meaning. */
@@ -52,17 +65,14 @@ static int start_command(struct archive_release *release, const char *path, stru
 {
     const char *text = release->then;
     bool is_program = strchr(text, '/') != NULL && access(text, X_OK) == 0;
-    size_t length = strlen(text);
-    while (length > 0 && strchr(" \t\r\n;", text[length - 1]) != NULL) {
-        length--;
-    }
-    char *script = malloc(length + sizeof " \"$1\"");
+    const struct shell_text found = scan_text(text);
+    char *script = malloc(found.length + sizeof " \"$1\"");
     ASSERT(script != NULL);
-    (void)sprintf(script, "%.*s \"$1\"", (int)length, text);
+    (void)sprintf(script, "%.*s \"$1\"", (int)found.length, text);
     const char *const argv[] = {"/bin/sh",
                                 "-c",
                                 is_program         ? "exec \"$0\" \"$1\""
-                                : names_path(text) ? text
+                                : found.names_path ? text
                                                    : script,
                                 is_program ? text : "sh",
                                 path,

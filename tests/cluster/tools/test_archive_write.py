@@ -144,11 +144,14 @@ class Then(archive.Case):
         os.mkdir(self.path("copies"))
         for command in ("cp -t copies\n", 'cp "$1" copies', str(script), "'./my upload'",
                         """sh -c 'cp "$1" copies' sh""", 'sh -c "cp \\"\\$1\\" copies" sh',
-                        """: "it's"; cp "${1}" copies""", 'cp "$*" copies'):
+                        """: "it's"; cp "${1}" copies""", 'cp "$*" copies',
+                        "cp -t copies; # It's not $1.\n", "# First:\n: '#' a#b; cp -t copies"):
             made.append(["a", "b"])
             self.write(made, "--then", command)
         self.assertEqual(self.read(sources=["copies/"]), made.read())
         self.write(made, "--then", " ", code=2)
+        made.append(["c"])
+        self.write(made, "--then", "# cp -t copies", code=1, says=["--then has failed"])
 
     def test_pieces_go_on_while_the_command_fails_and_the_position_waits(self):
         made = self.one_node()
