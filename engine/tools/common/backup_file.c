@@ -137,7 +137,7 @@ static void
 damage_fault(const struct backup_reader *reader, uint64_t at, const char *what, struct fault *fault)
 {
     fault_set(fault, FAULT_FAILED,
-              "the backup %.200s is damaged at byte %" PRIu64 ": %s. None of it is used: take "
+              "the backup %.200s is damaged at byte %" PRIu64 ": %s. Take "
               "another copy, or create a new backup with `thole backup`",
               reader->path, at, what);
 }
