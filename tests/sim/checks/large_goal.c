@@ -9,6 +9,9 @@
 
 #include "engine/base/min_max.h"
 
+/* Each further reader enlarges the reserve by a page (docs/internals/protocol.md). */
+#define READERS_IN_RESERVE 16u
+
 /* Any member may lead, and the one with the smallest segments finds the least room. */
 static uint64_t smallest_segment_bytes(const struct sim *sim)
 {
@@ -47,6 +50,8 @@ static uint64_t room_bytes(const struct sim *sim)
         }
     }
     if (sim->swarm.retention_bytes == 0) {
+        uint32_t reader_count = max_u32(sim->members.positions.count, READERS_IN_RESERVE);
+        end += (uint64_t)(reader_count - READERS_IN_RESERVE) * PAGE_BYTES;
         bytes = min_u64(bytes, space - min_u64(space, end));
     }
     return bytes - min_u64(bytes, LOG_RESERVE_BYTES + sessions_bytes);
