@@ -126,6 +126,12 @@ class Crate(Case):
         variables = {"PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
                      "THOLE_LIBRARY": str(LIBRARY), "LD_LIBRARY_PATH": str(LIBRARY.parent),
                      "CARGO_HOME": self.path("cargo"), "TMPDIR": self.folder}
+        if self.release == released.V0_7_0:
+            # It expects a timeout for an early record that the client gives up. A worker that
+            # reopened after that reason skipped the record.
+            test = self.source / "engine/rust/tests/early.rs"
+            test.write_text(test.read_text("utf-8").replace(
+                "Reason::TimedOut), Some(5)", "Reason::Unsupported), Some(5)"), "utf-8")
         self.call("cargo", "test", "--frozen", cwd=crate, **variables)
         self.call("cp", "-r", Path(harness.REPOSITORY, "engine/rust/src"), crate)
         self.call("cargo", "test", "--frozen", "--test", "clients", cwd=crate, **variables)

@@ -6,13 +6,14 @@ from harness import cluster, metrics, thole
 
 @released.each_of(released.since(released.V0_4_0))
 class Followers(cluster.Light):
-    def test_only_a_leader_of_today_reports_them_and_every_tool_accepts_that(self):
+    def test_only_a_leader_since_0_7_0_reports_them_and_every_tool_accepts_that(self):
         old = self.release.build().thole
+        knows_them = self.release in released.since(released.V0_7_0)
         made = self.cluster()
         made[1].program = old
         made.format()
         made.start()
-        for leader, peers in ("2", {"1", "3"}), ("1", set()):
+        for leader, peers in ("2", {"1", "3"}), ("1", {"2", "3"} if knows_them else set()):
             made.wait(lambda: thole("leader", "transfer", leader, "-c", made.path).returncode == 0,
                       f"node {leader} leads")
             made.wait_healthy()
@@ -27,7 +28,7 @@ class Followers(cluster.Light):
                 done = thole("metrics", "-c", made.path, program=program)
                 self.assert_exit(done, 0)
                 windows = metrics.Samples(done.stdout).by("peer", "follower_window_bytes")
-                self.assertEqual(set(windows), set() if program == old else peers)
+                self.assertEqual(set(windows), peers if knows_them or program != old else set())
 
 
 if __name__ == "__main__":
