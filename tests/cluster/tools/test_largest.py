@@ -67,6 +67,10 @@ class Largest(changing.Light):
         self.run_command("append", *key, "--session", "shop", input=lines)
         self.assertTrue(self.run_command("read", *key, "--linearizable") == lines)
         self.assertTrue(self.run_command("tail", *key) == lines)
+        self.run_command("archive write", self.path("archive"))
+        archived = [self.run_command("archive read", self.path("archive"), "--group", group,
+                                     path="") for group in (0, 1)]
+        self.assertTrue("".join(archived) == lines)
         self.assertIn("shop", self.run_command("sessions", *key))
         self.run_command("sessions", *key, "--end", "shop")
         self.run_command("lock", *key, "job", "--", "true")
@@ -111,15 +115,16 @@ class Largest(changing.Light):
         self.run_command("leader spread")
         self.assertEqual([one["leader"] for one in self.objects("leader show")], [1, 2])
         self.run_command("member move", f"{MEMBERS}={self.addresses.pop()}")
-        for number in MEMBERS, VOTERS:
+        for number in MEMBERS, VOTERS, 5:
             self.run_command("member remove", number)
             made.forget(made[number])
         self.run_command("member promote", VOTERS + 1, "--wait", changing.WAIT)
+        self.run_command("member join", VOTERS + 2, "--timeout", changing.WAIT)
         made.forget(made[6])
         self.run_command("member replace", 6, self.launch(63).argument, "--wait", changing.WAIT)
         self.run_command("check", "--wait", changing.WAIT)
         self.assertEqual([node for node, role in made.roles().items() if role == "voter"],
-                         [1, 2, 3, 4, 5, 8, 63])
+                         [1, 2, 3, 4, 8, 9, 63])
 
     def save_and_restore(self):
         made = self.made
