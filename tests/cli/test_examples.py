@@ -57,6 +57,7 @@ BEFORE = {
     "sessions": "cluster; thole append -c cluster.ini --session orders <orders.txt",
     "trim": "cluster 1000001",
     "member (add|replace)": "cluster; fourth",
+    "member join": "cluster; fourth; cp four.ini cluster.ini",
     "member promote": "cluster; fourth; thole member add 4=10.0.0.4:7001 -c cluster.ini",
     "member move": "cluster; stop 2; sed s/10.0.0.2/db2.example/ cluster.ini >moved.ini; "
                    "start 2 moved.ini",
@@ -65,7 +66,7 @@ BEFORE = {
     "archive read": "cluster; thole archive write -c cluster.ini archive",
     "log |recover": "cluster; stop 1 2 3",
     "report": "runs runs/thole runs/etcd",
-    "compare": "runs before after main branch",
+    "compare": "runs before after main branch main-max branch-max",
     "lab up": "",
     "lab start": "thole lab up; thole lab stop 2",
     "lab resume": "thole lab up; thole lab pause 2",
