@@ -98,8 +98,7 @@ COMPARISONS = {
 }
 # These have a table in docs/performance.md, in this order. The manual only quotes the others.
 ON_PAGE = ["peers", "peers-clients", "peers-light", "curve", "early", "peers-early", "bypass",
-           "many-clients", "failover", "archive", "keys", "sites", "model", "worlds",
-           "instructions", "ports"]
+           "many-clients", "failover", "keys", "sites", "model", "worlds", "instructions", "ports"]
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:

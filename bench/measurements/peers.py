@@ -68,9 +68,15 @@ class Row(NamedTuple):
         return not any(map(math.isnan, numbers(runs, P99)))
 
 
+def is_only_late(run: Json) -> bool:
+    """A busy host delays the sender of an open loop. The latencies include that delay."""
+    return run["verdict"] == "invalid" and all(reason.startswith("the sender's own delay")
+                                               for reason in run["why"].split("; "))
+
+
 def results_of(row: Json) -> list[Any]:
     return [json.loads(pathlib.Path("runs", run["folder"], "result.json").read_bytes())
-            if run["verdict"] == "valid" else None for run in row["runs"]]
+            if run["verdict"] == "valid" or is_only_late(run) else None for run in row["runs"]]
 
 
 def run(setup: Setup, plan: Plan, headings: Sequence[str]) -> tuple[Table, list[Row]]:
@@ -84,13 +90,17 @@ def run(setup: Setup, plan: Plan, headings: Sequence[str]) -> tuple[Table, list[
     rows = []
     of_thole: dict[str, list[Any]] = {}  # It has the first row of each load.
     for row in found["rows"]:
-        reasons = [run["why"] for run in row["runs"]]
+        reasons = [run["why"] for run in row["runs"] if not is_only_late(run)]
         reasons += [] if "--ack early" in plan.flags else [row["durability_why"]]
         setup.failures += [f"{row['system']}, {describe_load(row['load'])}: {why}"
                            for why in reasons if why]
         runs = results_of(row)
         rows.append(Row(row, runs, of_thole.setdefault(row["load"], runs)))
     notes = [setup.describe_rounds(plan.rounds, plan.length_s), *notes_on_moves(found["rows"])]
+    late = [is_only_late(run) for row in found["rows"] for run in row["runs"]]
+    if any(late):
+        notes.append(f"Runs that a late sender made invalid count like the others: {sum(late)} of "
+                     f"{len(late)}.")
     return Table(headings, notes=notes), rows
 
 
