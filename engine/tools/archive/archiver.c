@@ -107,7 +107,7 @@ static int begin_folder(struct archiver *archiver, struct fault *fault)
 {
     struct archive_copy *copy = &archiver->copy;
     if (archiver->stored == NO_OFFSET) {
-        /* A group that joins an archive owes it all its records. */
+        /* An archive needs all records of a group that joins it later. */
         bool is_late = archiver->settings->is_latecomer;
         copy->may_begin_later = !is_late && copy->reader.bounds.start < copy->reader.bounds.end;
         archiver->release.offset = is_late ? 0 : copy->reader.bounds.start;

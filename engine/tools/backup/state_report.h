@@ -1,5 +1,5 @@
-/* state_report.h: tells the operator which state of clients a backup or a new cluster has, and what
- * its lack means for writers, readers and locks. */
+/* state_report.h: reports which state of clients a backup or a new cluster has, and what its lack
+ * means for writers, readers and locks. */
 #ifndef ENGINE_TOOLS_BACKUP_STATE_REPORT_H
 #define ENGINE_TOOLS_BACKUP_STATE_REPORT_H
 
