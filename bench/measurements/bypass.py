@@ -68,12 +68,21 @@ def rows_of(setup: Setup) -> list[Row]:
     return run(setup.build, setup.rounds(ROUNDS), clients_of(setup))
 
 
+def describe_verification(rows: list[Row], loads: list[str]) -> str:
+    shares = [min(row.figures[f"{load}_verified_share"]) for row in rows for load in loads]
+    if min(shares) == 1:
+        return "Every record was read back and verified."
+    return (f"Every record was read back and verified in {shares.count(1)} of {len(shares)} loads. "
+            f"Of the others the log had kept at least the last {int(100 * min(shares))} %.")
+
+
 def measure_one_client(setup: Setup) -> Table:
     table = Table(["nodes", "port", "p50, us", "ratio to `udp`", "p99, us", "1 KiB records, MB/s",
                    "ratio to `udp`"], notes=[setup.describe_rounds(ROUNDS, LENGTH_S)])
     for row in rows_of(setup):
         table.add(row.nodes, row.port, *row.beside_udp("commit_p50_ns", 1e3),
                   row.median("commit_p99_ns", 1e3), *row.beside_udp("large_per_s", 1e6 / 1024))
+    table.notes.append(describe_verification(rows_of(setup), ["commit", "large"]))
     return table
 
 
@@ -86,4 +95,6 @@ def measure_many_clients(setup: Setup) -> Table:
             table.add(f"{count:,}", row.nodes, row.port, *row.beside_udp(f"{load}_per_s", 1e3),
                       row.median(f"{load}_p50_ns", 1e3), row.median(f"{load}_p99_ns", 1e3),
                       row.median(f"{load}_busy_share", 0.01))
+    table.notes.append(describe_verification(
+        rows_of(setup), [f"clients_{count}" for count in clients_of(setup)]))
     return table

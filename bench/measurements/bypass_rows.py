@@ -224,13 +224,13 @@ def measure(row: Row, options: argparse.Namespace) -> dict[str, float]:
     figures = {}
     results = [json.loads(line) for line in run_loads(row, options).splitlines()]
     for found in results[len(LOADS):]:
-        for key in "per_s", "p50_ns", "p99_ns", "busy_share":
+        for key in "per_s", "p50_ns", "p99_ns", "busy_share", "verified_share":
             figures[f"clients_{found['clients']}_{key}"] = found[key]
     for name, found in zip(LOADS, results[:len(LOADS)], strict=True):
         found["cpu_ns"] = found["client_cpu_ns"] + found["node_cpu_ns"]
         figures[f"{name}_per_s"] = found["records"] * 1e9 / found["ns"]
         for key in "cpu_ns", "client_cpu_ns", "node_cpu_ns":
             figures[f"{name}_{key}"] = found[key] / found["records"]
-        for key in found.keys() & {"p50_ns", "p99_ns"}:
+        for key in found.keys() & {"p50_ns", "p99_ns", "verified_share"}:
             figures[f"{name}_{key}"] = found[key]
     return figures

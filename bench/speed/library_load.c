@@ -1,8 +1,9 @@
 /* library_load.c: the loads of bench/figures and bench/bypass.
  *
  * Its clients use thole.h alone, with the default settings, in one event loop. It prints one JSON
- * object for each load.
+ * object for each load. A closed loop first reads its records back.
  */
+#include "bench/speed/read_back.h"
 #include "engine/base/clock.h"
 #include "engine/base/histogram.h"
 #include "engine/base/min_max.h"
@@ -37,8 +38,9 @@ static const char usage[] =
 
 struct member {
     struct thole *client;
-    uint64_t records; /* Committed or read. */
-    uint64_t bytes;   /* Read. */
+    uint64_t records;       /* Committed or read. */
+    uint64_t bytes;         /* Read. */
+    struct read_back *sent; /* NULL: its records are not verified. */
 };
 
 static struct member members[CLIENTS_MAX];
@@ -71,7 +73,11 @@ static void count_completion(void *context, const struct thole_completion *compl
     if (completion->outcome != THOLE_COMMITTED) {
         fail(thole_reason_name(completion->reason));
     }
-    ((struct member *)context)->records++;
+    struct member *member = context;
+    member->records++;
+    if (member->sent != NULL) {
+        read_back_committed(member->sent, completion);
+    }
 }
 
 static bool count_record(void *context, const struct thole_record *record)
@@ -136,7 +142,8 @@ static void append_until(struct member *member, uint64_t count, size_t bytes)
 {
     int result = 0;
     while (result == 0 && member->records + thole_pending(member->client) < count) {
-        result = thole_append(member->client, payload, bytes, 0);
+        result = member->sent != NULL ? read_back_append(member->sent, member->client)
+                                      : thole_append(member->client, payload, bytes, 0);
         check(member, result);
     }
 }
@@ -246,6 +253,7 @@ struct closed_loop {
     size_t bytes;
     uint64_t outstanding;
     struct histogram latency; /* Only with one outstanding record. */
+    struct read_back sent;
 };
 
 static uint64_t cpu_time_ns(clockid_t clock)
@@ -302,10 +310,16 @@ static void measure_closed_loop(struct closed_loop *loop, uint64_t length_ns)
     uint64_t client_ns = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID);
     uint64_t node_ns = nodes_cpu_time_ns(loop);
     uint64_t elapsed_ns = keep_outstanding(loop, length_ns);
+    client_ns = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - client_ns;
+    node_ns = nodes_cpu_time_ns(loop) - node_ns;
+    const char *failure = read_back_verify(&loop->sent, loop->writer->client);
+    if (failure != NULL) {
+        fail(failure);
+    }
     printf("{\"records\": %" PRIu64 ", \"ns\": %" PRIu64 ", \"client_cpu_ns\": %" PRIu64
-           ", \"node_cpu_ns\": %" PRIu64,
-           loop->writer->records, elapsed_ns, cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - client_ns,
-           nodes_cpu_time_ns(loop) - node_ns);
+           ", \"node_cpu_ns\": %" PRIu64 ", \"verified_share\": %g",
+           loop->writer->records, elapsed_ns, client_ns, node_ns,
+           read_back_share(&loop->sent, loop->writer->records));
     if (loop->outstanding == 1) {
         printf(", \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64,
                histogram_percentile(&loop->latency, 50), histogram_percentile(&loop->latency, 99));
@@ -330,12 +344,14 @@ static void run_closed_loops(const char *path, uint64_t length_ns, char **words)
         }
     }
     loop.writer = add_member(path);
+    loop.writer->sent = &loop.sent;
     for (char **load = words + 2; *load != NULL; load += 2) {
         loop.bytes = strtoull(load[0], NULL, 10);
         loop.outstanding = strtoull(load[1], NULL, 10);
-        if (loop.outstanding == 0) {
-            fail("OUTSTANDING must be at least 1");
+        if (loop.bytes < READ_BACK_BYTES_MIN || loop.outstanding == 0) {
+            fail("BYTES must be at least 8, and OUTSTANDING at least 1");
         }
+        read_back_begin(&loop.sent, loop.bytes);
         (void)keep_outstanding(&loop, 1); /* The first commit may wait for an election. */
         measure_closed_loop(&loop, length_ns);
     }

@@ -4,8 +4,9 @@
  *
  * One thread polls clients of thole.h in turn. With `yield` it shares its CPU with a node. With
  * `wait` it sleeps in an event loop instead. The numbers of clients ascend, and the program prints
- * one JSON object for each.
+ * one JSON object for each, after it has read the records back.
  */
+#include "bench/speed/read_back.h"
 #include "engine/base/clock.h"
 #include "engine/base/histogram.h"
 #include "engine/base/min_max.h"
@@ -48,6 +49,7 @@ struct load {
     uint64_t due_ns; /* No writer has an earlier one. */
     struct histogram latency;
     uint64_t busy_ns; /* In polls that had an outcome, and in the appends after them. */
+    struct read_back sent;
 };
 
 static void require(bool holds, const char *failure)
@@ -74,16 +76,15 @@ static void add_writer(struct load *load, const char *path)
             "cannot add a client to the epoll set");
 }
 
-static void send_record(struct writer *writer, uint64_t now_ns)
+static void send_record(struct load *load, struct writer *writer, uint64_t now_ns)
 {
-    static const uint8_t payload[RECORD_BYTES];
     writer->sent_ns = now_ns;
-    require(thole_append(writer->client, payload, sizeof payload, 0) == 0 &&
+    require(read_back_append(&load->sent, writer->client) == 0 &&
                 thole_poll(writer->client, 0) >= 0,
             thole_error_text(writer->client));
 }
 
-static bool has_committed(const struct writer *writer)
+static bool has_committed(struct load *load, const struct writer *writer)
 {
     struct thole_completion outcome;
     if (thole_poll(writer->client, 0) == 0) {
@@ -91,6 +92,7 @@ static bool has_committed(const struct writer *writer)
     }
     require(thole_next(writer->client, &outcome, 1) == 1 && outcome.outcome == THOLE_COMMITTED,
             thole_error_text(writer->client));
+    read_back_committed(&load->sent, &outcome);
     return true;
 }
 
@@ -100,13 +102,13 @@ static bool has_committed(const struct writer *writer)
 static bool take_turn(struct load *load, struct writer *writer, uint64_t *now_ns)
 {
     const uint64_t turn_ns = *now_ns;
-    if (!has_committed(writer)) {
+    if (!has_committed(load, writer)) {
         *now_ns = clock_now_ns();
         return false;
     }
     histogram_record(&load->latency, turn_ns - writer->sent_ns);
     if (turn_ns < load->end_ns) {
-        send_record(writer, turn_ns);
+        send_record(load, writer, turn_ns);
     } else {
         writer->sent_ns = 0;
         load->pending_count--;
@@ -177,7 +179,7 @@ static uint64_t run_load(struct load *load, uint64_t length_ns)
     histogram_reset(&load->latency);
     const uint64_t begin_ns = clock_now_ns();
     for (uint32_t i = 0; i < load->writer_count; i++) {
-        send_record(&load->writers[i], clock_now_ns());
+        send_record(load, &load->writers[i], clock_now_ns());
     }
     load->end_ns = begin_ns + length_ns;
     load->busy_ns = clock_now_ns() - begin_ns;
@@ -192,14 +194,17 @@ static uint64_t run_load(struct load *load, uint64_t length_ns)
 
 static void measure(struct load *load, uint64_t length_ns)
 {
+    read_back_begin(&load->sent, RECORD_BYTES);
     (void)run_load(load, 0); /* It opens the sessions. */
     (void)run_load(load, length_ns / WARM_UP_SHARE);
     double elapsed_ns = (double)run_load(load, length_ns);
+    const char *failure = read_back_verify(&load->sent, load->writers[0].client);
+    require(failure == NULL, failure);
     printf("{\"clients\": %u, \"per_s\": %.1f, \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64
-           ", \"busy_share\": %g}\n",
+           ", \"busy_share\": %g, \"verified_share\": %g}\n",
            load->writer_count, (double)load->latency.count * 1e9 / elapsed_ns,
            histogram_percentile(&load->latency, 50), histogram_percentile(&load->latency, 99),
-           (double)load->busy_ns / elapsed_ns);
+           (double)load->busy_ns / elapsed_ns, read_back_share(&load->sent, load->latency.count));
 }
 
 /* If the hard limit is too low as well, opening a client says so. */

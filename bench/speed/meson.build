@@ -1,11 +1,12 @@
 # The programs of bench/figures and bench/bypass.
+load_sources = files('read_back.c', '../../engine/node/polling_thread.c')
 speed_programs = [
   executable(
-    'library-load', 'library_load.c', '../../engine/node/polling_thread.c', include_directories: root,
+    'library-load', 'library_load.c', load_sources, include_directories: root,
     dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
   ),
   executable(
-    'many-clients', 'many_clients.c', '../../engine/node/polling_thread.c', include_directories: root,
+    'many-clients', 'many_clients.c', load_sources, include_directories: root,
     dependencies: base, link_with: libthole, build_by_default: get_option('tests'),
   ),
   executable(

@@ -60,6 +60,7 @@ class Bypass(harness.Case):
                              [vhost["clients_3_per_s"][0] / udp["clients_3_per_s"][0]])
             self.assertTrue(0 < vhost["clients_3_p50_ns"][0] <= vhost["clients_3_p99_ns"][0])
             self.assertTrue(0 < vhost["clients_3_busy_share"][0] <= 1)
+            self.assertEqual(udp["clients_3_verified_share"], [1])
 
     def test_nodes_and_program_take_equal_turns_and_the_bridge_has_no_firewall(self):
         network.need()
@@ -108,6 +109,8 @@ class Bypass(harness.Case):
         for row in filter(lambda row: row["nodes"] > 0, rows.values()):
             for key in "commit_p50_ns", "large_per_s", "small_node_cpu_ns", "small_client_cpu_ns":
                 self.assertGreater(row["figures"][key][0], 0)
+            self.assertEqual(row["figures"]["commit_verified_share"], [1])
+            self.assertGreater(row["figures"]["large_verified_share"][0], 0)
         return rows
 
     def test_an_ordinary_user_gets_all_rows_but_those_for_root(self):
