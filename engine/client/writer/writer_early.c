@@ -39,9 +39,10 @@ static void discount_absence(const struct writer *writer, struct writer_request 
  */
 __attribute__((noinline)) void writer_compare_early(struct writer *writer,
                                                     struct writer_request *request,
+                                                    uint64_t number,
                                                     const struct wire_reply *reply)
 {
-    if (!is_reported(writer, request) || request->pending + request->full == 0) {
+    if (!is_reported(writer, request)) {
         return;
     }
     if (request->pending == request->count) {
@@ -49,7 +50,7 @@ __attribute__((noinline)) void writer_compare_early(struct writer *writer,
     }
     if (reply->status != WIRE_OK || reply->first_offset - reply->first_sequence !=
                                         request->early_offset - request->first_sequence) {
-        writer_fail_early(writer, request, request->first_number);
+        writer_fail_early(writer, request, number);
         writer->early.failed_state = WRITER_MOVED;
         writer->early.failed_cause = WRITER_MOVED;
         writer_stop_when_answered(writer, WRITER_MOVED, WIRE_OK, 0);

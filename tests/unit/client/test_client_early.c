@@ -426,6 +426,34 @@ static void changed_offset_fails_each_flush_until_the_session_is_reopened(void *
     assert_int_equal(thole_flush(client), 0);
 }
 
+static void receive_final_reply(uint64_t sequence, uint64_t offset)
+{
+    const struct wire_frame frame = {.header = {.kind = WIRE_REPLY, .from = (uint8_t)(leader + 1)},
+                                     .reply = {.session = writer_session(client->writer),
+                                               .first_sequence = sequence,
+                                               .first_offset = offset,
+                                               .record_count = 1}};
+    writer_receive_reply(client->writer, &frame, w->now_ns);
+}
+
+/* The writer restores a request in slices while it does not know the new leader's version. */
+static void request_that_is_restored_in_parts_fails_from_its_first_moved_record(void **state)
+{
+    (void)state;
+    hold_disks(true);
+    assert_int_equal(thole_append(client, payload, 1, 0), 0);
+    assert_int_equal(append_early(1), 0);
+    assert_int_equal(writer_request_at(client->writer, client->writer->request_head)->count, 2);
+    receive_final_reply(1, 0);
+    receive_final_reply(2, 5);
+    assert_int_equal(thole_flush(client), -EIO);
+    assert_int_equal(early_counts().reason, THOLE_MOVED);
+    assert_int_equal(early_counts().confirmed, 1);
+    assert_int_equal(early_counts().failed, 1);
+    assert_int_equal(thole_durable(client), 1);
+    assert_int_equal(thole_unconfirmed_offset(client), 1);
+}
+
 /* The lost record may be the snapshot that justifies a trim, or the result of what was read. */
 static void failed_record_prevents_trims_and_positions_until_the_session_is_reopened(void **state)
 {
@@ -564,6 +592,7 @@ int main(void)
         EARLY_TEST(records_outlive_the_leader_without_their_client, begin),
         EARLY_TEST(client_restores_what_all_nodes_have_lost, begin),
         EARLY_TEST(changed_offset_fails_each_flush_until_the_session_is_reopened, begin),
+        EARLY_TEST(request_that_is_restored_in_parts_fails_from_its_first_moved_record, begin),
         EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened, begin),
         EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush, begin),
         EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record, begin),
