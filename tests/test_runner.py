@@ -102,6 +102,11 @@ class Verdicts(RunnerCase):
         self.assertEqual(code, 1)
         self.assertIn("    overflow", lines)
 
+    def test_violation_is_printed_although_much_output_follows_it(self):
+        _, lines = self.run_jobs(shell("sim", "echo violation: seed 2; seq 500; exit 1"))
+        self.assertIn("    violation: seed 2", lines)
+        self.assertNotIn("    1", lines)
+
     def test_tests_of_a_failed_build_do_not_run(self):
         build = shell("build", "false", is_build=True)
         code, lines = self.run_jobs(build, shell("test", "touch ran", needs=[build]))

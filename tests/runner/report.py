@@ -47,6 +47,15 @@ def command_line(job):
     return " ".join([f"cd {shlex.quote(job.workdir)} &&", *settings, shlex.join(job.command)])
 
 
+def excerpt_of(output):
+    """The end of a failed job's output. The simulator continues after a violation, so those from
+    before that end come first."""
+    lines = output.splitlines()
+    violations = [line for line in lines[:-OUTPUT_LINES_MAX]
+                  if line.startswith(("violation: ", "  replay: "))]
+    return violations[:OUTPUT_LINES_MAX] + lines[-OUTPUT_LINES_MAX:]
+
+
 class Report:
     def __init__(self, verbose: bool = False) -> None:
         self.verbose = verbose
@@ -71,7 +80,7 @@ class Report:
         if not job.is_build:
             self.tests.append(job)
         if job.timed_out or reports or job.code not in (0, SKIPPED) or unknown_cases(job):
-            lines = output.splitlines()[-OUTPUT_LINES_MAX:]
+            lines = excerpt_of(output)
             lines += reports.splitlines()[:OUTPUT_LINES_MAX]
             lines += [] if job.is_build else [f"to repeat it: {command_line(job)}"]
             text = "\n    ".join([f"{job.name} ({times(job)}): {why_failed(job, reports)}", *lines])
