@@ -108,7 +108,11 @@ class Copy:
             sys.exit(f"mutants: Meson has no test `{name}`")
         test = self.tests[name]
         self.build([self.targets[target] for target in test["depends"]])
-        done = call(test["cmd"], cwd=test["workdir"] or self.folder, env=os.environ | test["env"])
+        try:
+            done = call(test["cmd"], cwd=test["workdir"] or self.folder,
+                        env=os.environ | test["env"], timeout=test["timeout"])
+        except subprocess.TimeoutExpired:
+            sys.exit(f"mutants: the test `{name}` has not ended within {test['timeout']} s")
         if done.returncode in (0, SKIPPED):
             return None
         case = re.search(r"^\[  FAILED  \] (\w+)$", done.stdout, re.M)

@@ -293,6 +293,7 @@ static void pre_candidate_with_a_quorum_ignores_the_leader(void **state)
 {
     (void)state;
     for (uint64_t term = 2; raft_role(core.raft) != RAFT_PRE_CANDIDATE; term += 2) {
+        assert_true(term < 100);
         lose_leader(term);
         core_grant(RAFT_PRE_VOTE, 2);
         core_grant(RAFT_PRE_VOTE, 3);
