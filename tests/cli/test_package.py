@@ -307,7 +307,7 @@ class Packages(unittest.TestCase):
     def test_the_archive_service_copies_the_records_with_its_key(self) -> None:
         self.boot(KEYS + CLUSTER + """
             test "$(systemctl is-enabled thole-archive)" = disabled
-            cp metrics.keys archive.keys
+            cp /etc/thole/metrics.keys /etc/thole/archive.keys
             settings=/run/systemd/system/thole-archive.service.d
             mkdir -p $settings
             sed -n 's/^#     //p' /lib/systemd/system/thole-archive.service >$settings/keys.conf
