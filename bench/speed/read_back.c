@@ -31,6 +31,7 @@ int read_back_append(struct read_back *load, struct thole *client)
 
 void read_back_committed(struct read_back *load, const struct thole_completion *completion)
 {
+    load->lacks_offset |= completion->offset == THOLE_NO_OFFSET;
     if (load->next - completion->tag <= READ_BACK_RECORDS) {
         load->offsets[completion->tag % READ_BACK_RECORDS] = completion->offset;
     }
@@ -73,7 +74,7 @@ static const char *compare(struct read_back *load, const struct thole_item *item
     if (*offset == FOUND) {
         return "the log has a record twice";
     }
-    if (*offset != item->offset && *offset != THOLE_NO_OFFSET) {
+    if (*offset != item->offset) {
         return "the log has a record at another offset than was acknowledged";
     }
     *offset = FOUND;
@@ -106,6 +107,9 @@ static int read_to_end(struct read_back *load, struct thole_reader *reader, cons
 const char *read_back_verify(struct read_back *load, struct thole *client)
 {
     const struct thole_range all = {.size = sizeof all, .from = THOLE_START, .linearizable = true};
+    if (load->lacks_offset) {
+        return "a record was acknowledged without its offset";
+    }
     const char *failure = NULL;
     int result = -ERANGE; /* The retention may still remove records for some time after a load. */
     for (int attempt = 0; result == -ERANGE && attempt < ATTEMPTS_MAX; attempt++) {

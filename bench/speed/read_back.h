@@ -19,6 +19,7 @@ struct read_back {
     uint64_t first; /* The number of the load's first record. */
     uint64_t next;
     size_t bytes;
+    bool lacks_offset; /* An outcome had none, which no load that sends each record once may get. */
     uint64_t verified; /* Records that the log has shown so far. */
     uint8_t payload[THOLE_RECORD_BYTES_MAX];
     uint64_t offsets[READ_BACK_RECORDS]; /* By number, as a ring. */

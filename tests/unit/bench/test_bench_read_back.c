@@ -177,11 +177,11 @@ static void a_read_that_fails_verifies_nothing(void **state)
     expect_failure("the library's error");
 }
 
-static void a_record_that_was_acknowledged_without_its_offset_may_be_anywhere(void **state)
+static void an_acknowledgement_without_an_offset_fails(void **state)
 {
     (void)state;
     acknowledge(1, THOLE_NO_OFFSET);
-    expect_verified(4);
+    expect_failure("without its offset");
 }
 
 static void records_that_the_retention_removes_lower_the_share(void **state)
@@ -217,8 +217,7 @@ int main(void)
         cmocka_unit_test_setup(a_record_at_another_offset_fails, with_four_records),
         cmocka_unit_test_setup(a_changed_byte_fails, with_four_records),
         cmocka_unit_test_setup(a_read_that_fails_verifies_nothing, with_four_records),
-        cmocka_unit_test_setup(a_record_that_was_acknowledged_without_its_offset_may_be_anywhere,
-                               with_four_records),
+        cmocka_unit_test_setup(an_acknowledgement_without_an_offset_fails, with_four_records),
         cmocka_unit_test_setup(records_that_the_retention_removes_lower_the_share,
                                with_four_records),
         cmocka_unit_test_setup(a_log_without_any_record_of_the_load_fails, with_four_records),
