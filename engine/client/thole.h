@@ -143,9 +143,9 @@ enum thole_reason {
     THOLE_MOVED,
 
     /* Only with THOLE_ACK_EARLY: the client has given up replicated records, so the log may lack
-     * them. `detail` is the offset of the first one whose outcome is not confirmed. Read the log
-     * from there before you reopen the session. This reason replaces the cause of the stop, such as
-     * THOLE_TIMED_OUT or THOLE_FULL, unless that is THOLE_FENCED.
+     * them. `detail` is the offset of the first one whose outcome is not confirmed. Before you
+     * reopen the session, look for them after the last confirmed record. This reason replaces the
+     * cause of the stop, such as THOLE_TIMED_OUT or THOLE_FULL, unless that is THOLE_FENCED.
      *
      * A program whose settings.size is that of version 0.7.0 gets THOLE_UNSUPPORTED instead. */
     THOLE_UNCONFIRMED,
@@ -399,8 +399,9 @@ struct thole_early {
  * `replicated`, and polls until `confirmed` and `failed` add up to that. Returns 0 or -EINVAL. */
 int thole_get_early(struct thole *client, struct thole_early *early);
 
-/* The offset that the outcome of the record `failed_sequence` has named. From there on the log may
- * differ from the client's outcomes. THOLE_NO_OFFSET: no replicated record has failed. */
+/* The offset that the outcome of the record `failed_sequence` has named. That record and the later
+ * ones may be lost, or anywhere after the client's last confirmed record, so also before this
+ * offset. THOLE_NO_OFFSET: no replicated record has failed. */
 uint64_t thole_unconfirmed_offset(const struct thole *client);
 
 /* The number of appends without an outcome. */

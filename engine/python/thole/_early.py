@@ -57,5 +57,5 @@ class Confirmations:
         return Unconfirmed(
             "unknown", REASONS[counts.reason], self.failed_offset, counts.failed_sequence,
             f"{count} replicated records may be lost or at other offsets, most recently those from "
-            f"offset {self.failed_offset} (sequence number {counts.failed_sequence}) on. Read "
-            "the log from there, and continue with reopen()")
+            f"offset {self.failed_offset} (sequence number {counts.failed_sequence}) on. Look "
+            "for them after the last confirmed record, and continue with reopen()")

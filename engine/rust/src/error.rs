@@ -33,7 +33,8 @@ pub enum Reason {
     /// [`Error::detail`] is the offset that it had got first.
     Moved,
     /// The client has given up [early](crate::Ack::Early) records, so the log may lack them.
-    /// [`Error::detail`] is the offset of the first. Read the log from there before you reopen.
+    /// [`Error::detail`] is the offset that the first had got. Before you reopen, look for them in
+    /// the log after your last confirmed record.
     Unconfirmed,
 }
 
@@ -136,7 +137,8 @@ impl Error {
         };
         let text = format!(
             "the early records from offset {} (sequence number {}) on may be lost or at other \
-             offsets ({:?}). Read the log from there, and continue with reopen()",
+             offsets ({:?}). Look for them after the last confirmed record, and continue with \
+             reopen()",
             first.detail,
             first.sequence,
             Reason::from_raw(first.reason).unwrap_or(Reason::Other)
