@@ -45,6 +45,9 @@ COMPARISONS = {
                                bypass.measure_many_clients,
                                [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY], ["ip"],
                                has_switch=True),
+    "bypass-durable": Comparison("three durable nodes on udp and on AF_XDP",
+                                 bypass.measure_durable_cluster,
+                                 [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY], ["ip"]),
     "bypass-all": Comparison("one client on every path of bench/bypass", commands.measure_bypass,
                              [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"],
                              has_switch=True),
@@ -97,8 +100,9 @@ COMPARISONS = {
                       ["fio"]),
 }
 # These have a table in docs/performance.md, in this order. The manual only quotes the others.
-ON_PAGE = ["peers", "peers-clients", "peers-light", "curve", "early", "peers-early", "bypass",
-           "many-clients", "failover", "keys", "sites", "model", "worlds", "instructions", "ports"]
+ON_PAGE = ["peers", "peers-clients", "peers-light", "curve", "early", "peers-early",
+           "bypass-durable", "bypass", "many-clients", "failover", "keys", "sites", "model",
+           "worlds", "instructions", "ports"]
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:
