@@ -1,7 +1,7 @@
 /* library_load.c: the loads of bench/figures and bench/bypass.
  *
  * Its clients use thole.h alone, with the default settings, in one event loop. It prints one JSON
- * object for each load. A closed loop first reads its records back.
+ * object for each load. After a closed loop it reads the records back, and fails if they differ.
  */
 #include "bench/speed/read_back.h"
 #include "engine/base/clock.h"
