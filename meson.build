@@ -1,6 +1,6 @@
 project(
   'thole', 'c',
-  version: '0.8.0',
+  version: '0.9.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=c11', 'warning_level=3', 'werror=true', 'buildtype=debugoptimized', 'b_ndebug=false'],

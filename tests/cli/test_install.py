@@ -16,7 +16,7 @@ from harness import BUILD, thole
 from harness.commands import CommandCase, is_optimized_at_link_time
 from harness.help_texts import commands, flags
 
-VERSION = "0.8.0"
+VERSION = "0.9.0"
 SONAME = "libthole.so.0"
 DPDK_SONAME = "libthole-dpdk.so.0"
 SHELLS = {"bash": "share/bash-completion/completions/thole",
