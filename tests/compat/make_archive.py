@@ -14,6 +14,8 @@ snapshot. Level 5 adds a batch, and level 6 a large record and a large batch. Th
     keyed/                from level 4 on: key files, and two groups with checkpoints and an age;
                           from level 5 on also their set of backups; from level 6 on each group
                           has a record of the largest size
+    recovered/            from 0.8.0 on: the backup and the log that `thole recover` made of the
+                          newest level, and the pieces that `thole archive write` made of that log
     frames.pcap           frames of every kind, as its encoder wrote them
     options.bash          the commands and their options
     thole.h thole[.py]    the library's header and binding, and its examples
@@ -35,6 +37,7 @@ from unittest import mock
 import harness
 import released
 from harness import changing, cluster, crc32c, folders, thole
+from harness.records import NEW_ID
 
 FILL_LINES = 40
 LARGE_FILL_LINES = 70  # For the ring of LARGE_STORAGE.
@@ -278,6 +281,31 @@ def keep_keyed(release, folder):
     (folder / "told.json").write_text(json.dumps(facts, indent=1, sort_keys=True), encoding="ascii")
 
 
+def keep_recovered(release, survivors, folder):
+    """Put the backup, the log, the pieces and told.json of a recovered cluster into a folder."""
+    os.makedirs(folder)
+    with contextlib.closing(changing.Cluster(0, storage=released.storage(release.level))) as made:
+        made.nodes = [made.create(1, address(1))]
+        made.id = NEW_ID
+        made.write_all()
+        logs = shutil.copytree(survivors / "n1", pathlib.Path(made.folder, "survivor")).name
+        objects(made.folder, "recover", "-c", "cluster.ini", logs)
+        made.start()
+        made.wait_healthy()
+        told = {"recovered position": objects(made.folder, "position")}
+        for line in ("after the recovery", "in the last piece"):
+            made.append([line])
+            command(made, "archive", "write", folder / "archive", "--piece-size", "256KiB")
+        for words in ("read --fingerprints", "sessions", "position"):
+            told[words.split()[0]] = objects(made.folder, *words.split())
+        made.stop()
+        shutil.copytree(made[1].data, folder / "n1")
+        shutil.move(os.path.join(made.folder, "recovered.bak"), folder)
+    told["archive read"] = objects(folder, "archive", "read", "archive")
+    told["verify"] = objects(folder, "backup", "--verify", "archive")
+    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+
+
 def refuse_private(folder):
     """An archive is published, so it must not tell where it was made."""
     host = socket.gethostname()
@@ -328,6 +356,9 @@ def main():
             keep_level(release, level, formatter, folder / released.level_folder(level))
         if release.level >= 4:
             keep_keyed(release, folder / "keyed")
+        if release in released.since(released.V0_8_0):
+            keep_recovered(release, folder / released.level_folder(release.level),
+                           folder / "recovered")
         refuse_private(folder)
         pack(folder, output)
     print(f"{output}: {os.path.getsize(output)} bytes")

@@ -41,6 +41,8 @@ SINCE_0_2_0 = ("version", *(f"{command} -c cluster.ini" for command in (
     "config", "status", "tail", "member list", "sessions", "position reader 1", "position",
     "trim --before 1", "upgrade --yes", "leader transfer")))
 SINCE_0_5_0 = ("backup -c cluster.ini --output new.bak --timeout 60s", "backup --verify new.bak")
+SINCE_0_8_0 = ("read -c cluster.ini --fingerprints", "archive read new.bak",
+               "archive read new.bak --output cut.bak")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -184,7 +186,11 @@ V0_6_0 = Release(
 V0_7_0 = Release(
     "0.7.0", "2207c0f7d14e3eef604dfdb4c97a9d8626e27ee8", level=6, frame_kinds=44,
     commands=V0_6_0.commands, client_files=V0_6_0.client_files, library_file="libthole.so.0.7.0")
-RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0)
+V0_8_0 = Release(
+    "0.8.0", "bb1d91d907b65e340be0b6ba1ca5239310ca2e88", level=6, frame_kinds=44,
+    commands=SINCE_0_2_0 + SINCE_0_5_0 + SINCE_0_8_0 + MEASURE, client_files=V0_7_0.client_files,
+    library_file="libthole.so.0.8.0")
+RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0, V0_8_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 

@@ -25,9 +25,11 @@ SINCE_0_4_0 = (
     "python/outcomes", "python/python")
 SINCE_0_5_0 = ("client/causes", "client/forks", "client/languages", "client/large")
 SINCE_0_7_0 = ("client/bad_days", "client/early")
+SINCE_0_8_0 = ("client/fingerprints",)
 FILES = {released.V0_4_0: SINCE_0_4_0, released.V0_5_0: SINCE_0_4_0 + SINCE_0_5_0,
          released.V0_6_0: SINCE_0_4_0 + SINCE_0_5_0,
-         released.V0_7_0: SINCE_0_4_0 + SINCE_0_5_0 + SINCE_0_7_0}
+         released.V0_7_0: SINCE_0_4_0 + SINCE_0_5_0 + SINCE_0_7_0,
+         released.V0_8_0: SINCE_0_4_0 + SINCE_0_5_0 + SINCE_0_7_0 + SINCE_0_8_0}
 
 EXCEPTED_FILES = {
     "python/pip": "It builds and tests the release's own library.",
@@ -62,6 +64,8 @@ EXCEPTED_CASES = {
     ("0.6.0", "client/library"): STRUCTURE_SIZES,
     ("0.7.0", "client/languages"): CRATE_VERSION,
     ("0.7.0", "client/library"): STRUCTURE_SIZES,
+    ("0.8.0", "client/languages"): CRATE_VERSION,
+    ("0.8.0", "client/library"): STRUCTURE_SIZES,
 }
 
 

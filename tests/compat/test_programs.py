@@ -155,6 +155,19 @@ with thole.Client(path, ack="early") as log:
     assert [one.data for one in log.read(offset, linearizable=True)] == [b"early"]
 """
 
+# And for those since 0.8.0.
+BINDING_OF_0_8_0 = """
+    previous = thole.fingerprint(next(iter(log.read(offset - 1))))
+    assert [one.data for one in log.read(offset, previous=previous)] == [b"early"]
+    try:
+        list(log.read(offset + 1, previous=previous))
+    except thole.Error as error:
+        assert error.errno == errno.ESTALE, error
+    else:
+        raise AssertionError("another history was read")
+    assert "unconfirmed" in thole.REASONS
+"""
+
 # Last for every release: its binding understands an outcome that the session has forgotten.
 FORGOTTEN = """
 for outcome in ("refused", "unknown"):
@@ -293,7 +306,7 @@ class Library(Programs):
     def run_python(self, binding):
         made, _ = self.healthy(size="8MiB")
         parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0, BINDING_OF_0_4_0, BINDING_OF_0_5_0,
-                 BINDING_OF_0_6_0, BINDING_OF_0_7_0)
+                 BINDING_OF_0_6_0, BINDING_OF_0_7_0, BINDING_OF_0_8_0)
         script = "".join(parts[:released.RELEASES.index(self.release) + 1]) + FORGOTTEN
         self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
                          THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))

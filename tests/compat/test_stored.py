@@ -4,6 +4,7 @@ They come from the archives in tests/compat, which also have what the release pr
 Today's programs must print the same; they may add keys to their objects.
 """
 import base64
+import glob
 import json
 import os
 import re
@@ -195,6 +196,66 @@ class Recovery(Stored):
             self.assertEqual(self.objects("position", "-c", made.path)[0]["readers"],
                              self.told["position"][0]["readers"])
         self.assert_sessions_go_on(made)
+
+
+@released.each_of(released.since(released.V0_8_0))
+@harness.part("compat")
+class Recovered(Stored):
+    """With the backup and the log of a recovery, and the pieces that the archiver made of it."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.level = cls.release.level
+        super().setUpClass()
+        cls.folder = cls.release.extract(cls.addClassCleanup, "recovered/")
+        with open(os.path.join(cls.folder, "told.json"), encoding="ascii") as file:
+            cls.later = json.load(file)
+
+    def new_cluster(self):
+        storage = released.storage(self.level)
+        return renamed(self.cluster(1, size=storage["size"], segment=storage["segment"],
+                                    storage=f"retention = {storage['retention']}\n"))
+
+    def assert_has_state(self, made, positions):
+        def numbers(listed):
+            return {one["name"]: one["next"] for one in listed[0]["sessions"]}
+        self.assertEqual(numbers(self.objects("sessions", "-c", made.path)),
+                         numbers(self.later["sessions"]))
+        self.assert_holds(self.objects("position", "-c", made.path)[0]["readers"],
+                          positions[0]["readers"])
+        self.assert_sessions_go_on(made)
+
+    def test_the_backup_is_restored_with_its_sessions_and_readers(self):
+        with open(self.path("recovered.bak"), "rb") as file:
+            self.assertEqual(struct.unpack("<8xH", file.read(10))[0], 5)
+        made = self.new_cluster()
+        self.objects("restore", "-c", made.path, self.path("recovered.bak"))
+        made.start()
+        made.wait_healthy()
+        self.assert_has_state(made, self.later["recovered position"])
+
+    def test_the_log_has_the_same_fingerprints_and_its_archive_goes_on(self):
+        made = self.new_cluster()
+        shutil.copytree(self.path("n1"), made[1].data)
+        archive = shutil.copytree(self.path("archive"), os.path.join(made.folder, "archive"))
+        made.start()
+        made.wait_healthy()
+        self.assert_holds(self.objects("read", "-c", made.path, "--fingerprints"),
+                          self.later["read"])
+        self.records = [(record["offset"], payload(record)) for record in self.later["read"]]
+        self.assert_has_state(made, self.later["position"])
+        made.append(["today"])
+        self.assert_exit(thole("archive", "write", "-c", made.path, archive), 0)
+        *old, new = self.objects("archive", "read", archive)
+        self.assertTrue(restorable(old) == restorable(self.later["archive read"]), "they differ")
+        self.assertEqual(new["data"], "today")
+
+    def test_the_tools_say_the_same_of_the_pieces(self):
+        self.assertGreater(len(glob.glob(self.path("archive/*/*.bak"))), 2)
+        self.assert_holds(self.objects("archive", "read", "archive", cwd=self.folder),
+                          self.later["archive read"])
+        self.assert_holds(self.objects("backup", "--verify", "archive", cwd=self.folder),
+                          self.later["verify"])
 
 
 class Folders(Stored):
