@@ -5,6 +5,7 @@ import collections
 import contextlib
 import errno
 import threading
+from time import monotonic
 from types import TracebackType
 from typing import Iterable, Optional, Type, Union
 
@@ -216,8 +217,11 @@ class Client:
         except Error:
             yield_to_greenlets()
             raise
-        if self._waiting.watched_until_s and is_awaited:  # Otherwise the caller's wait sends it.
-            self._waiting.send_soon()
+        if is_awaited:  # Otherwise the caller's wait sends it.
+            if self._waiting.watched_until_s:
+                self._waiting.send_soon()
+            elif monotonic() >= self._waiting.send_due_s:
+                self._waiting.send(limit)
         return append
 
     def _wait_for_room(self, append: Append, data: Payload, expect: Optional[int],
@@ -237,8 +241,12 @@ class Client:
 
     def submit(self, data: Data, expect: Optional[int] = None, *,
                timeout: Optional[float] = None) -> Append:
-        """Queue a record and return its Append. Waits only if too many appends have no outcome.
-        With `expect`, the record is refused unless it gets that offset."""
+        """Send a record and return its Append, without waiting for the outcome. With `expect`, the
+        record is refused unless it gets that offset.
+
+        Records that follow within 5 ms stay queued until a later call, so end a burst with poll(0)
+        or flush(). The call waits if too many appends have no outcome. After a pause it also waits
+        up to 0.25 s, or `timeout`, until the client has a leader and a session."""
         return self._submit(data if isinstance(data, bytes) else bytes_of(data), expect,
                             NO_LIMIT if timeout is None else Limit(timeout), True)
 
@@ -484,7 +492,8 @@ class Client:
 
     def fileno(self) -> int:
         """For select() and event loops: call poll(0) when this descriptor is readable or wait_s()
-        has passed."""
+        has passed. From this call on, submit() leaves the sending to that loop."""
+        self._waiting.has_loop = True
         return int(self._connection.call(library.thole_fd))
 
     def wait_s(self) -> Optional[float]:

@@ -27,6 +27,14 @@ from ._values import Error
 # an exception may keep a thread from waking its successor.
 WAIT_MS = 100
 
+# submit() polls at most this often, so that a burst shares its requests and its polls.
+SEND_INTERVAL_S = 0.005
+# Enough to find the leader and to open a session, also with a slow disk or a distant cluster.
+SEND_WAIT_S = 0.25
+# While earlier appends have no outcome, as in an outage, waits take 1/SEND_WAIT_PARTS of the time.
+SEND_WAIT_PARTS = 10
+SEND_LOOK_MS = 1  # Another thread may take the frame that such a wait is for.
+
 Check = Callable[[], object]
 
 _libc = ctypes.PyDLL(None)  # os.write() would release the GIL while the mutex is held.
@@ -48,6 +56,9 @@ class Waiting:
         self.watched_until_s = 0.0  # Another thread watches the socket at most until then.
         self._bell = -1  # An eventfd that wakes that thread.
         self._has_rung = False
+        self.has_loop = False  # The program polls in its own event loop, which must see each event.
+        self.send_due_s = -math.inf  # From then on submit() calls send().
+        self._send_wait_due_s = 0.0
 
     def until(self, check: Check, limit: Limit, is_pure: bool = False) -> bool:
         """Poll until check() is true. Returns False if the time has passed. check() runs within
@@ -111,6 +122,38 @@ class Waiting:
         """Let the thread that watches the socket, if there is one, send a new record."""
         with self.connection.exclusive():
             self._ring()
+
+    def send(self, limit: Limit) -> None:
+        """Send new records for a program that may not call again for a long time.
+
+        After a pause the client needs an answer of the leader first, so the call waits until the
+        records have left. Within a stream the next call is near, and one poll is enough."""
+        if self.has_loop:
+            return
+        began_s = time.monotonic()
+        descriptor = self._poll_for_unsent()
+        follows_pause = began_s >= self.send_due_s + SEND_INTERVAL_S
+        may_wait = len(self.connection.appends) == 1 or began_s >= self._send_wait_due_s
+        if descriptor is not None and follows_pause and may_wait:
+            end_s = began_s + min(SEND_WAIT_S, limit.left_s())
+            while descriptor is not None and time.monotonic() < end_s:
+                source = select.poll()
+                source.register(descriptor, select.POLLIN)
+                source.poll(SEND_LOOK_MS)
+                descriptor = self._poll_for_unsent()
+            self._send_wait_due_s = began_s + SEND_WAIT_PARTS * (time.monotonic() - began_s)
+        self.send_due_s = time.monotonic() + SEND_INTERVAL_S
+
+    def _poll_for_unsent(self) -> Optional[int]:
+        """Poll once. Returns the client's descriptor if records remain unsent."""
+        connection = self.connection
+        with connection.exclusive():
+            if connection.is_closed():  # By another thread. The Append reports that.
+                return None
+            self.poll(0)
+            if connection.call_held(library.thole_unsent) == 0:
+                return None
+            return int(connection.call_held(library.thole_fd))
 
     def _hand_over(self) -> None:
         """This thread stops waiting, so another one must poll for the sleepers."""

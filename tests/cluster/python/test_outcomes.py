@@ -65,6 +65,7 @@ class Outcomes(OneNode):
         with self.warns(0), thole.Client(self.made.path) as log:
             log.submit(b"kept")
         with self.warns(1), self.assertRaises(KeyError), thole.Client(self.made.path) as log:
+            log.fileno()  # The record stays in the queue.
             log.submit(b"lost")
             raise KeyError
         self.assertEqual([record.data for record in self.client().read()], [b"kept"])
