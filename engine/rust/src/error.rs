@@ -34,7 +34,8 @@ pub enum Reason {
     Moved,
     /// The client has given up [early](crate::Ack::Early) records, so the log may lack them.
     /// [`Error::detail`] is the offset that the first had got. Before you reopen, look for them in
-    /// the log after your last confirmed record.
+    /// the log after your last confirmed record. Use a [linearizable](crate::Range::linearizable)
+    /// read, because another one may end before them.
     Unconfirmed,
 }
 
@@ -137,8 +138,8 @@ impl Error {
         };
         let text = format!(
             "the early records from offset {} (sequence number {}) on may be lost or at other \
-             offsets ({:?}). Look for them after the last confirmed record, and continue with \
-             reopen()",
+             offsets ({:?}). Look for them after the last confirmed record with a linearizable \
+             read, and continue with reopen()",
             first.detail,
             first.sequence,
             Reason::from_raw(first.reason).unwrap_or(Reason::Other)
