@@ -4,13 +4,26 @@ use std::env;
 use std::path::Path;
 use std::process::{self, Command};
 
-/// The first version with `THOLE_TRIM_UP_TO_READERS`.
-const NEEDED: &str = "libthole >= 0.7.0";
+/// The crate may call every function of the library that is released with it.
+const NEEDED: &str = concat!("libthole >= ", env!("CARGO_PKG_VERSION"));
+
+/// Whether the file's name shows an earlier version, as in `libthole.so.0.7.0`.
+fn is_older(file: &Path) -> bool {
+    let numbers = |version: &str| -> Option<Vec<u32>> {
+        version.split('.').take(2).map(|n| n.parse().ok()).collect()
+    };
+    let found = file.canonicalize().ok().and_then(|target| {
+        let name = target.file_name()?.to_str()?;
+        numbers(name.strip_prefix("libthole.so.")?)
+    });
+    matches!(&found, Some(parts) if parts.len() == 2) && found < numbers(env!("CARGO_PKG_VERSION"))
+}
 
 fn find_folder() -> Result<String, String> {
     if let Some(file) = env::var_os("THOLE_LIBRARY").filter(|file| !file.is_empty()) {
         let file = Path::new(&file);
         return match file.parent() {
+            _ if is_older(file) => Err(format!("THOLE_LIBRARY is {file:?}, which is too old")),
             Some(folder) if file.is_absolute() && file.is_file() => {
                 Ok(folder.display().to_string())
             }

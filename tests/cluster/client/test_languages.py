@@ -38,6 +38,18 @@ class Rust(Language):
         self.assertIn(f'version = "{thole.version()}"', (ENGINE / "rust/Cargo.toml").read_text())
         self.shell("cargo test --frozen", cwd=ENGINE / "rust")
 
+    def test_the_crate_refuses_the_library_of_the_version_before(self) -> None:
+        major, minor, _ = map(int, thole.version().split("."))
+        older = f"{major}.{minor - 1}.0"
+        Path(self.path(f"libthole.so.{older}")).touch()
+        os.symlink(f"libthole.so.{older}", self.path("libthole.so.0"))
+        Path(self.path("libthole.pc")).write_text(
+            f"libdir={self.folder}\nName: libthole\nDescription: older\nVersion: {older}\n")
+        for finds in (f"THOLE_LIBRARY= PKG_CONFIG_PATH='{self.folder}'",
+                      f"THOLE_LIBRARY='{self.folder}/libthole.so.0'"):
+            done = self.shell(f"{finds} cargo check --frozen", 101, cwd=ENGINE / "rust")
+            self.assertIn(f"libthole >= {thole.version()}", done.stderr)
+
     def test_the_manuals_program_builds_from_a_path_and_from_a_git_url(self):
         shutil.copy(self.healthy(count=1)[0].path, self.folder)
         shutil.copytree(ENGINE, self.path("source/engine"), symlinks=True,
