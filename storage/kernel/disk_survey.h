@@ -62,7 +62,7 @@ struct disk_survey {
     uint64_t layout_bytes; /* Of the holes or shared blocks. */
 };
 
-#define DISK_SURVEY_TEXT_BYTES 320u
+#define DISK_SURVEY_TEXT_BYTES 384u
 
 /* What to add to the name of a stacked device; "" for others. */
 const char *disk_stack_text(const struct disk_device *device);
