@@ -113,6 +113,7 @@ static enum wire_status refusal_of(enum thole_reason reason)
     case THOLE_UNSUPPORTED:
     case THOLE_MOVED:
     case THOLE_UNCONFIRMED:
+    case THOLE_DIFFERS:
         break;
     }
     ASSERT(false); /* The sender uses no conditions, sequence numbers or batches. */

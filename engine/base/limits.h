@@ -439,6 +439,8 @@
 #define SESSIONS_UNNAMED_MIN  256u   /* From level 2 on: unnamed ones, in every log. */
 #define SESSIONS_UNNAMED_MAX  8192u  /* From level 4 on: unnamed ones; fewer in a small log. */
 #define SESSIONS_REPLACED_MAX 32u    /* Idle sessions that one entry usually ends. */
+/* A recovery gives its sessions the ids 1, 2, 3. Other ids are positions in the log. */
+#define SESSION_RECOVERED_MAX SESSIONS_MAX
 /* A leader may replace an unnamed session that was unused for this long. Clients rely on this
  * time. */
 #define SESSION_IDLE_NS 10000000000ull

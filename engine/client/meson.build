@@ -21,9 +21,9 @@ client_core_sources = seal_sources + files(
   'protocol/client_reads.c', 'protocol/client_versions.c', 'protocol/survey.c', 'protocol/unavailable.c',
   'protocol/client_paths.c', 'protocol/wait_limit.c', 'protocol/send_control.c',
   'reader/fetch.c', 'reader/read_buffer.c', 'reader/read_source.c', 'reader/read_stream.c',
-  'reader/read_rates.c', 'reader/record_queue.c',
+  'reader/read_rates.c', 'reader/record_queue.c', 'reader/repeat_search.c',
   'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_gap.c',
-  'writer/writer_outcome.c',
+  'writer/writer_outcome.c', 'writer/writer_repeats.c',
   'writer/writer_queue.c', 'writer/writer_retry.c', 'writer/writer_send.c', 'writer/writer_session.c',
   'writer/writer_upload.c', 'writer/family.c', 'writer/writer_early.c',
 )
@@ -42,7 +42,7 @@ thole_soversion = '0'
 thole_sources = files(
   'thole.c', 'thole_append.c', 'thole_compat.c', 'thole_fork.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
   'thole_net.c', 'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_reader.c',
-  'thole_early.c',
+  'thole_early.c', 'thole_repeats.c',
   'thole_request.c', 'thole_session.c', 'thole_settings.c', 'thole_status.c', 'thole_trim.c', 'thole_wait.c',
   'wakeup.c',
 )

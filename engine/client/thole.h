@@ -26,10 +26,11 @@
  *
  * Only one thread at a time may use a client, but any thread may call thole_wake(). The library
  * starts no threads, does not change how signals are handled, has no state besides its clients, and
- * allocates all memory when a client opens or gets a key, except that of further readers and of
- * thole_request_begin(). Only a DPDK port has threads, and state that its clients share. A call
- * that polls before it sleeps blocks signals between its system calls, so that a signal still ends
- * the wait. It restores the mask of its thread before any callback, and when it returns.
+ * allocates all memory when a client opens or gets a key, except that of further readers, of
+ * a comparison of repeats and of thole_request_begin(). Only a DPDK port has threads, and state
+ * that its clients share. A call that polls before it sleeps blocks signals between its system
+ * calls, so that a signal still ends the wait. It restores the mask of its thread before any
+ * callback, and when it returns.
  *
  * A child of fork() that uses its parent's client gets a socket and a session of its own, and no
  * lock. A named session gets a new epoch, which fences the parent and earlier children. If a client
@@ -144,16 +145,30 @@ enum thole_reason {
 
     /* Only with THOLE_ACK_EARLY: the client has given up replicated records, so the log may lack
      * them. `detail` is the offset of the first one whose outcome is not confirmed. Before you
-     * reopen the session, look for them after the last confirmed record. This reason replaces the
-     * cause of the stop, such as THOLE_TIMED_OUT or THOLE_FULL, unless that is THOLE_FENCED.
+     * append them again, look for them after the last confirmed record, with a linearizable read.
+     * This reason replaces the cause of the stop, such as THOLE_TIMED_OUT or THOLE_FULL, unless
+     * that is THOLE_FENCED.
      *
      * A program whose settings.size is that of version 0.7.0 gets THOLE_UNSUPPORTED instead. */
     THOLE_UNCONFIRMED,
+
+    /* A repeated record is not the one that the log has for its number: see thole_set_first(). The
+     * client refuses it with its batch, and all later records, even if the log has equal ones.
+     * `detail` is the offset of the stored record, or THOLE_NO_OFFSET if there is no such record.
+     *
+     * A program whose settings.size is that of version 0.8.0 or older gets THOLE_UNSUPPORTED
+     * instead, and one that uses struct thole_options gets THOLE_FENCED. */
+    THOLE_DIFFERS,
 };
 
 /* A `detail` of THOLE_EXPIRED. It is not a separate reason, because the bindings of earlier
  * versions fail on a reason that they do not know. */
 #define THOLE_FORGOTTEN 1u
+
+/* A `detail` of THOLE_UNKNOWN, for example with THOLE_TIMED_OUT: the session has stopped before it
+ * could compare this repeated record. Its number is used, but that does not show that the log has
+ * its bytes. So repeat it again. */
+#define THOLE_UNCOMPARED 2u
 
 /* The outcome of one append. */
 struct thole_completion {
@@ -185,6 +200,15 @@ enum thole_ack {
      * for the commit of the client's replicated records. If one of them has failed, a request to
      * trim, or to set or forget a position, returns -EIO until thole_reopen(). */
     THOLE_ACK_EARLY,
+};
+
+/* What happens if a repeated record differs from the stored one: see thole_set_first(). */
+enum thole_repeats {
+    /* The session stops if the stored record comes from a recovery or a restore. The client does
+     * not compare other records. */
+    THOLE_REPEATS_CHECK_RECOVERED,
+    THOLE_REPEATS_CHECK,  /* The session stops. */
+    THOLE_REPEATS_ACCEPT, /* The record counts as committed, and the log keeps the stored one. */
 };
 
 /* Set `size`, and leave 0 in every member that you do not need. Later versions add members at the
@@ -264,6 +288,10 @@ struct thole_settings {
 
     /* Leave it 0. A `size` that includes it shows that the program knows THOLE_UNCONFIRMED. */
     uint64_t reserved;
+
+    /* An enum thole_repeats. Choose THOLE_REPEATS_CHECK, unless the program gives a repeated record
+     * other bytes on purpose, such as a new time. */
+    uint64_t repeats;
 };
 
 /* A value of settings.group_count. */
@@ -477,19 +505,29 @@ void thole_session(const struct thole *client, struct thole_session *session);
  * appended again, and get their old offsets. Call it before thole_connect() and the first append,
  * also after thole_reopen().
  *
- * The cluster compares only the numbers, so repeat each record with its data and its condition. A
- * session keeps the outcomes of its 12 newest runs of adjacent records. An older record without a
- * condition is committed with THOLE_NO_OFFSET. An older record with a condition may have been
- * refused, so it ends with THOLE_UNKNOWN, THOLE_EXPIRED and the detail THOLE_FORGOTTEN.
+ * Repeat each record with its data and its condition. The cluster compares only the numbers, so the
+ * client compares the data with the log, as far as settings.repeats says. It uses a reader for
+ * that, and appends no new record until all repeated ones agree. A difference stops the session
+ * with THOLE_DIFFERS. The time limit of the records begins anew while that read makes progress.
+ *
+ * A session keeps the outcomes of its 12 newest runs of adjacent records, and a comparison finds
+ * older records in the log. Otherwise an older record without a condition is committed with
+ * THOLE_NO_OFFSET. An older record with a condition may have been refused, so it ends with
+ * THOLE_UNKNOWN, THOLE_EXPIRED and the detail THOLE_FORGOTTEN.
  *
  * Returns 0, or -EBUSY if it is too late.
  */
 int thole_set_first(struct thole *client, uint64_t sequence);
 
+/* How many repeated records the client has let pass as committed although it could not compare
+ * them, because the log is trimmed. With THOLE_REPEATS_CHECK, call it after thole_flush(): 0 means
+ * that the log has the bytes of every committed record. */
+uint64_t thole_uncompared(const struct thole *client);
+
 /* Continue after the session has stopped (fenced, expired, full or timed out). A named session gets
  * a new epoch, in which the cluster refuses all earlier requests. Then the outcome of unknown
  * records is known: those with a sequence number below the session's new `next` are in the log,
- * unless their condition failed, and the others are not.
+ * unless their condition failed or their detail is THOLE_UNCOMPARED, and the others are not.
  *
  * Returns 0, or -EBUSY if some appends have no outcome, or the caller has yet to receive one, or
  * replicated records are not committed yet.
@@ -581,8 +619,10 @@ struct thole_range {
 struct thole_item {
     uint64_t offset;
     uint64_t term;
-    uint64_t session; /* The id of the session in which it was appended; 0: none. */
-    uint64_t sequence;
+    /* The id of the session in which it was appended. 0: none, as for all records that come from a
+     * recovery or a restore. */
+    uint64_t session;
+    uint64_t sequence; /* Its number in that session. Without a session it has no meaning. */
     uint64_t time_ns;
     const void *data;
     uint32_t bytes;

@@ -44,7 +44,11 @@ struct thole *thole_open_with_key(const struct thole_options *options,
         .context = options->context,
         .key = key,
     };
-    return thole_client_open(&settings, error);
+    struct thole *client = thole_client_open(&settings, error);
+    if (client != NULL) { /* The first bindings know no later reason after which a program ends. */
+        client->repeats.reason = THOLE_FENCED;
+    }
+    return client;
 }
 
 /* ---- Requests ---- */

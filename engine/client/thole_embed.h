@@ -40,6 +40,9 @@ struct thole_setup {
     bool stops_at_refused;        /* Stop the session when a condition does not hold. */
     bool only_reads;              /* The writer gets the least memory that is possible. */
     bool only_asks;               /* With only_reads: it does not even read. */
+    /* Compare all repeated records, whatever settings.repeats says, which finds their offsets. A
+     * recovered one that is either trimmed or different counts as different. */
+    bool locates_repeats;
 };
 
 /* The body of thole_client_open(). It ignores settings.size. Returns 0, or -errno with the fault
@@ -95,6 +98,30 @@ struct thole_completion thole_refusal(struct thole *client);
 /* Whether the feature level or the log has refused a large batch, and then the cause and remedy. */
 bool thole_stopped_at_large(const struct thole *client);
 void thole_explain_large(const struct thole *client, char *text, size_t text_bytes);
+
+/* A repeated record that is not the stored one. */
+struct repeat_difference {
+    uint64_t sequence;
+    uint64_t offset; /* Of the stored record, or THOLE_NO_OFFSET. */
+    bool is_recovered;
+    bool may_be_trimmed; /* Only with setup.locates_repeats. */
+};
+
+/* What the comparisons of repeated records have found, since the client was opened. */
+struct repeat_tally {
+    uint64_t different_count;
+    struct repeat_difference difference; /* The first one, or the one that has stopped a session. */
+    uint64_t uncompared_count;
+    uint64_t uncompared_sequence; /* Of the first one. */
+    /* From this number on, a damaged log has prevented a comparison that was not required; or 0. */
+    uint64_t damaged_sequence;
+};
+const struct repeat_tally *thole_repeat_tally(const struct thole *client);
+
+/* Write the predicate of a sentence about the repeated record. */
+#define REPEAT_DIFFERENCE_BYTES 160u
+void thole_explain_difference(const struct repeat_difference *difference,
+                              char text[REPEAT_DIFFERENCE_BYTES]);
 
 /* The error of thole_error_text(), with an exit code. */
 const struct fault *thole_fault(const struct thole *client);

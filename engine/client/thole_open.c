@@ -209,6 +209,9 @@ static int check_bounds(const struct thole_settings *settings, struct fault *fau
     if (settings->ack > THOLE_ACK_EARLY) {
         return refuse(fault, -EINVAL, "settings.ack must be THOLE_ACK_DURABLE or THOLE_ACK_EARLY");
     }
+    if (settings->repeats > THOLE_REPEATS_ACCEPT) {
+        return refuse(fault, -EINVAL, "settings.repeats must be a value of enum thole_repeats");
+    }
     if (settings->records_max > WRITER_RECORDS_MAX) {
         fault_set(fault, FAULT_USAGE, "settings.records_max is %u, but at most %u are possible",
                   settings->records_max, WRITER_RECORDS_MAX);
@@ -260,9 +263,10 @@ static uint64_t plan_bytes(const struct plan *plan)
 static int plan_fit(struct plan *plan, uint64_t memory_bytes, struct fault *fault)
 {
     plan->writer.bytes_max = WRITER_BYTES_MIN;
-    /* A reader's queue may exceed the limit, so that a limit that sufficed without it still does.
-     */
-    uint64_t least = plan_bytes(plan) - (plan->setup->only_asks ? 0 : sizeof(struct record_queue));
+    /* A reader's queue and a page of state may exceed the limit, so that a limit that sufficed
+     * without them still does. */
+    uint64_t least =
+        plan_bytes(plan) - PAGE_BYTES - (plan->setup->only_asks ? 0 : sizeof(struct record_queue));
     if (memory_bytes < least) {
         fault_set(fault, FAULT_USAGE,
                   "settings.memory_bytes: %llu are too few for settings.records_max = %u: give at "
@@ -341,6 +345,7 @@ static int plan_make(struct plan *plan, const struct thole_settings *settings, s
         .records_max = records_max_of(settings, plan->large_is_off),
         .stops_at_refused = setup->stops_at_refused,
         .is_early = settings->ack == THOLE_ACK_EARLY,
+        .compared_session_max = thole_repeats_session_max(settings, setup),
     };
     plan->slots = 1;
     while (plan->slots < plan->writer.records_max) {
@@ -410,6 +415,9 @@ static int open_plan(struct thole **out,
     client->has_session_name = settings->session != NULL;
     client->large_is_off = plan->large_is_off;
     client->context = settings->context;
+    client->repeats.setting = (enum thole_repeats)settings->repeats;
+    client->repeats.reason = THOLE_DIFFERS;
+    client->repeats.locates = plan->setup->locates_repeats;
     if (settings->config_path != NULL) {
         (void)snprintf(client->path, sizeof client->path, "%s", settings->config_path);
     }

@@ -18,7 +18,14 @@
 /* thole_compat.c counts the events of its own read. */
 static void note_event(struct thole_reader *reader)
 {
-    reader->client->event_count += reader != reader->client->compat.reader;
+    reader->client->event_count += reader != reader->client->compat.reader && !reader->is_internal;
+}
+
+static void note_log(struct thole_reader *reader)
+{
+    if (!reader->is_internal) {
+        reader->client->read_log = reader->fetch.log;
+    }
 }
 
 static bool starts_at_offset(const struct thole_reader *reader)
@@ -78,7 +85,7 @@ static void receive_record(void *context, const struct fetch_record *record)
     }
     if (!had_batch && reader->queue.whole > 0) {
         reader->has_delivered = true;
-        reader->client->read_log = reader->fetch.log;
+        note_log(reader);
         note_event(reader);
     }
 }
@@ -218,7 +225,7 @@ static void seek(struct thole_reader *reader, enum reading_state state, uint64_t
 static void report_bounds(struct thole_reader *reader)
 {
     reader->bounds.size = sizeof reader->bounds;
-    reader->client->read_log = reader->fetch.log;
+    note_log(reader);
     reader->state = READING_READY;
     note_event(reader);
     if (reader->wants_records) {
@@ -359,6 +366,7 @@ static void time_out(struct thole_reader *reader)
         unavailable.address = client_address(client->core, unavailable.node);
         unavailable.is_outsider = !client_is_member(client->core, unavailable.node);
     }
+    reader->meets_damage = unavailable.busy_node != 0;
     thole_fail_unavailable(client, &unavailable);
     interrupt(reader, -ETIMEDOUT);
     fetch_renew_timeout(fetch);

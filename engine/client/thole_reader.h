@@ -41,6 +41,8 @@ struct thole_reader {
     bool wants_records;
     bool has_delivered;
     bool meets_large;     /* Its queue does not take the next batch. */
+    bool meets_damage;    /* It has timed out while a node could not provide the next record. */
+    bool is_internal;     /* The library uses it, so the program must not notice it. */
     bool is_paused;       /* Between two calls of thole_fetch(). */
     bool resumes;         /* It needs no bounds: a cursor has set `end` and `log`. */
     uint32_t log;         /* In which range.from is valid; 0: any. */

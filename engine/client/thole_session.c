@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 _Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what a session takes");
+_Static_assert(THOLE_UNCOMPARED == WRITER_UNCOMPARED, "the program gets the writer's detail");
 
 enum thole_reason thole_stop_reason(const struct thole *client)
 {
@@ -46,6 +47,8 @@ enum thole_reason thole_reason_of(const struct thole *client, enum writer_state 
         /* The Python package of 0.7.0 fails on a reason that it does not know. No program continues
          * after this one, and that package prints our text for it. */
         return client->lacks_unconfirmed ? THOLE_UNSUPPORTED : THOLE_UNCONFIRMED;
+    case WRITER_DIFFERS:
+        return client->repeats.reason;
     }
     ASSERT(false);
     return THOLE_NONE;
@@ -116,10 +119,24 @@ static int fail_skipped(struct thole *client)
                       next, writer_skipped_to(client->writer) - 1, next);
 }
 
+static int fail_names(struct thole *client)
+{
+    return thole_fail(client, -ESHUTDOWN,
+                      "the session cannot be opened: its name is new, and the cluster remembers "
+                      "its maximum of %u session names. `thole sessions` lists them, and "
+                      "`thole sessions --end NAME` ends one that is no longer used. Then "
+                      "continue with thole_reopen()",
+                      writer_names_max(client->writer));
+}
+
 int thole_fail_stopped(struct thole *client)
 {
     struct thole_session session;
     thole_session(client, &session);
+    if (client->repeats.fault.code != 0) {
+        client->fault = client->repeats.fault;
+        return -ESHUTDOWN;
+    }
     if (thole_stopped_at_early(client) || (writer_state(client->writer) == WRITER_FENCED &&
                                            writer_early_has_failed(client->writer))) {
         const enum writer_state cause = writer_early(client->writer)->failed_cause;
@@ -171,13 +188,7 @@ int thole_fail_stopped(struct thole *client)
         return fail_skipped(client);
     }
     if (writer_names_max(client->writer) != 0) {
-        return thole_fail(
-            client, -ESHUTDOWN,
-            "the session cannot be opened: its name is new, and the cluster remembers "
-            "its maximum of %u session names. `thole sessions` lists them, and "
-            "`thole sessions --end NAME` ends one that is no longer used. Then "
-            "continue with thole_reopen()",
-            writer_names_max(client->writer));
+        return fail_names(client);
     }
     return thole_fail(
         client, -ESHUTDOWN,
@@ -195,7 +206,7 @@ int thole_fail_just_stopped(struct thole *client)
         const struct fault cause = client->fault;
         return thole_fail_early(client, -ESHUTDOWN, cause.text);
     }
-    if (writer_state(client->writer) != WRITER_TIMED_OUT) {
+    if (writer_state(client->writer) != WRITER_TIMED_OUT || client->repeats.fault.code != 0) {
         return thole_fail_stopped(client);
     }
     fail_writer_unavailable(client, client->timeout_ns);
@@ -321,6 +332,7 @@ int thole_reopen(struct thole *client)
             "some replicated records are not committed yet: call thole_flush() first");
     }
     client->early_cleared = client->early_flushed;
+    client->repeats.fault = (struct fault){0};
     if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
         client->lookup_ns = 0;
         if (!client->caller_looks_up) {

@@ -11,7 +11,7 @@
 
 /* A caller need not zero padding, and a later version would find a new member there. */
 _Static_assert(sizeof(struct thole_settings) ==
-                   offsetof(struct thole_settings, reserved) + sizeof(uint64_t),
+                   offsetof(struct thole_settings, repeats) + sizeof(uint64_t),
                "the settings end without padding");
 
 _Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,
@@ -35,14 +35,11 @@ static int check_size(const char *name, const void *given, struct fault *fault)
     return 0;
 }
 
-int thole_struct_in(
-    const char *name, const void *given, void *known, size_t bytes, struct fault *fault)
+/* Refuse a struct that has a byte other than 0 from `begin` to before `end`. */
+static int
+check_unused(const char *name, const void *given, size_t begin, size_t end, struct fault *fault)
 {
-    if (check_size(name, given, fault) != 0) {
-        return -EINVAL;
-    }
-    size_t given_bytes = *(const size_t *)given;
-    for (size_t at = bytes; at < given_bytes; at++) {
+    for (size_t at = begin; at < end; at++) {
         if (((const uint8_t *)given)[at] != 0) {
             fault_set(fault, FAULT_USAGE,
                       "the program uses a setting that libthole %s does not know, at byte %zu of "
@@ -50,6 +47,19 @@ int thole_struct_in(
                       thole_version(), at, name);
             return -E2BIG;
         }
+    }
+    return 0;
+}
+
+int thole_struct_in(
+    const char *name, const void *given, void *known, size_t bytes, struct fault *fault)
+{
+    if (check_size(name, given, fault) != 0) {
+        return -EINVAL;
+    }
+    size_t given_bytes = *(const size_t *)given;
+    if (check_unused(name, given, bytes, given_bytes, fault) != 0) {
+        return -E2BIG;
     }
     memset(known, 0, bytes);
     memcpy(known, given, min_u64(given_bytes, bytes));
@@ -74,12 +84,16 @@ struct thole *thole_client_open(const struct thole_settings *settings, struct th
     struct thole_settings known = {0};
     struct fault fault = {0};
     struct thole *client = NULL;
-    const size_t used_bytes = offsetof(struct thole_settings, reserved);
-    int result = thole_struct_in("settings", settings, &known, used_bytes, &fault);
+    const size_t reserved_at = offsetof(struct thole_settings, reserved);
+    const size_t repeats_at = offsetof(struct thole_settings, repeats);
+    int result = thole_struct_in("settings", settings, &known, sizeof known, &fault);
+    result =
+        result != 0 ? result : check_unused("settings", &known, reserved_at, repeats_at, &fault);
     result =
         result != 0 ? result : thole_open_with(&known, &(struct thole_setup){0}, &client, &fault);
     if (result == 0) {
-        client->lacks_unconfirmed = known.size <= used_bytes;
+        client->lacks_unconfirmed = known.size <= reserved_at;
+        client->repeats.reason = known.size <= repeats_at ? THOLE_UNSUPPORTED : THOLE_DIFFERS;
     }
     if (error != NULL) {
         _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");

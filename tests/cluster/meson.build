@@ -74,6 +74,7 @@ python_tests += {
   'cluster_retention': ['storage/test_retention.py', ['default', 'asan'], {'priority': 10}],
   'cluster_routes': ['net/test_routes.py', ['default', 'asan'], {'priority': 10}],
   'cluster_scrub': ['storage/test_scrub.py', ['ci', 'asan'], {'priority': 10}],
+  'cluster_repeats': ['client/test_repeats.py', ['default', 'asan']],
   'cluster_sessions': ['client/test_sessions.py', ['default', 'asan'], {'priority': 10}],
   'cluster_spread': ['node/test_spread.py', ['default', 'asan'], {'priority': 10}],
   'cluster_start': ['node/test_start.py', ['default', 'asan', 'tsan'], {'priority': 10}],

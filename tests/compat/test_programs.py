@@ -9,6 +9,7 @@ import sys
 import harness
 import released
 from harness import BUILD, cluster, help_texts
+from harness.records import renamed
 
 LIBRARIES = os.path.join(BUILD, "engine", "client")
 COMPILER = os.environ.get("CC", "cc").split()
@@ -178,6 +179,21 @@ for outcome in ("refused", "unknown"):
         assert appends[0].outcome == outcome
 """
 
+# On a recovered cluster, whose session "old" has the record "a".
+DIFFERS = """
+import sys
+import thole
+
+with thole.Client(sys.argv[1], session="old") as log:
+    log.set_first(1)
+    try:
+        log.append(b"other")
+    except thole.Refused as refused:
+        assert refused.reason in ("unsupported", "fenced"), refused
+    else:
+        raise AssertionError("not refused")
+"""
+
 # The functions and members of 0.5.0, which its examples in C do not use.
 CALLS_OF_0_5_0 = """
 #include <assert.h>
@@ -316,6 +332,19 @@ class Library(Programs):
 
     def test_a_program_of_then_works_with_the_binding_of_today(self):
         self.run_python(os.path.join(harness.REPOSITORY, "engine", "client"))
+
+
+@released.each_interface
+class Repeats(Programs):
+    def test_the_binding_of_then_understands_a_repeat_that_differs(self):
+        old, _ = self.healthy(count=1)
+        old.append(["a"], "--session", "old")
+        old.stop()
+        new = renamed(self.cluster(1))
+        self.assert_exit(thole("recover", "-c", new.path, old[1].data, cwd=new.folder), 0)
+        new.start()
+        self.run_program(sys.executable, "-c", DIFFERS, new.path, PYTHONPATH=self.folder,
+                         THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
 
 
 @released.each_interface

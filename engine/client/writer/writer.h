@@ -45,6 +45,7 @@ enum writer_state {
     /* The writer has given up records with an early outcome. This state and WRITER_MOVED replace
      * any other after which a caller might continue: see writer_early(). */
     WRITER_UNCONFIRMED,
+    WRITER_DIFFERS, /* The caller has called writer_refuse_repeat(). */
 };
 
 enum writer_result {
@@ -61,7 +62,8 @@ enum writer_result {
  *
  * WIRE_FORGOTTEN occurs only for numbers that an earlier writer used (writer_set_first()). The
  * cluster has decided on them, but no longer knows how. A record with a condition is then
- * WRITER_UNKNOWN, and one without is WRITER_COMMITTED without an offset. The writer continues.
+ * WRITER_UNKNOWN, and one without is WRITER_COMMITTED without an offset, unless the caller finds it
+ * (writer_pass_repeat()). The writer continues.
  *
  * For a named session, writer_reopen() resolves any other WRITER_UNKNOWN, unless another writer has
  * opened the session or it has expired. Records below the number that the session then expects are
@@ -76,9 +78,12 @@ struct writer_outcome {
     uint64_t first_offset; /* If offset_known: of the first record. The next ones follow it. */
     bool offset_known;     /* Only with WRITER_COMMITTED and WRITER_REPLICATED. */
     /* WIRE_CONDITION: where the log ended. WIRE_GAP: the expected number. WIRE_FULL:
-     * writer_names_max(). */
+     * writer_names_max(). WIRE_OK: WRITER_UNCOMPARED, or the offset of writer_refuse_repeat(). */
     uint64_t detail;
 };
+
+/* The `detail` of a WRITER_UNKNOWN record that was still to be compared when the writer stopped. */
+#define WRITER_UNCOMPARED 2u
 
 typedef void (*writer_done)(void *context, const struct writer_outcome *outcome);
 
@@ -94,6 +99,8 @@ struct writer_config {
     bool stops_at_refused; /* Stop when a condition does not hold. */
     struct family *family; /* Shared with the copies of a named writer. NULL: it has none. */
     bool is_early;         /* Allow WRITER_REPLICATED, until writer_adopt(). */
+    /* Hold the repeats of a session whose id is at most this: see writer_next_repeat(). */
+    uint64_t compared_session_max;
 };
 
 #define WRITER_BYTES_MIN (RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8u)
@@ -111,6 +118,38 @@ void writer_open(struct writer *writer, uint64_t now_ns);
  * to repeat records whose outcome is not known: each gets the same outcome as before. Only in the
  * state WRITER_IDLE. */
 void writer_set_first(struct writer *writer, uint64_t sequence);
+
+/* A record whose number an earlier writer has used, and which the cluster has not refused. */
+struct writer_repeat {
+    struct client_record record; /* The payload is valid until the next writer_poll(). */
+    uint64_t sequence;
+    uint64_t offset;          /* UINT64_MAX: the session has forgotten it. */
+    uint64_t expected_offset; /* UINT64_MAX: it has no condition. */
+    bool begins_batch;        /* Also true for a single record. */
+};
+
+/* The cluster compares only numbers. So a writer can *hold* its repeats: it reports no outcome of
+ * one before the caller has passed it, and sends no new record before the caller has passed all. */
+bool writer_holds_repeats(const struct writer *writer);
+
+/* Whether the cluster has answered the next held record, and get it. The caller then decides with
+ * one of the four functions below. */
+bool writer_has_repeat(const struct writer *writer);
+MUST_USE bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat);
+
+/* Report this record as the cluster has answered. If the session has forgotten it, the record is
+ * committed at `offset`, unless that is UINT64_MAX. */
+void writer_pass_repeat(struct writer *writer, uint64_t offset);
+
+/* Report this record and all later ones as the cluster answers. */
+void writer_release_repeats(struct writer *writer);
+
+/* Stop with WRITER_DIFFERS, and reject the record's batch and all later records. `done` gets all
+ * outcomes. */
+void writer_refuse_repeat(struct writer *writer, uint64_t offset, writer_done done, void *context);
+
+/* Likewise with WRITER_TIMED_OUT. As after any other stop, the held records are WRITER_UNKNOWN. */
+void writer_give_up_repeats(struct writer *writer, writer_done done, void *context);
 
 /* Send no record from this one on; UINT64_MAX: send all. `number` is what writer_accepted() was at
  * an earlier poll, or after writer_withdraw(). */

@@ -17,7 +17,7 @@ void writer_note_early(const struct writer *writer,
     bool is_whole =
         reply->first_sequence == request->first_sequence && reply->record_count == request->count;
     if (writer->config.is_early && is_whole && !request->conditional && !request->is_large &&
-        !is_reported(writer, request)) {
+        !is_reported(writer, request) && !writer_holds_repeats(writer)) {
         request->has_early_reply = true;
         request->early_offset = reply->first_offset;
     }

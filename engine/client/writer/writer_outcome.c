@@ -58,6 +58,31 @@ static void withdraw_unsent(struct writer *writer)
     }
 }
 
+/* No repeated record counts as committed before the caller has passed its whole batch. */
+static void
+settle_held(struct writer *writer, bool differs, enum wire_status status, uint64_t detail)
+{
+    struct writer_queue *queue = &writer->queue;
+    if (!differs) {
+        detail = status == WIRE_OK ? WRITER_UNCOMPARED : status == WIRE_FENCED ? 0 : detail;
+    }
+    for (uint64_t number = queue->head; number < queue->sent;) {
+        writer_queue_split(queue, number, writer->held.batch);
+        struct writer_span *span = writer_span_at(writer, number);
+        const bool is_undecided = span->state == SPAN_SENT ||
+                                  (span->state == SPAN_SETTLED && span->result != WRITER_REJECTED);
+        if (number >= writer->held.batch && is_undecided) {
+            span->state = SPAN_SETTLED;
+            span->result = differs ? WRITER_REJECTED : WRITER_UNKNOWN;
+            span->status = (uint8_t)status;
+            span->offset_known = false;
+            span->value = detail;
+        }
+        number += span->count;
+    }
+    writer->held.number = UINT64_MAX;
+}
+
 static uint32_t oldest_large_bytes(struct writer *writer)
 {
     for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
@@ -128,6 +153,9 @@ void writer_stop(struct writer *writer,
     writer->uploads.stopped_bytes = oldest_large_bytes(writer);
     withdraw_unsent(writer);
     writer_queue_close(queue);
+    if (writer->held.number != UINT64_MAX) {
+        settle_held(writer, state == WRITER_DIFFERS, status, detail);
+    }
     for (uint64_t number = queue->head; number < queue->tail;) {
         struct writer_span *span = writer_span_at(writer, number);
         if (status == WIRE_FENCED && span->state == SPAN_SENT && detail > span->sequence) {
@@ -259,12 +287,18 @@ static uint32_t report(struct writer *writer, uint32_t count, writer_done done, 
     return outcomes;
 }
 
+static bool is_final(const struct writer *writer, const struct writer_request *request)
+{
+    return request->pending == 0 && request->full == 0 &&
+           request->first_number + request->count <= writer->held.number;
+}
+
 uint32_t writer_report_settled(struct writer *writer, writer_done done, void *context)
 {
     uint32_t outcomes = 0;
     while (!writer_is_stopped(writer) && writer->request_head < writer->request_tail) {
         const struct writer_request *request = writer_request_at(writer, writer->request_head);
-        if (request->pending > 0 || request->full > 0) {
+        if (!is_final(writer, request)) {
             break;
         }
         uint32_t count = request->count;
@@ -283,5 +317,5 @@ bool writer_has_outcome(const struct writer *writer)
         return writer_pending(writer) > 0;
     }
     const struct writer_request *oldest = &writer->requests[writer->request_head % WRITER_REQUESTS];
-    return writer->request_head < writer->request_tail && oldest->pending == 0 && oldest->full == 0;
+    return writer->request_head < writer->request_tail && is_final(writer, oldest);
 }

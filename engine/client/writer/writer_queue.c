@@ -152,7 +152,6 @@ static void keep(struct writer_queue *queue, uint64_t number, struct writer_exte
 {
     struct writer_span *span = writer_queue_span(queue, number);
     struct writer_span *rest = &queue->spans[(number + kept.count) & queue->mask];
-    ASSERT(span->state != SPAN_SETTLED);
     ASSERT(kept.count < span->count);
     ASSERT(kept.bytes < span->bytes);
     ASSERT(rest->count == 0);
@@ -161,7 +160,8 @@ static void keep(struct writer_queue *queue, uint64_t number, struct writer_exte
     rest->bytes -= kept.bytes;
     rest->at += kept.bytes;
     rest->sequence += span->sequence != 0 ? kept.count : 0;
-    rest->value += span->conditional ? kept.count : 0;
+    const bool has_offset = span->state == SPAN_SETTLED ? span->offset_known : span->conditional;
+    rest->value += has_offset ? kept.count : 0;
     rest->continues_call = span->conditional;
     span->count = kept.count;
     span->bytes = kept.bytes;

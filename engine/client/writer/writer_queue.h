@@ -151,7 +151,7 @@ struct writer_extent writer_queue_send(struct writer_queue *queue,
 /* Remove the waiting records from `number` on. Returns false if that would divide a batch. */
 MUST_USE bool writer_queue_truncate(struct writer_queue *queue, uint64_t number);
 
-/* Let the unsettled span that begins with record `number` end at `end`, if that lies inside it. */
+/* Let the span that begins with record `number` end at `end`, if that lies inside it. */
 void writer_queue_split(struct writer_queue *queue, uint64_t number, uint64_t end);
 
 /* Remove the oldest span, which must be settled. Returns the number of its records. */

@@ -163,6 +163,7 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
     if (writer->first_wanted != 0) {
         writer->next_sequence = writer->first_wanted;
         writer->first_wanted = 0;
+        writer_hold_repeats(writer);
     }
     writer->state = WRITER_OPEN;
 }
@@ -321,6 +322,7 @@ void writer_reopen(struct writer *writer, uint64_t id)
     writer->resumed_ns = 0;
     writer->first_wanted = 0;
     writer->next_sequence = 0;
+    writer_release_repeats(writer);
     writer->request_head = writer->request_tail;
     writer->pause_until_ns = 0;
     writer->any_reply = false;

@@ -19,8 +19,8 @@ SECTIONS = {
     "Exceptions": ["Error", "NotCommitted", "Refused", "TooManyNames", "Unknown", "Unconfirmed",
                    "Unnoticed"],
     "Functions": ["fingerprint", "group_of_key", "version"],
-    "Constants": ["START", "END", "OUTCOMES", "REASONS", "ROLES", "FORGOTTEN", "NO_OFFSET",
-                  "GROUPS_MAX"],
+    "Constants": ["START", "END", "OUTCOMES", "REASONS", "ROLES", "FORGOTTEN", "UNCOMPARED",
+                  "NO_OFFSET", "GROUPS_MAX"],
     "Types of arguments": ["Data", "Time", "Key", "ConfigPath"],
 }
 

@@ -32,8 +32,8 @@ from ._reads import Records
 from ._requests import SESSION_WAIT_S
 from ._times import Time
 from ._values import (END, FORGOTTEN, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, ROLES, START,
-                      Bounds, Error, Node, NotCommitted, Record, Refused, Session, Status,
-                      TooManyNames, Unconfirmed, Unknown, Unnoticed)
+                      UNCOMPARED, Bounds, Error, Node, NotCommitted, Record, Refused, Session,
+                      Status, TooManyNames, Unconfirmed, Unknown, Unnoticed)
 from ._waiting import WAIT_MS
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ __all__ = [
     "Append", "AsyncClient", "AsyncLock", "AsyncRecords", "Client", "END", "Error", "FORGOTTEN",
     "GROUPS_MAX", "Lock", "NO_OFFSET", "Node", "NotCommitted", "OUTCOMES", "REASONS", "ROLES",
     "Record", "Records", "Refused", "START", "Session", "Status", "Time", "TooManyNames", "Unknown",
-    "Bounds", "Unconfirmed", "Unnoticed", "fingerprint", "group_of_key", "version",
+    "Bounds", "UNCOMPARED", "Unconfirmed", "Unnoticed", "fingerprint", "group_of_key", "version",
     # Details of the implementation that programs of earlier versions could import.
     "COMPLETIONS_AT_ONCE", "DATA_HELD_MAX", "RECORDS_HELD_MAX", "SESSION_WAIT_S", "STRUCTURES",
     "WAIT_MS",

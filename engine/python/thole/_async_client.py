@@ -41,12 +41,13 @@ class AsyncClient:
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
-                 group_count: int = 0, ack: str = "durable") -> None:
+                 group_count: int = 0, ack: str = "durable",
+                 repeats: str = "check_recovered") -> None:
         if config is not None:  # It is opened later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(text_of("config", config)))
         self._settings = Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net, group_count, ack)
+            net, group_count, ack, repeats)
         self._driver: Optional[Driver] = None
         self._is_closing = False  # The last flush has begun, and would miss further records.
         self._is_locking = False  # A lock() block has begun.
@@ -204,6 +205,7 @@ class AsyncClient:
         check = flag_of("check", check)
         connection = await self._flushed()
         connection.report_early(asyncio.current_task())
+        connection.uncompared.warn()
         return connection.tallies.report(asyncio.current_task(), check)
 
     # ---- The session ----
@@ -235,7 +237,7 @@ class AsyncClient:
 
     @yields_on_error
     async def set_first(self, sequence: int) -> None:
-        """Give the next append this number, to repeat records whose outcome is unknown."""
+        """Give the next append this number, to repeat records: see `repeats` of Client."""
         (await self._opened()).set_first(sequence)
 
     @yields_on_error

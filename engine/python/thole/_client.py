@@ -120,6 +120,11 @@ class Client:
     With `ack="early"` an append may return once every voter has the record in memory. flush() and
     close() then wait until it is durable, or raise Unconfirmed.
 
+    `repeats` says what happens if a record that set_first() repeats differs from the stored one.
+    With "check" the session stops before it appends anything, with the reason `differs`. If trimmed
+    records could not be compared, flush() or close() then warns. "check_recovered" compares only
+    records that come from a recovery or a restore, and "accept" none.
+
     `session`, `memory_bytes`, `records_max` and `timeout` are as in `struct thole_settings`, and 0
     selects the default. Every `timeout` is in seconds. If a call gets none, only the client's
     limits its wait."""
@@ -128,10 +133,11 @@ class Client:
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
-                 group_count: int = 0, ack: str = "durable") -> None:
+                 group_count: int = 0, ack: str = "durable",
+                 repeats: str = "check_recovered") -> None:
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net, group_count, ack))
+            net, group_count, ack, repeats))
         self._waiting = Waiting(self._connection)
         self._latest = Latest()
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
@@ -309,6 +315,7 @@ class Client:
                 f"some records are not durable after {timeout} s", limit))
         with connection.exclusive():
             connection.report_early(threading.current_thread())
+            connection.uncompared.warn()
             return connection.tallies.report(threading.current_thread(), check)
 
     # ---- The session ----
@@ -338,7 +345,7 @@ class Client:
         self._connection.set_key(key)
 
     def set_first(self, sequence: int) -> None:
-        """Give the next append this number, to repeat records whose outcome is unknown."""
+        """Give the next append this number, to repeat records: see `repeats` of Client."""
         self._connection.set_first(sequence)
 
     def reopen(self) -> None:

@@ -26,6 +26,7 @@ from ._arguments import Limit, number_of, text_of
 from ._early import Confirmations
 from ._native import Part, as_size, as_tag, bare_append, blocking, library
 from ._outcomes import Cause, Outcome, Tallies
+from ._repeats import Uncompared
 from ._settings import Key, Settings
 from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error, InvalidValue,
                       Session, Unnoticed, closed_error)
@@ -45,8 +46,8 @@ def _count_fork() -> None:
 os.register_at_fork(after_in_child=_count_fork)
 
 
-def _after_close(appends: Dict[int, Outcome], early: Confirmations, descriptors: List[int],
-                 forks: int) -> None:
+def _after_close(appends: Dict[int, Outcome], early: Confirmations, uncompared: Uncompared,
+                 descriptors: List[int], forks: int) -> None:
     while descriptors:
         os.close(descriptors.pop())
     count = len([append for append in appends.values() if append._is_awaited])
@@ -56,6 +57,8 @@ def _after_close(appends: Dict[int, Outcome], early: Confirmations, descriptors:
     if early.unnoticed_count > 0 and forks == _forks:
         warnings.warn(f"the client was closed before {early.unnoticed_count} replicated records "
                       "were known to be durable: call flush() first", Unnoticed)
+    if forks == _forks:
+        uncompared.warn()
 
 
 class Connection:
@@ -69,7 +72,9 @@ class Connection:
         self.settled_count = 0
         self.tallies = Tallies()
         self.threads: Set[int] = set()
+        self.uncompared = Uncompared()
         self.uses_lock = False
+        self._checks_repeats = settings.repeats == "check"
         self._tags = itertools.count(1)
         self._completions = (_native.Completion * COMPLETIONS_AT_ONCE)()
         self._parts: Dict[weakref.ref[Any], Tuple[Any, Part]] = {}
@@ -78,7 +83,7 @@ class Connection:
         self._forks = _forks
         self._handle = settings.open()
         self._handle.after_close = functools.partial(_after_close, self.appends, self.early,
-                                                     self.descriptors, _forks)
+                                                     self.uncompared, self.descriptors, _forks)
 
     # ---- Calls ----
 
@@ -226,6 +231,8 @@ class Connection:
 
     def settle(self) -> None:
         """Store the outcomes that have arrived in their appends, within exclusive()."""
+        if self._checks_repeats:
+            self.uncompared.count = self.call_held(library.thole_uncompared)
         end = ctypes.c_uint64()
         count = COMPLETIONS_AT_ONCE
         while count == COMPLETIONS_AT_ONCE:
@@ -254,7 +261,7 @@ class Connection:
     def _remedy(self, reason: str, detail: int) -> str:
         if (reason, detail) == ("expired", FORGOTTEN):
             return "the session has forgotten whether the condition held, read the expected offset"
-        if reason in ("denied", "full", "gap", "unsupported", "moved", "unconfirmed"):
+        if reason in ("denied", "full", "gap", "unsupported", "moved", "unconfirmed", "differs"):
             return str(self.error(-errno.ESHUTDOWN).strerror)
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         texts = ["the session has stopped, continue with reopen()"] if needs_reopen else []

@@ -39,7 +39,7 @@ class Settings(ctypes.Structure):
                 ("group", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
                 ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p),
                 ("group_count", ctypes.c_uint64), ("ack", ctypes.c_uint64),
-                ("reserved", ctypes.c_uint64)]
+                ("reserved", ctypes.c_uint64), ("repeats", ctypes.c_uint64)]
 
 
 class Early(ctypes.Structure):
@@ -204,6 +204,7 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_connect": (ctypes.c_int, [Handle, ctypes.c_int]),
     "thole_session": (None, [Handle, ctypes.POINTER(Session)]),
     "thole_set_first": (ctypes.c_int, [Handle, ctypes.c_uint64]),
+    "thole_uncompared": (ctypes.c_uint64, [Handle]),
     "thole_reopen": (ctypes.c_int, [Handle]),
     "thole_lock": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
     "thole_lock_left_ms": (ctypes.c_int, [Handle]),

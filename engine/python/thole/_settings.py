@@ -13,6 +13,7 @@ from ._values import GROUPS_MAX, Error, InvalidValue
 ConfigPath = Union[str, bytes, "os.PathLike[str]"]
 Key = Union[str, bytes]  # A line of `thole key new`.
 ACKS = ("durable", "early")
+REPEATS = ("check_recovered", "check", "accept")
 
 
 class GroupOfKey(int):
@@ -34,10 +35,14 @@ class Settings(NamedTuple):
     net: Optional[str]
     group_count: int
     ack: str
+    repeats: str
 
     def open(self) -> _native.Handle:
         if self.ack not in ACKS:
             raise InvalidValue(errno.EINVAL, f"`ack` is {self.ack!r}: give 'durable' or 'early'")
+        if self.repeats not in REPEATS:
+            raise InvalidValue(errno.EINVAL, f"`repeats` is {self.repeats!r}: give 'check', "
+                               "'check_recovered' or 'accept'")
         checks_file = isinstance(self.group, GroupOfKey) and self.config is not None
         settings = _native.Settings(
             size=ctypes.sizeof(_native.Settings),
@@ -52,6 +57,7 @@ class Settings(NamedTuple):
             key=None if self.key is None else text_of("key", self.key),
             net=None if self.net is None else text_of("net", self.net),
             ack=ACKS.index(self.ack),
+            repeats=REPEATS.index(self.repeats),
             group_count=(number_of("group_count", self.group_count, GROUPS_MAX) or
                          (_native.GROUPS_OF_FILE if checks_file else 0)))
         error = _native.Error()

@@ -10,11 +10,12 @@ START = 2**64 - 1  # Read from the start of the log.
 END = 2**64 - 2  # Read from the committed end of the log.
 ANY_OFFSET = 2**64 - 1
 FORGOTTEN = 1  # A `detail` of the reason `expired`: only this record's outcome has expired.
+UNCOMPARED = 2  # A `detail` of Unknown: this repeated record was not compared, so repeat it again.
 NODE_ID_MAX = 63
 OUTCOMES = ("committed", "refused", "unknown", "replicated")  # The values of Append.outcome.
 # Why an append has failed, as in `enum thole_reason` of the C interface.
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
-           "denied", "moved", "unconfirmed")
+           "denied", "moved", "unconfirmed", "differs")
 ROLES = ("follower", "candidate", "leader", "learner")  # The values of Node.role.
 GROUPS_MAX = 64  # The most Raft groups that a cluster can have.
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
@@ -138,7 +139,8 @@ class NotCommitted(Error):
 
     def __init__(self, outcome: str, reason: str, detail: int, sequence: int = 0,
                  remedy: str = "") -> None:
-        super().__init__(f"{outcome}: {reason}" + (f", {detail}" if detail else "") +
+        super().__init__(f"{outcome}: {reason}" +
+                         (f", {detail}" if 0 < detail < NO_OFFSET else "") +
                          (f"; {remedy}" if remedy else ""))
         self.reason = reason
         self.detail = detail
@@ -151,7 +153,8 @@ class NotCommitted(Error):
 
 class Refused(NotCommitted):
     """The record is not in the log and never will be. With the reason `condition`, `detail` is the
-    offset at which the log ended."""
+    offset at which the log ended. With `differs`, this repeated record or an earlier one is not
+    the stored one, whose offset is `detail`, or NO_OFFSET if it is not known."""
 
 
 class TooManyNames(Refused):

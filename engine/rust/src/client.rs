@@ -197,11 +197,17 @@ impl Client {
         }
     }
 
-    /// Gives the first append this sequence number, to repeat records whose outcome is unknown.
+    /// Gives the first append this sequence number, to [repeat](crate::Repeats) records.
     pub fn set_first(&self, sequence: u64) -> Result<()> {
         self.handle
             .check(unsafe { sys::thole_set_first(self.handle.raw, sequence) })
             .map(drop)
+    }
+
+    /// How many repeated records count as committed although the check could not compare them,
+    /// because the log is trimmed.
+    pub fn uncompared(&self) -> u64 {
+        unsafe { sys::thole_uncompared(self.handle.raw) }
     }
 
     /// Continues after the session has stopped. Take all outcomes first.

@@ -37,6 +37,9 @@ pub enum Reason {
     /// the log after your last confirmed record. Use a [linearizable](crate::Range::linearizable)
     /// read, because another one may end before them.
     Unconfirmed,
+    /// This [repeated](crate::Repeats) record, or an earlier one, differs from the stored one.
+    /// [`Error::detail`] is the offset of that, or `u64::MAX` if it is not known.
+    Differs,
 }
 
 impl Reason {
@@ -53,6 +56,7 @@ impl Reason {
             sys::THOLE_DENIED => Self::Denied,
             sys::THOLE_MOVED => Self::Moved,
             sys::THOLE_UNCONFIRMED => Self::Unconfirmed,
+            sys::THOLE_DIFFERS => Self::Differs,
             _ => Self::Other,
         })
     }
@@ -74,6 +78,7 @@ pub(crate) struct Origin {
     pub session: u64,
     pub epoch: u32,
     pub has_condition: bool,
+    pub is_uncompared: bool,
 }
 
 /// A failure, whose text names the cause.
@@ -181,6 +186,16 @@ impl Error {
     /// its offset.
     pub fn is_committed(&self) -> bool {
         self.kind == Kind::Committed
+    }
+
+    /// The session has stopped before it could compare this [repeated](crate::Repeats) record. Its
+    /// number is used, but that does not show that the log has its bytes. So repeat it again.
+    pub fn is_uncompared(&self) -> bool {
+        let is_offset = matches!(self.reason, Some(Reason::Moved | Reason::Unconfirmed));
+        match self.origin {
+            Some(origin) => origin.is_uncompared,
+            None => self.is_unknown() && self.detail == sys::THOLE_UNCOMPARED && !is_offset,
+        }
     }
 
     /// There is no room for the record, a reader has no result yet, or a lock has another holder.

@@ -28,5 +28,5 @@ mod sys;
 pub use client::{Client, Outcome, Session};
 pub use error::{Error, Reason, Result};
 pub use reader::{Bounds, Range, Reader, Record};
-pub use settings::{Ack, Settings};
+pub use settings::{Ack, Repeats, Settings};
 pub use shared::{Append, Call, Lock, Records, Shared};

@@ -22,6 +22,21 @@ pub enum Ack {
     Early,
 }
 
+/// What happens if a record that [`set_first`](crate::Client::set_first) repeats differs from the
+/// stored one.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Repeats {
+    /// Like `Check`, but the client compares only records that come from a recovery or a restore.
+    #[default]
+    CheckRecovered,
+    /// The session stops with [`Reason::Differs`](crate::Reason::Differs) before it appends
+    /// anything. See also [`uncompared`](crate::Client::uncompared).
+    Check,
+    /// The record counts as committed, and the log keeps the stored one.
+    Accept,
+}
+
 /// The cluster and the options for [`Client::open`](crate::Client::open).
 #[derive(Clone, Default)]
 #[must_use]
@@ -38,6 +53,7 @@ pub struct Settings {
     group: u32,
     group_count: u32,
     ack: Ack,
+    repeats: Repeats,
 }
 
 impl Settings {
@@ -101,6 +117,12 @@ impl Settings {
         self
     }
 
+    /// Which repeated records the client compares with the log.
+    pub fn repeats(mut self, repeats: Repeats) -> Self {
+        self.repeats = repeats;
+        self
+    }
+
     /// One of several Raft groups.
     pub fn group(mut self, group: u32) -> Self {
         (self.group, self.group_count) = (group, 0);
@@ -137,6 +159,11 @@ impl Settings {
             ack: match self.ack {
                 Ack::Durable => sys::THOLE_ACK_DURABLE,
                 Ack::Early => sys::THOLE_ACK_EARLY,
+            },
+            repeats: match self.repeats {
+                Repeats::CheckRecovered => sys::THOLE_REPEATS_CHECK_RECOVERED,
+                Repeats::Check => sys::THOLE_REPEATS_CHECK,
+                Repeats::Accept => sys::THOLE_REPEATS_ACCEPT,
             },
             ..Default::default()
         };

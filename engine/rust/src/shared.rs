@@ -61,6 +61,7 @@ impl Client {
         self.outcomes().for_each(drop);
         let (queue, waker) = (Arc::<Mutex<Queue>>::default(), self.handle.waker());
         lock(&queue).needs_reopen = self.session().stopped.is_some();
+        lock(&queue).uncompared = self.uncompared();
         let owners_queue = Arc::clone(&queue);
         let owner = thread::Builder::new()
             .name("thole".into())
@@ -121,6 +122,11 @@ impl Shared {
             self.link.waker.wake();
         }
         Ok(())
+    }
+
+    /// Like [`Client::uncompared`].
+    pub fn uncompared(&self) -> u64 {
+        lock(&self.link.queue).uncompared
     }
 
     /// Waits for the outcomes of all earlier appends. It returns the first failure since the last

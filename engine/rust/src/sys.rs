@@ -69,6 +69,10 @@ header! {
     const THOLE_ACK_DURABLE: u64 = 0;
     const THOLE_ACK_EARLY: u64 = 1;
 
+    const THOLE_REPEATS_CHECK_RECOVERED: u64 = 0;
+    const THOLE_REPEATS_CHECK: u64 = 1;
+    const THOLE_REPEATS_ACCEPT: u64 = 2;
+
     const THOLE_NONE: u32 = 0;
     const THOLE_TIMED_OUT: u32 = 1;
     const THOLE_CONDITION: u32 = 2;
@@ -80,6 +84,8 @@ header! {
     const THOLE_DENIED: u32 = 8;
     const THOLE_MOVED: u32 = 9;
     const THOLE_UNCONFIRMED: u32 = 10;
+    const THOLE_DIFFERS: u32 = 11;
+    const THOLE_UNCOMPARED: u64 = 2;
 
     const THOLE_GET_GROUP_COUNT: u32 = 2;
     const THOLE_GET_POSITION: u32 = 3;
@@ -111,6 +117,7 @@ header! {
         group_count: u64,
         ack: u64,
         reserved: u64,
+        repeats: u64,
     }
 
     struct thole_early {
@@ -243,6 +250,7 @@ extern "C" {
     pub fn thole_look_up_hosts(client: *mut thole) -> bool;
 
     pub fn thole_session(client: *mut thole, session: &mut thole_session);
+    pub fn thole_uncompared(client: *mut thole) -> u64;
     pub fn thole_set_first(client: *mut thole, sequence: u64) -> c_int;
     pub fn thole_reopen(client: *mut thole) -> c_int;
     pub fn thole_lock_left_ms(client: *mut thole) -> c_int;

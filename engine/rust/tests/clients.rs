@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Wake};
 use std::time::Duration;
 use std::{io, pin::Pin, thread};
-use thole::{Client, Range, Reason, Settings};
+use thole::{Client, Range, Reason, Repeats, Settings};
 
 thread_local!(static ALLOCATIONS: Cell<u32> = Cell::new(0));
 
@@ -153,6 +153,28 @@ fn a_named_session_repeats_a_record_and_fences_its_predecessor() -> thole::Resul
     assert_eq!(before.wait().unwrap_err().reason(), Some(Reason::Fenced));
     assert_eq!(after.wait()?, 1);
     assert_eq!(open()?.connect()?.epoch, 4);
+    Ok(())
+}
+
+#[test]
+fn a_checked_repeat_stops_at_other_bytes() -> thole::Result<()> {
+    let node = Node::running();
+    let open = |repeats| {
+        let client = Client::open(node.settings().session("orders").repeats(repeats))?;
+        client.set_first(1).map(|()| client.share())
+    };
+    open(Repeats::Check)?
+        .send_batch(&[b"a", b"b"], None)
+        .wait()?;
+    assert_eq!(open(Repeats::default())?.send(b"X").wait()?, 0);
+    let log = open(Repeats::Check)?;
+    let (same, other, new) = (log.send(b"a"), log.send(b"X"), log.send(b"c"));
+    assert_eq!(same.wait()?, 0);
+    let error = other.wait().unwrap_err();
+    assert_eq!((error.reason(), error.detail()), (Some(Reason::Differs), 1));
+    assert!(!error.is_unknown() && !error.is_committed(), "{error}");
+    assert_eq!(new.wait().unwrap_err().reason(), Some(Reason::Differs));
+    assert_eq!((log.uncompared(), node.client().append(b"d")?), (0, 2));
     Ok(())
 }
 

@@ -4,9 +4,13 @@
 #include "engine/tools/common/json_output.h"
 
 static const char kept_advice[] =
-    "  - Let each named writer repeat its records with their old numbers. The cluster appends "
-    "only\n"
+    "  - Let each named writer repeat its records with their old numbers, as\n"
+    "    `thole append --session NAME --first 1 --check-repeats` does. The cluster appends only\n"
     "    those that it lacks. A writer without a name appends again what it repeats.\n"
+    "  - The next number of a session may have gone back. A program that only asks for that "
+    "number\n"
+    "    repeats nothing, so no check notices if it skips lost records, or takes old numbers for\n"
+    "    its own. Compare `thole sessions` with what it has written before you start it.\n"
     "  - All locks are free. A fencing token that only the lost nodes knew can repeat.\n";
 
 static const char lost_advice[] =

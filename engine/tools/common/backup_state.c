@@ -31,7 +31,7 @@ void backup_state_add(struct backup_state *state, const struct session *session)
 {
     struct backup_state_header *header = &state->header;
     ASSERT(session->name_bytes > 0);
-    ASSERT(header->session_count < SESSIONS_MAX);
+    ASSERT(header->session_count < SESSION_RECOVERED_MAX);
     struct session kept = *session;
     kept.id = ++header->session_count;
     kept.owner = BACKUP_STATE_OWNER;

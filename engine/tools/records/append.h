@@ -1,6 +1,6 @@
 /* append.h: the state of `thole append`. cmd_append.c passes lines to the library,
- * append_outcomes.c prints their offsets, and append_fault.c explains why the command has stopped.
- */
+ * append_outcomes.c prints their offsets, append_repeats.c warns of repeated lines, and
+ * append_fault.c explains why the command has stopped. */
 #ifndef ENGINE_TOOLS_RECORDS_APPEND_H
 #define ENGINE_TOOLS_RECORDS_APPEND_H
 
@@ -20,6 +20,8 @@ struct append {
     bool atomic; /* All lines are one batch. */
     bool json;
     bool from_json;
+    bool checks_repeats;
+    bool accepts_differences;
     struct thole *client;
 
     struct lines lines;
@@ -40,24 +42,38 @@ struct append {
     uint64_t last_unknown; /* The lines after them up to this one may be in it. */
     bool failed;
     struct thole_completion failure; /* Of the line after `acked`. */
-    bool needs_search;               /* The next outcome lacks its offset. */
-    uint64_t search_offset;          /* Where the next search of the log begins, or THOLE_START. */
+    uint64_t unlocated_end; /* The lines after `acked` up to this one have lost their offsets. */
+
+    /* The first lines that differ from the log, and that were not compared with it; 0: none. */
+    uint64_t different_line;
+    uint64_t uncompared_line;
+    bool has_warned;
 
     char text[APPEND_TEXT_BYTES]; /* Whole lines that are not written yet. */
     uint32_t text_bytes;
 };
 
-/* Process the outcomes that have arrived, until one sets needs_search. Returns how many. */
+/* With either flag, a repeated line may lack its offset. */
+static inline bool append_has_repeat_flag(const struct append *append)
+{
+    return append->checks_repeats || append->accepts_differences;
+}
+
+/* Process the outcomes that have arrived. Returns how many. */
 uint32_t append_settle(struct append *append);
 
-/* Find the offsets of the next outcomes in the log. Returns 0 or -errno. */
-int append_search(struct append *append, struct fault *fault);
+/* Follow the library's comparison of repeated lines. Print the warnings about them once: when the
+ * comparison is over, or else when the command `ends`. */
+void append_watch_repeats(struct append *append, bool ends);
 
 /* Write the offsets to stdout. The caller checks ferror(). */
 void append_flush(struct append *append);
 
 /* The line of the input that has the record with this number, both from 1. */
 uint64_t append_line_of(const struct append *append, uint64_t number);
+
+/* The same for a number in the session. */
+uint64_t append_line_of_sequence(const struct append *append, uint64_t sequence);
 
 /* Set the fault for append->failure, or else for a line that is too long or wrong. It says which
  * lines are in the log, and how to continue. */

@@ -22,6 +22,11 @@ uint64_t append_line_of(const struct append *append, uint64_t number)
            (is_decoded ? append->blanks_before[number % APPEND_RECENT_LINES] : append->blank_count);
 }
 
+uint64_t append_line_of_sequence(const struct append *append, uint64_t sequence)
+{
+    return append_line_of(append, sequence - append->first + 1);
+}
+
 /* Write which lines are in the log, which may be, and which are not, without a full stop. */
 static const char *append_where(const struct append *append, char *text)
 {
@@ -180,6 +185,30 @@ static void gap_fault(const struct append *append, const char *where, struct fau
               session_name(append), append_line_of(append, next - append->first), next);
 }
 
+static void differs_fault(const struct append *append, struct fault *fault)
+{
+    const struct repeat_difference *difference = &thole_repeat_tally(append->client)->difference;
+    char text[REPEAT_DIFFERENCE_BYTES];
+    thole_explain_difference(difference, text);
+    fault_set(fault, FAULT_FAILED,
+              "line %" PRIu64 " %s. No line is appended. If the lines from line %" PRIu64
+              " on are new, append only those, with --first %" PRIu64 " or another --session. If "
+              "the stored records shall count in their place, give --accept-differences",
+              append_line_of_sequence(append, difference->sequence), text,
+              append_line_of(append, append->acked + 1),
+              writer_first_sequence(thole_writer(append->client)));
+}
+
+static void unlocated_fault(const struct append *append, struct fault *fault)
+{
+    fault_set(fault, FAULT_FAILED,
+              "line %" PRIu64 " cannot be appended: its number %" PRIu64
+              " was used before, and that record was trimmed or refused by --expect. Continue "
+              "with a later --first; the numbers of lines up to %" PRIu64 " are used",
+              append_line_of(append, append->acked + 1), append->first + append->acked,
+              append_line_of(append, append->unlocated_end));
+}
+
 static void large_fault(const struct append *append, const char *where, struct fault *fault)
 {
     char cause[FAULT_TEXT_BYTES];
@@ -221,6 +250,10 @@ void append_fault(const struct append *append, struct fault *fault)
     uint64_t line = append_line_of(append, append->acked + 1);
     append_where(append, where);
     append_advice(append, advice);
+    if (append->unlocated_end > append->acked) {
+        unlocated_fault(append, fault);
+        return;
+    }
     if (outcome->reason != THOLE_CONDITION && thole_stopped_at_large(append->client)) {
         large_fault(append, where, fault);
         return;
@@ -249,6 +282,9 @@ void append_fault(const struct append *append, struct fault *fault)
         return;
     case THOLE_GAP:
         gap_fault(append, where, fault);
+        return;
+    case THOLE_DIFFERS:
+        differs_fault(append, fault);
         return;
     case THOLE_UNSUPPORTED:
         fault_set(fault, outcome->outcome == THOLE_REFUSED ? FAULT_FAILED : FAULT_UNAVAILABLE,

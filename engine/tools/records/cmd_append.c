@@ -1,7 +1,7 @@
 /* cmd_append.c: `thole append`: append the lines of stdin, one record a line.
  *
- * The command reads stdin and prints offsets while records are in flight. While it searches the log
- * for the offset of a repeated line (append_outcomes.c), it appends no further line.
+ * The command reads stdin and prints offsets while records are in flight. The library compares all
+ * repeated lines with the log, which also finds the offsets that their session has forgotten.
  */
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -33,6 +33,16 @@ static const struct option_row append_options[] = {
     {"first", "N",
      "Number of the first line in the session, 1 or more, to repeat lines (the session's next)",
      OPTION_NUMBER(struct append, first, 1, APPEND_NUMBER_MAX)},
+    {"check-repeats", NULL,
+     "Append nothing if a repeated line differs from the stored record. Without it, that holds "
+     "only "
+     "for recovered records, and others cause a warning",
+     OPTION_SWITCH(struct append, checks_repeats)},
+    {"accept-differences", NULL, "Only warn of such a line, also if the stored record is recovered",
+     OPTION_SWITCH(struct append, accepts_differences)},
+    {"whole-lines", NULL,
+     "Leave out a last line that has no line end, as a producer leaves it when it dies",
+     OPTION_SWITCH(struct append, lines.are_whole)},
     {"expect", "OFFSET",
      "Append only if the first line gets this offset, and each further line the next one",
      OPTION_NUMBER(struct append, expected, 0, APPEND_NUMBER_MAX),
@@ -56,6 +66,15 @@ static int append_check(void *arguments, struct fault *fault)
     const struct append *append = arguments;
     if (append->first != 0 && append->settings.session == NULL) {
         return option_refuse(fault, "--first is a number in a session, and needs --session NAME");
+    }
+    if (append->checks_repeats && append->accepts_differences) {
+        return option_refuse(fault, "give either --check-repeats or --accept-differences");
+    }
+    if (append_has_repeat_flag(append) && append->first == 0) {
+        return option_refuse(fault,
+                             "%s needs --session NAME --first N, because without --first all "
+                             "lines are new, and none is compared",
+                             append->checks_repeats ? "--check-repeats" : "--accept-differences");
     }
     return 0;
 }
@@ -248,13 +267,9 @@ static void append_lines(struct append *append, struct fault *fault)
             thole_renew_timeout(append->client);
         }
         work += append_settle(append);
-        bool accepts = !append->failed && !append->needs_search;
-        if (accepts) {
-            work += pass_lines(append, fault);
-        } else if (append->needs_search && thole_pending(append->client) == 0) {
-            (void)append_search(append, fault);
-            work++;
-        }
+        append_watch_repeats(append, false);
+        bool accepts = !append->failed;
+        work += accepts ? pass_lines(append, fault) : 0;
         bool ends = fault->code != 0 || is_done(append);
         if (ends || work == 0) {
             append_flush(append);
@@ -273,14 +288,17 @@ static int append_run(void *arguments)
 {
     struct append *append = arguments;
     static struct config config; /* Large. */
-    const struct thole_setup setup = {.config = &config, .stops_at_refused = true};
+    const struct thole_setup setup = {
+        .config = &config, .stops_at_refused = true, .locates_repeats = true};
     struct fault fault = {0};
     append->settings.memory_bytes = APPEND_MEMORY_BYTES;
     append->settings.records_max = APPEND_LINES_MAX;
     if (append->settings.timeout_ns == 0) {
         append->settings.timeout_ns = APPEND_TIMEOUT_NS;
     }
-    append->search_offset = THOLE_START;
+    append->settings.repeats = append->checks_repeats        ? THOLE_REPEATS_CHECK
+                               : append->accepts_differences ? THOLE_REPEATS_ACCEPT
+                                                             : THOLE_REPEATS_CHECK_RECOVERED;
     append->lines.fd = STDIN_FILENO;
     append->lines.are_json = append->from_json;
     if (groups_config(append->settings.config_path, &config, &fault) != 0 ||
@@ -296,6 +314,11 @@ static int append_run(void *arguments)
     /* Each write then ends with a whole offset, also if the command is killed. */
     (void)setvbuf(stdout, NULL, _IONBF, 0);
     append_lines(append, &fault);
+    append_watch_repeats(append, true);
+    if (append->lines.omitted_bytes > 0) {
+        fprintf(stderr, "thole: the last line has no line end, so its %u bytes are left out\n",
+                append->lines.omitted_bytes);
+    }
     if (fault.code == 0 && ferror(stdout) != 0) {
         fault_set(&fault, FAULT_ENVIRONMENT,
                   "cannot write to stdout: the offsets of lines up to %" PRIu64
@@ -320,14 +343,18 @@ const struct command command_append = {
         "no line was acknowledged for --timeout. Stops at the first line that is refused, and "
         "names it."
         "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
-        "another writer has opened the session, the log is full, the cluster remembers no further "
+        "a repeated line differs from the log, another writer has opened the session, the log is "
+        "full, the cluster remembers no further "
         "session name, the line is longer than 1572840 bytes, or the input is too large for "
         "--atomic or for THOLE_LARGE=off); 4 a line was not acknowledged in time. A message on "
         "stderr says which lines "
         "are in the log, which are not, and which may "
         "be. With --session the same lines can be repeated with the same numbers: for those in the "
-        "log it prints their old offsets.\n\n"
-        "Example:\n  thole append -c cluster.ini --session orders --first 1 < orders.txt",
+        "log it prints their old offsets. It compares such lines with the log before it appends a "
+        "new one, unless they are trimmed. If it cannot find the offset of such a line, it fails; "
+        "with --check-repeats or --accept-differences it prints - or null instead.\n\n"
+        "Example:\n  thole append --session orders --first 1 --check-repeats < "
+        "orders.txt",
     .options = append_options,
     .arguments = &append_state,
     .check = append_check,

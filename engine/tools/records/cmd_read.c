@@ -18,9 +18,11 @@
 #define FINGERPRINT_DIGITS 16u
 
 #define RECORDS_HELP                                                                               \
-    "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \
-    "data_base64 if the bytes are not UTF-8. It has continues if the next record is in the same "  \
-    "batch. Records from --archive have no term.\n\n" RECORD_TIME_HELP
+    "With --json each record is an object with offset, term, sequence, time (UTC), time_ns, and "  \
+    "data, or data_base64 if the bytes are not UTF-8. It has continues if the next record is in "  \
+    "the same batch. The sequence is the record's number in its session, and is missing after a "  \
+    "recovery or a restore. Records from --archive have neither term nor "                         \
+    "sequence.\n\n" RECORD_TIME_HELP
 
 struct read_command {
     struct record_reader reader; /* Its read begins at THOLE_START unless --from is given. */

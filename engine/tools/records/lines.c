@@ -37,6 +37,11 @@ uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t
             lines->too_long = true;
             break;
         }
+        if (newline == NULL && lines->are_whole) {
+            lines->omitted_bytes = line_bytes;
+            lines->begin = lines->end;
+            break;
+        }
         records[count++] = (struct client_record){.payload = line, .bytes = line_bytes};
         lines->begin += line_bytes + (newline == NULL ? 0 : 1);
     }

@@ -1,7 +1,8 @@
 /* lines.h: reads lines from a descriptor; each is one record, without its newline.
  *
  * A line may contain any other bytes, or none. Bytes after the last newline are a line too, unless
- * there are none. Nothing is copied: a line is a slice of the buffer until the next lines_read().
+ * `are_whole` is set. Nothing is copied: a line is a slice of the buffer until the next
+ * lines_read().
  */
 #ifndef ENGINE_TOOLS_RECORDS_LINES_H
 #define ENGINE_TOOLS_RECORDS_LINES_H
@@ -11,14 +12,15 @@
 #define LINES_JSON_BYTES_MAX (7u * LARGE_RECORD_BYTES_MAX) /* JSON writes a byte as up to six. */
 #define LINES_BYTES          (8u * LARGE_RECORD_BYTES_MAX)
 
-/* Set `fd` and perhaps `are_json`, and everything else to zero. */
+/* Set `fd` and perhaps `are_json` and `are_whole`, and everything else to zero. */
 struct lines {
     int fd;
-    bool
-        are_json; /* A line has up to LINES_JSON_BYTES_MAX, and otherwise LARGE_RECORD_BYTES_MAX. */
-    bool ended;   /* The descriptor has reached its end. */
-    bool too_long;  /* The next line is longer than that. */
-    uint32_t begin; /* Of the bytes that no call has returned yet. */
+    bool are_json;  /* A line has up to LINES_JSON_BYTES_MAX, else LARGE_RECORD_BYTES_MAX. */
+    bool are_whole; /* The bytes after the last newline are left out. */
+    uint32_t omitted_bytes; /* How many these were. */
+    bool ended;             /* The descriptor has reached its end. */
+    bool too_long;          /* The next line is longer than that. */
+    uint32_t begin;         /* Of the bytes that no call has returned yet. */
     uint32_t end;
     uint32_t searched_bytes; /* From `begin` on. They have no newline. */
     uint8_t bytes[LINES_BYTES];

@@ -63,6 +63,9 @@ static void print_json(const struct thole_item *record)
     if (record->term != 0) {
         json_object_set_new(object, "term", output_number(record->term));
     }
+    if (record->session != 0) {
+        json_object_set_new(object, "sequence", output_number(record->sequence));
+    }
     if (time_ns != THOLE_NO_TIME) {
         json_object_set_new(object, "time", json_string(date_format(time_ns, date)));
         json_object_set_new(object, "time_ns", output_number(time_ns));

@@ -18,8 +18,8 @@ impl Shared {
     ///
     /// Each of its failures [is unknown](Error::is_unknown), and can be resolved in turn. That helps
     /// after the reason [`TimedOut`](crate::Reason::TimedOut). Without an errno only a read can
-    /// tell: the session has no name, was opened more than once since, or has decided on a
-    /// condition.
+    /// tell: the session has no name, was opened more than once since, has decided on a
+    /// condition, or [has not compared](Error::is_uncompared) a repeated record.
     pub fn resolve(&self, error: &Error) -> Call<bool> {
         let error = error.clone();
         if !error.is_unknown() {
@@ -90,6 +90,8 @@ fn is_in_log(error: &Error, session: Session, first: u64) -> Result<bool> {
                 "the session was opened more than once since"
             } else if origin.has_condition {
                 "its condition may have failed"
+            } else if origin.is_uncompared {
+                "it was repeated, and not compared with the stored record"
             } else {
                 return Ok(true);
             }

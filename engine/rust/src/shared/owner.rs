@@ -32,6 +32,8 @@ pub struct Owner<'client> {
     /// Each waits until all appends below its tag have failed or are durable.
     flushes: VecDeque<(u64, Promise<()>)>,
     is_stopped: bool,
+    /// What the queue has of it, so that only a change takes the queue's lock.
+    uncompared: u64,
     /// The result of `close()`.
     end: Result<()>,
 }
@@ -49,6 +51,7 @@ impl<'client> Owner<'client> {
             unconfirmed: None,
             flushes: VecDeque::new(),
             is_stopped: client.session().stopped.is_some(),
+            uncompared: 0,
             end: Ok(()),
         }
     }
@@ -165,6 +168,10 @@ impl<'client> Owner<'client> {
 
     /// The first record of a batch has the outcome of all.
     fn hand_out(&mut self) {
+        let uncompared = self.client.uncompared();
+        if mem::replace(&mut self.uncompared, uncompared) != uncompared {
+            lock(self.queue).uncompared = uncompared;
+        }
         let counts = self.client.early();
         for outcome in self.client.outcomes() {
             if outcome.tag != self.oldest_tag {
@@ -189,6 +196,7 @@ impl<'client> Owner<'client> {
                         session: session.id,
                         epoch: session.epoch,
                         has_condition: sent.has_condition,
+                        is_uncompared: error.is_uncompared(),
                     });
                     self.fail(sent.caller, error);
                 }

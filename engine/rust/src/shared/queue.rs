@@ -126,6 +126,7 @@ pub struct Queue {
     pub losses: Losses,
     /// The session has stopped, and no [`Job::Reopen`] is in progress.
     pub needs_reopen: bool,
+    pub uncompared: u64,
     /// Why it accepts nothing more.
     pub closed: Option<&'static str>,
     /// One for each call of `close()`, until the owner has set `end`.

@@ -1,0 +1,65 @@
+/* repeat_search.h: finds the record that the log has for a repeated number, and compares the two.
+ *
+ * A session remembers the offsets of only its newest records. The search finds an older one by its
+ * session and number. A *recovered* record has neither, because a recovery or a restore has written
+ * it. Such records are the first ones of the log, and the search finds them by their bytes, in
+ * order. The repeats come in the order of their numbers, so all of them together need at most one
+ * pass over the log for the numbers, and one over the recovered records.
+ *
+ * The search reports a difference only if the log proves it.
+ *
+ * Must not know how records are read, or what follows from a difference.
+ */
+#ifndef ENGINE_CLIENT_READER_REPEAT_SEARCH_H
+#define ENGINE_CLIENT_READER_REPEAT_SEARCH_H
+
+#include "engine/client/thole.h"
+#include "engine/client/writer/writer.h"
+
+/* What the caller knows of the log. */
+struct log_excerpt {
+    const struct thole_item *items; /* Adjacent records. */
+    uint32_t count;
+    uint64_t start; /* The records below it are trimmed. */
+    uint64_t end;   /* No repeated record lies at it or above. UINT64_MAX: not known yet. */
+};
+
+enum repeat_finding {
+    REPEAT_NEEDS_RECORD, /* Search again with an excerpt that has `offset`, or excludes it. */
+    REPEAT_EQUAL,
+    REPEAT_DIFFERENT, /* Without an offset: the log has no record that can be this one. */
+    REPEAT_NOT_FOUND, /* Among recovered records of a trimmed log: it is trimmed, or differs. */
+    REPEAT_UNCOMPARED,
+    REPEAT_NOT_RECOVERED, /* With `only_recovered`: nor are the later ones. */
+};
+
+struct repeat_result {
+    enum repeat_finding finding;
+    bool is_recovered; /* The number is that of a recovered record. */
+    uint64_t offset;   /* Or THOLE_NO_OFFSET. */
+};
+
+/* Set `session` and perhaps `only_recovered`, and everything else to zero. */
+struct repeat_search {
+    uint64_t session;
+    bool only_recovered;
+    bool has_recovered; /* The log has recovered records, and the session may be as old. */
+
+    uint64_t numbered_offset;   /* Where the pass for the numbers continues. */
+    uint64_t numbered_sequence; /* Of the session's record there; 0: not known; UINT64_MAX: none. */
+    bool has_numbered;          /* The pass has gone by a record of the session. */
+    bool lacks_numbered;        /* It has skipped trimmed records since the last of these. */
+
+    uint64_t recovered_offset; /* Where the pass over the recovered records continues. */
+    bool lacks_recovered;      /* It has skipped trimmed records. */
+    bool is_exhausted;         /* It has reached their end. */
+
+    bool found_previous; /* The last repeat has had a record. */
+};
+
+/* Call this for each repeat of a session in turn, until its finding is not REPEAT_NEEDS_RECORD. */
+struct repeat_result repeat_search_step(struct repeat_search *search,
+                                        const struct writer_repeat *repeat,
+                                        const struct log_excerpt *log);
+
+#endif

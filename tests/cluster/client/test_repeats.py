@@ -1,0 +1,329 @@
+"""The command and the Python package compare repeats with the log, also after a recovery."""
+import asyncio
+import json
+import shutil
+
+import harness
+from harness import keys, thole
+from harness.disks.logfile import PAYLOAD, LogFile, dump
+from harness.library import thole as library
+from harness.records import Light, Stream, renamed
+
+CHECK, ACCEPT = "--check-repeats", "--accept-differences"
+PADDING = [b"x" * 50000] * 45  # More than two segments.
+RUNS = 16  # More than a session remembers.
+
+
+def numbered(name, count):
+    return [f"{name} {number}" for number in range(1, count + 1)]
+
+
+def changed(lines, *numbers):
+    return [f"{line}!" if number in numbers else line for number, line in enumerate(lines, 1)]
+
+
+class Repeats(Light):
+    def one_node(self):
+        return self.healthy(count=1)[0]
+
+    def recovered(self, old):
+        old[1].kill()
+        new = renamed(self.cluster(1))
+        done = thole("recover", "-c", new.path, old[1].data, cwd=new.folder)
+        self.assert_exit(done, 0)
+        self.assertIn("only asks for that number", done.stdout)
+        new.start()
+        return new
+
+    def repeat(self, made, lines, *flags, first=1, name="orders", code=0, says=()):
+        """Returns the printed offsets. Without `says` the command must be silent."""
+        done = thole("append", "-c", made.path, "--session", name, "--first", str(first), *flags,
+                     input="".join(f"{line}\n" for line in lines))
+        self.assert_exit(done, code, *says)
+        if not says:
+            self.assertEqual(done.stderr, "")
+        return [None if word == "-" else int(word) for word in done.stdout.split()]
+
+    def trim(self, made):
+        """Trim all records so far. Returns the end of the log."""
+        end = made.append(PADDING)[-1] + 1
+        self.assert_exit(thole("trim", "-c", made.path, "--before", str(end)), 0)
+        return end
+
+    def stored(self, made):
+        return [line.decode() for line in made.read("--linearizable")]
+
+    def interleave(self, made, files, run_count=RUNS):
+        """Append the files in turns, each in this many runs. Returns their offsets by name."""
+        streams = {name: Stream(self, "append", "-c", made.path, "--session", name)
+                   for name in files}
+        for run in range(run_count):
+            for name, lines in files.items():
+                begin, end = (len(lines) * at // run_count for at in (run, run + 1))
+                streams[name].put("\n".join(lines[begin:end]).encode())
+                streams[name].wait_lines(end)
+        for stream in streams.values():
+            self.assertEqual(stream.end(), (0, ""))
+        return {name: list(map(int, stream.lines)) for name, stream in streams.items()}
+
+
+class Differences(Repeats):
+    def test_another_file_is_refused_with_the_check_and_causes_a_warning_without_it(self):
+        made = self.one_node()
+        monday = numbered("monday", 30)
+        tuesday = changed(numbered("monday", 40), 7, 9)
+        self.assertEqual(self.repeat(made, monday[:20], CHECK), list(range(20)))
+        self.assertEqual(self.repeat(made, monday, CHECK), list(range(30)))
+        self.assertEqual(self.repeat(made, tuesday, CHECK, code=1, says=[
+            "line 7 ", "number 7", "offset 6", "--first 31", ACCEPT]), list(range(6)))
+        self.assertEqual(self.stored(made), monday)
+        self.assertEqual(self.repeat(made, tuesday, says=["line 7 ", " 2 repeated lines"]),
+                         list(range(40)))
+        self.assertEqual(self.stored(made), numbered("monday", 40))
+
+
+@harness.part("ci")
+class Command(Repeats):
+    def test_a_difference_behind_more_lines_than_the_client_holds_stops_all_new_ones(self):
+        made = self.one_node()
+        lines = numbered("order", 40000)
+        offsets = self.interleave(made, {"orders": lines[:39990], "other": lines[:RUNS]})["orders"]
+        for number in 20000, 39990:  # The session has forgotten only the first offset.
+            found = self.repeat(made, changed(lines, number), CHECK, code=1,
+                                says=[f"line {number} ", f"offset {offsets[number - 1]}"])
+            self.assertEqual(found, offsets[:number - 1])
+        self.assertEqual(len(self.stored(made)), 39990 + RUNS)
+
+    def test_a_batch_with_one_other_line_gets_no_offset(self):
+        made = self.one_node()
+        self.repeat(made, "abc", "--atomic")
+        self.assertEqual(self.repeat(made, "abX", "--atomic", CHECK, code=1, says=["line 3 "]), [])
+        self.assertEqual(self.repeat(made, "abc", "--atomic", CHECK), [0, 1, 2])
+
+    def test_the_last_byte_and_the_length_of_a_large_line_count(self):
+        made = self.one_node()
+        line = "x" * 1000000
+        self.repeat(made, ["", line])
+        self.assertEqual(self.repeat(made, ["", line], CHECK), [0, 1])
+        for other in line[:-1] + "y", line[:-1], line + "x", "":
+            self.repeat(made, ["", other, "new"], CHECK, code=1, says=["line 2 ", "offset 1"])
+        self.assertEqual(len(self.stored(made)), 2)
+
+    def test_messages_count_the_blank_lines_of_json(self):
+        made = self.one_node()
+        self.repeat(made, "ab")
+        lines = ["", '{"data":"a"}', "", '{"data":"X"}']
+        self.repeat(made, lines, "--from-json", says=["line 4 ", "number 2"])
+        self.repeat(made, lines, "--from-json", CHECK, code=1, says=["line 4 ", "number 2"])
+
+    def test_the_warning_does_not_wait_for_the_end_of_a_pipe(self):
+        made = self.one_node()
+        self.repeat(made, "a")
+        stream = Stream(self, "append", "-c", made.path, "--session", "orders", "--first", "1")
+        stream.put(b"X\nb")
+        stream.wait_lines(2)
+        stream.process.kill()
+        self.assertIn("line 1 ", stream.end()[1])
+
+    def test_trimmed_lines_stay_committed_and_only_the_check_mentions_them(self):
+        made = self.one_node()
+        self.repeat(made, "abc")
+        end = self.trim(made)
+        self.repeat(made, "de", first=4)
+        offsets = [0, 1, 2, end, end + 1]
+        self.assertEqual(self.repeat(made, "Xbcde"), offsets)
+        self.assertEqual(self.repeat(made, "Xbcde", CHECK, says=["3 repeated lines", "trimmed"]),
+                         offsets)
+        self.repeat(made, "abcdXf", CHECK, code=1, says=["line 5 "])
+
+    def test_with_the_check_a_trimmed_line_may_lack_its_offset(self):
+        made = self.one_node()
+        lines = numbered("order", RUNS)
+        offsets = self.interleave(made, {"orders": lines, "other": lines})["orders"]
+        end = self.trim(made)
+        self.repeat(made, lines, code=1, says=["line 1 ", "trimmed"])
+        self.assertEqual(self.repeat(made, [*lines, "new"], CHECK, says=[f"{RUNS} repeated lines"]),
+                         [None] * 4 + offsets[4:] + [end])
+        done = thole("append", "-c", made.path, "--session", "orders", "--first", "1", CHECK,
+                     "--json", input=lines[0])
+        self.assertEqual(json.loads(done.stdout), {"offset": None})
+
+    @harness.part("faults")
+    def test_a_damaged_record_fails_only_a_repeat_that_asks_for_the_check(self):
+        made = self.one_node()
+        for number, line in enumerate("abc", 1):
+            self.repeat(made, line, first=number)
+        made.stop()
+        entry = next(one for one in dump(made[1].data)[0]
+                     if one["record_count"] > 0 and one["first_offset"] == 1)
+        file = LogFile(made[1].data)
+        made.start()
+        made.append(PADDING * 2)  # They push the entry out of the node's memory.
+        file.flip(entry["position"] + PAYLOAD)
+        self.repeat(made, "abcd", CHECK, "--timeout", "3s", code=4,
+                    says=["could not be compared", "damaged"])
+        self.assertEqual(self.repeat(made, "abc", "--timeout", "3s", says=["not compared"]),
+                         [0, 1, 2])
+
+    def test_an_unfinished_last_line_is_left_out_on_request(self):
+        made = self.one_node()
+        flags = ["--session", "orders", "--first", "1", CHECK, "--whole-lines"]
+        self.assertEqual(made.append(b"a\r\nb", *flags), [0])
+        self.assertEqual(made.append(b"a\r\nbb\n\nc", *flags), [0, 1, 2])
+        self.assertEqual(made.append(b"d\ne", "--whole-lines", "--atomic"), [3])
+        self.assertEqual(made.append(b'{"data":"f"}\n{"da', "--whole-lines", "--from-json"), [4])
+        done = thole("append", "-c", made.path, "--whole-lines", input="gg")
+        self.assert_exit(done, 0, "2 bytes")
+        self.assertEqual(made.append(b"h"), [5])
+        self.assertEqual(self.stored(made), ["a\r", "bb", "", "d", "f", "h"])
+
+    def test_flags_that_cannot_have_an_effect_are_refused(self):
+        for flags, word in (([CHECK], "--first"), ([ACCEPT, "--session", "s"], "--first"),
+                            ([CHECK, ACCEPT, "--session", "s", "--first", "1"], "either")):
+            self.assert_exit(thole("append", *flags, input=""), 2, word)
+
+
+@harness.part("ci")
+class Recovered(Repeats):
+    def test_new_lines_with_recovered_numbers_are_refused_unless_a_flag_accepts_them(self):
+        old = self.one_node()
+        self.repeat(old, "abc")
+        new = self.recovered(old)
+        self.assertEqual(self.repeat(new, "defg", code=1, says=[
+            "line 1 ", "recovered", "offset 0", "--first 4"]), [])
+        self.assertEqual(self.stored(new), list("abc"))
+        self.assertEqual(self.repeat(new, "aXcd", ACCEPT, says=["line 2 "]), [0, 1, 2, 3])
+        # The fourth record is not a recovered one.
+        self.assertEqual(self.repeat(new, "abcXe", says=["line 4 "]), [0, 1, 2, 3, 4])
+        records = map(json.loads, new.read("--json"))
+        self.assertEqual([one.get("sequence") for one in records], [None, None, None, 4, 5])
+
+    def test_several_writers_repeat_their_files_across_the_recovered_records(self):
+        old = self.one_node()
+        files = {name: numbered(name, 4000) for name in ("orders", "payments")}
+        offsets = self.interleave(old, {name: lines[:2000] for name, lines in files.items()})
+        new = self.recovered(old)
+        lines = files["orders"]
+        self.assertEqual(self.repeat(new, changed(lines, 9), code=1, says=["line 9 ", "number 9"]),
+                         offsets["orders"][:8])
+        self.assertEqual(self.repeat(new, changed(lines[:2000], 9), ACCEPT, says=["line 9 "]),
+                         offsets["orders"][:8] + [None] * 492 + offsets["orders"][500:])
+        later = self.interleave(new, {name: lines[2000:3900] for name, lines in files.items()})
+        for name, lines in files.items():
+            found = self.repeat(new, lines, name=name)
+            self.assertEqual(found[:3900], offsets[name] + later[name])
+            stored = self.stored(new)
+            self.assertEqual([stored[offset] for offset in found], lines)
+        self.assertEqual(len(stored), 8000)
+
+    def test_a_line_that_a_trimmed_recovered_log_lacks_stops_the_command(self):
+        old = self.one_node()
+        self.repeat(old, ["trimmed"])
+        self.trim(old)
+        lines = numbered("order", RUNS)
+        offsets = self.interleave(old, {"orders": lines, "b": numbered("b", RUNS)})["orders"]
+        new = self.recovered(old)
+        self.assertEqual(self.repeat(new, lines, CHECK, first=2), offsets)
+        before = self.stored(new)
+        self.repeat(new, [*changed(lines, 2), "new"], first=2, code=1,
+                    says=["line 2 ", "trimmed, or has other bytes"])
+        self.assertEqual(self.stored(new), before)
+
+    def test_forgotten_conditions_are_found_at_their_offsets(self):
+        old = self.one_node()
+        self.repeat(old, "ab", "--expect", "0")
+        self.interleave(old, {"other": numbered("other", RUNS), "orders": numbered("order", RUNS)})
+        new = self.recovered(old)
+        self.assertEqual(self.repeat(new, "ab", "--expect", "0"), [0, 1])
+        self.assertEqual(self.repeat(new, "aX", "--expect", "0", code=1, says=["line 2 "]), [0])
+
+
+@harness.part("faults")
+class Together(Repeats):
+    def test_seven_nodes_with_keys_groups_and_an_age_compare_while_their_leader_dies(self):
+        settings = {"count": 7, "groups": 2, "size": "16MiB", "storage": "retention_age = 1h\n"}
+        old, new = self.cluster(**settings), renamed(self.cluster(**settings))
+        new.write_group_files(new.path)
+        shutil.copy(keys.configure(old, keys.ALL), keys.configure(new, []))
+        old.format()
+        old.start()
+        old.wait_healthy()
+        files = {name: numbered(name, 60000) for name in ("orders", "payments")}
+        offsets = self.interleave(old.group(1), files)
+        self.repeat(old.group(0), "abc")
+        old.stop()
+        done = thole("recover", "-c", new.path, *(node.data for node in old.nodes), cwd=new.folder)
+        self.assert_exit(done, 0)
+        new.start()
+        new.wait_healthy()
+        self.repeat(new.group(0), "aXcd", code=1, says=["line 2 "])
+        group = new.group(1)
+        stream = Stream(self, "append", "-c", group.path, "--session", "orders", "--first", "1",
+                        CHECK)
+        stream.put("\n".join(files["orders"][:20000]).encode())
+        stream.wait_lines(1)
+        new[group.status()["leader"]].kill()
+        stream.put("\n".join([*files["orders"][20000:], "new"]).encode())
+        self.assertEqual(stream.end(), (0, ""))
+        self.assertEqual(list(map(int, stream.lines)), offsets["orders"] + [120000])
+
+
+@harness.part("ci")
+class Python(Repeats):
+    def submit(self, made, records, **settings):
+        """Repeat the records from number 1 on, and return their appends."""
+        with library.Client(made.path, session="orders", **settings) as log:
+            log.set_first(1)
+            appends = [log.submit(record) for record in records]
+            log.flush()
+        return appends
+
+    def assert_differs(self, appends, offset):
+        for append in appends:
+            with self.assertRaises(library.Refused) as caught:
+                append.result()
+            error = caught.exception
+            self.assertEqual((error.reason, error.detail), ("differs", offset))
+            self.assertIn(f"at offset {offset}", str(error))
+
+    def test_the_setting_decides_which_differences_stop_the_session(self):
+        old = self.one_node()
+        self.repeat(old, "ab")
+        self.assertEqual([one.result() for one in self.submit(old, [b"a", b"X"])], [0, 1])
+        self.assert_differs(self.submit(old, [b"a", b"X", b"c"], repeats="check")[1:], 1)
+        new = self.recovered(old)
+        self.assert_differs(self.submit(new, [b"a", b"X", b"c"])[1:], 1)
+        appends = self.submit(new, [b"a", b"X", b"c"], repeats="accept")
+        self.assertEqual([one.result() for one in appends], [0, 1, 2])
+        self.assertEqual([one.result() for one in self.submit(new, [b"a", b"b", b"X"])], [0, 1, 2])
+        self.assertEqual(self.stored(new), list("abc"))
+        with self.assertRaisesRegex(ValueError, "check_recovered"):
+            library.Client(new.path, repeats=True)
+
+    def test_an_async_client_goes_on_with_new_numbers_after_a_difference(self):
+        async def repeat():
+            async with library.AsyncClient(made.path, session="orders", repeats="check") as log:
+                await log.set_first(1)
+                with self.assertRaises(library.Refused):
+                    await log.append_batch([b"a", b"X"])
+                await log.reopen()
+                return await log.append(b"X")
+        made = self.one_node()
+        self.repeat(made, "ab")
+        self.assertEqual(asyncio.run(repeat()), 2)
+
+    def test_the_check_warns_of_trimmed_records(self):
+        made = self.one_node()
+        self.repeat(made, "ab")
+        self.trim(made)
+        with self.assertWarnsRegex(library.Unnoticed, "2 repeated records"):
+            appends = self.submit(made, [b"X", b"Y"], repeats="check")
+        self.assertEqual([one.result() for one in appends], [0, 1])
+        with self.assertWarnsRegex(library.Unnoticed, "1 repeated record"):
+            with library.Client(made.path, session="orders", repeats="check") as log:
+                log.set_first(1)
+                log.append(b"X")
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,285 @@
+/* test_client_repeats.c: the public library compares repeated records with the log of three
+ * replicas, while the test counts and drops their frames. */
+#define _DEFAULT_SOURCE /* clockid_t */
+#include "engine/base/time/units.h"
+#include "engine/client/thole_internal.h"
+#include "engine/wire/layout.h"
+#include "tests/support/cmocka.h"
+#include "tests/support/replica_world.h"
+
+#include <errno.h>
+#include <string.h>
+#include <time.h>
+
+#define STEP_NS      50000u
+#define TIMEOUT_MS   400u
+#define PAUSE_FRAMES 40u
+#define RECORD_COUNT 600u
+#define RECORD_BYTES 1000u /* So a frame has about one record. */
+
+static struct world *w;
+static struct thole *client;
+static uint64_t read_frames; /* That the client has got. */
+static uint64_t pause_ns;    /* How long it gets none after every PAUSE_FRAMES. */
+static uint64_t paused_until_ns;
+
+/* The nodes run whenever the library reads its clock, so its calls can wait. */
+int world_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
+int world_clock(clockid_t clock, struct timespec *time)
+{
+    (void)clock;
+    w->now_ns += STEP_NS;
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        (void)replica_poll(w->replica[i], w->now_ns);
+    }
+    *time = (struct timespec){(time_t)(w->now_ns / NS_PER_SEC), (long)(w->now_ns % NS_PER_SEC)};
+    return 0;
+}
+
+static bool
+watch_reads(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context;
+    (void)from;
+    if (!nic_address_equal(to, w->net.ports[WORLD_NODES].nic.self) ||
+        data[offsetof(struct header_layout, kind)] != WIRE_READ_REPLY) {
+        return false;
+    }
+    if (w->now_ns < paused_until_ns) {
+        return true;
+    }
+    if (++read_frames % PAUSE_FRAMES == 0) {
+        paused_until_ns = w->now_ns + pause_ns;
+    }
+    return false;
+}
+
+/* Replace the client. `first` is the number for thole_set_first(), or 0. */
+static void open_client(const char *name, enum thole_repeats repeats, uint64_t first)
+{
+    static uint64_t seed;
+    struct thole_port port = {
+        .nic = &w->net.ports[WORLD_NODES].nic, .cluster = WORLD_CLUSTER, .node_count = WORLD_NODES};
+    for (uint8_t i = 0; i < WORLD_NODES; i++) {
+        port.nodes[i] = (struct client_node){(uint8_t)(i + 1), w->net.ports[i].nic.self};
+    }
+    const struct thole_settings settings = {.session = name,
+                                            .memory_bytes = 4u << 20,
+                                            .timeout_ns = TIMEOUT_MS * NS_PER_MS,
+                                            .ack = THOLE_ACK_EARLY,
+                                            .repeats = repeats};
+    struct fault fault;
+    thole_close(client);
+    assert_int_equal(
+        thole_open_with(&settings, &(struct thole_setup){&port, ++seed}, &client, &fault), 0);
+    assert_int_equal(first != 0 ? thole_set_first(client, first) : 0, 0);
+    read_frames = 0;
+}
+
+/* Queue the records from `first` to before `end`. The one with the number `changed` differs in its
+ * last byte. */
+static void append(uint32_t first, uint32_t end, uint32_t changed)
+{
+    for (uint32_t number = first; number < end; number++) {
+        uint8_t record[RECORD_BYTES] = {[RECORD_BYTES - 1] = number == changed};
+        memcpy(record, &number, sizeof number);
+        assert_int_equal(thole_append(client, record, sizeof record, number), 0);
+    }
+}
+
+/* Wait for `count` outcomes of one kind, and return the first. */
+static struct thole_completion expect(uint32_t count, enum thole_outcome outcome)
+{
+    struct thole_completion first = {0};
+    assert_int_equal(thole_flush(client), 0);
+    for (uint32_t i = 0; i < count; i++) {
+        struct thole_completion done;
+        assert_int_equal(thole_next(client, &done, 1), 1);
+        assert_int_equal(done.outcome == THOLE_REPLICATED ? THOLE_COMMITTED : done.outcome,
+                         outcome);
+        first = i == 0 ? done : first;
+        assert_int_equal(done.reason, first.reason);
+        assert_int_equal(done.offset, first.offset + (outcome == THOLE_COMMITTED ? i : 0));
+    }
+    return first;
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    w = world_open(FRAME_BYTES_USUAL, 0);
+    (void)world_wait_leader(w);
+    w->net.lose = watch_reads;
+    client = NULL;
+    pause_ns = 0;
+    paused_until_ns = 0;
+    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    append(1, RECORD_COUNT + 1, 0);
+    (void)expect(RECORD_COUNT, THOLE_COMMITTED);
+    assert_int_equal(read_frames, 0);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    thole_close(client);
+    world_close(w);
+    return 0;
+}
+
+static void check_reads_the_repeated_records_once_and_then_appends(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, 401);
+    append(401, RECORD_COUNT + 11, 0);
+    assert_int_equal(expect(210, THOLE_COMMITTED).offset, 400);
+    assert_in_range(read_frames, 100, 210);
+    assert_int_equal(thole_uncompared(client), 0);
+    assert_null(client->readers);
+}
+
+static void difference_refuses_its_record_and_all_later_ones(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    append(1, RECORD_COUNT + 11, RECORD_COUNT);
+    (void)expect(RECORD_COUNT - 1, THOLE_COMMITTED);
+    const struct thole_completion refused = expect(11, THOLE_REFUSED);
+    assert_int_equal(refused.reason, THOLE_DIFFERS);
+    assert_int_equal(refused.sequence, RECORD_COUNT);
+    assert_int_equal(refused.detail, RECORD_COUNT - 1);
+    assert_non_null(strstr(thole_error_text(client), "number 600"));
+    assert_non_null(strstr(thole_error_text(client), "offset 599"));
+    assert_int_equal(thole_durable(client), RECORD_COUNT - 1);
+    assert_int_equal(thole_append(client, "", 0, 0), -ESHUTDOWN);
+    assert_int_equal(thole_reopen(client), 0);
+    append(1, 2, 0);
+    assert_int_equal(expect(1, THOLE_COMMITTED).offset, RECORD_COUNT);
+}
+
+static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    client->repeats.reason = THOLE_UNSUPPORTED;
+    append(1, 2, 1);
+    while (thole_stop_reason(client) == THOLE_NONE) {
+        assert_true(thole_poll(client, 0) >= 0);
+    }
+    assert_int_equal(thole_pending(client), 0); /* The poll that stops has all outcomes. */
+    assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_UNSUPPORTED);
+    assert_non_null(strstr(thole_error_text(client), "offset 0"));
+}
+
+static void program_that_has_not_asked_reads_at_most_one_record(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK_RECOVERED, 1);
+    append(1, RECORD_COUNT + 1, 5);
+    (void)expect(RECORD_COUNT, THOLE_COMMITTED);
+    assert_true(writer_session(client->writer) <= SESSION_RECOVERED_MAX);
+    assert_in_range(read_frames, 1, 3); /* The bounds, the record and the end of the stream. */
+
+    open_client("orders", THOLE_REPEATS_ACCEPT, 1);
+    append(1, 3, 1);
+    (void)expect(2, THOLE_COMMITTED);
+    assert_int_equal(read_frames, 0);
+
+    for (uint32_t changed = 0; changed < 2; changed++) {
+        open_client("later", THOLE_REPEATS_CHECK_RECOVERED, 1);
+        append(1, 3, changed);
+        assert_int_equal(expect(2, THOLE_COMMITTED).offset, RECORD_COUNT);
+        assert_int_equal(read_frames, 0);
+    }
+}
+
+static void comparison_causes_no_event_without_an_outcome(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    append(1, RECORD_COUNT + 1, 0);
+    for (uint32_t count = 0; count < RECORD_COUNT;) {
+        struct thole_completion done[RECORD_COUNT];
+        const int events = thole_poll(client, -1);
+        assert_true(events > 0);
+        assert_int_equal(thole_next(client, done, RECORD_COUNT), events);
+        count += (uint32_t)events;
+    }
+    assert_int_equal(client->read_log, 0);
+}
+
+static void record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, RECORD_COUNT - 1);
+    paused_until_ns = UINT64_MAX;
+    const uint64_t begun_ns = w->now_ns;
+    append(RECORD_COUNT - 1, RECORD_COUNT + 2, 0);
+    const struct thole_completion unknown = expect(2, THOLE_UNKNOWN);
+    assert_int_equal(unknown.reason, THOLE_TIMED_OUT);
+    assert_int_equal(unknown.detail, THOLE_UNCOMPARED);
+    assert_non_null(strstr(thole_error_text(client), "could not be compared"));
+    assert_int_equal(expect(1, THOLE_REFUSED).detail, 0);
+    assert_in_range((w->now_ns - begun_ns) / NS_PER_MS, TIMEOUT_MS, TIMEOUT_MS * 5 / 4);
+
+    paused_until_ns = 0;
+    assert_int_equal(thole_reopen(client), 0);
+    assert_int_equal(thole_set_first(client, RECORD_COUNT - 1), 0);
+    append(RECORD_COUNT - 1, RECORD_COUNT + 2, 0);
+    assert_int_equal(expect(3, THOLE_COMMITTED).offset, RECORD_COUNT - 2);
+}
+
+static void slow_comparison_outlasts_the_time_limit_of_its_records(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    pause_ns = TIMEOUT_MS * NS_PER_MS / 5;
+    const uint64_t begun_ns = w->now_ns;
+    append(1, RECORD_COUNT + 2, 0);
+    (void)expect(RECORD_COUNT + 1, THOLE_COMMITTED);
+    assert_true(w->now_ns - begun_ns > 2 * TIMEOUT_MS * NS_PER_MS);
+}
+
+static void batch_of_used_and_new_numbers_waits_for_the_comparison_before_it(void **state)
+{
+    (void)state;
+    const struct thole_data batch[] = {{"a", 1}, {"b", 1}};
+    open_client("orders", THOLE_REPEATS_CHECK, RECORD_COUNT - 2);
+    append(RECORD_COUNT - 2, RECORD_COUNT, 0);
+    assert_int_equal(thole_append_batch(client, batch, 2, THOLE_ANY_OFFSET, 0), 0);
+    (void)expect(2, THOLE_COMMITTED);
+    assert_int_equal(expect(2, THOLE_REFUSED).reason, THOLE_GAP);
+}
+
+static void refused_number_keeps_its_outcome_among_compared_ones(void **state)
+{
+    (void)state;
+    for (uint32_t round = 0; round < 2; round++) {
+        open_client("orders", THOLE_REPEATS_CHECK, RECORD_COUNT);
+        append(RECORD_COUNT, RECORD_COUNT + 1, 0);
+        assert_int_equal(thole_append_at(client, "x", 1, 7, 0), 0);
+        append(1, 2 + round, 0);
+        (void)expect(1, THOLE_COMMITTED);
+        assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_CONDITION);
+        assert_int_equal(expect(1 + round, THOLE_COMMITTED).offset, RECORD_COUNT);
+    }
+}
+
+#define REPEATS_TEST(name) ((struct CMUnitTest){#name, name, begin, end, NULL})
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        REPEATS_TEST(check_reads_the_repeated_records_once_and_then_appends),
+        REPEATS_TEST(difference_refuses_its_record_and_all_later_ones),
+        REPEATS_TEST(program_of_an_earlier_version_gets_a_reason_that_it_knows),
+        REPEATS_TEST(program_that_has_not_asked_reads_at_most_one_record),
+        REPEATS_TEST(comparison_causes_no_event_without_an_outcome),
+        REPEATS_TEST(record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout),
+        REPEATS_TEST(slow_comparison_outlasts_the_time_limit_of_its_records),
+        REPEATS_TEST(batch_of_used_and_new_numbers_waits_for_the_comparison_before_it),
+        REPEATS_TEST(refused_number_keeps_its_outcome_among_compared_ones),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,265 @@
+/* test_repeat_search.c: the search for repeated records, against drawn logs whose true records the
+ * test knows. */
+#include "engine/base/min_max.h"
+#include "engine/base/prng.h"
+#include "engine/client/reader/repeat_search.h"
+#include "tests/support/cmocka.h"
+
+#include <stdio.h>
+
+#define RECORDS_MAX 96u
+#define SESSION     3u
+#define OTHER       20000u
+#define NEVER       1000000u /* Bytes that no record has. */
+#define NONE        UINT64_MAX
+#define LOG_COUNT   4000u
+
+/* What the session has done with one number. */
+struct use {
+    uint64_t offset; /* NONE: its condition has failed. */
+    uint64_t expected_offset;
+    uint32_t value;
+};
+
+static struct {
+    struct thole_item items[RECORDS_MAX];
+    uint32_t values[RECORDS_MAX];
+    struct use uses[1 + RECORDS_MAX]; /* By sequence number. */
+    uint64_t end;
+    uint64_t start;
+    uint64_t recovered_end;
+    uint64_t next_sequence;
+    uint64_t remembered; /* The session knows the offsets from this number on. */
+    bool is_unique;      /* No two records have the same bytes. */
+} stored;
+
+static struct prng prng;
+static uint64_t seed;
+static struct repeat_search search;
+static struct log_excerpt excerpt;
+static uint64_t needed_count;
+
+static int print_seed(void **state)
+{
+    (void)state;
+    printf("    the last seed was %llu\n", (unsigned long long)seed);
+    return 0;
+}
+
+static void add_record(bool is_own, bool has_condition)
+{
+    const uint64_t offset = stored.end++;
+    const bool is_recovered = offset < stored.recovered_end;
+    stored.values[offset] = (uint32_t)(stored.is_unique ? offset : prng_below(&prng, 3));
+    stored.items[offset] = (struct thole_item){
+        .offset = offset,
+        .session = is_recovered ? 0 : (is_own ? SESSION : OTHER),
+        .sequence = is_recovered ? 0 : stored.next_sequence,
+        .data = &stored.values[offset],
+        .bytes = sizeof stored.values[0],
+    };
+    if (is_own) {
+        stored.uses[stored.next_sequence++] =
+            (struct use){offset, has_condition ? offset : NONE, stored.values[offset]};
+    }
+}
+
+static void draw_log(bool is_unique, bool is_trimmed)
+{
+    prng_init(&prng, seed);
+    stored.end = 0;
+    stored.next_sequence = 1;
+    stored.is_unique = is_unique;
+    stored.recovered_end = prng_below(&prng, 3) == 0 ? 0 : prng_below(&prng, RECORDS_MAX);
+    add_record(true, false);
+    for (uint64_t count = prng_below(&prng, RECORDS_MAX); count > 0; count--) {
+        const uint64_t kind = prng_below(&prng, 10);
+        if (kind == 0) {
+            stored.uses[stored.next_sequence++] =
+                (struct use){NONE, prng_below(&prng, RECORDS_MAX), NEVER};
+        } else {
+            add_record(kind < 6, kind == 1);
+        }
+    }
+    stored.start = is_trimmed ? prng_below(&prng, stored.end + 1) : 0;
+    stored.remembered = 1 + prng_below(&prng, stored.next_sequence);
+}
+
+/* Returns the first number to repeat. */
+static uint64_t begin_search(bool only_recovered)
+{
+    search = (struct repeat_search){.session = SESSION, .only_recovered = only_recovered};
+    excerpt = (struct log_excerpt){.end = UINT64_MAX};
+    needed_count = 0;
+    return 1 + prng_below(&prng, stored.next_sequence - 1);
+}
+
+/* The cluster itself answers a refused number that it remembers. */
+static bool is_searched(uint64_t sequence)
+{
+    return sequence < stored.remembered || stored.uses[sequence].offset != NONE;
+}
+
+/* Search with excerpts of one to five records. */
+static struct repeat_result find(uint64_t sequence, uint32_t value)
+{
+    const struct use *use = &stored.uses[sequence];
+    const struct writer_repeat repeat = {
+        .record = {(const uint8_t *)&value, sizeof value},
+        .sequence = sequence,
+        .offset = sequence >= stored.remembered ? use->offset : NONE,
+        .expected_offset = use->expected_offset,
+        .begins_batch = true,
+    };
+    struct repeat_result result;
+    while ((result = repeat_search_step(&search, &repeat, &excerpt)).finding ==
+           REPEAT_NEEDS_RECORD) {
+        assert_true(++needed_count <= 3 * RECORDS_MAX);
+        excerpt = (struct log_excerpt){.start = stored.start, .end = stored.end};
+        if (result.offset >= stored.start && result.offset < stored.end) {
+            excerpt.items = &stored.items[result.offset];
+            excerpt.count = (uint32_t)min_u64(1 + prng_below(&prng, 5), stored.end - result.offset);
+        }
+    }
+    return result;
+}
+
+static void true_repeat_is_found_and_never_differs(void **state)
+{
+    (void)state;
+    for (seed = 1; seed <= LOG_COUNT; seed++) {
+        draw_log(seed % 2 == 0, seed % 3 == 0);
+        for (uint64_t sequence = begin_search(false); sequence < stored.next_sequence; sequence++) {
+            const struct use *use = &stored.uses[sequence];
+            if (!is_searched(sequence)) {
+                continue;
+            }
+            const struct repeat_result result = find(sequence, use->value);
+            const bool is_stored = use->offset != NONE && use->offset >= stored.start;
+            const bool is_exact = use->offset >= stored.recovered_end ||
+                                  sequence >= stored.remembered || use->expected_offset != NONE;
+            assert_int_not_equal(result.finding, REPEAT_DIFFERENT);
+            if (is_stored && (stored.start == 0 || is_exact)) {
+                assert_int_equal(result.finding, REPEAT_EQUAL);
+            }
+            if (result.finding == REPEAT_EQUAL) {
+                assert_int_equal(stored.values[result.offset], use->value);
+            }
+            if (result.finding == REPEAT_EQUAL && (stored.is_unique || is_exact)) {
+                assert_int_equal(result.offset, use->offset);
+            }
+        }
+    }
+}
+
+static void changed_repeat_differs_unless_the_log_cannot_prove_it(void **state)
+{
+    (void)state;
+    for (seed = 1; seed <= LOG_COUNT; seed++) {
+        draw_log(seed % 2 == 0, seed % 3 == 0);
+        uint64_t sequence = begin_search(false);
+        const uint64_t last = sequence + prng_below(&prng, stored.next_sequence - sequence);
+        for (; sequence < last; sequence++) {
+            if (is_searched(sequence)) {
+                (void)find(sequence, stored.uses[sequence].value);
+            }
+        }
+        const struct use *use = &stored.uses[last];
+        if (!is_searched(last)) {
+            continue;
+        }
+        const struct repeat_result result = find(last, NEVER);
+        const bool is_stored = use->offset != NONE && use->offset >= stored.start;
+        const bool is_recovered = use->offset < stored.recovered_end;
+        assert_int_not_equal(result.finding, REPEAT_EQUAL);
+        if (is_stored && (!is_recovered || last >= stored.remembered)) {
+            assert_int_equal(result.finding, REPEAT_DIFFERENT);
+            assert_int_equal(result.offset, use->offset);
+            assert_int_equal(result.is_recovered, is_recovered);
+        } else if (is_stored && stored.start == 0 && use->expected_offset == NONE) {
+            assert_int_equal(result.finding, REPEAT_DIFFERENT);
+            assert_true(result.is_recovered);
+        }
+    }
+}
+
+static void search_for_recovered_records_ends_at_the_first_other_one(void **state)
+{
+    (void)state;
+    for (seed = 1; seed <= LOG_COUNT; seed++) {
+        draw_log(true, false);
+        for (uint64_t sequence = begin_search(true); sequence < stored.next_sequence; sequence++) {
+            const struct use *use = &stored.uses[sequence];
+            if (use->offset == NONE) {
+                continue;
+            }
+            const struct repeat_result result = find(sequence, use->value);
+            if (use->offset >= stored.recovered_end) {
+                assert_int_equal(result.finding, REPEAT_NOT_RECOVERED);
+                break;
+            }
+            assert_int_equal(result.offset, use->offset);
+        }
+        assert_true(stored.recovered_end > 0 || needed_count <= 1);
+    }
+}
+
+/* A log without trims has the records "0" and "1" as recovered ones, and no record of the session.
+ */
+static void begin_two_records(void)
+{
+    stored.end = stored.start = 0;
+    stored.next_sequence = 1;
+    stored.is_unique = true;
+    stored.recovered_end = 2;
+    add_record(true, true);
+    add_record(true, true);
+    excerpt = (struct log_excerpt){stored.items, 2, 0, 2};
+}
+
+static enum repeat_finding find_in_batch(uint64_t sequence, uint32_t value)
+{
+    const struct writer_repeat repeat = {
+        {(const uint8_t *)&value, sizeof value}, sequence, NONE, sequence - 1, sequence == 1};
+    return repeat_search_step(&search, &repeat, &excerpt).finding;
+}
+
+static void batch_with_a_condition_is_never_found_in_part(void **state)
+{
+    (void)state;
+    begin_two_records();
+    search = (struct repeat_search){.session = SESSION};
+    assert_int_equal(find_in_batch(1, 0), REPEAT_EQUAL);
+    assert_int_equal(find_in_batch(2, NEVER), REPEAT_DIFFERENT);
+    search = (struct repeat_search){.session = SESSION};
+    assert_int_equal(find_in_batch(1, NEVER), REPEAT_UNCOMPARED);
+    assert_int_equal(find_in_batch(2, 1), REPEAT_UNCOMPARED);
+}
+
+static void session_that_was_opened_after_the_recovery_has_no_recovered_records(void **state)
+{
+    (void)state;
+    const uint32_t value = 0;
+    const struct writer_repeat repeat = {{(const uint8_t *)&value, sizeof value}, 1, NONE, NONE};
+    begin_two_records();
+    search = (struct repeat_search){.session = SESSION_RECOVERED_MAX};
+    assert_int_equal(repeat_search_step(&search, &repeat, &excerpt).finding, REPEAT_EQUAL);
+    search = (struct repeat_search){.session = SESSION_RECOVERED_MAX + 8};
+    const struct repeat_result result = repeat_search_step(&search, &repeat, &excerpt);
+    assert_int_equal(result.finding, REPEAT_DIFFERENT);
+    assert_false(result.is_recovered);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(true_repeat_is_found_and_never_differs, print_seed),
+        cmocka_unit_test_teardown(changed_repeat_differs_unless_the_log_cannot_prove_it,
+                                  print_seed),
+        cmocka_unit_test_teardown(search_for_recovered_records_ends_at_the_first_other_one,
+                                  print_seed),
+        cmocka_unit_test(batch_with_a_condition_is_never_found_in_part),
+        cmocka_unit_test(session_that_was_opened_after_the_recovery_has_no_recovered_records),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
