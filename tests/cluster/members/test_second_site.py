@@ -1,6 +1,6 @@
 """A learner as a standby: the commands of docs/operating/second-site.md as they are written, with
-70 ms between the sites; and the loss of all voters at random moments. All machines share a folder.
-"""
+70 ms between the sites; and the loss of all voters at random moments, after which writers repeat
+their files. All machines share a folder."""
 import json
 import os
 import re
@@ -139,6 +139,7 @@ class RandomLosses(changing.Light):
     WRITERS = ("a", "b", "c", "d")
     ROUNDS = 6
     LINES = 600  # Of each writer in each round.
+    REPEATS = 20  # In each round.
 
     def lines(self, name, first, end):
         return [f"{name} {number}".encode() for number in range(first, end)]
@@ -180,12 +181,52 @@ class RandomLosses(changing.Light):
             done = thole(*flags, str(first), input=f"{name} {first}\n")
             self.assert_exit(done, 1, f"numbers {stored_end} to {first - 1}")
             first = stored_end
-        made.append(self.lines(name, first, end), *flags[3:], first)
+        lines = self.lines(name, first, end)
+        offsets = made.append(lines, *flags[3:], first)
+        found = made.read("--linearizable")
+        self.assertEqual([found[offset] for offset in offsets], lines)
 
     def stored(self, made):
         found = made.read("--linearizable")
         return {name: [line for line in found if line.startswith(name.encode())]
                 for name in self.WRITERS}
+
+    def repeat(self, made, name, first, lines, flags):
+        """Returns the finished command, and the lines that it claims to be stored, by offset."""
+        done = thole("append", "-c", made.path, "--session", name, "--first", str(first), *flags,
+                     input=b"".join(line + b"\n" for line in lines), text=False)
+        return done, dict(zip(map(int, done.stdout.split()), lines))
+
+    def repeat_drawn_file(self, made, rng, end, recovered_ends):
+        """A writer repeats its file or a changed one. Or its name is reused for a new file, or for
+        that of another writer. Only a warning excuses an offset that has other bytes."""
+        name, other = rng.sample(self.WRITERS, 2)
+        kind = rng.choice(["whole", "changed", "reused", "swapped"])
+        first = rng.choice([1, rng.randrange(1, end)])
+        flags = rng.choice([[], ["--check-repeats"]])
+        lines = self.lines({"reused": "tuesday", "swapped": other}.get(kind, name), first, end)
+        wrong = {"whole": end, "changed": rng.randrange(first, end)}.get(kind, first)
+        if kind == "changed":
+            lines[wrong - first] += b" changed"
+        stops = kind != "whole" and (bool(flags) or wrong < recovered_ends[name])
+        step = f"{name}: {kind} file from {first}, wrong at {wrong}, {flags}"
+        before = made.read("--linearizable")
+        done, claimed = self.repeat(made, name, first, lines + [b"new"] * stops, flags)
+        said = done.stderr.decode()
+        false = [offset for offset, line in claimed.items() if before[offset] != line]
+        self.assertEqual(done.returncode, int(stops), f"{step}: {said}")
+        if stops and kind == "swapped":  # The log has these lines, and old ones have no session.
+            wrong = first + len(claimed)
+        self.assertEqual(len(claimed), wrong - first if stops else len(lines), step)
+        if kind == "whole":
+            self.assertEqual((false, said), ([], ""), step)
+        elif stops:
+            self.assertEqual(false, [], step)
+            self.assertIn(f"line {wrong - first + 1} has the number {wrong}", said, step)
+        else:
+            self.assertEqual(len(false), 1 if kind == "changed" else len(lines), step)
+            self.assertRegex(said, f"line {wrong - first + 1} .* {len(false)} repeated", step)
+        self.assertEqual(made.read("--linearizable"), before, step)
 
     def test_named_writers_leave_no_duplicate_and_no_hole(self):
         rng = harness.rng(self)
@@ -205,7 +246,10 @@ class RandomLosses(changing.Light):
             stored_ends = {name: len(lines) + 1 for name, lines in self.stored(made).items()}
             print(f"    unconfirmed from {unconfirmed}, stored before {stored_ends}")
             for name in self.WRITERS:
-                self.resume(made, name, unconfirmed[name], first, stored_ends[name])
+                begin = rng.choice([1, unconfirmed[name]])
+                self.resume(made, name, begin, first, stored_ends[name])
+            for _ in range(self.REPEATS):
+                self.repeat_drawn_file(made, rng, first, stored_ends)
             self.assertEqual(self.stored(made),
                              {name: self.lines(name, 1, first) for name in self.WRITERS})
 
