@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from . import (archive, built, bypass, catch_up, commands, crowd, curve, early, engine, failover,
-               floor, instrument, keys, library, model, overhead, peers, ports, python, rust, sites,
-               start, storm, switch, testpmd)
+               floor, instrument, keys, library, model, overhead, peers, ports, python, repeats,
+               rust, sites, start, storm, switch, testpmd)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -74,6 +74,7 @@ COMPARISONS = {
     "start": Comparison("the bytes that a node reads after a crash", start.measure, [built.LOAD]),
     "archive": Comparison("the archiver beside a backup, beside a writer, and with many pieces",
                           archive.measure, [built.LOAD], ["strace", "time"]),
+    "repeats": Comparison("a checked repeat beside an append and a read", repeats.measure),
     "idle": Comparison("the CPU time of idle nodes", overhead.measure_idle),
     "scrape": Comparison("a load with and without scrapes of the metrics", overhead.measure_scrape),
     "storm": Comparison("a client in a storm of invalid datagrams", storm.measure, [built.STORM],
