@@ -3,10 +3,11 @@ project(
   version: '0.9.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=c11', 'warning_level=3', 'werror=true', 'buildtype=debugoptimized', 'b_ndebug=false'],
+  default_options: ['c_std=c11', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=false'],
 )
 
-# A subproject is always the client library alone, and its warnings are not errors. The library alone is
+# Warnings are errors only in the builds of tests/runner, because another compiler has other warnings. A subproject
+# is always the client library alone, and does not inherit its parent's -Werror. The library alone is
 # compiled for the compiler's default CPU; on x86 the program needs SSE4.2, as DPDK does.
 client_only = get_option('client_only') or get_option('wheel') or meson.is_subproject()
 

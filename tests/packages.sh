@@ -43,7 +43,7 @@ packages_part_compat=(
 )
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
-    tshark xfsprogs zsh
+    jq tshark xfsprogs zsh
     cmake git patchelf python3-gevent python3-mesonpy python3-venv python3-wheel
     cargo golang-go librust-tokio-dev
 )
@@ -52,6 +52,7 @@ packages_part_peers=(
     chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}"
     "${packages_processes[@]}"
 )
+packages_part_release=("${packages_processes[@]}")
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)
 packages_part_compilers=("${packages_clang[@]}")
 packages_part_analyzer=("${packages_clang[@]}" clang-tidy)

@@ -382,6 +382,11 @@ class Source(CommandCase):
                                capture_output=True, check=True, timeout=60).stdout
         self.assertIn(" T thole_open\n", names)
 
+    def test_a_warning_does_not_stop_the_build_of_a_user(self) -> None:
+        self.meson("build", harness.REPOSITORY, "--buildtype=release")
+        with open(self.path("build", "compile_commands.json"), encoding="utf-8") as file:
+            self.assertFalse("-Werror" in file.read())
+
     def test_unless_tests_are_asked_for_only_the_program_is_linked(self):
         self.meson("build", harness.REPOSITORY)
         self.assertEqual([target["name"] for target in self.introspect("build", "targets")

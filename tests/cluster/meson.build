@@ -48,7 +48,7 @@ python_tests += {
   'cluster_lab': ['tools/test_lab.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_leader': ['replication/test_leader.py', ['default', 'asan'], {'priority': 10}],
   'cluster_level': ['members/test_level.py', ['default', 'asan'], {'priority': 10}],
-  'cluster_library': ['client/test_library.py', ['default'], {'depends': installed_targets, 'priority': 10}],
+  'cluster_library': ['client/test_library.py', ['default', 'release'], {'depends': installed_targets, 'priority': 10}],
   'cluster_lock': ['client/test_lock.py', ['default', 'asan'], {'priority': 10}],
   'cluster_log': ['storage/test_log.py', ['default', 'asan'], {'priority': 10}],
   'cluster_second_site': ['members/test_second_site.py', ['faults'], {'priority': 10}],

@@ -80,7 +80,7 @@ class Copy:
         must(["cp", "-a", *(source / name for name in TREE), self.tree])
         # Without debug information and link-time optimization a patch builds much faster.
         must(["meson", "setup", self.folder, self.tree, "--buildtype=plain", "-Dc_args=-O2",
-              "-Dwerror=false", "-Dtests=true"])
+              "-Dtests=true"])
         self.tests = {one["name"]: one for one in self.introspect("tests")}
         self.targets = {one["id"]: os.path.relpath(one["filename"][0], self.folder)
                         for one in self.introspect("targets")}

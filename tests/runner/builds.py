@@ -17,19 +17,19 @@ def introspect(build, what):
 def configure_command(build):
     """The shell command that gives the folder its tests and brings its description up to date."""
     folder = shlex.quote(build.path)
-    options = shlex.join(["-Dtests=true", *build.options])
+    options = shlex.join(["-Dtests=true", "-Dwerror=true", *build.options])
     if not all(os.path.exists(os.path.join(build.path, name)) for name in CONFIGURED):
         # After an interrupted setup, coredata.dat would make Meson call the folder configured.
         linker = f" CC_LD={build.linker}" if build.linker else ""
         return (f"test -f {folder}/{CONFIGURED[0]} -a -f {folder}/{CONFIGURED[1]} || "
                 f"{{ rm -f {folder}/meson-private/coredata.dat && CC={build.compiler}{linker} "
                 f"meson setup {folder} {shlex.quote(ROOT)} {options}; }}")
-    # bench/quickstart.sh configures without tests. And a driver's library may have come since.
+    # bench/quickstart.sh configures without both options. And a driver's library may have come.
     values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
     targets = {one["name"] for one in introspect(build, "targets")}
     tests = [f"pkg-config --exists '{needs}'" for driver, option, needs in DRIVERS
              if driver not in targets and values.get(option) != "disabled"]
-    if not values["tests"]:
+    if not values["tests"] or not values["werror"]:
         return f"meson setup --reconfigure {folder} {shlex.quote(ROOT)} {options}"
     if tests:
         return (f"if {' || '.join(tests)}; then "

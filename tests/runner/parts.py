@@ -40,7 +40,8 @@ SHIPPED = Build("shipped", "build", "gcc")
 ASAN = sanitized("asan", "address,undefined")
 TSAN = sanitized("tsan", "thread")
 CLANG = Build("clang", "build-clang", "clang")
-BUILDS = [DEV, SHIPPED, ASAN, TSAN, CLANG]
+RELEASE = Build("release", "build-release", "gcc", options=("--buildtype=release",))
+BUILDS = [DEV, SHIPPED, ASAN, TSAN, CLANG, RELEASE]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,7 +64,7 @@ PARTS = {
     "all": Part(
         "the same as --all", {},
         ("ci", "commands", "faults", "network", "measure", "key_cost", "compat", "tools", "peers",
-         "sanitizers", "sim", "modes", "mutants", "shallow_analyzer"), minutes=140),
+         "release", "sanitizers", "sim", "modes", "mutants", "shallow_analyzer"), minutes=140),
     "platforms": Part(
         "not within --all: Debian 13, which needs root, and aarch64 under qemu-user",
         includes=("packages", "vm", "compilers", "analyzer")),
@@ -79,6 +80,8 @@ PARTS = {
     "compat": Part("clients, mixed clusters and upgrades with the released programs"),
     "tools": Part("shells, systemd, Meson subprojects, Wireshark, filesystems, C++, Go and Java"),
     "peers": Part("other systems, the examples of all help texts, the report in Chromium"),
+    "release": Part(
+        "all that is installed, at -O3, where gcc has further warnings", {RELEASE: ["release"]}),
     "sanitizers": Part(
         "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
         {ASAN: ["asan", "heavy_unit"], TSAN: ["tsan"]}),
