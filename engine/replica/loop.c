@@ -200,9 +200,9 @@ static bool short_iteration(struct replica *r, uint32_t *work)
     }
     *work += completed + done;
     /* A stream or a large batch has stopped at its limit, or the end of the drain has caused
-     * further work. */
+     * further work. After a full burst the gate waits for more requests, which may not come. */
     loop->has_more = done >= STREAM_FRAGMENTS_PER_DRAIN || raft_needs_drain(r->raft) ||
-                     replica_has_new_durable(r) ||
+                     replica_has_new_durable(r) || UNLIKELY(r->context.crowded_since_ns != 0) ||
                      (UNLIKELY(batcher_is_cutting(&r->batcher)) && *work > 0);
     uint64_t deadline_ns = min_u64(loop->deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS);
     limit_short_iterations(r, min_u64(deadline_ns, commit_deadline_ns(r)));

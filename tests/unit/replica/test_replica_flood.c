@@ -108,6 +108,27 @@ static void requests_that_queue_in_the_port_share_one_entry(void **state)
     world_close(w);
 }
 
+/* While commits flow the iterations are short, and those ask the gate only if they expect work. */
+static void entry_leaves_at_once_if_the_port_held_only_full_bursts(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    const uint32_t leader = world_wait_leader(w);
+    const struct replica_counters *counters = replica_counters(w->replica[leader]);
+    uint64_t sequence = 0;
+    for (uint32_t round = 0; round < 12; round++) {
+        const uint32_t burst_count = 1 + round % 3;
+        const uint64_t before = counters->entries_sealed;
+        for (uint32_t i = 0; i < burst_count * RX_BURST_MAX; i++) {
+            world_send_record(w, leader, ++sequence, 8);
+        }
+        world_run_by(w, burst_count + 1, 1);
+        assert_int_equal(counters->entries_sealed, before + 1);
+        world_run_by(w, 50, 1000);
+    }
+    world_close(w);
+}
+
 static void flood_of_other_frames_keeps_no_entry_open(void **state)
 {
     (void)state;
@@ -122,6 +143,7 @@ int main(void)
         cmocka_unit_test(leader_keeps_its_quorum_and_serves_most_of_the_time),
         cmocka_unit_test(port_counts_as_crowded_only_during_a_flood),
         cmocka_unit_test(requests_that_queue_in_the_port_share_one_entry),
+        cmocka_unit_test(entry_leaves_at_once_if_the_port_held_only_full_bursts),
         cmocka_unit_test(flood_of_other_frames_keeps_no_entry_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
