@@ -44,9 +44,9 @@ void member_fault_no_leader(struct member_steps *steps)
         refuse(steps, FAULT_UNAVAILABLE, "the cluster is %.400s", health_line(health, line));
     } else {
         refuse(steps, FAULT_UNAVAILABLE,
-               "there is no leader. A change needs a quorum, and %u of %u voters answer: start the "
-               "others (`thole status -c %.100s`). If a majority is lost for good, use `thole "
-               "recover`",
+               "there is no leader. A change needs a quorum, and %u of %u voters answer: check the "
+               "mounts of the others, and start them (`thole status -c %.100s`). If a majority is "
+               "lost for good, use `thole recover`",
                health->reachable_count, health->node_count, cluster->path);
     }
 }

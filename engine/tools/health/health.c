@@ -386,8 +386,8 @@ static void note_no_leader(struct health *health)
                    "reach each other, as behind a firewall that drops UDP");
     } else if (health->reachable_count > 0) {
         health_add(health, FINDING_no_leader,
-                   "no leader: a majority of the voters must be running. Only if it is lost for "
-                   "good: `thole recover`");
+                   "no leader: a majority of the voters must be running. Check the mounts of the "
+                   "others, and start them. Only if they are lost for good: `thole recover`");
         health->implied_count++;
     }
 }

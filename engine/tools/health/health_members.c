@@ -288,8 +288,10 @@ void health_note_lost_majority(struct health *health, const struct health_nodes 
     char others[HEALTH_NAMES_BYTES];
     health_add(health, FINDING_majority_lost,
                "the logs of %s are new, but %s served before: the old log has no majority any "
-               "more. Save it with `thole backup --node %d`, and restore it into a new cluster",
-               health_name_nodes(new, names), health_name_nodes(old, others), __builtin_ctzll(old));
+               "more. First check the mounts: start the new nodes on their old disks, which loses "
+               "nothing. Only if those are lost for good, stop all nodes, and give every surviving "
+               "log to `thole recover`",
+               health_name_nodes(new, names), health_name_nodes(old, others));
 }
 
 /* ---- Members that do not follow. ---- */

@@ -120,8 +120,9 @@ void health_note_only_learners(struct health *health, const struct health_nodes 
     }
     health_add(health, FINDING_node_silent,
                "only %s (%s), with committed records before offset %" PRIu64 ". A learner cannot "
-               "lead: start the voters, or repair the network to them. Only if they are lost for "
-               "good, stop the learner and create a new cluster from its log with `thole recover`",
+               "lead: check the mounts of the voters and start them, or repair the network to "
+               "them. Only if they are lost for good, stop the learner and create a new cluster "
+               "from its log with `thole recover`",
                who, names, end_offset);
 }
 

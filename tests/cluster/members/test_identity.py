@@ -83,9 +83,8 @@ class LostMajority(Logs):
             return done if "nodes 2, 3 are new" in done.stdout else None
         found = self.made.wait(check, "check names the new logs")
         self.assertEqual(found.returncode, 1)
-        for word in ("the logs of nodes 2, 3 are new", "node 1 served before",
-                     "thole backup --node 1", "restore"):
-            self.assertIn(word, found.stdout)
+        self.assertRegex(found.stdout, "the logs of nodes 2, 3 are new.* node 1 served before"
+                                       ".* mounts.* `thole recover`")
 
     def test_a_backup_of_the_survivor_reports_what_it_leaves_out_and_how_to_get_it(self):
         self.made.start()

@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 import harness
-from harness import changing, thole
+from harness import changing, cluster, manual, thole
 
 PAGES = os.path.join(harness.REPOSITORY, "docs", "operating")
 RECORDS = [b"record %d" % number for number in range(100)]
@@ -162,6 +162,44 @@ class LargerLog(changing.Light):
         self.assertNotEqual(self.enlarge(made, made[3], tries=3), 0)
         self.assertEqual(made.append([b"last"]), [len(lines)])
         self.assertTrue(made.read("--linearizable", "--node", 3) == [*lines, b"last"])
+
+
+# `kubectl exec` in folders that stand for the pods' volumes. It ignores every other command.
+KUBECTL = """
+kubectl() {
+    [ "$3" = exec ] || return 0
+    shift 3
+    [ "$1" != -i ] || shift
+    (cd "$1" && shift 2 && "$@")
+}
+"""
+
+
+@harness.part("tools")
+class Kubernetes(cluster.Light):
+    def test_the_recovery_keeps_the_records_and_sessions_of_the_only_survivor(self) -> None:
+        volumes = [self.path(f"thole-{number}") for number in (1, 2, 3)]
+        made = self.cluster(data=volumes)
+        made.format()
+        made.start()
+        offsets = made.append(RECORDS, "--session", "orders", "--first", "1")
+        made.stop()
+        for node in made[1], made[2]:
+            shutil.rmtree(node.data)
+            node.format()
+        os.makedirs(self.path("deploy/base"))
+        config = shutil.copy(made.path, self.path("deploy/base"))
+        steps = manual.recipes("operating/kubernetes.md")
+        first = next(at for at, step in enumerate(steps) if "--replicas 0" in step)
+        self.assert_exit(subprocess.run(
+            ["bash", "-eo", "pipefail", "-c", KUBECTL + "".join(steps[first:first + 3])],
+            cwd=self.folder, text=True, capture_output=True, check=False,
+            env={**os.environ, "THOLE_CONFIG": config,
+                 "PATH": f"{os.path.dirname(harness.THOLE)}:{os.environ['PATH']}"}), 0)
+        shutil.copy(config, made.path)
+        made.start()
+        self.assertEqual(made.append(RECORDS, "--session", "orders", "--first", "1"), offsets)
+        self.assertEqual(made.read("--linearizable"), RECORDS)
 
 
 if __name__ == "__main__":

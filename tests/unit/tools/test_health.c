@@ -223,7 +223,10 @@ static void majority_of_new_logs_beside_an_old_one_names_the_remedy(void **state
     char line[HEALTH_LINE_BYTES];
     assert_non_null(strstr(health_line(&w.health, line),
                            "answer; the logs of nodes 2, 3 are new, but node 1 served before"));
-    assert_true(has_note(&w, "`thole backup --node 1`"));
+    const char *mounts = strstr(line, "mount");
+    assert_non_null(mounts);
+    assert_non_null(strstr(mounts, "`thole recover`"));
+    assert_false(has_note(&w, "thole backup"));
     w.answers[2].status.bootstrapped = true; /* A single new log leaves a majority. */
     judge(&w);
     assert_false(has_note(&w, "are new"));

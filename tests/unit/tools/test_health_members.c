@@ -105,6 +105,7 @@ static void without_a_majority_only_a_recovery_is_advised(void **state)
         lose_majority(voter_count);
         health_judge(&health, &config, answers);
         assert_false(health.available);
+        assert_true(mentions("mount"));
         assert_true(mentions("`thole recover`"));
         assert_false(mentions("thole member"));
         assert_false(mentions("no node answers"));
