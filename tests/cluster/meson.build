@@ -91,6 +91,7 @@ python_tests += {
   'cluster_manual': ['client/test_manual.py', ['commands'], {'timeout': 900}],
   'cluster_outcomes': ['python/test_outcomes.py', ['commands'], {'timeout': 900}],
   'cluster_submit': ['python/test_submit.py', ['commands']],
+  'cluster_pipes': ['tools/test_pipes.py', ['tools']],
   'cluster_pip': ['python/test_pip.py', ['tools'], {'timeout': 900}],
   'cluster_python_speed': ['python/test_python_speed.py', ['measure'], {'timeout': 900}],
   'cluster_readers': ['client/test_readers.py', ['commands'], {'timeout': 900}],
