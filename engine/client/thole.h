@@ -507,7 +507,7 @@ void thole_session(const struct thole *client, struct thole_session *session);
  *
  * Repeat each record with its data and its condition. The cluster compares only the numbers, so the
  * client compares the data with the log, as far as settings.repeats says. It uses a reader for
- * that, and appends no new record until all repeated ones agree. A difference stops the session
+ * that, and appends no new record until the comparison has ended. A difference stops the session
  * with THOLE_DIFFERS. The time limit of the records begins anew while that read makes progress.
  *
  * A session keeps the outcomes of its 12 newest runs of adjacent records, and a comparison finds

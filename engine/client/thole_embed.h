@@ -40,8 +40,7 @@ struct thole_setup {
     bool stops_at_refused;        /* Stop the session when a condition does not hold. */
     bool only_reads;              /* The writer gets the least memory that is possible. */
     bool only_asks;               /* With only_reads: it does not even read. */
-    /* Compare all repeated records, whatever settings.repeats says, which finds their offsets. A
-     * recovered one that is either trimmed or different counts as different. */
+    /* Compare all repeated records, whatever settings.repeats says, which finds their offsets. */
     bool locates_repeats;
 };
 
@@ -104,7 +103,6 @@ struct repeat_difference {
     uint64_t sequence;
     uint64_t offset; /* Of the stored record, or THOLE_NO_OFFSET. */
     bool is_recovered;
-    bool may_be_trimmed; /* Only with setup.locates_repeats. */
 };
 
 /* What the comparisons of repeated records have found, since the client was opened. */

@@ -475,6 +475,7 @@ void thole_close(struct thole *client)
         while (client->requests != NULL) {
             thole_request_close(client->requests);
         }
+        thole_repeats_end(client);
         thole_readers_fini(client);
         wakeup_close(&client->wakeup);
         if (client->owns_nic) {

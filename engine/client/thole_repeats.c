@@ -1,7 +1,7 @@
 /* thole_repeats.c: the public library compares repeated records with the log.
  *
  * The writer holds their outcomes, a reader of the library's own provides the log, and
- * repeat_search.h finds each record in it. Only the writer's queue and that reader take memory.
+ * repeat_search.h finds each record in it. No memory grows with the number of records.
  * Invariant: the reader waits for the nodes only while a repeated record waits for the reader.
  */
 #include "engine/client/thole_reader.h"
@@ -30,6 +30,12 @@ const struct repeat_tally *thole_repeat_tally(const struct thole *client)
     return &client->repeats.tally;
 }
 
+/* It is mapped for the first read of a comparison. */
+struct repeats_memory {
+    struct mem mem; /* It contains this struct. */
+    struct repeat_index index;
+};
+
 /* ---- Findings ---- */
 
 void thole_explain_difference(const struct repeat_difference *difference,
@@ -43,10 +49,8 @@ void thole_explain_difference(const struct repeat_difference *difference,
                        difference->offset);
         return;
     }
-    const char *why = !difference->is_recovered ? "that record was refused for its condition"
-                      : difference->may_be_trimmed
-                          ? "that recovered record is trimmed, or has other bytes"
-                          : "that recovered record has other bytes";
+    const char *why = difference->is_recovered ? "that recovered record has other bytes"
+                                               : "that record was refused for its condition";
     (void)snprintf(text, REPEAT_DIFFERENCE_BYTES,
                    "has the number %" PRIu64 ", which was used before, but %s",
                    difference->sequence, why);
@@ -66,37 +70,28 @@ static void refuse(struct thole *client, const struct repeat_difference *differe
     writer_refuse_repeat(client->writer, difference->offset, thole_receive_outcome, client);
 }
 
-static bool stops_at(const struct thole_repeats_check *check, const struct repeat_result *result)
-{
-    const bool differs = result->finding == REPEAT_DIFFERENT ||
-                         (result->finding == REPEAT_NOT_FOUND && check->locates);
-    return differs && (check->setting == THOLE_REPEATS_CHECK ||
-                       (check->setting == THOLE_REPEATS_CHECK_RECOVERED && result->is_recovered));
-}
-
 static void
 judge(struct thole *client, const struct writer_repeat *repeat, const struct repeat_result *result)
 {
+    const enum thole_repeats setting = client->repeats.setting;
     struct repeat_tally *tally = &client->repeats.tally;
-    const struct repeat_difference difference = {
-        .sequence = repeat->sequence,
-        .offset = result->offset,
-        .is_recovered = result->is_recovered,
-        .may_be_trimmed = result->finding == REPEAT_NOT_FOUND,
-    };
     if (result->finding == REPEAT_NOT_RECOVERED) {
         writer_release_repeats(client->writer);
         return;
     }
-    if (stops_at(&client->repeats, result)) {
-        tally->difference = difference;
-        refuse(client, &difference);
-        return;
-    }
-    const bool is_committed = repeat->offset != UINT64_MAX || repeat->expected_offset == UINT64_MAX;
     if (result->finding == REPEAT_DIFFERENT) {
-        tally->difference = tally->different_count++ == 0 ? difference : tally->difference;
-    } else if (result->finding != REPEAT_EQUAL && is_committed && tally->uncompared_count++ == 0) {
+        const struct repeat_difference difference = {repeat->sequence, result->offset,
+                                                     result->is_recovered};
+        const bool stops = setting == THOLE_REPEATS_CHECK ||
+                           (setting == THOLE_REPEATS_CHECK_RECOVERED && result->is_recovered);
+        tally->difference = tally->different_count++ == 0 || stops ? difference : tally->difference;
+        if (stops) {
+            refuse(client, &difference);
+            return;
+        }
+    }
+    const bool is_committed = repeat->offset != UINT64_MAX || !repeat->has_condition;
+    if (result->finding == REPEAT_UNCOMPARED && is_committed && tally->uncompared_count++ == 0) {
         tally->uncompared_sequence = repeat->sequence;
     }
     writer_pass_repeat(client->writer, result->offset);
@@ -125,16 +120,15 @@ static void update_excerpt(struct thole_repeats_check *check)
     }
 }
 
-/* How many records a read from `offset` may need; 0: any number. */
-static uint64_t
-count_to_read(const struct thole *client, const struct writer_repeat *repeat, uint64_t offset)
+/* How many records the next read may need; 0: any number. */
+static uint64_t count_to_read(const struct thole *client, const struct writer_repeat *repeat)
 {
     const struct repeat_search *search = &client->repeats.search;
     if (search->only_recovered && !search->has_recovered) {
         return 1; /* It shows whether there is anything to compare. */
     }
-    const bool is_direct = offset == repeat->offset || offset == repeat->expected_offset;
-    return is_direct ? writer_first_sequence(client->writer) - repeat->sequence : 0;
+    return repeat->offset != UINT64_MAX ? writer_first_sequence(client->writer) - repeat->sequence
+                                        : 0;
 }
 
 /* Whether the user relies on the comparison. Only a recovery gives a session an id in the first
@@ -155,16 +149,44 @@ static void fail(struct thole *client, const struct writer_repeat *repeat, const
     writer_give_up_repeats(client->writer, thole_receive_outcome, client);
 }
 
+static int map_index(struct thole *client)
+{
+    struct thole_repeats_check *check = &client->repeats;
+    struct mem mem;
+    if (check->search.index != NULL) {
+        return 0;
+    }
+    if (mem_open_untouched(&mem, sizeof *check->memory) != 0) {
+        return thole_fail(client, -ENOMEM, "there is no memory for the search");
+    }
+    check->memory = mem_alloc(&mem, "search for repeats", 1, sizeof *check->memory, 64);
+    check->memory->mem = mem;
+    check->search.index = &check->memory->index;
+    return 0;
+}
+
+void thole_repeats_end(struct thole *client)
+{
+    struct thole_repeats_check *check = &client->repeats;
+    close_reader(check);
+    if (check->memory != NULL) {
+        struct mem mem = check->memory->mem;
+        mem_close(&mem);
+    }
+    check->memory = NULL;
+    check->is_active = false;
+}
+
 static void open_reader(struct thole *client, const struct writer_repeat *repeat, uint64_t offset)
 {
     struct thole_repeats_check *check = &client->repeats;
     const struct thole_range range = {.size = sizeof range,
                                       .from = offset,
-                                      .count = count_to_read(client, repeat, offset),
+                                      .count = count_to_read(client, repeat),
                                       .linearizable = true,
                                       .large = true};
     close_reader(check);
-    if (thole_reader_open(client, &range, &check->reader) != 0) {
+    if (map_index(client) != 0 || thole_reader_open(client, &range, &check->reader) != 0) {
         fail(client, repeat, &client->fault);
         return;
     }
@@ -244,8 +266,7 @@ uint32_t thole_repeats_step(struct thole *client)
     }
     const uint32_t work = has_repeat ? compare(client) : 0;
     if (!writer_holds_repeats(client->writer)) {
-        close_reader(check);
-        check->is_active = false;
+        thole_repeats_end(client);
     }
     return work + (has_repeat && !writer_has_repeat(client->writer));
 }

@@ -1,7 +1,16 @@
 /* repeat_search.c: see repeat_search.h. */
 #include "engine/client/reader/repeat_search.h"
 
+#include "engine/base/crc.h"
+
 #include <string.h>
+
+/* After this many recovered records in a row, the repeats have left the trimmed ones behind. Fewer
+ * could be another writer's, like the heading of a file. */
+#define FOUND_COUNT_MIN 8u
+
+/* Each miss costs a pass over the recovered records, so the search gives up after this many. */
+#define MISSED_COUNT_MAX 4u
 
 static const struct repeat_result uncompared = {REPEAT_UNCOMPARED, false, THOLE_NO_OFFSET};
 static const struct repeat_result not_recovered = {REPEAT_NOT_RECOVERED, false, THOLE_NO_OFFSET};
@@ -58,72 +67,136 @@ static struct repeat_result find_at_offset(struct repeat_search *search,
                                                                  : compare(search, repeat, item);
 }
 
-/* A recovered record with a condition is at its expected offset, or else was refused. All records
- * of a batch must get the same answer. */
-static struct repeat_result find_at_expected(const struct repeat_search *search,
-                                             const struct writer_repeat *repeat,
-                                             const struct log_excerpt *log)
+/* The slot for these bytes, which is free if the index lacks them. */
+static struct repeat_index_slot *slot_of(const struct repeat_search *search, uint32_t crc)
 {
-    const uint64_t offset = repeat->expected_offset;
-    const struct thole_item *item = item_at(log, offset);
-    if (!repeat->begins_batch && !search->found_previous) {
-        return uncompared;
+    struct repeat_index_slot *slots = search->index->slots;
+    uint32_t at = crc % (2 * REPEAT_INDEX_RECORDS);
+    while (slots[at].place != 0 && slots[at].crc != crc) {
+        at = (at + 1) % (2 * REPEAT_INDEX_RECORDS);
     }
-    if (item == NULL && offset < log->end) {
-        return offset < log->start ? uncompared : needs(offset);
+    return &slots[at];
+}
+
+static void add_to_index(struct repeat_search *search, const struct thole_item *item)
+{
+    if (search->trimmed_end != 0 && search->indexed_count < REPEAT_INDEX_RECORDS &&
+        item->offset == search->trimmed_end + search->indexed_count) {
+        const uint32_t crc = crc32c(0, item->data, item->bytes);
+        struct repeat_index_slot *slot = slot_of(search, crc);
+        search->indexed_count++;
+        *slot = slot->place != 0 ? *slot : (struct repeat_index_slot){crc, search->indexed_count};
     }
-    if (item != NULL && is_recovered(search, item) && is_equal(repeat, item)) {
-        return compare(search, repeat, item);
+}
+
+/* Where the index has a record like this one, or THOLE_NO_OFFSET. */
+static uint64_t indexed_offset(const struct repeat_search *search,
+                               const struct writer_repeat *repeat)
+{
+    const uint32_t crc = crc32c(0, repeat->record.payload, repeat->record.bytes);
+    const uint32_t place = slot_of(search, crc)->place;
+    return place != 0 ? search->trimmed_end + place - 1 : THOLE_NO_OFFSET;
+}
+
+/* A record with the number n has at least the offset n - 1, unless conditions have failed. */
+static bool may_be_trimmed(const struct repeat_search *search, const struct writer_repeat *repeat)
+{
+    return search->trimmed_end != 0 &&
+           (search->has_condition || repeat->sequence <= search->trimmed_end);
+}
+
+static void skip_trimmed(struct repeat_search *search, uint64_t start)
+{
+    if (search->indexed_count > 0) {
+        memset(search->index, 0, sizeof *search->index);
     }
-    return repeat->begins_batch ? uncompared : missing(true);
+    search->indexed_count = 0;
+    search->found_count = 0;
+    search->trimmed_end = start;
+    search->recovered_offset = start;
+}
+
+/* The pass has not found the record. If the log has its bytes elsewhere, the pass may have followed
+ * equal records that are not the session's. */
+static struct repeat_result miss(struct repeat_search *search, const struct writer_repeat *repeat)
+{
+    const bool differs =
+        search->trimmed_end == 0 ||
+        (indexed_offset(search, repeat) == THOLE_NO_OFFSET &&
+         (search->found_count >= FOUND_COUNT_MIN || !may_be_trimmed(search, repeat)));
+    search->missed_count = differs ? MISSED_COUNT_MAX : search->missed_count + 1;
+    search->found_count = 0;
+    search->is_lost = true;
+    return differs ? missing(true) : uncompared;
 }
 
 /* Take the next recovered record with these bytes. Another writer's record may come first, but then
- * the session's own later records are still ahead. After one miss the search gives up, because each
- * further one would cost another pass. */
-static struct repeat_result find_by_bytes(struct repeat_search *search,
-                                          const struct writer_repeat *repeat,
-                                          const struct log_excerpt *log)
+ * the session's own later records are still ahead. */
+static struct repeat_result pass_recovered(struct repeat_search *search,
+                                           const struct writer_repeat *repeat,
+                                           const struct log_excerpt *log)
 {
-    if (search->is_exhausted) {
-        return uncompared;
-    }
     while (search->recovered_offset < log->end) {
         const struct thole_item *item = item_at(log, search->recovered_offset);
         if (item == NULL && search->recovered_offset >= log->start) {
             return needs(search->recovered_offset);
         }
         if (item == NULL) {
-            search->recovered_offset = log->start;
-            search->lacks_recovered = true;
+            skip_trimmed(search, log->start);
             continue;
         }
         if (!is_recovered(search, item)) {
             break;
         }
+        add_to_index(search, item);
         search->recovered_offset++;
         if (is_equal(repeat, item)) {
+            search->found_count += search->found_count < FOUND_COUNT_MIN;
             return compare(search, repeat, item);
         }
     }
-    search->is_exhausted = true;
-    return (struct repeat_result){search->lacks_recovered ? REPEAT_NOT_FOUND : REPEAT_DIFFERENT,
-                                  true, THOLE_NO_OFFSET};
+    return miss(search, repeat);
 }
 
-/* No record of the log has the number. It is recovered, trimmed, or was refused. */
+/* After a miss the pass begins anew at a record that the index has, or that cannot be trimmed. */
+static struct repeat_result find_by_bytes(struct repeat_search *search,
+                                          const struct writer_repeat *repeat,
+                                          const struct log_excerpt *log)
+{
+    if (!search->is_lost) {
+        return pass_recovered(search, repeat, log);
+    }
+    if (search->missed_count >= MISSED_COUNT_MAX) {
+        return uncompared;
+    }
+    const uint64_t offset = indexed_offset(search, repeat);
+    const struct thole_item *item = item_at(log, offset);
+    if (offset != THOLE_NO_OFFSET && item == NULL && offset >= log->start) {
+        return needs(offset);
+    }
+    if (item != NULL && is_equal(repeat, item)) {
+        search->recovered_offset = offset;
+    } else if (!may_be_trimmed(search, repeat)) {
+        search->recovered_offset = search->trimmed_end;
+    } else {
+        return uncompared;
+    }
+    search->is_lost = false;
+    return pass_recovered(search, repeat, log);
+}
+
+/* No record of the log has the number. It is recovered, trimmed, or was refused. Equal bytes would
+ * not show that a condition has held, because two writers may have competed with the same ones. */
 static struct repeat_result find_unnumbered(struct repeat_search *search,
                                             const struct writer_repeat *repeat,
                                             const struct log_excerpt *log)
 {
-    const bool has_condition = repeat->expected_offset != UINT64_MAX;
     if (search->has_recovered && !search->has_numbered) {
-        return has_condition ? find_at_expected(search, repeat, log)
-                             : find_by_bytes(search, repeat, log);
+        return repeat->has_condition ? uncompared : find_by_bytes(search, repeat, log);
     }
-    return search->only_recovered                    ? not_recovered
-           : has_condition || search->lacks_numbered ? uncompared
-                                                     : missing(false);
+    return search->only_recovered                            ? not_recovered
+           : repeat->has_condition || search->lacks_numbered ? uncompared
+                                                             : missing(false);
 }
 
 /* The session has forgotten the offset. The number decides before the bytes do, because a recovered
@@ -168,11 +241,7 @@ struct repeat_result repeat_search_step(struct repeat_search *search,
                                         const struct writer_repeat *repeat,
                                         const struct log_excerpt *log)
 {
-    const struct repeat_result result = repeat->offset != UINT64_MAX
-                                            ? find_at_offset(search, repeat, log)
-                                            : find_by_number(search, repeat, log);
-    if (result.finding != REPEAT_NEEDS_RECORD) {
-        search->found_previous = result.offset != THOLE_NO_OFFSET;
-    }
-    return result;
+    search->has_condition |= repeat->has_condition;
+    return repeat->offset != UINT64_MAX ? find_at_offset(search, repeat, log)
+                                        : find_by_number(search, repeat, log);
 }

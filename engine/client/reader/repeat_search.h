@@ -3,10 +3,11 @@
  * A session remembers the offsets of only its newest records. The search finds an older one by its
  * session and number. A *recovered* record has neither, because a recovery or a restore has written
  * it. Such records are the first ones of the log, and the search finds them by their bytes, in
- * order. The repeats come in the order of their numbers, so all of them together need at most one
+ * order. The repeats come in the order of their numbers, so all of them together usually need one
  * pass over the log for the numbers, and one over the recovered records.
  *
- * The search reports a difference only if the log proves it.
+ * A trimmed log does not say with which number the recovered records of a session begin. So a
+ * missing one counts as trimmed until the search has found where they begin.
  *
  * Must not know how records are read, or what follows from a difference.
  */
@@ -28,7 +29,6 @@ enum repeat_finding {
     REPEAT_NEEDS_RECORD, /* Search again with an excerpt that has `offset`, or excludes it. */
     REPEAT_EQUAL,
     REPEAT_DIFFERENT, /* Without an offset: the log has no record that can be this one. */
-    REPEAT_NOT_FOUND, /* Among recovered records of a trimmed log: it is trimmed, or differs. */
     REPEAT_UNCOMPARED,
     REPEAT_NOT_RECOVERED, /* With `only_recovered`: nor are the later ones. */
 };
@@ -39,11 +39,24 @@ struct repeat_result {
     uint64_t offset;   /* Or THOLE_NO_OFFSET. */
 };
 
-/* Set `session` and perhaps `only_recovered`, and everything else to zero. */
+/* The checksums of the first recovered records of a trimmed log, as a hash table. It shows without
+ * a further pass where the repeats reach the records that the log still has. */
+#define REPEAT_INDEX_RECORDS 65536u
+struct repeat_index {
+    struct repeat_index_slot {
+        uint32_t crc;
+        uint32_t place; /* Of the first such record, from 1; 0: the slot is free. */
+    } slots[2 * REPEAT_INDEX_RECORDS];
+};
+
+/* Set `session` and perhaps `only_recovered`, and everything else to zero. From the first excerpt
+ * with records on, `index` must point to zeroed memory. */
 struct repeat_search {
     uint64_t session;
+    struct repeat_index *index;
     bool only_recovered;
     bool has_recovered; /* The log has recovered records, and the session may be as old. */
+    bool has_condition; /* Some repeat has had one, so a number may have been used for no record. */
 
     uint64_t numbered_offset;   /* Where the pass for the numbers continues. */
     uint64_t numbered_sequence; /* Of the session's record there; 0: not known; UINT64_MAX: none. */
@@ -51,10 +64,11 @@ struct repeat_search {
     bool lacks_numbered;        /* It has skipped trimmed records since the last of these. */
 
     uint64_t recovered_offset; /* Where the pass over the recovered records continues. */
-    bool lacks_recovered;      /* It has skipped trimmed records. */
-    bool is_exhausted;         /* It has reached their end. */
-
-    bool found_previous; /* The last repeat has had a record. */
+    uint64_t trimmed_end;      /* It has skipped the trimmed records up to here; 0: none. */
+    uint32_t indexed_count;    /* The index has this many records from there on. */
+    uint32_t found_count;      /* The repeats that it has found in a row, since that skip. */
+    uint32_t missed_count;     /* How often it has reached the end of the recovered records. */
+    bool is_lost;              /* It has found no repeat since. */
 };
 
 /* Call this for each repeat of a session in turn, until its finding is not REPEAT_NEEDS_RECORD. */

@@ -123,9 +123,8 @@ void writer_set_first(struct writer *writer, uint64_t sequence);
 struct writer_repeat {
     struct client_record record; /* The payload is valid until the next writer_poll(). */
     uint64_t sequence;
-    uint64_t offset;          /* UINT64_MAX: the session has forgotten it. */
-    uint64_t expected_offset; /* UINT64_MAX: it has no condition. */
-    bool begins_batch;        /* Also true for a single record. */
+    uint64_t offset; /* UINT64_MAX: the session has forgotten it. */
+    bool has_condition;
 };
 
 /* The cluster compares only numbers. So a writer can *hold* its repeats: it reports no outcome of

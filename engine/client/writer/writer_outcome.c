@@ -63,8 +63,8 @@ static void
 settle_held(struct writer *writer, bool differs, enum wire_status status, uint64_t detail)
 {
     struct writer_queue *queue = &writer->queue;
-    if (!differs) {
-        detail = status == WIRE_OK ? WRITER_UNCOMPARED : status == WIRE_FENCED ? 0 : detail;
+    if (!differs && (status == WIRE_OK || status == WIRE_FENCED || status == WIRE_NO_SESSION)) {
+        detail = WRITER_UNCOMPARED; /* The other statuses have a detail of their own. */
     }
     for (uint64_t number = queue->head; number < queue->sent;) {
         writer_queue_split(queue, number, writer->held.batch);

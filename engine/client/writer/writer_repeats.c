@@ -78,15 +78,13 @@ bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat)
         return false;
     }
     const struct writer_span *span = writer_span_at(writer, held->span);
-    const uint64_t distance = held->number - request->first_number;
     struct record_header header;
     const uint8_t *payload = held_record(writer, &header);
     *repeat = (struct writer_repeat){
         .record = {.payload = payload, .bytes = header.bytes},
-        .sequence = request->first_sequence + distance,
+        .sequence = request->first_sequence + (held->number - request->first_number),
         .offset = span->offset_known ? span->value + (held->number - held->span) : UINT64_MAX,
-        .expected_offset = request->conditional ? request->expected_offset + distance : UINT64_MAX,
-        .begins_batch = held->number == held->batch,
+        .has_condition = request->conditional,
     };
     return true;
 }

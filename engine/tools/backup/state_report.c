@@ -9,8 +9,9 @@ static const char kept_advice[] =
     "    those that it lacks. A writer without a name appends again what it repeats.\n"
     "  - The next number of a session may have gone back. A program that only asks for that "
     "number\n"
-    "    repeats nothing, so no check notices if it skips lost records, or takes old numbers for\n"
-    "    its own. Compare `thole sessions` with what it has written before you start it.\n"
+    "    repeats nothing, so no check notices if it skips lost records. Before you start it, "
+    "compare\n"
+    "    `thole sessions` with what it has appended.\n"
     "  - All locks are free. A fencing token that only the lost nodes knew can repeat.\n";
 
 static const char lost_advice[] =

@@ -71,8 +71,9 @@ static const char *append_advice(const struct append *append, char *text)
     } else {
         (void)snprintf(text, APPEND_ADVICE_BYTES,
                        "Run it again with the same lines and --session %s --first %" PRIu64
-                       ": lines in the log are not appended twice",
-                       append->settings.session, append->first);
+                       " %s: lines in the log are not appended twice",
+                       append->settings.session, append->first,
+                       append->accepts_differences ? "--accept-differences" : "--check-repeats");
     }
     return text;
 }
@@ -191,9 +192,10 @@ static void differs_fault(const struct append *append, struct fault *fault)
     char text[REPEAT_DIFFERENCE_BYTES];
     thole_explain_difference(difference, text);
     fault_set(fault, FAULT_FAILED,
-              "line %" PRIu64 " %s. No line is appended. If the lines from line %" PRIu64
-              " on are new, append only those, with --first %" PRIu64 " or another --session. If "
-              "the stored records shall count in their place, give --accept-differences",
+              "line %" PRIu64 " %s. No line is appended. Look with `thole read` which lines from "
+              "line %" PRIu64 " on the log lacks, because it may have some under other numbers. "
+              "Append only those, with --first %" PRIu64 " or another --session. If you have "
+              "changed the lines on purpose, give --accept-differences",
               append_line_of_sequence(append, difference->sequence), text,
               append_line_of(append, append->acked + 1),
               writer_first_sequence(thole_writer(append->client)));
@@ -203,9 +205,10 @@ static void unlocated_fault(const struct append *append, struct fault *fault)
 {
     fault_set(fault, FAULT_FAILED,
               "line %" PRIu64 " cannot be appended: its number %" PRIu64
-              " was used before, and that record was trimmed or refused by --expect. Continue "
+              " was used before, and that record was trimmed or refused by --expect%s. Continue "
               "with a later --first; the numbers of lines up to %" PRIu64 " are used",
               append_line_of(append, append->acked + 1), append->first + append->acked,
+              append->expects ? ", or a recovery has lost whether its condition held" : "",
               append_line_of(append, append->unlocated_end));
 }
 

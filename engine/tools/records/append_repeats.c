@@ -8,24 +8,26 @@
 static void warn_different(const struct append *append, const struct repeat_tally *tally)
 {
     char text[REPEAT_DIFFERENCE_BYTES];
+    const bool is_one = tally->different_count == 1;
     thole_explain_difference(&tally->difference, text);
     fprintf(stderr,
-            "thole: warning: line %" PRIu64 " %s. In all, %" PRIu64 " repeated line%s, and the log "
-            "keeps the old record%s instead.%s\n",
+            "thole: warning: line %" PRIu64 " %s. In all, %" PRIu64 " repeated line%s not "
+            "appended. The lines from the number %" PRIu64 " on, if there are any, are appended as "
+            "usual.%s\n",
             append->different_line, text, tally->different_count,
-            tally->different_count == 1 ? " differs" : "s differ",
-            tally->different_count == 1 ? "" : "s",
+            is_one ? " differs, and is" : "s differ, and are",
+            writer_first_sequence(thole_writer(append->client)),
             append->accepts_differences
                 ? ""
-                : " New lines need new numbers, so give them without --first. --check-repeats "
-                  "stops at such a line");
+                : " If the differing lines are new, append only them again, without --first. With "
+                  "--check-repeats a difference stops the command");
 }
 
 static void warn_uncompared(const struct append *append, const struct repeat_tally *tally)
 {
     fprintf(stderr,
             "thole: warning: %" PRIu64 " repeated line%s not compared with the log, because %s. "
-            "The first is line %" PRIu64 ". Such a line counts as appended, whatever it has\n",
+            "The first is line %" PRIu64 ". The log may never have had these lines\n",
             tally->uncompared_count, tally->uncompared_count == 1 ? " was" : "s were",
             append->accepts_differences
                 ? "the log is trimmed, or a recovered line before them differs"

@@ -1,7 +1,9 @@
 """The command and the Python package compare repeats with the log, also after a recovery."""
 import asyncio
 import json
+import re
 import shutil
+from pathlib import Path
 
 import harness
 from harness import keys, thole
@@ -216,26 +218,27 @@ class Recovered(Repeats):
             self.assertEqual([stored[offset] for offset in found], lines)
         self.assertEqual(len(stored), 8000)
 
-    def test_a_line_that_a_trimmed_recovered_log_lacks_stops_the_command(self):
+    def test_a_trimmed_log_is_compared_from_the_first_record_that_it_still_has(self):
         old = self.one_node()
-        self.repeat(old, ["trimmed"])
+        lines = numbered("order", 1020)
+        self.repeat(old, lines[:20])
         self.trim(old)
-        lines = numbered("order", RUNS)
-        offsets = self.interleave(old, {"orders": lines, "b": numbered("b", RUNS)})["orders"]
+        offsets = self.interleave(old, {"orders": lines[20:], "b": numbered("b", RUNS)})["orders"]
         new = self.recovered(old)
-        self.assertEqual(self.repeat(new, lines, CHECK, first=2), offsets)
         before = self.stored(new)
-        self.repeat(new, [*changed(lines, 2), "new"], first=2, code=1,
-                    says=["line 2 ", "trimmed, or has other bytes"])
+        self.assertEqual(self.repeat(new, lines, CHECK, says=["20 repeated lines", "trimmed"]),
+                         [None] * 20 + offsets)
+        self.repeat(new, [*changed(lines, 30), "new"], CHECK, code=1, says=["line 30 "])
+        self.repeat(new, numbered("tuesday", 100), CHECK, code=1, says=["has other bytes"])
         self.assertEqual(self.stored(new), before)
 
-    def test_forgotten_conditions_are_found_at_their_offsets(self):
+    def test_equal_bytes_do_not_make_a_refused_condition_hold(self):
         old = self.one_node()
-        self.repeat(old, "ab", "--expect", "0")
+        self.repeat(old, ["claim"], "--expect", "0", name="winner")
+        self.repeat(old, ["claim"], "--expect", "0", code=1, says=["refused"])
         self.interleave(old, {"other": numbered("other", RUNS), "orders": numbered("order", RUNS)})
-        new = self.recovered(old)
-        self.assertEqual(self.repeat(new, "ab", "--expect", "0"), [0, 1])
-        self.assertEqual(self.repeat(new, "aX", "--expect", "0", code=1, says=["line 2 "]), [0])
+        self.assertEqual(self.repeat(self.recovered(old), ["claim"], "--expect", "0", CHECK, code=1,
+                                     says=["--expect"]), [])
 
 
 @harness.part("faults")
@@ -323,6 +326,15 @@ class Python(Repeats):
             with library.Client(made.path, session="orders", repeats="check") as log:
                 log.set_first(1)
                 log.append(b"X")
+
+
+class Manual(harness.Case):
+    def test_every_command_that_repeats_lines_asks_for_the_check(self):
+        pages = [*Path(harness.REPOSITORY, "docs").rglob("*.md")]
+        commands = [(page.name, found) for page in pages if page.name != "changelog.md"
+                    for found in re.findall(r"append [^`\n|]*--first [^`\n]*", page.read_text())]
+        self.assertGreater(len(commands), 4)
+        self.assertEqual([one for one in commands if CHECK not in one[1]], [])
 
 
 if __name__ == "__main__":

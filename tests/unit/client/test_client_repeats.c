@@ -3,6 +3,7 @@
 #define _DEFAULT_SOURCE /* clockid_t */
 #include "engine/base/time/units.h"
 #include "engine/client/thole_internal.h"
+#include "engine/client/writer/writer_internal.h"
 #include "engine/wire/layout.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
@@ -230,6 +231,22 @@ static void record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout(vo
     assert_int_equal(expect(3, THOLE_COMMITTED).offset, RECORD_COUNT - 2);
 }
 
+static void fenced_writer_says_which_records_it_has_not_compared(void **state)
+{
+    (void)state;
+    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    assert_int_equal(thole_connect(client, -1), 0);
+    append(1, 2, 1);
+    paused_until_ns = UINT64_MAX;
+    while (!writer_has_repeat(client->writer)) {
+        assert_int_equal(thole_poll(client, 0), 0);
+    }
+    writer_stop(client->writer, WRITER_FENCED, WIRE_FENCED, RECORD_COUNT + 1);
+    const struct thole_completion unknown = expect(1, THOLE_UNKNOWN);
+    assert_int_equal(unknown.reason, THOLE_FENCED);
+    assert_int_equal(unknown.detail, THOLE_UNCOMPARED);
+}
+
 static void slow_comparison_outlasts_the_time_limit_of_its_records(void **state)
 {
     (void)state;
@@ -277,6 +294,7 @@ int main(void)
         REPEATS_TEST(program_that_has_not_asked_reads_at_most_one_record),
         REPEATS_TEST(comparison_causes_no_event_without_an_outcome),
         REPEATS_TEST(record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout),
+        REPEATS_TEST(fenced_writer_says_which_records_it_has_not_compared),
         REPEATS_TEST(slow_comparison_outlasts_the_time_limit_of_its_records),
         REPEATS_TEST(batch_of_used_and_new_numbers_waits_for_the_comparison_before_it),
         REPEATS_TEST(refused_number_keeps_its_outcome_among_compared_ones),

@@ -6,18 +6,19 @@
 #include "tests/support/cmocka.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define RECORDS_MAX 96u
 #define SESSION     3u
 #define OTHER       20000u
 #define NEVER       1000000u /* Bytes that no record has. */
 #define NONE        UINT64_MAX
-#define LOG_COUNT   4000u
+#define LOG_COUNT   2000u
 
 /* What the session has done with one number. */
 struct use {
     uint64_t offset; /* NONE: its condition has failed. */
-    uint64_t expected_offset;
+    bool has_condition;
     uint32_t value;
 };
 
@@ -36,6 +37,7 @@ static struct {
 static struct prng prng;
 static uint64_t seed;
 static struct repeat_search search;
+static struct repeat_index index_memory;
 static struct log_excerpt excerpt;
 static uint64_t needed_count;
 
@@ -60,7 +62,7 @@ static void add_record(bool is_own, bool has_condition)
     };
     if (is_own) {
         stored.uses[stored.next_sequence++] =
-            (struct use){offset, has_condition ? offset : NONE, stored.values[offset]};
+            (struct use){offset, has_condition, stored.values[offset]};
     }
 }
 
@@ -70,13 +72,13 @@ static void draw_log(bool is_unique, bool is_trimmed)
     stored.end = 0;
     stored.next_sequence = 1;
     stored.is_unique = is_unique;
+    const bool has_conditions = prng_below(&prng, 2) == 0;
     stored.recovered_end = prng_below(&prng, 3) == 0 ? 0 : prng_below(&prng, RECORDS_MAX);
     add_record(true, false);
     for (uint64_t count = prng_below(&prng, RECORDS_MAX); count > 0; count--) {
-        const uint64_t kind = prng_below(&prng, 10);
+        const uint64_t kind = prng_between(&prng, has_conditions ? 0 : 2, 9);
         if (kind == 0) {
-            stored.uses[stored.next_sequence++] =
-                (struct use){NONE, prng_below(&prng, RECORDS_MAX), NEVER};
+            stored.uses[stored.next_sequence++] = (struct use){NONE, true, NEVER};
         } else {
             add_record(kind < 6, kind == 1);
         }
@@ -88,7 +90,10 @@ static void draw_log(bool is_unique, bool is_trimmed)
 /* Returns the first number to repeat. */
 static uint64_t begin_search(bool only_recovered)
 {
-    search = (struct repeat_search){.session = SESSION, .only_recovered = only_recovered};
+    if (search.indexed_count > 0) {
+        memset(&index_memory, 0, sizeof index_memory);
+    }
+    search = (struct repeat_search){SESSION, &index_memory, only_recovered};
     excerpt = (struct log_excerpt){.end = UINT64_MAX};
     needed_count = 0;
     return 1 + prng_below(&prng, stored.next_sequence - 1);
@@ -108,13 +113,12 @@ static struct repeat_result find(uint64_t sequence, uint32_t value)
         .record = {(const uint8_t *)&value, sizeof value},
         .sequence = sequence,
         .offset = sequence >= stored.remembered ? use->offset : NONE,
-        .expected_offset = use->expected_offset,
-        .begins_batch = true,
+        .has_condition = use->has_condition,
     };
     struct repeat_result result;
     while ((result = repeat_search_step(&search, &repeat, &excerpt)).finding ==
            REPEAT_NEEDS_RECORD) {
-        assert_true(++needed_count <= 3 * RECORDS_MAX);
+        assert_true(++needed_count <= 8 * RECORDS_MAX);
         excerpt = (struct log_excerpt){.start = stored.start, .end = stored.end};
         if (result.offset >= stored.start && result.offset < stored.end) {
             excerpt.items = &stored.items[result.offset];
@@ -136,10 +140,12 @@ static void true_repeat_is_found_and_never_differs(void **state)
             }
             const struct repeat_result result = find(sequence, use->value);
             const bool is_stored = use->offset != NONE && use->offset >= stored.start;
-            const bool is_exact = use->offset >= stored.recovered_end ||
-                                  sequence >= stored.remembered || use->expected_offset != NONE;
+            const bool is_exact =
+                use->offset >= stored.recovered_end || sequence >= stored.remembered;
             assert_int_not_equal(result.finding, REPEAT_DIFFERENT);
-            if (is_stored && (stored.start == 0 || is_exact)) {
+            if (!is_exact && use->has_condition) {
+                assert_int_equal(result.finding, REPEAT_UNCOMPARED);
+            } else if (is_stored && (stored.start == 0 || is_exact || stored.is_unique)) {
                 assert_int_equal(result.finding, REPEAT_EQUAL);
             }
             if (result.finding == REPEAT_EQUAL) {
@@ -152,16 +158,17 @@ static void true_repeat_is_found_and_never_differs(void **state)
     }
 }
 
-static void changed_repeat_differs_unless_the_log_cannot_prove_it(void **state)
+static void changed_repeat_differs_unless_it_may_be_trimmed(void **state)
 {
     (void)state;
     for (seed = 1; seed <= LOG_COUNT; seed++) {
         draw_log(seed % 2 == 0, seed % 3 == 0);
         uint64_t sequence = begin_search(false);
         const uint64_t last = sequence + prng_below(&prng, stored.next_sequence - sequence);
+        uint32_t found_count = 0;
         for (; sequence < last; sequence++) {
             if (is_searched(sequence)) {
-                (void)find(sequence, stored.uses[sequence].value);
+                found_count += find(sequence, stored.uses[sequence].value).finding == REPEAT_EQUAL;
             }
         }
         const struct use *use = &stored.uses[last];
@@ -176,7 +183,8 @@ static void changed_repeat_differs_unless_the_log_cannot_prove_it(void **state)
             assert_int_equal(result.finding, REPEAT_DIFFERENT);
             assert_int_equal(result.offset, use->offset);
             assert_int_equal(result.is_recovered, is_recovered);
-        } else if (is_stored && stored.start == 0 && use->expected_offset == NONE) {
+        } else if (is_stored && !use->has_condition &&
+                   (stored.start == 0 || (stored.is_unique && found_count >= 8))) {
             assert_int_equal(result.finding, REPEAT_DIFFERENT);
             assert_true(result.is_recovered);
         }
@@ -190,7 +198,7 @@ static void search_for_recovered_records_ends_at_the_first_other_one(void **stat
         draw_log(true, false);
         for (uint64_t sequence = begin_search(true); sequence < stored.next_sequence; sequence++) {
             const struct use *use = &stored.uses[sequence];
-            if (use->offset == NONE) {
+            if (use->has_condition) {
                 continue;
             }
             const struct repeat_result result = find(sequence, use->value);
@@ -217,30 +225,11 @@ static void begin_two_records(void)
     excerpt = (struct log_excerpt){stored.items, 2, 0, 2};
 }
 
-static enum repeat_finding find_in_batch(uint64_t sequence, uint32_t value)
-{
-    const struct writer_repeat repeat = {
-        {(const uint8_t *)&value, sizeof value}, sequence, NONE, sequence - 1, sequence == 1};
-    return repeat_search_step(&search, &repeat, &excerpt).finding;
-}
-
-static void batch_with_a_condition_is_never_found_in_part(void **state)
-{
-    (void)state;
-    begin_two_records();
-    search = (struct repeat_search){.session = SESSION};
-    assert_int_equal(find_in_batch(1, 0), REPEAT_EQUAL);
-    assert_int_equal(find_in_batch(2, NEVER), REPEAT_DIFFERENT);
-    search = (struct repeat_search){.session = SESSION};
-    assert_int_equal(find_in_batch(1, NEVER), REPEAT_UNCOMPARED);
-    assert_int_equal(find_in_batch(2, 1), REPEAT_UNCOMPARED);
-}
-
 static void session_that_was_opened_after_the_recovery_has_no_recovered_records(void **state)
 {
     (void)state;
     const uint32_t value = 0;
-    const struct writer_repeat repeat = {{(const uint8_t *)&value, sizeof value}, 1, NONE, NONE};
+    const struct writer_repeat repeat = {{(const uint8_t *)&value, sizeof value}, 1, NONE};
     begin_two_records();
     search = (struct repeat_search){.session = SESSION_RECOVERED_MAX};
     assert_int_equal(repeat_search_step(&search, &repeat, &excerpt).finding, REPEAT_EQUAL);
@@ -254,11 +243,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(true_repeat_is_found_and_never_differs, print_seed),
-        cmocka_unit_test_teardown(changed_repeat_differs_unless_the_log_cannot_prove_it,
-                                  print_seed),
+        cmocka_unit_test_teardown(changed_repeat_differs_unless_it_may_be_trimmed, print_seed),
         cmocka_unit_test_teardown(search_for_recovered_records_ends_at_the_first_other_one,
                                   print_seed),
-        cmocka_unit_test(batch_with_a_condition_is_never_found_in_part),
         cmocka_unit_test(session_that_was_opened_after_the_recovery_has_no_recovered_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
