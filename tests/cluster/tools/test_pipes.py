@@ -126,7 +126,7 @@ class Rsyslog(Pipe):
 
 
 class PostgreSQL(Pipe):
-    """Rows go from the database `shop` to the log, and records from there to the database `copy`."""
+    """Rows go from the database `shop` to the log, and from there to the database `copy`."""
 
     ROUNDS = 18
 
