@@ -168,10 +168,14 @@ static ssize_t write_labelled(void *cookie, const char *text, size_t bytes)
     for (size_t at = 0; at < bytes;) {
         const char *newline = memchr(text + at, '\n', bytes - at);
         size_t line_bytes = newline != NULL ? (size_t)(newline - text) + 1 - at : bytes - at;
+        size_t written = 0;
         if (stream->has_label && !stream->is_in_line) {
-            fprintf(stream->plain, "group %u:%s", groups.current, text[at] == '\n' ? "" : " ");
+            /* One write, because the processes of several groups may share the stream. */
+            written = strnlen(text + at, line_bytes);
+            fprintf(stream->plain, "group %u:%s%.*s", groups.current, text[at] == '\n' ? "" : " ",
+                    (int)written, text + at);
         }
-        (void)fwrite(text + at, 1, line_bytes, stream->plain);
+        (void)fwrite(text + at + written, 1, line_bytes - written, stream->plain);
         stream->is_in_line = newline == NULL;
         at += line_bytes;
     }
@@ -179,11 +183,11 @@ static ssize_t write_labelled(void *cookie, const char *text, size_t bytes)
     return (ssize_t)bytes;
 }
 
-static FILE *open_labelled(struct labelled_stream *stream, int buffering)
+static FILE *open_labelled(struct labelled_stream *stream)
 {
     FILE *file = fopencookie(stream, "w", (cookie_io_functions_t){.write = write_labelled});
     ASSERT(file != NULL);
-    (void)setvbuf(file, NULL, buffering, 0);
+    (void)setvbuf(file, NULL, _IOLBF, 0);
     return file;
 }
 
@@ -191,8 +195,8 @@ static int run_labelled(const struct groups_job *job)
 {
     struct labelled_stream output = {stdout, !job->json};
     struct labelled_stream errors = {stderr, true};
-    stdout = open_labelled(&output, _IOLBF);
-    stderr = open_labelled(&errors, _IONBF);
+    stdout = open_labelled(&output);
+    stderr = open_labelled(&errors);
     output_label_group(groups.current);
     int code = job->run(job->context);
     output_label_group(UINT32_MAX);
