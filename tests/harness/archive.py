@@ -2,16 +2,28 @@
 import json
 import os
 import pathlib
+import re
 import struct
 
-from harness import cluster, crc32c, thole, wait_for
+from harness import REPOSITORY, cluster, crc32c, thole, wait_for
 
+UPLOAD = 'test ! -e down && echo "$1" >>uploaded'
 RETENTION = {"size": "16MiB", "storage": "retention = 2MiB\n"}
 
 
 def lines(count, label="record"):
     """A thousand of these fill a segment."""
     return [f"{label} {number} ".encode().ljust(1000, b"x") for number in range(count)]
+
+
+def service_flags() -> list[str]:
+    """What the shipped service gives the archiver besides its folder and its interval."""
+    unit = pathlib.Path(REPOSITORY, "engine", "package", "archive.service.in").read_text("ascii")
+    return re.findall(r"(?m)^ExecStart=.*--every \S+([^$\n]*)", unit)[0].split()
+
+
+def time_text(time_ns: int) -> str:
+    return f"@{time_ns // 10**9}.{time_ns % 10**9:09}"
 
 
 def pieces(folder):
@@ -22,6 +34,14 @@ def extent(piece):
     """The first offset of a backup, and the one after its last record."""
     with open(piece, "rb") as file:
         return struct.unpack("<QQ", file.read(40)[24:])
+
+
+def shorten_names(folder: str) -> None:
+    """Leave the folder as version 0.8.0 would have written it."""
+    for piece in pieces(folder):
+        piece.rename(piece.with_name(re.sub(r"\.\d{20}-\w+-\w+", "", piece.name)))
+    for hidden in pathlib.Path(folder).glob(".progress.*"):
+        hidden.unlink()
 
 
 def backup_bytes(first, records, cluster_id=1):
@@ -62,6 +82,10 @@ class Case(cluster.Light):
     def said(self):
         return pathlib.Path(self.path("said")).read_text(encoding="utf-8")
 
+    def uploaded(self):
+        """The pieces for which the command UPLOAD has succeeded."""
+        return pathlib.Path(self.path("uploaded")).read_text(encoding="utf-8").splitlines()
+
     def read(self, *flags, code=0, says=(), sources=None):
         """The lines that `thole archive read` prints."""
         done = thole("archive", "read", *(sources or [self.archive]), *map(str, flags),
@@ -95,6 +119,9 @@ class Case(cluster.Light):
             made.append(all_lines[first:first + 1000])
             self.write(made, *flags)
         return all_lines
+
+    def warnings(self, log: cluster.Cluster) -> set[str]:
+        return set(re.findall(r'"(archive_\w+|reader_passed)"', json.dumps(log.wait_healthy())))
 
     def reformat(self, made):
         made.stop()

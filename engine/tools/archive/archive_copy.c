@@ -50,7 +50,7 @@ static int read_end(const struct archive_folder *folder,
     struct archive_end found = {piece, file.header.cluster, file.header.end_offset,
                                 piece.first_offset};
     while (backup_next(&file, fault) == 1) {
-        const struct thole_item record = archive_item(&file);
+        const struct thole_item record = record_of_backup(&file);
         if (file.next_offset == found.offset) {
             found.last = record_mark_of(&record);
         } else if (!record.continues) {
@@ -270,7 +270,8 @@ int archive_copy_piece(struct archive_copy *copy,
     piece = (struct piece_writer){
         .copy = copy,
         .before = end,
-        .after = {{first, archive_day(clock_wall_ns()), true, is_quiet},
+        .after = {{first, .day = archive_day(clock_wall_ns()), .exists = true,
+                   .is_quiet = is_quiet, .is_short = true},
                   thole_config(reader->client)->cluster,
                   first,
                   first},

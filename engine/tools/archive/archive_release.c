@@ -124,7 +124,7 @@ static int release_next(struct archive_release *release, struct fault *fault)
     char path[PATH_MAX];
     if (!release->pending.exists) {
         struct archive_piece next = release->passed;
-        folder->is_complete = false; /* Pieces were added since it was listed. */
+        archive_folder_forget(folder); /* Pieces were added since it was listed. */
         int result = archive_folder_next(folder, &next, fault);
         if (result < 0) {
             return result;

@@ -5,11 +5,13 @@
 #include "engine/base/text/date.h"
 #include "engine/client/protocol/client.h"
 #include "engine/tools/backup/backup_output.h"
+#include "engine/tools/common/archive_link.h"
 #include "engine/tools/common/archive_reader.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/records/record_print.h"
+#include "engine/tools/records/record_reader.h"
 
 #include <inttypes.h>
 
@@ -17,6 +19,7 @@ struct archive_read {
     struct backup_flags flags; /* Without a path it prints. */
     struct option_words sources;
     struct archive_reader reader;
+    bool prints_fingerprints;
     uint64_t count;
     uint64_t seen_count;
     uint32_t group_count;
@@ -50,6 +53,8 @@ static const struct option_row read_options[] = {
      OPTION_SWITCH(struct archive_read, flags.replace), .needs = "output"},
     {"json", NULL, "Print one JSON object a line; with --output, a summary",
      OPTION_SWITCH(struct archive_read, flags.json), .letter = 'j'},
+    {"fingerprints", NULL, "Like --json, with the fingerprint of each record",
+     OPTION_SWITCH(struct archive_read, prints_fingerprints)},
     {0},
 };
 
@@ -59,6 +64,10 @@ static int check_flags(void *arguments, struct fault *fault)
     const struct archive_reader *reader = &command->reader;
     if (reader->from > reader->before) {
         return option_refuse(fault, "--from is higher than --before");
+    }
+    if (command->flags.path != NULL && command->prints_fingerprints) {
+        return option_refuse(fault,
+                             "--fingerprints prints records, and --output does not: give only one");
     }
     if (command->flags.path != NULL && backup_check_flags(&command->flags, fault) != 0) {
         return fault_errno(fault);
@@ -86,6 +95,7 @@ static int read_range(struct archive_read *command, struct fault *fault)
                 "sources from the oldest to the newest, and all of one group\n",
                 reader->unused);
     }
+    archive_warn_packed(reader);
     uint64_t needed = reader->before != UINT64_MAX ? reader->before : reader->from;
     if (!reader->is_done && reader->next_offset < needed) {
         return fault_set(fault, FAULT_FAILED,
@@ -99,6 +109,13 @@ static int read_range(struct archive_read *command, struct fault *fault)
                 "thole: the period of --since may be incomplete: the records before offset %" PRIu64
                 " are missing\n",
                 reader->first_offset);
+    }
+    if (!reader->is_done && reader->until_ns != 0) {
+        fprintf(
+            stderr,
+            "thole: the records end before --until, so later ones of the period may be missing\n");
+    } else if (!reader->is_done && reader->since_ns != 0 && command->seen_count == 0) {
+        fprintf(stderr, "thole: the records end before --since\n");
     }
     return 0;
 }
@@ -117,7 +134,10 @@ static bool print_record(void *context, const struct thole_item *record)
 static int print_records(struct archive_read *command)
 {
     struct fault fault = {0};
-    record_print_begin(command->flags.json);
+    record_print_begin(command->flags.json || command->prints_fingerprints);
+    if (command->prints_fingerprints) {
+        record_print_fingerprints();
+    }
     command->reader.on_record = print_record;
     (void)read_range(command, &fault);
     return record_print_flush(&fault) != 0 ? command_fail(&fault) : 0;
@@ -151,6 +171,36 @@ static bool measure_record(void *context, const struct thole_item *record)
     return command->seen_count < command->count;
 }
 
+static bool note_last_batch(void *context, const struct thole_item *record)
+{
+    struct archive_read *command = context;
+    command->header.first_offset = command->reader.batch_offset;
+    command->last_time_ns = record->time_ns;
+    describe_source(command);
+    return false;
+}
+
+/* An empty cut gets the batch before it, unless that is missing. The restored log then shares a
+ * record with the sources, which proves that it continues them. */
+static void add_last_batch(struct archive_read *command)
+{
+    struct archive_reader *reader = &command->reader;
+    uint64_t end = command->header.end_offset;
+    struct fault ignored = {0}; /* The range does not need that batch. */
+    describe_source(command);
+    if (end == 0) {
+        return;
+    }
+    *reader = (struct archive_reader){
+        reader->sources, reader->source_count,         reader->group,     .from = end - 1,
+        .before = end,   .on_record = note_last_batch, .context = command};
+    if (archive_read(reader, &ignored) != 0 || command->header.first_offset == end) {
+        fprintf(stderr,
+                "thole: the batch before offset %" PRIu64 " is missing, so the backup is empty\n",
+                end);
+    }
+}
+
 static int measure(struct archive_read *command, struct fault *fault)
 {
     struct archive_reader *reader = &command->reader;
@@ -171,12 +221,13 @@ static int measure(struct archive_read *command, struct fault *fault)
         header->end_offset = reader->batch_offset;
     }
     if (header->first_offset == header->end_offset) {
-        describe_source(command);
         /* One of several groups may well be quiet for a whole period. */
-        return groups_is_one_of_many()
-                   ? 0
-                   : fault_set(fault, FAULT_FAILED,
-                               "nothing was written: no whole batch is in the range");
+        if (!groups_is_one_of_many()) {
+            return fault_set(fault, FAULT_FAILED,
+                             "nothing was written: no whole batch is in the range");
+        }
+        add_last_batch(command);
+        return 0;
     }
     if (header->first_offset < command->first_seen) {
         fprintf(stderr,
@@ -190,12 +241,20 @@ static int measure(struct archive_read *command, struct fault *fault)
                 "\n",
                 reader->next_offset, header->end_offset);
     }
-    if (reader->until_ns != 0 && !reader->is_done) {
-        fprintf(
-            stderr,
-            "thole: the records end before --until, so later ones of the period may be missing\n");
-    }
     return 0;
+}
+
+/* The files of a set must name one cluster, although a quiet group may end in an older source. */
+static int name_newest_cluster(struct archive_read *command, struct fault *fault)
+{
+    const struct archive_reader *reader = &command->reader;
+    struct archive_source newest = {reader->sources[reader->source_count - 1], reader->group};
+    struct archive_sample end;
+    if (groups_is_one_of_many() && (reader->source_count > 1 || archive_is_folder(newest.name)) &&
+        archive_source_sample(&newest, BACKUP_OFFSET_LIMIT, &end, fault) == 0) {
+        command->header.cluster = end.origin.cluster;
+    }
+    return fault_errno(fault);
 }
 
 static bool copy_record(void *context, const struct thole_item *record)
@@ -258,7 +317,7 @@ static int cut_group(void *arguments)
     static struct backup_output output; /* Large. */
     struct archive_read *command = arguments;
     struct fault fault = {0};
-    if (measure(command, &fault) != 0) {
+    if (measure(command, &fault) != 0 || name_newest_cluster(command, &fault) != 0) {
         return command_fail(&fault);
     }
     const struct backup_extent extent = {command->header.cluster, command->header.end_offset};
@@ -306,6 +365,8 @@ static int read_run(void *arguments)
     if (choose_groups(command, &fault) != 0) {
         return command_fail(&fault);
     }
+    record_warn_empty_period(&(struct thole_range){.since_ns = command->reader.since_ns,
+                                                   .until_ns = command->reader.until_ns});
     if (command->flags.path == NULL) {
         return print_records(command);
     }
@@ -321,7 +382,8 @@ const struct command command_archive_read = {
         "Print records like `thole read`, but from the folder of an archive or from a backup. It "
         "needs no cluster. It returns each offset once, or fails and names the piece that is "
         "missing or damaged. Name several sources from the oldest to the newest: each replaces the "
-        "earlier ones from its first offset on. Records have no term in JSON.\n\n"
+        "earlier ones from its first offset on. It prints nothing unless they prove to have one "
+        "history. Records have no term in JSON.\n\n"
         "With --output it writes the range as one backup, so that `thole restore` begins or ends "
         "at "
         "an offset or a time. Such a backup has whole batches: it includes one that --from "

@@ -42,6 +42,7 @@ static int verify_group(void *context)
     if (archive_read(&reader, &fault) != 0) {
         report_problem(&check, &fault);
     }
+    archive_warn_packed(&reader);
     uint64_t count = reader.next_offset - reader.first_offset;
     if (check.code != 0) {
         return check.code;

@@ -1,7 +1,6 @@
 /* archive_folder.c: see archive_folder.h. */
 #include "engine/tools/common/archive_folder.h"
 
-#include "engine/base/clock.h"
 #include "engine/base/min_max.h"
 
 #include <dirent.h>
@@ -10,26 +9,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
-#define DIGITS        "0123456789"
-#define OFFSET_DIGITS 20u
-#define NAME_BYTES    48u
+#define DIGITS    "0123456789"
+#define DAY_BYTES 16u
 
-/* ---- Names. ---- */
+/* ---- Paths. ---- */
 
 bool archive_is_folder(const char *path)
 {
     struct stat status;
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-}
-
-uint32_t archive_day(uint64_t time_ns)
-{
-    const time_t seconds = (time_t)(time_ns / NS_PER_SEC);
-    struct tm date = {0};
-    (void)gmtime_r(&seconds, &date);
-    return (uint32_t)((date.tm_year + 1900) * 10000 + (date.tm_mon + 1) * 100 + date.tm_mday);
 }
 
 static const char *day_path(const struct archive_folder *folder, uint32_t day, char path[PATH_MAX])
@@ -39,7 +28,7 @@ static const char *day_path(const struct archive_folder *folder, uint32_t day, c
         path[--length] = '\0';
     }
     if (day != 0) {
-        (void)snprintf(path + length, NAME_BYTES, "/%04u-%02u-%02u", day / 10000, day / 100 % 100,
+        (void)snprintf(path + length, DAY_BYTES, "/%04u-%02u-%02u", day / 10000, day / 100 % 100,
                        day % 100);
     }
     return path;
@@ -49,13 +38,9 @@ const char *archive_piece_path(const struct archive_folder *folder,
                                struct archive_piece piece,
                                char path[PATH_MAX])
 {
-    char group[16] = "";
-    if (folder->group != 0) {
-        (void)snprintf(group, sizeof group, ".%u", folder->group);
-    }
     size_t length = strlen(day_path(folder, piece.day, path));
-    (void)snprintf(path + length, NAME_BYTES, "/%020" PRIu64 "%s%s.bak", piece.first_offset, group,
-                   piece.is_quiet ? ".quiet" : "");
+    path[length] = '/';
+    (void)archive_piece_name(piece, folder->group, path + length + 1);
     return path;
 }
 
@@ -70,41 +55,24 @@ static uint32_t parse_day(const char *name)
                       strtoul(name + 8, NULL, 10));
 }
 
-static bool parse_piece(const char *name, struct archive_piece *piece, uint64_t *group)
-{
-    char *rest = NULL;
-    if (strspn(name, DIGITS) != OFFSET_DIGITS) {
-        return false;
-    }
-    piece->first_offset = strtoull(name, &rest, 10);
-    *group = rest[0] == '.' && rest[1] >= '1' && rest[1] <= '9' ? strtoull(rest + 1, &rest, 10) : 0;
-    piece->is_quiet = strcmp(rest, ".quiet.bak") == 0;
-    return (piece->is_quiet || strcmp(rest, ".bak") == 0) && *group < GROUPS_MAX &&
-           piece->first_offset < BACKUP_OFFSET_LIMIT;
-}
-
 /* ---- Listing. ---- */
 
-/* The pieces between two others. If they exceed the list, it gets the first ones, or a sample. */
+/* Which pieces the list gets if it has no room for all. */
+enum listing_choice { KEEP_FIRST, KEEP_LAST, KEEP_SAMPLE };
+
+/* The pieces between two others. */
 struct listing {
     struct archive_folder *folder;
     struct archive_piece after;
     struct archive_piece before; /* If it exists. */
-    bool is_sample;
+    enum listing_choice choice;
     uint64_t stride; /* The sample has one of so many pieces. */
     uint64_t seen;
+    /* Optional: gets the long name that reaches furthest, of those that begin up to `from`. */
+    struct archive_piece *furthest;
+    uint64_t from;
+    struct archive_day_span span; /* Of the subfolder that is being listed. */
 };
-
-bool archive_piece_precedes(struct archive_piece a, struct archive_piece b)
-{
-    if (!a.exists || !b.exists) {
-        return b.exists;
-    }
-    if (a.first_offset != b.first_offset) {
-        return a.first_offset < b.first_offset;
-    }
-    return a.day != b.day ? a.day < b.day : a.is_quiet && !b.is_quiet;
-}
 
 static int compare_pieces(const void *a, const void *b)
 {
@@ -119,19 +87,54 @@ static void halve_list(struct listing *listing)
     qsort(folder->list, folder->count, sizeof folder->list[0], compare_pieces);
     folder->count /= 2;
     folder->is_complete = false;
-    if (!listing->is_sample) {
+    switch (listing->choice) {
+    case KEEP_FIRST:
         listing->before = folder->list[folder->count];
+        break;
+    case KEEP_LAST:
+        listing->after = folder->list[folder->count - 1];
+        memmove(folder->list, folder->list + folder->count, folder->count * sizeof folder->list[0]);
+        break;
+    case KEEP_SAMPLE:
+        for (size_t i = 0; i < folder->count; i++) {
+            folder->list[i] = folder->list[2 * i];
+        }
+        listing->stride *= 2;
+        break;
+    }
+}
+
+static bool reaches_further(struct archive_piece a, struct archive_piece b)
+{
+    return a.end_offset != b.end_offset ? a.end_offset > b.end_offset
+                                        : archive_piece_precedes(b, a);
+}
+
+static void survey_piece(struct archive_survey *survey, struct archive_piece piece)
+{
+    if (!piece.is_short) {
+        survey->has_two_logs |= survey->any_long.exists && survey->any_long.log != piece.log;
+        survey->any_long = piece;
         return;
     }
-    for (size_t i = 0; i < folder->count; i++) {
-        folder->list[i] = folder->list[2 * i];
+    if (!survey->first_short.exists || archive_piece_precedes(piece, survey->first_short)) {
+        survey->first_short = piece;
     }
-    listing->stride *= 2;
+    if (archive_piece_precedes(survey->last_short, piece)) {
+        survey->last_short = piece;
+    }
 }
 
 static void offer_piece(struct listing *listing, struct archive_piece piece)
 {
     struct archive_folder *folder = listing->folder;
+    survey_piece(&folder->survey, piece);
+    listing->span.lowest_offset = min_u64(listing->span.lowest_offset, piece.first_offset);
+    listing->span.highest_offset = max_u64(listing->span.highest_offset, piece.first_offset);
+    if (listing->furthest != NULL && !piece.is_short && piece.first_offset <= listing->from &&
+        reaches_further(piece, *listing->furthest)) {
+        *listing->furthest = piece;
+    }
     if (archive_piece_precedes(listing->after, piece) &&
         (!listing->before.exists || archive_piece_precedes(piece, listing->before)) &&
         listing->seen++ % listing->stride == 0) {
@@ -154,14 +157,19 @@ static uint32_t list_entries(struct listing *listing, DIR *entries, uint32_t day
             *error = errno;
             return 0;
         }
-        struct archive_piece piece = {.day = day, .exists = true};
-        uint64_t group = 0;
-        if (parse_piece(entry->d_name, &piece, &group)) {
-            folder->group_count = max_u32(folder->group_count, (uint32_t)group + 1);
+        struct archive_piece piece = {0};
+        uint32_t group = 0;
+        const char *suffix = archive_piece_parse(entry->d_name, &piece, &group);
+        piece.day = day;
+        if (suffix != NULL && suffix[0] == '\0') {
+            folder->group_count = max_u32(folder->group_count, group + 1);
             folder->has_group[group] = true;
             if (group == folder->group) {
                 offer_piece(listing, piece);
             }
+        } else if (suffix != NULL && group == folder->group &&
+                   reaches_further(piece, folder->survey.last_packed)) {
+            folder->survey.last_packed = piece;
         } else if (day == 0 && parse_day(entry->d_name) != 0) {
             folder->has_days = true;
             return parse_day(entry->d_name);
@@ -169,17 +177,28 @@ static uint32_t list_entries(struct listing *listing, DIR *entries, uint32_t day
     }
 }
 
+static struct archive_day_span *span_slot(struct archive_folder *folder, uint32_t day)
+{
+    uint32_t months = day / 10000 * 12 + day / 100 % 100;
+    return &folder->days[(months * 31 + day % 100) % ARCHIVE_DAYS_MAX];
+}
+
 /* Returns 0 or an errno. A subfolder may just have been deleted. */
 static int list_day(struct listing *listing, uint32_t day, char path[PATH_MAX])
 {
-    if (day < listing->after.day || (listing->before.day != 0 && day > listing->before.day)) {
+    struct archive_day_span *known = span_slot(listing->folder, day);
+    if (known->day == day &&
+        (known->highest_offset < listing->after.first_offset ||
+         (listing->before.exists && known->lowest_offset > listing->before.first_offset))) {
         return 0;
     }
     DIR *entries = opendir(day_path(listing->folder, day, path));
     int error = errno;
     if (entries != NULL) {
+        listing->span = (struct archive_day_span){day, UINT64_MAX, 0};
         (void)list_entries(listing, entries, day, &error);
         (void)closedir(entries);
+        *known = listing->span;
     }
     return error == ENOENT || error == ENOTDIR ? 0 : error;
 }
@@ -209,9 +228,21 @@ static int list_pieces(struct listing listing, struct fault *fault)
     return 0;
 }
 
-void archive_folder_forget(struct archive_folder *folder)
+static void forget_list(struct archive_folder *folder)
 {
     folder->count = 0;
+    folder->is_complete = false;
+}
+
+void archive_folder_forget(struct archive_folder *folder)
+{
+    forget_list(folder);
+    memset(folder->days, 0, sizeof folder->days);
+}
+
+void archive_folder_note_added(struct archive_folder *folder, struct archive_piece piece)
+{
+    span_slot(folder, piece.day)->day = 0;
     folder->is_complete = false;
 }
 
@@ -245,29 +276,50 @@ int archive_piece_open(const struct archive_folder *folder,
     const struct backup_header *header = &reader->header;
     if (backup_open(reader, archive_piece_path(folder, piece, path), fault) == 0 &&
         (header->first_offset != piece.first_offset ||
+         (!piece.is_short && header->end_offset != piece.end_offset) ||
          (header->group_count != 0 && header->group != folder->group))) {
         backup_close(reader);
         fault_set(fault, FAULT_FAILED,
-                  "%.200s has the name of another piece: it begins at offset %" PRIu64
-                  " of group %u",
-                  path, header->first_offset, header->group);
+                  "%.200s has the name of another piece: it has the offsets %" PRIu64
+                  " to before %" PRIu64 " of group %u",
+                  archive_path_tail(path), header->first_offset, header->end_offset, header->group);
     }
     return fault_errno(fault);
+}
+
+static struct backup_reader peeked; /* Large. */
+
+/* Open the piece as `peeked`, if that is possible. */
+static bool peek(const struct archive_folder *folder, struct archive_piece piece)
+{
+    static char path[PATH_MAX];
+    struct fault ignored = {0};
+    return archive_piece_open(folder, piece, &peeked, path, &ignored) == 0;
+}
+
+bool archive_piece_header(const struct archive_folder *folder,
+                          struct archive_piece piece,
+                          struct backup_header *header)
+{
+    if (!peek(folder, piece)) {
+        return false;
+    }
+    *header = peeked.header;
+    backup_close(&peeked);
+    return true;
 }
 
 /* False: the piece has no first record that can be read. */
 static bool
 read_first_time(const struct archive_folder *folder, struct archive_piece piece, uint64_t *time_ns)
 {
-    static struct backup_reader reader; /* Large. */
-    char path[PATH_MAX];
     struct fault ignored = {0}; /* A read reports it, if it needs the piece. */
-    if (archive_piece_open(folder, piece, &reader, path, &ignored) != 0) {
+    if (!peek(folder, piece)) {
         return false;
     }
-    bool has_record = backup_next(&reader, &ignored) == 1;
-    *time_ns = reader.time_ns;
-    backup_close(&reader);
+    bool has_record = backup_next(&peeked, &ignored) == 1;
+    *time_ns = peeked.time_ns;
+    backup_close(&peeked);
     return has_record;
 }
 
@@ -297,17 +349,58 @@ static bool narrow(struct listing *listing, uint64_t from, uint64_t since_ns)
     return is_narrower;
 }
 
+/* Whether the long name reaches further than the last piece of a search. */
+static bool outreaches(const struct archive_folder *folder,
+                       struct archive_piece furthest,
+                       struct archive_piece last)
+{
+    struct backup_header header;
+    if (!furthest.exists || furthest.end_offset <= max_u64(last.first_offset, last.end_offset)) {
+        return false;
+    }
+    return !last.is_short || !archive_piece_header(folder, last, &header) ||
+           furthest.end_offset > header.end_offset;
+}
+
 int archive_folder_find(struct archive_folder *folder,
                         uint64_t from,
                         uint64_t since_ns,
                         struct archive_piece *found,
                         struct fault *fault)
 {
-    struct listing listing = {folder, .is_sample = true};
+    struct archive_piece furthest = {0};
+    struct listing listing = {folder, .choice = KEEP_SAMPLE, .furthest = &furthest, .from = from};
+    archive_folder_forget(folder);
     while (list_pieces(listing, fault) == 0 && narrow(&listing, from, since_ns) &&
            !folder->is_complete) {
     }
-    archive_folder_forget(folder);
     *found = listing.after;
+    if (fault->code == 0 && found->first_offset > from) { /* The time has decided. */
+        (void)list_pieces((struct listing){folder, .before = *found, .furthest = &furthest,
+                                           .from = found->first_offset},
+                          fault);
+    }
+    forget_list(folder);
+    *found = outreaches(folder, furthest, *found) ? furthest : *found;
+    return fault_errno(fault);
+}
+
+int archive_folder_look_back(struct archive_folder *folder,
+                             struct archive_piece piece,
+                             uint64_t offset,
+                             struct archive_piece *found,
+                             struct fault *fault)
+{
+    *found = (struct archive_piece){0};
+    (void)list_pieces((struct listing){folder, .before = piece, .choice = KEEP_LAST}, fault);
+    for (uint32_t i = 0; i < folder->count; i++) {
+        struct backup_header header;
+        if (folder->list[i].is_short && archive_piece_header(folder, folder->list[i], &header) &&
+            header.end_offset > offset) {
+            *found = folder->list[i];
+            offset = header.end_offset;
+        }
+    }
+    forget_list(folder);
     return fault_errno(fault);
 }

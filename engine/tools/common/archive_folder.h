@@ -1,30 +1,39 @@
-/* archive_folder.h: names and finds the pieces of one group in the folder of an archive.
+/* archive_folder.h: lists and finds the pieces of one group in the folder of an archive.
  *
- *     FOLDER/2026-12-28/00000000000000012345.bak      a backup that begins at this offset
- *     FOLDER/2026-12-28/00000000000000000678.2.bak    the same for group 2
- *     FOLDER/2026-12-28/00000000000000000090.3.quiet.bak    group 3 had no new record
- *
- * A later piece never has an earlier day, and two days may have the same name. Pieces may also lie
- * in FOLDER itself, as after a download. Other files are ignored. The names are the only index, so
- * any tool may delete pieces. Memory does not depend on their number.
+ * A piece lies in the subfolder of a day, such as FOLDER/2026-12-28, or in FOLDER itself, as after
+ * a download. Pieces may overlap or lie within each other, and their days may have any order. Other
+ * files are ignored. The names are the only index, so any tool may delete pieces. Memory does not
+ * depend on their number.
  */
 #ifndef ENGINE_TOOLS_COMMON_ARCHIVE_FOLDER_H
 #define ENGINE_TOOLS_COMMON_ARCHIVE_FOLDER_H
 
 #include "engine/config/config.h"
+#include "engine/tools/common/archive_piece.h"
 #include "engine/tools/common/backup_file.h"
 
 #include <limits.h>
 
-#define ARCHIVE_LIST_MAX   1024u            /* Names in memory. */
-#define ARCHIVE_FOLDER_MAX (PATH_MAX - 64u) /* Bytes of its path, so that a piece's name fits. */
+#define ARCHIVE_LIST_MAX 1024u /* Names in memory. */
+#define ARCHIVE_DAYS_MAX 4096u /* Days whose offsets are in memory. Others are always listed. */
+/* Bytes of the folder's path, so that a day and a name fit. */
+#define ARCHIVE_FOLDER_MAX (PATH_MAX - ARCHIVE_NAME_BYTES - 16u)
 
-/* All zero is no piece, which precedes every other. */
-struct archive_piece {
-    uint64_t first_offset;
-    uint32_t day; /* Of its subfolder, as 20261228; 0: it has none. */
-    bool exists;
-    bool is_quiet; /* It has at most the joint. */
+/* Where the pieces of a day began when it was listed. A listing skips days that it does not need.
+ */
+struct archive_day_span {
+    uint32_t day; /* 0: the slot is free. */
+    uint64_t lowest_offset;
+    uint64_t highest_offset;
+};
+
+/* What the names of the group show, after archive_folder_find(). */
+struct archive_survey {
+    struct archive_piece any_long;
+    bool has_two_logs; /* archive_logs_check() also finds those that only headers show. */
+    struct archive_piece first_short;
+    struct archive_piece last_short;
+    struct archive_piece last_packed; /* Its name goes on after ".bak". */
 };
 
 /* The caller sets the first two members, and clears the others. */
@@ -35,40 +44,46 @@ struct archive_folder {
     uint32_t group_count;       /* One more than the highest group in any name that was seen. */
     bool has_group[GROUPS_MAX]; /* Some name of that group was seen. */
     bool has_days;              /* Some subfolder is named like a day. */
-    bool is_complete;           /* `list` has all pieces that were sought. */
+    struct archive_survey survey;
+    bool is_complete; /* `list` has all pieces that were sought. */
     uint32_t count;
     struct archive_piece list[ARCHIVE_LIST_MAX];
+    struct archive_day_span days[ARCHIVE_DAYS_MAX];
 };
 
 bool archive_is_folder(const char *path);
-
-/* The day of a time, in UTC. */
-uint32_t archive_day(uint64_t time_ns);
-
-/* Pieces are ordered by offset, and then as an archiver writes them. */
-bool archive_piece_precedes(struct archive_piece a, struct archive_piece b);
 
 /* Write the path of a piece, and return it. */
 const char *archive_piece_path(const struct archive_folder *folder,
                                struct archive_piece piece,
                                char path[PATH_MAX]);
 
-/* Find the last piece that begins at or before the offset `from`, or before the time `since_ns`.
- * Only the search for a time opens pieces. Without such a piece, `found` does not exist. It sees
- * all names in the folder. Returns 0 or -errno. */
+/* Of the pieces that begin at or before the offset `from`, or before the time `since_ns`, find the
+ * one that reaches furthest. Among short names it takes the last one. Without such a piece, `found`
+ * does not exist. It sees all names in the folder, and opens few pieces. Returns 0 or -errno. */
 MUST_USE int archive_folder_find(struct archive_folder *folder,
                                  uint64_t from,
                                  uint64_t since_ns,
                                  struct archive_piece *found,
                                  struct fault *fault);
 
-/* Replace `piece` by the next one. Returns 1; 0 after the last one; or -errno. Once it has listed
- * the last piece, it sees newer ones only after archive_folder_forget(). */
+/* A short name does not show that later pieces lie within it. So open some hundred of those that
+ * precede `piece`, and find the one that reaches furthest beyond `offset`. Returns like
+ * archive_folder_find(). */
+MUST_USE int archive_folder_look_back(struct archive_folder *folder,
+                                      struct archive_piece piece,
+                                      uint64_t offset,
+                                      struct archive_piece *found,
+                                      struct fault *fault);
+
+/* Replace `piece` by the next one. Returns 1; 0 after the last one; or -errno. It may see a newer
+ * piece only after one of the next two calls. */
 MUST_USE int archive_folder_next(struct archive_folder *folder,
                                  struct archive_piece *piece,
                                  struct fault *fault);
 
 void archive_folder_forget(struct archive_folder *folder);
+void archive_folder_note_added(struct archive_folder *folder, struct archive_piece piece);
 
 /* Open a piece like backup_open(), and check that it has the right name. `path` is borrowed. */
 MUST_USE int archive_piece_open(const struct archive_folder *folder,
@@ -76,5 +91,10 @@ MUST_USE int archive_piece_open(const struct archive_folder *folder,
                                 struct backup_reader *reader,
                                 char path[PATH_MAX],
                                 struct fault *fault);
+
+/* False: the piece cannot be opened. A read reports that, if it needs the piece. */
+MUST_USE bool archive_piece_header(const struct archive_folder *folder,
+                                   struct archive_piece piece,
+                                   struct backup_header *header);
 
 #endif

@@ -1,13 +1,10 @@
 /* cmd_read.c: `thole read` and `thole tail`: print committed records. The two commands differ only
  * in how they choose the range. */
-#include "engine/base/text/date.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/records/record_archive.h"
 #include "engine/tools/records/record_print.h"
 #include "engine/tools/records/record_reader.h"
-
-#include "engine/base/clock.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -63,21 +60,6 @@ static int check_flags(void *arguments, struct fault *fault)
                                     "with that record's offset plus 1");
     }
     return record_check_period(range->since_ns, range->until_ns, fault);
-}
-
-/* Such a period is valid, but people seldom mean it. */
-static void warn_empty_period(const struct record_reader *reader)
-{
-    const struct thole_range *period = &reader->range;
-    char since[DATE_TEXT_BYTES];
-    if (period->since_ns != 0 && period->since_ns == period->until_ns) {
-        fprintf(stderr,
-                "thole: --since and --until are the same time (%s). A day means its 00:00\n",
-                date_format(period->since_ns, since));
-    } else if (!reader->range.follow && period->since_ns > clock_wall_ns()) {
-        fprintf(stderr, "thole: --since (%s) lies in the future\n",
-                date_format(period->since_ns, since));
-    }
 }
 
 static const struct option_row common_options[] = {
@@ -145,7 +127,7 @@ static int print_records(struct read_command *command, void (*choose_range)(stru
     if (open_reader(command, &fault) != 0) {
         return command_fail(&fault);
     }
-    warn_empty_period(reader);
+    record_warn_empty_period(&reader->range);
     choose_range(command);
     int code = command->archives.count > 0
                    ? record_archive_deliver(reader, command->archives, &fault)

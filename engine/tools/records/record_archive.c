@@ -2,11 +2,14 @@
 #include "engine/tools/records/record_archive.h"
 
 #include "engine/base/min_max.h"
+#include "engine/tools/common/archive_link.h"
 #include "engine/tools/common/archive_reader.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/records/record_print.h"
 
 #include <inttypes.h>
+
+#define SAMPLE_ATTEMPTS_MAX 8u /* While trims overtake the read of one record. */
 
 struct joined_read {
     struct record_reader *reader;
@@ -18,15 +21,14 @@ struct joined_read {
     uint64_t end;    /* Of the log when the read began; UINT64_MAX if it follows the log. */
     uint64_t count;  /* Of the records that may still be delivered. */
     bool is_over;
-    struct record_mark mark; /* Of the first record of the log. */
-    bool has_mark_too;       /* The archive has a record at that offset, ... */
-    bool has_other_history;  /* ... and it differs. */
+    uint32_t source_count; /* Of the sources, so many are linked to the log, ... */
+    uint64_t proven_end;   /* ... and have its history before this offset. */
 };
 
 static struct archive_reader describe_read(struct joined_read *read, uint64_t from, uint64_t before)
 {
-    return (struct archive_reader){read->sources.list, read->sources.count, groups_current(),
-                                   .from = from,       .before = before,    .context = read};
+    return (struct archive_reader){read->sources.list, read->source_count, groups_current(),
+                                   .from = from,       .before = before,   .context = read};
 }
 
 static bool is_trimmed(const struct record_reader *reader, const struct fault *fault)
@@ -37,39 +39,73 @@ static bool is_trimmed(const struct record_reader *reader, const struct fault *f
 
 /* ---- One history. ---- */
 
-static bool mark_record(void *context, const struct thole_item *record)
+static bool note_record(void *sample, const struct thole_item *record)
 {
-    ((struct joined_read *)context)->mark = record_mark_of(record);
+    ((struct archive_sample *)sample)->mark = record_mark_of(record);
     return false;
 }
 
-static bool compare_record(void *context, const struct thole_item *record)
+/* The archive_sampler of a struct record_reader. */
+static int sample_log(void *side, uint64_t from, struct archive_sample *sample, struct fault *fault)
 {
-    struct joined_read *read = context;
-    read->has_mark_too = record->offset == read->mark.offset;
-    read->has_other_history = record_mark_contradicts(&read->mark, record);
-    return false;
+    struct record_reader *reader = side;
+    const struct record_reader before = *reader;
+    *sample = (struct archive_sample){0};
+    reader->on_record = note_record;
+    reader->context = sample;
+    for (uint32_t i = 1; i <= SAMPLE_ATTEMPTS_MAX; i++) {
+        reader->range = (struct thole_range){.from = THOLE_START,
+                                             .count = 1,
+                                             .node = before.range.node,
+                                             .linearizable = before.range.linearizable};
+        if (record_reader_begin(reader, fault) != 0 || from >= reader->bounds.end) {
+            break;
+        }
+        reader->range.from = from > reader->bounds.start ? from : THOLE_START;
+        if (record_reader_deliver(reader, fault) == 0 || !is_trimmed(reader, fault) ||
+            i == SAMPLE_ATTEMPTS_MAX) {
+            break;
+        }
+        *fault = (struct fault){0};
+    }
+    sample->origin = record_reader_origin(reader);
+    sample->end_offset = reader->bounds.end;
+    sample->first_offset = sample->mark.is_set ? sample->mark.offset : reader->bounds.start;
+    sample->begins_empty = reader->bounds.start == reader->bounds.end;
+    reader->range = before.range;
+    reader->on_record = before.on_record;
+    reader->context = before.context;
+    return fault_errno(fault);
 }
 
-/* Compare the first record of the log with the archive's. If they agree, so do all earlier ones. */
-static int compare_histories(struct joined_read *read, struct fault *fault)
+/* Link the last source to the log, whose start it sets. A source that begins no earlier has no
+ * trimmed record, so the read can do without it. Returns 0 or -errno. */
+static int link_to_log(struct joined_read *read, struct fault *fault)
 {
     struct record_reader *reader = read->reader;
-    const struct thole_range range = reader->range;
-    read->mark.is_set = false;
-    read->has_mark_too = false;
-    reader->range = (struct thole_range){.from = THOLE_START, .count = 1, .node = range.node};
-    reader->on_record = mark_record;
-    bool has_read =
-        record_reader_begin(reader, fault) == 0 && record_reader_deliver(reader, fault) == 0;
-    reader->range = range;
-    if (has_read && read->mark.is_set) {
-        struct archive_reader archive = describe_read(read, read->mark.offset, UINT64_MAX);
-        struct fault ignored = {0}; /* The read reports it, if it needs that piece. */
-        archive.on_record = compare_record;
-        read->has_mark_too = archive_read(&archive, &ignored) == 0 && read->has_mark_too;
-        reader->bounds.start = read->mark.offset;
+    struct archive_source source = {.group = groups_current()};
+    struct archive_link link = {&source, "this cluster", sample_log, reader};
+    if (sample_log(reader, 0, &link.first, fault) != 0) {
+        return fault_errno(fault);
     }
+    read->proven_end = 0;
+    for (uint32_t count = read->sources.count; count > 0; count--) {
+        struct archive_sample first;
+        struct fault ignored = {0}; /* That of the link says more. */
+        read->source_count = count;
+        source.name = read->sources.list[count - 1];
+        if (archive_link_prove(&link, fault) == 0) {
+            read->proven_end = link.proven_end;
+            break;
+        }
+        if (fault->code != FAULT_FAILED ||
+            archive_source_sample(&source, 0, &first, &ignored) != 0 ||
+            first.first_offset < link.first.first_offset) {
+            break;
+        }
+        *fault = (struct fault){0};
+    }
+    reader->bounds.start = link.first.first_offset;
     return fault_errno(fault);
 }
 
@@ -84,22 +120,9 @@ static bool pass_on(void *context, const struct thole_item *record)
     return !read->is_over;
 }
 
-struct archive_pass {
-    struct joined_read *read;
-    struct archive_reader archive;
-};
-
-/* Without a common record, only the cluster id shows the history. */
 static bool pass_on_archived(void *context, const struct thole_item *record)
 {
-    struct archive_pass *pass = context;
-    struct joined_read *read = pass->read;
-    bool is_proven = read->has_mark_too && record->offset <= read->mark.offset;
-    if (!is_proven && pass->archive.header.cluster != thole_config(read->reader->client)->cluster) {
-        read->has_other_history = !read->has_mark_too;
-        return false;
-    }
-    return pass_on(read, record) && ferror(stdout) == 0;
+    return pass_on(context, record) && ferror(stdout) == 0;
 }
 
 /* Deliver the trimmed records. A read that the retention keeps overtaking `runs_ahead`: it goes on
@@ -107,46 +130,43 @@ static bool pass_on_archived(void *context, const struct thole_item *record)
 static int read_archive(struct joined_read *read, bool runs_ahead, struct fault *fault)
 {
     const struct thole_range *range = &read->reader->range;
-    if (compare_histories(read, fault) != 0) {
+    if (link_to_log(read, fault) != 0) {
         return fault_errno(fault);
     }
     const struct thole_bounds *bounds = &read->reader->bounds;
     uint64_t needed = min_u64(bounds->start, read->end);
     uint64_t before = runs_ahead ? min_u64(bounds->end, read->end) : needed;
-    struct archive_pass pass = {read, describe_read(read, read->next_offset, before)};
-    struct archive_reader *archive = &pass.archive;
-    archive->needs_from = read->needs_next;
-    archive->since_ns = range->since_ns;
-    archive->until_ns = range->until_ns;
-    archive->on_record = pass_on_archived;
-    archive->context = &pass;
-    if (!read->has_other_history && archive_read(archive, fault) != 0 &&
-        read->next_offset >= needed) {
+    struct archive_reader archive =
+        describe_read(read, read->next_offset, min_u64(before, read->proven_end));
+    archive.needs_from = read->needs_next;
+    archive.since_ns = range->since_ns;
+    archive.until_ns = range->until_ns;
+    archive.on_record = pass_on_archived;
+    if (read->proven_end == 0) { /* No source is linked, so not even its times count. */
+        archive.first_offset = needed;
+        archive.first_time_ns = UINT64_MAX;
+        archive.next_offset = read->needs_next ? read->next_offset : needed;
+    } else if (archive_read(&archive, fault) != 0 && read->next_offset >= needed) {
         *fault = (struct fault){0}; /* The log has the rest. */
-    }
-    if (read->has_other_history) {
-        return fault_set(fault, FAULT_FAILED,
-                         "the archive %.200s has another history than this cluster. Read it by "
-                         "itself, with `thole archive read`",
-                         read->sources.list[read->sources.count - 1]);
     }
     if (record_print_flush(fault) != 0 || read->is_over) {
         return fault_errno(fault);
     }
-    if (!archive->is_done && archive->next_offset < needed) {
+    if (!archive.is_done && archive.next_offset < needed) {
+        archive_warn_packed(&archive);
         return fault_set(fault, FAULT_FAILED,
                          "the records from offset %" PRIu64 " to before %" PRIu64
                          " are trimmed, and not in the archive. Continue with --from %" PRIu64,
-                         max_u64(archive->next_offset, read->next_offset), needed, needed);
+                         max_u64(archive.next_offset, read->next_offset), needed, needed);
     }
-    if (range->since_ns != 0 && archive->first_offset > archive->from &&
-        archive->first_time_ns >= range->since_ns) {
+    if (range->since_ns != 0 && archive.first_offset > archive.from &&
+        archive.first_time_ns >= range->since_ns) {
         fprintf(stderr,
                 "thole: the period of --since may be incomplete: the records before offset %" PRIu64
                 " are trimmed, and not in the archive\n",
-                archive->first_offset);
+                archive.first_offset);
     }
-    read->is_over = archive->next_offset < needed; /* The period has ended. */
+    read->is_over = archive.next_offset < needed; /* The period has ended. */
     read->next_offset = max_u64(read->next_offset, needed);
     read->needs_next = true;
     return 0;
@@ -251,6 +271,7 @@ int record_archive_deliver(struct record_reader *reader,
         .needs_next = range.from < THOLE_END,
         .end = range.follow ? UINT64_MAX : bounds->end,
         .count = range.count != 0 ? range.count : UINT64_MAX,
+        .source_count = sources.count,
     };
     for (uint32_t i = 0; i < sources.count; i++) {
         if (archive_check_source(sources.list[i], groups_current(), fault) != 0) {

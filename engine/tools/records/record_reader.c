@@ -4,6 +4,7 @@
 #include "engine/tools/records/record_print.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/text/date.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -30,6 +31,25 @@ int record_reader_check_cluster(struct record_reader *reader, uint64_t now_ns, s
                          reader->path);
     }
     return 0;
+}
+
+struct record_origin record_reader_origin(const struct record_reader *reader)
+{
+    return (struct record_origin){thole_config(reader->client)->cluster,
+                                  client_log(thole_core(reader->client))->log.log_id};
+}
+
+void record_warn_empty_period(const struct thole_range *period)
+{
+    char since[DATE_TEXT_BYTES];
+    if (period->since_ns != 0 && period->since_ns == period->until_ns) {
+        fprintf(stderr,
+                "thole: --since and --until are the same time (%s). A day means its 00:00\n",
+                date_format(period->since_ns, since));
+    } else if (!period->follow && period->since_ns > clock_wall_ns()) {
+        fprintf(stderr, "thole: --since (%s) lies in the future\n",
+                date_format(period->since_ns, since));
+    }
 }
 
 /* An idle log has no record that shows the end of the period. So once this machine's clock has
@@ -98,7 +118,7 @@ static bool is_in_outage(struct record_reader *reader, int result, uint64_t now_
     if (result == -ETIMEDOUT) {
         reader->timed_out_ns = now_ns;
         if (!was_in_outage) {
-            fprintf(stderr, "thole: %s. Trying on\n", thole_error_text(reader->client));
+            fprintf(stderr, "thole: %s. Retrying\n", thole_error_text(reader->client));
         }
     }
     return was_in_outage || result == -ETIMEDOUT;

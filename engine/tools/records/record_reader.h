@@ -6,6 +6,7 @@
 #ifndef ENGINE_TOOLS_RECORDS_RECORD_READER_H
 #define ENGINE_TOOLS_RECORDS_RECORD_READER_H
 
+#include "engine/tools/common/record_mark.h"
 #include "engine/tools/records/connect.h"
 
 struct record_reader {
@@ -33,6 +34,12 @@ MUST_USE int record_reader_open(struct record_reader *reader, struct fault *faul
  * and leaves the client open if it fails. They return 0 or -errno. */
 MUST_USE int record_reader_connect(struct record_reader *reader, struct fault *fault);
 MUST_USE int record_reader_begin(struct record_reader *reader, struct fault *fault);
+
+/* The log that has given the reader its bounds. */
+struct record_origin record_reader_origin(const struct record_reader *reader);
+
+/* Warn about a period that is valid, but that people seldom mean. */
+void record_warn_empty_period(const struct thole_range *period);
 
 /* In an outage: fail if the configuration file names another cluster by now, whose nodes do not
  * answer requests to the old one. Returns 0 or -errno. */

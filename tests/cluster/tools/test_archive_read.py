@@ -1,10 +1,13 @@
 """`thole archive read`, `thole backup --verify` of an archive, and reads with --archive."""
 import os
 import pathlib
+import re
+import shutil
 import subprocess
+import sys
 
 import harness
-from harness import archive, thole
+from harness import archive, crc32c, library, thole
 from harness.archive import RETENTION, backup_bytes, lines, pieces
 from harness.records import renamed
 
@@ -25,17 +28,25 @@ def expected(first, end):
 
 
 class Made(archive.Case):
-    """Piece N has the offsets 2N to 2N+2. A record's time is its offset, in seconds."""
+    """Pieces that the test makes. A record's time is its offset, in seconds."""
 
-    def make(self, count, per_day=4):
+    def make(self, count, per_day=4, **more):
+        """Piece N has the offsets 2N to 2N+2."""
         for number in range(count):
-            self.put(2 * number, f"{2027 + number // per_day}-01-01")
+            self.put(2 * number, f"{2027 + number // per_day}-01-01", **more)
         return pieces(self.archive)
 
-    def put(self, first, day, change=b"", cluster_id=1):
-        records = [((EPOCH_S + offset) * SECOND_NS, data(offset) + change)
-                   for offset in range(first, first + 3)]
-        path = pathlib.Path(self.archive, day, f"{first:020}.bak")
+    def put(self, first, day="2027-01-01", *, end=None, fork=None, cluster_id=1, log=None,
+            folder=None, is_short=False):
+        """From the offset `fork` on, the records are those of another history."""
+        offsets = range(first, first + 3 if end is None else end)
+        records = [((EPOCH_S + offset) * SECOND_NS,
+                    data(offset) + (b"!" if fork is not None and offset >= fork else b""))
+                   for offset in offsets]
+        content = "" if is_short else (f".{offsets.stop:020}-{log or cluster_id:016x}-"
+                                       f"{crc32c(repr(records).encode()):08x}")
+        path = pathlib.Path(self.path(folder) if folder else self.archive, day,
+                            f"{first:020}{content}.bak")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(backup_bytes(first, records, cluster_id))
         return path
@@ -43,7 +54,8 @@ class Made(archive.Case):
     def verify(self, code, *says):
         self.assert_exit(thole("backup", "--verify", self.archive + "/"), code, *says)
 
-    @harness.part("ci")
+
+class Ranges(Made):
     def test_every_range_of_offsets_or_times_is_exact(self):
         self.make(3, per_day=2)
         for first in range(8):
@@ -90,20 +102,21 @@ class Made(archive.Case):
 
     def test_a_piece_of_another_history_is_refused_with_a_joint_and_without(self):
         self.make(2)
-        for first, change, cluster_id in ((4, b"!", 1), (5, b"", 2)):
-            piece = self.put(first, "2027-01-01", change, cluster_id)
+        for first, more, printed in ((4, {"fork": 4}, 5), (5, {"cluster_id": 2}, 0),
+                                     (5, {"log": 2}, 0)):
+            piece = self.put(first, **more)
             self.assertEqual(self.read(code=1, says=["another history", piece.name]),
-                             expected(0, 5))
+                             expected(0, printed))
             self.verify(1, piece.name)
             piece.unlink()
 
     def test_pieces_of_one_name_in_two_days_are_both_read(self):
-        self.put(0, "2027-01-01").write_bytes(backup_bytes(0, [(EPOCH_S * SECOND_NS, data(0))]))
-        self.put(0, "2027-01-02")
-        self.put(2, "2027-01-02")
+        self.put(0, end=1, is_short=True)
+        self.put(0, "2027-01-02", is_short=True)
+        self.put(2, "2027-01-02", is_short=True)
         self.assertEqual(self.read(), expected(0, 5))
         self.assertEqual(self.read("--from", 1), expected(1, 5))
-        self.put(2, "2027-01-03", b"!")
+        self.put(2, "2027-01-03", fork=2, is_short=True)
         self.verify(1, "another history")
 
     def test_a_folder_without_pieces_is_no_empty_archive(self):
@@ -122,11 +135,51 @@ class Made(archive.Case):
         done = thole("archive", "read", "-", input=second.read_bytes(), text=False)
         self.assertEqual(done.stdout.splitlines(), expected(2, 5))
 
+    def test_a_period_that_the_pieces_do_not_reach_is_never_silent(self):
+        *_, newest = self.make(3)
+        self.read("--since", "2100-01-01", says=["in the future"])
+        self.read("--since", at(7), says=["end before --since"])
+        self.read("--until", at(8), says=["end before --until"])
+        self.verify(0)
+        for is_short in (False, True):
+            newest.unlink()
+            newest = self.put(4, is_short=is_short)
+            packed = newest.rename(f"{newest}.zst")
+            self.assertEqual(self.read(says=["offset 5 on", "Unpack"]), expected(0, 5))
+            self.verify(0, "Unpack")
+            self.put(4, is_short=is_short)
+            self.assertEqual(thole("archive", "read", self.archive).stderr, "")
+            packed.unlink()
+
+    def test_the_days_of_many_pieces_may_have_any_order(self):
+        days = harness.rng(self).sample(range(2020, 2030), 10)
+        for number in range(1100):
+            self.put(number, f"{days[number // 110]}-01-01", end=number + 1)
+        self.assertEqual(self.read(), expected(0, 1100))
+        for first in range(109, 1100, 110):
+            self.assertEqual(self.read("--from", first, "--count", 2),
+                             expected(first, min(first + 2, 1100)))
+
+    def test_a_piece_that_arrives_after_the_listing_leaves_no_gap(self):
+        """The pipe has no room for the first piece, so the read waits within it."""
+        first = self.put(0, end=1)
+        first.write_bytes(backup_bytes(0, [(1, b"x" * 50000)] * 9))
+        first.rename(first.with_name(f"{0:020}.bak"))
+        self.put(12, "2027-01-03")
+        pathlib.Path(self.archive, "2027-01-02").mkdir()
+        process = self.background("archive", "read", self.archive)
+        process.stdout.readline()
+        self.put(9, "2027-01-02")
+        self.assertEqual(process.stdout.read().encode().split()[8:], expected(9, 15))
+        self.assertEqual(process.wait(), 0)
+
+    @harness.part("commands")
     def test_a_search_among_many_pieces_opens_few(self):
         harness.need_programs("strace")
         count = 5000
-        for per_day in (count, 700):
-            self.make(count, per_day)
+        for per_day, is_short in ((count, False), (700, False), (700, True)):
+            self.make(count, per_day, is_short=is_short)
+            ids = 2 * is_short  # Only the headers show whether such a folder has two logs.
             self.assertEqual(self.read(), expected(0, 2 * count + 1))
             for offset in harness.rng(self).sample(range(2 * count), 5):
                 for flags, most in ((["--from", str(offset)], 2), (["--since", at(offset)], 18)):
@@ -135,9 +188,111 @@ class Made(archive.Case):
                                  place=traced, env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"})
                     self.assertEqual(done.stdout, f"{offset}\n", done.stderr)
                     self.assertLessEqual(pathlib.Path(self.path("t")).read_text().count(".bak"),
-                                         most)
+                                         most + ids)
             for piece in pieces(self.archive):
                 piece.unlink()
+
+
+class Overlaps(Made):
+    """A bucket gets the pieces of several archivers, in any order."""
+
+    def assert_whole(self, end):
+        for first in range(end):
+            self.assertEqual(self.read("--from", first), expected(first, end))
+            self.assertEqual(self.read("--since", at(first)), expected(first, end))
+        self.verify(0)
+
+    def test_pieces_within_another_hide_none_of_its_records(self):
+        for is_short in (False, True):
+            for first, end in (0, 2), (1, 6), (2, 3), (3, 5), (5, 9), (6, 8):
+                self.put(first, f"{2030 - first}-01-01", end=end, is_short=is_short)
+            self.assert_whole(9)
+            shutil.rmtree(self.archive)
+
+    def test_long_names_continue_and_overlap_short_ones(self):
+        for first, end, is_short in (0, 3, True), (2, 6, False), (3, 4, True), (4, 8, True):
+            self.put(first, end=end, is_short=is_short)
+            self.assertEqual(self.read("--from", 3), expected(3, max(end, first + 3)))
+        self.assert_whole(8)
+
+    def test_a_piece_within_another_is_compared_and_its_damage_fails_only_the_check(self):
+        self.put(0, end=8)
+        self.put(1, end=7)
+        inner = self.put(2, fork=4)
+        self.verify(1, "another history", inner.name)
+        for damaged in (b"", inner.read_bytes()[:100]):
+            inner.write_bytes(damaged)
+            self.assertEqual(self.read(), expected(0, 8))
+            self.verify(1, inner.name)
+
+    def test_a_folder_with_two_histories_gives_no_record(self):
+        for old, new in ((False, {"cluster_id": 2}), (False, {"log": 2}), (True, {"cluster_id": 2}),
+                         (True, {"cluster_id": 2, "is_short": True})):
+            for first, end in (4, 12), (5, 6), (7, 9):
+                self.make(3, is_short=old)
+                self.put(first, "2027-01-02", end=end, fork=4, **new)
+                for flags in ([], ["--from", 5], ["--before", 2], ["--since", at(6)]):
+                    self.assertEqual(self.read(*flags, code=1, says=["another history"]), [])
+                self.verify(1, "another history")
+                shutil.rmtree(self.archive)
+
+    def test_a_log_that_begins_with_the_last_batch_of_another_continues_it(self):
+        self.make(2)
+        self.put(4, end=5, cluster_id=2)
+        self.put(4, "2027-01-02", end=5)
+        self.put(5, end=7, cluster_id=2)
+        self.assert_whole(7)
+        self.put(4)  # The old log has gone on, so the new one has discarded records.
+        self.assertEqual(self.read(code=1, says=["another history"]), [])
+
+
+class Links(Made):
+    """The old log has the offsets 0 to 9, and a restore has discarded those from 4 on."""
+
+    def setUp(self):
+        self.put(0, end=10, fork=4, folder="old")
+
+    def assert_no_record(self, *sources):
+        for flags in ([], ["--from", 4, "--count", 1], ["--before", 2], ["--until", at(5)],
+                      ["--since", at(4)], ["--before", 5, "--output", "cut.bak"]):
+            self.assertEqual(self.read(*flags, sources=sources, code=1,
+                                       says=["another history", sources[0]]), [])
+        self.assertFalse(os.path.exists(self.path("cut.bak")))
+
+    def test_sources_whose_link_is_not_proven_give_no_record(self):
+        for first in (6, 10, 12):
+            for more in ({"cluster_id": 2}, {"log": 2}):
+                self.put(first, folder="new", **more)
+                self.assert_no_record("old", "new")
+                for flags in (["--from", first + 1], ["--since", at(first + 1)]):
+                    self.assertEqual(self.read(*flags, sources=["old", "new"]),
+                                     expected(first + 1, first + 3))
+                shutil.rmtree(self.path("new"))
+
+    def test_every_link_is_proven_before_the_first_record(self):
+        self.put(2, end=9, fork=5, cluster_id=2, folder="second")
+        self.put(7, cluster_id=3, folder="third")
+        self.assertEqual(self.read("--count", 1, sources=["old", "second", "third"], code=1,
+                                   says=["second has another history"]), [])
+        self.put(4, end=8, cluster_id=3, folder="third")
+        self.assertEqual(self.read(sources=["old", "second", "third"]), expected(0, 10))
+
+    def test_a_common_record_after_a_gap_proves_the_link(self):
+        for first in (0, 3):
+            self.put(first, end=first + 1, folder="gaps")
+        self.put(2, end=6, cluster_id=2, folder="new")
+        self.assertEqual(self.read("--before", 1, sources=["gaps", "new"]), expected(0, 1))
+        self.read(sources=["gaps", "new"], code=1, says=["1 to before 2"])
+
+    def test_a_log_that_was_empty_at_the_end_of_the_old_one_continues_it(self):
+        self.put(10, end=10, cluster_id=2, folder="new")
+        self.put(10, cluster_id=2, folder="new")
+        self.assertEqual(self.read("--from", 9, sources=["old", "new"]),
+                         [b"9!", *expected(10, 13)])
+
+    def test_a_source_that_the_range_does_not_need_may_lack_the_group(self):
+        os.mkdir(self.path("empty"))
+        self.assertEqual(self.read("--before", 2, sources=["empty", "old"]), expected(0, 2))
 
 
 class Cuts(archive.Case):
@@ -195,6 +350,7 @@ class Consumers(archive.Case):
             with self.subTest(flags):
                 self.assertEqual(self.tail(made, *flags), all_lines[first:end])
 
+    @harness.part("commands")
     def test_a_slow_consumer_returns_to_the_archive_whenever_the_retention_passes_it(self):
         made, all_lines = self.trimmed()
         process = self.background("tail", "-c", made.path, "-f", "--from", "5", "--archive",
@@ -207,6 +363,25 @@ class Consumers(archive.Case):
             if turn < 2:  # The pipe is full meanwhile.
                 all_lines += self.fill(made, 8, label=f"turn {turn}")
                 self.wait_trimmed(made, first + 4000)
+
+    @harness.unsanitized("Python loads the plain library")
+    def test_the_state_machine_of_the_manual_rebuilds_from_a_pipe(self):
+        made = self.one_node()
+        made.append([b"text", b"\xff"])
+        self.write(made)
+        made.append([b"later"])
+        page = pathlib.Path(harness.REPOSITORY, "docs", "operating", "archive.md").read_text()
+        (command, program), = re.findall(r"(?s)```python\n# thole (.*?) \|.*?\n(.*?)```", page)
+        piped = thole(*command.replace("read archive", "read .").split(), cwd=self.archive).stdout
+        program = ("import base64, json, sys, thole\n"
+                   f"apply, log = print, thole.Client(sys.argv[1])\n{program}")
+        for wanted in ("b'text'\nb'\\xff'\nb'later'\n", None):
+            done = thole("-c", program, made.path, program=sys.executable, input=piped,
+                         env={**os.environ, "PYTHONPATH": library.CLIENT})
+            self.assertEqual(done.stdout if done.returncode == 0 else None, wanted, done.stderr)
+            if wanted:
+                self.reformat(made)
+                made.append([b"text", b"\xff", b"later"])
 
     def test_records_that_are_in_neither_place_fail_the_read(self):
         made, all_lines = self.trimmed()

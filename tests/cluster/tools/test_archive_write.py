@@ -257,7 +257,7 @@ class History(archive.Case):
         self.assertEqual(b"".join(new.read("--archive", self.archive)), b"abcde")
         self.read("--from", 3, "--output", "late.bak", sources=["new"])
         self.assertEqual(self.read(sources=[self.archive, "late.bak"], code=1,
-                                   says=["another history"]), [b"a", b"b", b"c"])
+                                   says=["another history"]), [])
 
     def test_a_recovery_that_lacks_archived_records_replaces_them_in_a_read(self):
         made = self.one_node()

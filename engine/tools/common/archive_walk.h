@@ -1,0 +1,53 @@
+/* archive_walk.h: passes the records of one source after the other to a reader.
+ *
+ * It returns each offset once and in order, or fails. A piece begins with the last batch of the
+ * piece before, their joint, which proves that both have one history. Pieces without a joint must
+ * be of the same log. Does not know whether two sources have one history.
+ */
+#ifndef ENGINE_TOOLS_COMMON_ARCHIVE_WALK_H
+#define ENGINE_TOOLS_COMMON_ARCHIVE_WALK_H
+
+#include "engine/tools/common/archive_folder.h"
+#include "engine/tools/common/record_mark.h"
+
+struct archive_reader {
+    /* Folders, backups, or the names of sets. One backup alone may be a pipe, or "-". */
+    const char *const *sources;
+    uint32_t source_count;
+    uint32_t group;
+    uint64_t from;
+    bool needs_from;   /* Fail if the sources begin later. */
+    uint64_t before;   /* UINT64_MAX: no limit. The sources may end earlier. */
+    uint64_t since_ns; /* 0: no limit, like the next. */
+    uint64_t until_ns;
+    bool (*on_record)(void *context, const struct thole_item *record); /* False ends the read. */
+    void *context;
+    /* Optional: gets each gap and each damaged piece, and the read continues after it. */
+    void (*on_problem)(void *context, const struct fault *problem);
+
+    /* The rest is valid in on_record() and after the read. */
+    struct backup_header header; /* Of the file that reaches furthest so far, like the next. */
+    struct record_origin origin;
+    const char *unused; /* A source that later ones replace entirely, or NULL. */
+    const char *packed; /* The source, if it has ended before pieces that are packed; or NULL. */
+    uint64_t file_count;
+    uint64_t first_offset;  /* Of the first file that was opened. */
+    uint64_t first_time_ns; /* Of its first record; UINT64_MAX if it has none. */
+    uint64_t batch_offset;  /* Where the batch of the latest record begins. */
+    uint64_t next_offset; /* After the latest record that was returned, or lies before the range. */
+    bool is_done;         /* The range has ended before the sources. */
+};
+
+/* Begin a walk, which ends the one before. */
+void archive_walk_begin(struct archive_reader *reader);
+
+/* Continue it with the records of this source before the offset `limit`. Returns 0 or -errno. */
+MUST_USE int archive_walk_source(const char *source, uint64_t limit, struct fault *fault);
+
+/* Write the path of the group's file in a set of backups, and return it. */
+const char *archive_set_file(const char *name, uint32_t group, char path[PATH_MAX]);
+
+/* Warn if the read has ended before pieces that are packed. */
+void archive_warn_packed(const struct archive_reader *reader);
+
+#endif
