@@ -32,6 +32,7 @@ tool_sources = view_sources + files(
   'admin/check_node.c', 'admin/cmd_member_join.c', 'cluster/standing.c', 'common/own_node.c',
   'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
   'archive/archive_copy.c', 'archive/archive_release.c', 'archive/archiver.c',
+  'archive/archive_position.c', 'archive/archive_progress.c', 'archive/log_watch.c',
   'common/archive_link.c', 'common/archive_logs.c', 'common/archive_piece.c', 'common/archive_walk.c',
   'archive/cmd_archive_read.c', 'archive/cmd_archive_write.c',
   'common/archive_folder.c', 'common/archive_reader.c', 'backup/archive_verify.c', 'backup/backup_source.c',

@@ -14,6 +14,9 @@ forks = executable(
 usual_send_buffer = shared_module(
   'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],
 )
+clock_ahead = shared_module(
+  'clock_ahead', 'tools/clock_ahead.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],
+)
 
 # tests/meson.build explains a row. A file that runs loads, waits for faults or changes members is not in `default`,
 # but a mark can keep single cases there. Between them, the files in `tsan` start every thread that a node has.
@@ -99,8 +102,10 @@ python_tests += {
   'cluster_key_cost': ['keys/test_key_cost.py', ['key_cost']],
   'cluster_alerts': ['health/test_alerts.py', ['tools']],
   'cluster_backup_checks': ['tools/test_backup_checks.py', ['commands', 'asan']],
-  'cluster_archive_read': ['tools/test_archive_read.py', ['commands', 'asan']],
-  'cluster_archive_write': ['tools/test_archive_write.py', ['commands', 'asan']],
+  'cluster_archive_read': ['tools/test_archive_read.py', ['ci', 'asan']],
+  'cluster_archive_write': ['tools/test_archive_write.py', ['ci', 'asan'], {'depends': clock_ahead}],
+  'cluster_archive_history': ['tools/test_archive_history.py', ['ci', 'asan']],
+  'cluster_archive_gaps': ['tools/test_archive_gaps.py', ['ci', 'asan']],
   'cluster_archive_faults': ['tools/test_archive_faults.py', ['faults'], {'priority': 10}],
   'cluster_archive_s3': ['tools/test_archive_s3.py', ['peers']],
   'cluster_findings': ['health/test_findings.py', ['commands', 'asan']],

@@ -6,6 +6,7 @@ python_tests += {
   'compat_programs': ['test_programs.py', ['default']],
   'compat_stored': ['test_stored.py', ['default']],
   'compat_upgrade': ['test_upgrade.py', ['compat', 'heavy'], {'timeout': 1200}],
+  'compat_archive': ['test_archive.py', ['compat'], {'timeout': 1200}],
   'compat_batches': ['test_batches.py', ['compat'], {'timeout': 1200}],
   'compat_clients': ['test_clients.py', ['compat'], {'depends': installed_targets, 'timeout': 1200}],
   'compat_followers': ['test_followers.py', ['compat'], {'timeout': 1200}],

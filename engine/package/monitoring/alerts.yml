@@ -154,6 +154,16 @@ groups:
             Get them with `thole read --from OFFSET --archive FOLDER`, which also takes a backup.
             Or use `thole position NAME --forget`.
 
+      # The archiver stores this position when it goes on after a gap.
+      - alert: TholeArchiveGap
+        expr: count by (cluster_id, group, reader) (thole_reader_offset{reader=~"gap:.+"})
+        labels: {severity: critical}
+        annotations:
+          summary: "Records of group {{ $labels.group }} were trimmed before they were archived."
+          description: >-
+            `thole backup --verify FOLDER` names them. Accept the gap with
+            `thole position {{ $labels.reader }} --group {{ $labels.group }} --forget`.
+
       # It compares the archiver's position with the end that the log had two minutes ago.
       - alert: TholeArchiveBehind
         expr: |

@@ -15,8 +15,9 @@
 
 #define WRITE_BYTES (256u * 1024u) /* Of the write buffer. */
 
-int archive_refuse_history(const struct archive_copy *copy, const char *cause, struct fault *fault)
+int archive_refuse_history(struct archive_copy *copy, const char *cause, struct fault *fault)
 {
+    copy->has_refused = true;
     return fault_set(fault, FAULT_FAILED,
                      "the archive %.150s has another history than this cluster: %.160s. A cluster "
                      "that was restored or formatted anew needs a new folder",
@@ -91,6 +92,19 @@ int archive_copy_begin(struct archive_copy *copy, struct fault *fault)
     return record_reader_begin(&copy->reader, fault);
 }
 
+int archive_copy_today(const struct archive_copy *copy, uint32_t *day, struct fault *fault)
+{
+    uint8_t node = thole_reader_fetch(copy->reader.reader)->view.node;
+    const struct report *report = backup_source_report(copy->reader.client, node, REPORT_ALL);
+    if (report == NULL) {
+        return fault_set(fault, FAULT_UNAVAILABLE,
+                         "node %u has not reported its clock: see `thole status`", node);
+    }
+    uint64_t node_ns = report_number_or(report, REPORT_host_clock_ns, UINT64_MAX);
+    *day = archive_day(min_u64(clock_wall_ns(), node_ns));
+    return 0;
+}
+
 /* Returns 0; -EAGAIN without a fault if the log was trimmed or replaced meanwhile; or -errno. */
 static int deliver(struct record_reader *reader, uint64_t from, uint64_t end, struct fault *fault)
 {
@@ -136,7 +150,7 @@ int archive_copy_find_joint(struct archive_copy *copy, struct archive_end *end, 
 /* ---- Writing a piece. ---- */
 
 struct piece_writer {
-    const struct archive_copy *copy;
+    struct archive_copy *copy;
     const struct archive_end *before;
     struct archive_end after;
     uint64_t batch_offset; /* Where the batch of the next record begins. */
@@ -224,7 +238,9 @@ static int finish_piece(struct piece_writer *piece, struct fault *fault)
     if (piece->writer.error == 0 && piece->writer.next_offset < piece->writer.end_offset) {
         shorten(piece);
     }
-    name->day = max_u32(name->day, piece->before->piece.day);
+    name->end_offset = piece->header.end_offset;
+    name->crc = piece->writer.file_crc;
+    archive_folder_note_added(&piece->copy->folder, *name);
     char *slash = strrchr(archive_piece_path(&piece->copy->folder, *name, path), '/');
     *slash = '\0';
     if (piece->writer.error == 0 &&
@@ -256,25 +272,25 @@ static int keep_piece(struct piece_writer *piece, struct archive_end *end, struc
 int archive_copy_piece(struct archive_copy *copy,
                        struct archive_end *end,
                        uint64_t limit,
-                       bool needs_piece,
+                       uint32_t quiet_day,
                        struct fault *fault)
 {
     static struct piece_writer piece; /* Large. */
     struct record_reader *reader = &copy->reader;
     uint64_t from = end->joint_offset >= reader->bounds.start ? end->joint_offset : end->offset;
-    /* A piece of one batch gets no successor with a joint, because both would have one name. */
-    bool repeats_name = end->piece.exists && from == end->piece.first_offset;
+    /* A piece of one batch gets no successor with a joint, which would repeat all of it. */
+    bool repeats_piece = end->piece.exists && from == end->piece.first_offset;
     bool is_quiet = limit == end->offset;
-    bool writes = !is_quiet || needs_piece;
-    uint64_t first = !writes || (repeats_name && !is_quiet) ? end->offset : from;
+    bool writes = !is_quiet || quiet_day != 0;
+    uint64_t first = !writes || (repeats_piece && !is_quiet) ? end->offset : from;
+    const struct record_origin origin = record_reader_origin(reader);
+    const struct archive_piece name = {first, .log = origin.log,
+                                       .day = is_quiet ? quiet_day : archive_day(clock_wall_ns()),
+                                       .exists = true, .is_quiet = is_quiet};
     piece = (struct piece_writer){
         .copy = copy,
         .before = end,
-        .after = {{first, .day = archive_day(clock_wall_ns()), .exists = true,
-                   .is_quiet = is_quiet, .is_short = true},
-                  thole_config(reader->client)->cluster,
-                  first,
-                  first},
+        .after = {name, origin.cluster, first, first},
         .batch_offset = first,
         .header = {.first_offset = first, .end_offset = limit},
     };

@@ -25,6 +25,7 @@ struct archive_copy {
     uint64_t piece_bytes; /* A piece ends with the batch that reaches this size. */
     /* The archive is new, so it begins again at the log's start if a trim overtakes the copy. */
     bool may_begin_later;
+    bool has_refused; /* The log has another history, or may have. */
 };
 
 /* Read the newest piece, and make sure that its name is durable. Returns 0 or -errno. */
@@ -39,19 +40,24 @@ MUST_USE int archive_copy_begin(struct archive_copy *copy, struct fault *fault);
 MUST_USE int
 archive_copy_find_joint(struct archive_copy *copy, struct archive_end *end, struct fault *fault);
 
+/* After archive_copy_begin(): the day by this machine's clock, or by the node's if that is earlier.
+ * Returns 0 or -errno. */
+MUST_USE int
+archive_copy_today(const struct archive_copy *copy, uint32_t *day, struct fault *fault);
+
 /* After archive_copy_begin(): compare the joint with the log, unless it is trimmed. Then write one
  * piece of the records from end->offset to before `limit`, and advance `end`. Without such records
- * it writes a quiet piece if `needs_piece` is set, and else none.
+ * it writes a quiet piece of the day `quiet_day`, unless that is 0.
  *
  * Returns 0; -EAGAIN without a fault if the log has changed under the copy, which must begin again;
  * or -errno. FAULT_FAILED means another history. `end` may also advance after a failure. */
 MUST_USE int archive_copy_piece(struct archive_copy *copy,
                                 struct archive_end *end,
                                 uint64_t limit,
-                                bool needs_piece,
+                                uint32_t quiet_day,
                                 struct fault *fault);
 
 /* Refuse a log that does not continue the archive, for this cause. Returns -errno. */
-int archive_refuse_history(const struct archive_copy *copy, const char *cause, struct fault *fault);
+int archive_refuse_history(struct archive_copy *copy, const char *cause, struct fault *fault);
 
 #endif

@@ -16,7 +16,8 @@ int archive_release_begin(struct archive_release *release, uint64_t position, st
 {
     struct archive_folder *folder = &release->copy->folder;
     release->offset = min_u64(position, release->end->offset);
-    if (release->then == NULL) {
+    if (release->then == NULL && release->offset == release->end->offset) {
+        release->passed = release->end->piece;
         return 0;
     }
     if (position != UINT64_MAX) {
@@ -85,26 +86,27 @@ static int start_command(struct archive_release *release, const char *path, stru
 }
 
 /* No piece has the records from release->offset to before `limit`: the archive has a gap, or a
- * piece was deleted before its release. Copy them again if that is possible. */
+ * piece was deleted before its release. Copy them again if that is possible. Returns like
+ * archive_release_step(). */
 static int fill_gap(struct archive_release *release, uint64_t limit, struct fault *fault)
 {
     struct archive_copy *copy = release->copy;
-    struct archive_end end = {.piece.day = release->passed.day,
-                              .offset = release->offset,
-                              .joint_offset = release->offset};
+    struct archive_end end = {.offset = release->offset, .joint_offset = release->offset};
     if (archive_copy_begin(copy, fault) != 0) {
         return fault_errno(fault);
     }
     if (copy->reader.bounds.start <= end.offset) {
-        bool is_copied = archive_copy_piece(copy, &end, limit, false, fault) == 0;
+        bool is_copied = archive_copy_piece(copy, &end, limit, 0, fault) == 0;
         release->pending = is_copied ? end.piece : (struct archive_piece){0};
         archive_folder_forget(&copy->folder);
-    } else if (release->accepts_gap) {
+    } else if (release->passes_gaps) {
         release->offset = min_u64(copy->reader.bounds.start, limit);
+        release->has_passed_gap = true;
+        return 1;
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
-                  "--then has not got the records from offset %" PRIu64 " to before %" PRIu64
-                  ", and no piece has them. The position waits until you give --accept-gap",
+                  "the records from offset %" PRIu64 " to before %" PRIu64 " were trimmed, and no "
+                  "piece has them. The position waits until you give --accept-gap",
                   release->offset, limit);
     }
     return fault_errno(fault);
@@ -116,6 +118,13 @@ static void pass_pending(struct archive_release *release)
     release->pending = (struct archive_piece){0};
 }
 
+static int release_pending(struct archive_release *release)
+{
+    release->offset = max_u64(release->offset, release->pending_end);
+    pass_pending(release);
+    return 1;
+}
+
 /* Start the command for the next piece, or come one step closer to that. */
 static int release_next(struct archive_release *release, struct fault *fault)
 {
@@ -124,7 +133,6 @@ static int release_next(struct archive_release *release, struct fault *fault)
     char path[PATH_MAX];
     if (!release->pending.exists) {
         struct archive_piece next = release->passed;
-        archive_folder_forget(folder); /* Pieces were added since it was listed. */
         int result = archive_folder_next(folder, &next, fault);
         if (result < 0) {
             return result;
@@ -136,6 +144,10 @@ static int release_next(struct archive_release *release, struct fault *fault)
     }
     if (release->pending.first_offset > release->offset) {
         return fill_gap(release, release->pending.first_offset, fault);
+    }
+    if (release->then == NULL && !release->pending.is_short) {
+        release->pending_end = release->pending.end_offset;
+        return release_pending(release);
     }
     if (archive_piece_open(folder, release->pending, &file, path, fault) != 0) {
         if (access(path, F_OK) != 0 && errno == ENOENT) {
@@ -150,7 +162,7 @@ static int release_next(struct archive_release *release, struct fault *fault)
         pass_pending(release);
         return 0;
     }
-    return start_command(release, path, fault);
+    return release->then != NULL ? start_command(release, path, fault) : release_pending(release);
 }
 
 /* Returns like archive_release_step(). */
@@ -168,14 +180,12 @@ static int collect_command(struct archive_release *release, struct fault *fault)
     }
     release->command_ns = 0;
     if (child_has_succeeded(&release->command)) {
-        release->offset = max_u64(release->offset, release->pending_end);
-        pass_pending(release);
-    } else {
-        fault_set(fault, FAULT_FAILED,
-                  "--then has failed for %.200s: it %.100s. The position waits at offset %" PRIu64,
-                  path, child_describe_end(&release->command, end), release->offset);
+        return release_pending(release);
     }
-    return fault->code == 0 ? 1 : fault_errno(fault);
+    return fault_set(
+        fault, FAULT_FAILED,
+        "--then has failed for %.250s: it %.100s. The position waits at offset %" PRIu64, path,
+        child_describe_end(&release->command, end), release->offset);
 }
 
 void archive_release_add(struct archive_release *release, struct archive_piece piece, uint64_t from)

@@ -1,8 +1,9 @@
 /* archive_release.h: runs the command of --then for each piece of an archive, one after the other.
  *
- * A record is released when the command has succeeded for its piece and for all earlier ones. The
- * pieces in the folder are the queue, so its length takes no memory. Does not store the position,
- * and does not know when to repeat a failed command.
+ * A record is released when the command has succeeded for its piece and for all earlier ones.
+ * Without a command, it suffices that these pieces exist. The pieces in the folder are the queue,
+ * so its length takes no memory. Does not store the position, and does not know when to repeat a
+ * failed command.
  */
 #ifndef ENGINE_TOOLS_ARCHIVE_ARCHIVE_RELEASE_H
 #define ENGINE_TOOLS_ARCHIVE_ARCHIVE_RELEASE_H
@@ -15,8 +16,9 @@ struct archive_release {
     struct archive_copy *copy;
     const struct archive_end *end;
     const char *then; /* NULL: there is no command. */
-    bool accepts_gap;
+    bool passes_gaps;
 
+    bool has_passed_gap;          /* The caller clears it. */
     uint64_t offset;              /* The first one that is not released. */
     struct archive_piece passed;  /* The last piece that needs no command any more. */
     struct archive_piece pending; /* The next one, if it is known. */
@@ -36,8 +38,8 @@ void archive_release_add(struct archive_release *release,
 
 bool archive_release_has_work(const struct archive_release *release);
 
-/* While it has work: start the command, or see whether it has ended. Returns 1 if it has succeeded,
- * -errno if it has failed or cannot start, and else 0. */
+/* While it has work: start the command, or see whether it has ended. Returns 1 if a piece or a
+ * gap is released, -errno if the command has failed or cannot start, and else 0. */
 MUST_USE int archive_release_step(struct archive_release *release, struct fault *fault);
 
 #endif

@@ -3,7 +3,10 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/tools/archive/archive_position.h"
+#include "engine/tools/archive/archive_progress.h"
 #include "engine/tools/archive/archive_release.h"
+#include "engine/tools/archive/log_watch.h"
 #include "engine/tools/common/groups.h"
 
 #include <errno.h>
@@ -16,7 +19,6 @@
 #define COMMAND_POLL_NS 5000000u          /* Small beside the time of an upload. */
 #define STORE_NS        100000000u        /* Between positions in a backlog. Each takes a page. */
 #define ATTEMPTS_MAX    8u                /* For one piece, while trims overtake the copy. */
-#define NO_OFFSET       UINT64_MAX
 
 /* One of the archiver's tasks, each of which goes on while another one fails. */
 struct task {
@@ -30,62 +32,63 @@ struct archiver {
     const struct archiver_settings *settings;
     struct archive_copy copy;
     struct archive_end end;
-    bool has_begun;     /* The position was read, and `end` is valid. */
-    bool is_proven;     /* The log continues the archive. */
+    struct record_origin origin; /* The log, when the run began. */
+    bool has_begun;              /* The position was read, and `end` is valid. */
+    bool is_proven;              /* The log continues the archive. */
     bool needs_piece;   /* Even a quiet one, which shows that the group has no record to archive. */
     bool has_announced; /* The proof, to settings->proof_fd. */
     uint64_t round_end; /* The end of the log when the round began, or NO_OFFSET. */
     uint64_t first_offset; /* Of this run. */
     struct archive_release release;
-    uint64_t stored; /* The position, or NO_OFFSET. */
+    bool has_gap; /* This run has gone on after one. */
+    struct log_watch watch;
+    struct archive_position position;
+    struct archive_progress progress; /* As the folder has it. */
+    uint64_t stored;                  /* The position; NO_OFFSET: it must be stored again. */
     uint64_t stored_ns;
     struct task copying, releasing, storing;
 };
 
 /* ---- The position. ---- */
 
-/* Returns like thole_ask(). Only -ENOENT sets no fault. */
-static int
-ask_position(struct archiver *archiver, enum thole_verb verb, uint64_t *offset, struct fault *fault)
+static int save_progress(struct archiver *archiver, struct fault *fault)
 {
-    struct thole *client = archiver->copy.reader.client;
-    const struct thole_query query = {sizeof query, archiver->settings->position,
-                                      verb == THOLE_GET_POSITION ? 0 : *offset, .verb = verb};
-    struct thole_answer answer = {sizeof answer};
-    int result = thole_ask(client, &query, &answer);
-    *offset = result == 0 ? answer.value : NO_OFFSET;
-    if (result != 0 && result != -ENOENT) {
-        fault_set(fault, result == -EACCES ? FAULT_DENIED : FAULT_UNAVAILABLE,
-                  "cannot %s the position `%s`: %.400s",
-                  verb == THOLE_GET_POSITION ? "get" : "store", query.name,
-                  thole_error_text(client));
+    const struct archive_progress *saved = &archiver->progress;
+    const struct archive_progress now = {true, archiver->origin, archiver->release.offset};
+    bool is_saved =
+        saved->exists && saved->offset == now.offset && saved->origin.log == now.origin.log;
+    if (archiver->settings->then != NULL && !is_saved &&
+        archive_progress_save(&archiver->copy.folder, now, fault) == 0) {
+        archiver->progress = now;
     }
-    return result;
+    return fault_errno(fault);
 }
 
 /* Returns like thole_ask(). */
 static int store_position(struct archiver *archiver, struct fault *fault)
 {
-    uint64_t offset = archiver->release.offset;
-    int result = ask_position(archiver, THOLE_SET_POSITION, &offset, fault);
-    if (fault->code == 0 && offset > archiver->release.offset) {
-        fprintf(stderr,
-                "warning: the position `%s` is at offset %" PRIu64 ", beyond this archive, and "
-                "returns to %" PRIu64 ". If another reader has that name, give --position NAME\n",
-                archiver->settings->position, offset, archiver->release.offset);
-        offset = archiver->release.offset;
-        result = ask_position(archiver, THOLE_REWIND_POSITION, &offset, fault);
+    struct archive_release *release = &archiver->release;
+    int result = archiver->settings->accepts_gap
+                     ? archive_position_accept_gap(archiver->position, fault)
+                     : archive_position_mark_gap(archiver->position, release->offset,
+                                                 release->has_passed_gap, fault);
+    if (result != 0 || save_progress(archiver, fault) != 0) {
+        return result != 0 ? result : -EIO;
     }
-    archiver->stored = fault->code == 0 ? archiver->release.offset : archiver->stored;
+    archiver->has_gap |= release->has_passed_gap;
+    release->has_passed_gap = false;
+    result = archive_position_store(archiver->position, release->offset, fault);
+    archiver->stored = result == 0 ? release->offset : archiver->stored;
     return result;
 }
 
 /* ---- Copying. ---- */
 
 /* A log that was formatted anew has the old id, but no position. */
-static int refuse_unproven(const struct archiver *archiver, struct fault *fault)
+static int refuse_unproven(struct archiver *archiver, struct fault *fault)
 {
     const struct archiver_settings *settings = archiver->settings;
+    archiver->copy.has_refused = true;
     return fault_set(
         fault, FAULT_FAILED,
         "the archive %.150s may have another history than this cluster: they share no "
@@ -95,6 +98,20 @@ static int refuse_unproven(const struct archiver *archiver, struct fault *fault)
         settings->folder, settings->position);
 }
 
+static int check_origin(struct archiver *archiver, struct record_origin own, struct fault *fault)
+{
+    const struct record_origin now = record_reader_origin(&archiver->copy.reader);
+    bool ids_differ = own.cluster != now.cluster;
+    char cause[FAULT_TEXT_BYTES];
+    if (record_origins_match(own, now)) {
+        return 0;
+    }
+    (void)snprintf(cause, sizeof cause, "it is of %s %016" PRIx64 ", not of %016" PRIx64,
+                   ids_differ ? "cluster" : "log", ids_differ ? own.cluster : own.log,
+                   ids_differ ? now.cluster : now.log);
+    return archive_refuse_history(&archiver->copy, cause, fault);
+}
+
 static void announce_proof(struct archiver *archiver)
 {
     if (archiver->settings->proof_fd != 0 && !archiver->has_announced) {
@@ -102,56 +119,87 @@ static void announce_proof(struct archiver *archiver)
     }
 }
 
-/* Without a piece, the position says where to begin. */
-static int begin_folder(struct archiver *archiver, struct fault *fault)
+/* A new archive begins at the start of the log. */
+static int begin_archive(struct archiver *archiver, struct fault *fault)
 {
     struct archive_copy *copy = &archiver->copy;
-    if (archiver->stored == NO_OFFSET) {
-        /* An archive needs all records of a group that joins it later. */
-        bool is_late = archiver->settings->is_latecomer;
-        copy->may_begin_later = !is_late && copy->reader.bounds.start < copy->reader.bounds.end;
-        archiver->release.offset = is_late ? 0 : copy->reader.bounds.start;
-        archiver->end.offset = archiver->release.offset;
-        archiver->end.joint_offset = archiver->release.offset;
-        if (archiver->settings->is_emptied) {
-            return refuse_unproven(archiver, fault);
-        }
-        if (store_position(archiver, fault) == -ENOSPC && copy->may_begin_later) {
-            *fault = (struct fault){0}; /* Save the records of a full log first, and try again. */
-        }
-        return fault_errno(fault);
+    bool is_late = archiver->settings->is_latecomer; /* The archive needs all its records. */
+    if (archiver->settings->is_emptied) {
+        return refuse_unproven(archiver, fault);
     }
-    archiver->release.offset = archiver->stored;
-    archiver->end.offset = archiver->stored;
-    if (archiver->stored > copy->reader.bounds.start) {
+    copy->may_begin_later = !is_late && copy->reader.bounds.start < copy->reader.bounds.end;
+    archiver->release.offset = is_late ? 0 : copy->reader.bounds.start;
+    archiver->end.offset = archiver->release.offset;
+    archiver->end.joint_offset = archiver->release.offset;
+    if (store_position(archiver, fault) == -ENOSPC && copy->may_begin_later) {
+        *fault = (struct fault){0}; /* Save the records of a full log first, and try again. */
+    }
+    return fault_errno(fault);
+}
+
+/* For a folder without pieces. Without a position, it takes over from a folder that was refused. */
+static int begin_folder(struct archiver *archiver, uint64_t offset, struct fault *fault)
+{
+    struct archive_copy *copy = &archiver->copy;
+    if (offset == NO_OFFSET && !archiver->settings->is_emptied) {
+        (void)archive_position_get_refused(archiver->position, &offset, fault);
+    }
+    if (fault->code != 0 || offset == NO_OFFSET) {
+        return fault->code != 0 ? fault_errno(fault) : begin_archive(archiver, fault);
+    }
+    archiver->release.offset = offset;
+    archiver->end.offset = offset;
+    if (offset > copy->reader.bounds.start) {
         fprintf(stderr,
                 "thole: the folder has no piece, so it begins at the position `%s`, offset %" PRIu64
                 "\n",
-                archiver->settings->position, archiver->stored);
+                archiver->settings->position, offset);
     }
-    return archive_copy_find_joint(copy, &archiver->end, fault);
+    return save_progress(archiver, fault) != 0
+               ? fault_errno(fault)
+               : archive_copy_find_joint(copy, &archiver->end, fault);
 }
 
 static int begin(struct archiver *archiver, struct fault *fault)
 {
-    struct archive_copy *copy = &archiver->copy;
-    (void)ask_position(archiver, THOLE_GET_POSITION, &archiver->stored, fault);
-    if (fault->code == 0 && archiver->end.piece.exists) {
-        (void)archive_release_begin(&archiver->release, archiver->stored, fault);
-    } else if (fault->code == 0 && archive_copy_begin(copy, fault) == 0) {
-        (void)begin_folder(archiver, fault);
+    const struct archive_progress *progress = &archiver->progress;
+    struct archive_end *end = &archiver->end;
+    uint64_t offset = NO_OFFSET;
+    /* A folder that was cleared by hand is a new one, although its hidden files stay. */
+    bool is_emptied = !end->piece.exists && archiver->copy.folder.has_days;
+    (void)archive_position_get(archiver->position, &offset, fault);
+    if (fault->code != 0 || archive_copy_begin(&archiver->copy, fault) != 0 ||
+        (progress->exists && is_emptied && check_origin(archiver, progress->origin, fault) != 0)) {
+        return fault_errno(fault);
+    }
+    archiver->origin = record_reader_origin(&archiver->copy.reader);
+    bool has_progress = progress->exists && archiver->settings->then != NULL &&
+                        record_origins_match(progress->origin, archiver->origin);
+    uint64_t released = has_progress ? progress->offset : NO_OFFSET;
+    if (!end->piece.exists) {
+        (void)begin_folder(archiver, min_u64(offset, released), fault);
+        /* Even without a new record, a piece links a new folder to the one before it. */
+        archiver->needs_piece = end->offset > 0 && !is_emptied;
+    } else if (archive_release_begin(&archiver->release,
+                                     offset != NO_OFFSET ? min_u64(offset, released) : NO_OFFSET,
+                                     fault) == 0) {
+        archiver->release.offset = min_u64(archiver->release.offset, released);
     }
     archiver->has_begun = fault->code == 0;
-    archiver->first_offset = archiver->end.offset;
+    archiver->first_offset = end->offset;
     return fault_errno(fault);
 }
 
-/* Check what the bounds of the log say about its history, and about a gap. */
-static int check_bounds(struct archiver *archiver, struct fault *fault)
+/* Check that the log continues the archive, as far as that shows without the joint. */
+static int check_history(struct archiver *archiver, struct fault *fault)
 {
     const struct thole_bounds *bounds = &archiver->copy.reader.bounds;
-    struct archive_end *end = &archiver->end;
+    const struct archive_end *end = &archiver->end;
+    const struct record_origin own = {end->cluster, end->piece.log};
     uint64_t position = 0;
+    if (check_origin(archiver, end->piece.exists ? own : archiver->origin, fault) != 0) {
+        return fault_errno(fault);
+    }
     if (bounds->end < end->offset) {
         char cause[FAULT_TEXT_BYTES];
         (void)snprintf(cause, sizeof cause,
@@ -160,10 +208,18 @@ static int check_bounds(struct archiver *archiver, struct fault *fault)
         return archive_refuse_history(&archiver->copy, cause, fault);
     }
     bool lacks_joint = end->joint_offset < bounds->start || !end->last.is_set;
-    if (end->piece.exists && lacks_joint && (bounds->end > end->offset || !archiver->is_proven) &&
-        ask_position(archiver, THOLE_GET_POSITION, &position, fault) != 0) {
+    if (end->piece.exists && own.log == 0 && lacks_joint &&
+        (bounds->end > end->offset || !archiver->is_proven) &&
+        archive_position_get(archiver->position, &position, fault) != 0) {
         return fault->code == 0 ? refuse_unproven(archiver, fault) : fault_errno(fault);
     }
+    return 0;
+}
+
+static int check_gap(struct archiver *archiver, struct fault *fault)
+{
+    const struct thole_bounds *bounds = &archiver->copy.reader.bounds;
+    struct archive_end *end = &archiver->end;
     if (bounds->start <= end->offset) {
         return 0;
     }
@@ -171,11 +227,12 @@ static int check_bounds(struct archiver *archiver, struct fault *fault)
     if (archiver->copy.may_begin_later) {
         archiver->release.offset = bounds->start;
         archiver->first_offset = bounds->start;
-    } else if (archiver->settings->accepts_gap) {
+    } else if (archiver->release.passes_gaps) {
         fprintf(stderr,
                 "warning: the archive goes on without the records from offset %" PRIu64
                 " to before %" PRIu64 ", which were trimmed\n",
                 end->offset, bounds->start);
+        archiver->has_gap = true;
         archiver->needs_piece = true;
         archiver->first_offset += bounds->start - end->offset;
     } else {
@@ -189,10 +246,20 @@ static int check_bounds(struct archiver *archiver, struct fault *fault)
     return 0;
 }
 
-/* Each day gets a piece of each group, so that a quiet group outlasts the deletion of old days. */
-static bool lacks_piece_of_today(const struct archive_end *end)
+/* Set the day if the round must write a piece without new records. Each day gets a piece of each
+ * group, so that a quiet group outlasts the deletion of old days. Returns 0 or -errno. */
+static int choose_quiet_day(const struct archiver *archiver, uint32_t *day, struct fault *fault)
 {
-    return groups_file()->group_count > 1 && end->piece.day < archive_day(clock_wall_ns());
+    const struct archive_end *end = &archiver->end;
+    bool may_lack_today =
+        groups_file()->group_count > 1 && end->piece.day < archive_day(clock_wall_ns());
+    uint32_t today = 0;
+    if (archiver->copy.reader.bounds.end == end->offset &&
+        (archiver->needs_piece || may_lack_today) &&
+        archive_copy_today(&archiver->copy, &today, fault) == 0) {
+        *day = archiver->needs_piece || end->piece.day < today ? today : 0;
+    }
+    return fault_errno(fault);
 }
 
 /* Even without new records it asks the node, which may have gained groups. Returns like
@@ -201,16 +268,20 @@ static int try_piece(struct archiver *archiver, struct fault *fault)
 {
     struct archive_copy *copy = &archiver->copy;
     struct archive_end *end = &archiver->end;
+    uint32_t quiet_day = 0;
     if ((!archiver->has_begun && begin(archiver, fault) != 0) ||
-        archive_copy_begin(copy, fault) != 0 || check_bounds(archiver, fault) != 0) {
+        archive_copy_begin(copy, fault) != 0 || check_history(archiver, fault) != 0 ||
+        check_gap(archiver, fault) != 0 || choose_quiet_day(archiver, &quiet_day, fault) != 0) {
         return fault_errno(fault);
+    }
+    if (archiver->round_end == NO_OFFSET) {
+        log_watch_begin(&archiver->watch, &copy->reader, archiver->settings->every_ns);
     }
     uint64_t limit = copy->reader.bounds.end;
     archiver->round_end = min_u64(archiver->round_end, limit);
     uint64_t from = end->offset;
-    bool needs_piece = archiver->needs_piece || lacks_piece_of_today(end);
-    int result = archive_copy_piece(copy, end, limit, needs_piece, fault);
-    bool has_piece = end->offset > from || (result == 0 && needs_piece);
+    int result = archive_copy_piece(copy, end, limit, quiet_day, fault);
+    bool has_piece = end->offset > from || (result == 0 && quiet_day != 0);
     archiver->is_proven |= result == 0 || has_piece;
     archiver->needs_piece &= !has_piece;
     if (archiver->is_proven) {
@@ -268,9 +339,15 @@ end_attempt(const struct archiver *archiver, struct task *task, const struct fau
         task->reported_ns = 0;
     } else if (fault->code != 0 && every_ns != 0 &&
                (task->reported_ns == 0 || now_ns - task->reported_ns >= REMINDER_NS)) {
-        fprintf(stderr, "thole: %s. Trying on\n", fault->text);
+        fprintf(stderr, "thole: %s. Retrying\n", fault->text);
         task->reported_ns = now_ns;
     }
+}
+
+/* A failed round is repeated at its own pace. */
+static uint64_t watch_due_ns(const struct archiver *archiver)
+{
+    return archiver->copying.fault.code == 0 ? archiver->watch.due_ns : UINT64_MAX;
 }
 
 /* Returns -errno for a failure that no repetition ends. */
@@ -280,9 +357,13 @@ static int step_copying(struct archiver *archiver, struct fault *fault)
     uint64_t every_ns = archiver->settings->every_ns;
     uint64_t now_ns = clock_now_ns();
     struct fault failure = {0};
-    if (now_ns < task->due_ns) {
+    if (now_ns < task->due_ns &&
+        (now_ns < watch_due_ns(archiver) ||
+         !log_watch_is_urgent(&archiver->watch, archiver->copy.reader.client,
+                              archiver->end.offset))) {
         return 0;
     }
+    task->due_ns = now_ns;
     (void)copy_piece(archiver, &failure);
     if (failure.code != 0 && failure.code != FAULT_UNAVAILABLE &&
         failure.code != FAULT_ENVIRONMENT) {
@@ -299,21 +380,19 @@ static int step_copying(struct archiver *archiver, struct fault *fault)
 
 static bool has_unreleased(const struct archiver *archiver)
 {
-    return archiver->is_proven && archiver->settings->then != NULL &&
-           archive_release_has_work(&archiver->release);
+    return archiver->is_proven && archive_release_has_work(&archiver->release);
 }
 
 static void step_releasing(struct archiver *archiver)
 {
     struct task *task = &archiver->releasing;
     struct fault failure = {0};
-    if (archiver->settings->then == NULL) {
-        /* An accepted gap counts once a piece shows it. */
-        archiver->release.offset =
-            archiver->needs_piece ? archiver->release.offset : archiver->end.offset;
-    } else if (has_unreleased(archiver) && clock_now_ns() >= task->due_ns &&
-               archive_release_step(&archiver->release, &failure) != 0) {
+    if (has_unreleased(archiver) && clock_now_ns() >= task->due_ns &&
+        archive_release_step(&archiver->release, &failure) != 0) {
         end_attempt(archiver, task, &failure);
+    }
+    if (failure.code != 0) { /* The alerts must go on, even if another client moves the position. */
+        archiver->stored = NO_OFFSET;
     }
 }
 
@@ -342,7 +421,7 @@ static void step_storing(struct archiver *archiver)
 /* UINT64_MAX: no task is left. */
 static uint64_t next_due_ns(const struct archiver *archiver)
 {
-    uint64_t due_ns = archiver->copying.due_ns;
+    uint64_t due_ns = min_u64(archiver->copying.due_ns, watch_due_ns(archiver));
     if (archiver->release.command_ns != 0) {
         due_ns = min_u64(due_ns, clock_now_ns() + COMMAND_POLL_NS);
     } else if (has_unreleased(archiver)) {
@@ -406,7 +485,22 @@ static int report_round(const struct archiver *archiver, struct fault *fault)
             *fault = tasks[i]->fault;
         }
     }
+    if (fault->code == 0 && archiver->has_gap && !archiver->settings->accepts_gap) {
+        fault_set(fault, FAULT_FAILED,
+                  "the archive has a gap, because records were trimmed before they were archived. "
+                  "`thole check` warns until you accept it");
+    }
     return fault_errno(fault);
+}
+
+/* A service is started again and again, and nothing else would show that it archives nothing. */
+static void mark_refusal(struct archiver *archiver)
+{
+    struct fault failure = {0};
+    if (archive_position_mark_refused(archiver->position, archiver->copy.reader.bounds.start,
+                                      &failure) != 0) {
+        fprintf(stderr, "thole: `thole check` cannot warn of this archive: %s\n", failure.text);
+    }
 }
 
 int archiver_run(const struct archiver_settings *settings, struct fault *fault)
@@ -418,24 +512,25 @@ int archiver_run(const struct archiver_settings *settings, struct fault *fault)
         .copy = {.reader = {.path = settings->config_path, .timeout_ns = settings->timeout_ns},
                  .folder = {.path = settings->folder, .group = groups_current()},
                  .piece_bytes = settings->piece_bytes},
-        .release = {copy, &archiver.end, settings->then, settings->accepts_gap},
+        .release = {copy, &archiver.end, settings->then,
+                    settings->accepts_gap || settings->continues_after_gap},
+        .watch.due_ns = UINT64_MAX,
+        .stored = NO_OFFSET,
         .round_end = NO_OFFSET,
         .copying.name = "copying",
-        .releasing.name = "--then",
+        .releasing.name = settings->then != NULL ? "--then" : "checking the pieces",
         .storing.name = "storing the position",
     };
     if (archive_end_load(copy, &archiver.end, fault) != 0 ||
+        archive_progress_load(&copy->folder, &archiver.progress, fault) != 0 ||
         record_reader_connect(&copy->reader, fault) != 0) {
         return fault_errno(fault);
     }
-    uint64_t cluster = thole_config(copy->reader.client)->cluster;
-    if (archiver.end.piece.exists && archiver.end.cluster != cluster) {
-        char cause[FAULT_TEXT_BYTES];
-        (void)snprintf(cause, sizeof cause, "it is of cluster %016" PRIx64 ", not of %016" PRIx64,
-                       archiver.end.cluster, cluster);
-        (void)archive_refuse_history(copy, cause, fault);
-    } else if (run_tasks(&archiver, fault) == 0 && settings->every_ns == 0) {
+    archiver.position = (struct archive_position){copy->reader.client, settings->position};
+    if (run_tasks(&archiver, fault) == 0 && settings->every_ns == 0) {
         (void)report_round(&archiver, fault);
+    } else if (copy->has_refused && settings->every_ns != 0) {
+        mark_refusal(&archiver);
     }
     child_stop(&archiver.release.command, CHILD_STOP_NS);
     thole_close(copy->reader.client);

@@ -39,7 +39,9 @@ static const struct option_row write_options[] = {
     OPTION_GROUP,
     {NULL, "FOLDER", "the folder of the archive",
      OPTION_NAME(struct archive_write, settings.folder, ARCHIVE_FOLDER_MAX), .required = true},
-    {"every", "DURATION", "Go on, and copy the new records at this interval (copy once)",
+    {"every", "DURATION",
+     "Go on, and copy the new records at this interval, or sooner if the retention comes close "
+     "(copy once)",
      OPTION_DURATION(struct archive_write, settings.every_ns, 1000000, UINT64_MAX / 4)},
     {"then", "COMMAND", "Run this shell command for each piece, until it succeeds",
      OPTION_TEXT(struct archive_write, settings.then)},
@@ -47,7 +49,10 @@ static const struct option_row write_options[] = {
      OPTION_NAME(struct archive_write, settings.position, READER_NAME_MAX)},
     {"piece-size", "SIZE", "End a piece when it has reached this size (64MiB)",
      OPTION_SIZE(struct archive_write, settings.piece_bytes, 1, UINT64_MAX)},
-    {"accept-gap", NULL, "Go on although records were trimmed before they were archived",
+    {"continue-after-gap", NULL,
+     "Go on although records were trimmed before they were archived, and let `thole check` warn",
+     OPTION_SWITCH(struct archive_write, settings.continues_after_gap)},
+    {"accept-gap", NULL, "The same without that warning, which it also ends",
      OPTION_SWITCH(struct archive_write, settings.accepts_gap)},
     {"timeout", "DURATION", "Count this time without an answer as a failure (5s)",
      OPTION_DURATION(struct archive_write, settings.timeout_ns, 1, UINT64_MAX)},
@@ -132,8 +137,12 @@ static int open_folder(struct archive_write *command, struct fault *fault)
 
 /* ---- The archivers. ---- */
 
+/* If --then has moved all pieces away, group 0 proves the history by its progress or position. */
 static bool is_latecomer(const struct archive_write *command)
 {
+    if (command->settings.is_emptied) {
+        return groups_covered() > 1 && groups_current() > 0;
+    }
     return command->names.group_count > 0 && !command->names.has_group[groups_current()];
 }
 
@@ -141,6 +150,7 @@ static int archive_group(struct archive_write *command)
 {
     struct fault fault = {0};
     command->settings.is_latecomer = is_latecomer(command);
+    command->settings.is_emptied &= !command->settings.is_latecomer;
     return archiver_run(&command->settings, &fault) != 0 ? command_fail(&fault) : 0;
 }
 
@@ -255,7 +265,8 @@ const struct command command_archive_write = {
         "outside of single quotes. "
         "The position waits until the command has succeeded for all earlier pieces, and new pieces "
         "are made meanwhile. It may run more than once for a piece. With --every the archiver "
-        "outlasts a failing command, a full disk and an outage of the cluster. It is safe to kill "
+        "outlasts a failing command, a full disk and an outage of the cluster. If it ends because "
+        "the cluster has another history, `thole check` warns. It is safe to kill "
         "at any moment."
         "\vExit codes: 0 archived; 1 the cluster has another history, records were trimmed before "
         "they were archived, or --then has failed; 2 the configuration lacks groups; 3 cannot "

@@ -21,31 +21,42 @@ static uint8_t reported_protection(const struct report *report)
     return encrypts ? PROTECTION_ALL : PROTECTION_KEYS;
 }
 
+struct ask_target backup_source_target(struct thole *client, uint8_t node)
+{
+    return (struct ask_target){
+        thole_core(client), {node, client_address(thole_core(client), node)}, ASK_TIMEOUT_NS};
+}
+
+const struct report *
+backup_source_report(struct thole *client, uint8_t node, enum report_scope scope)
+{
+    static struct report report; /* Large. */
+    struct ask ask = {0};
+    ask_report(&ask, backup_source_target(client, node), scope, &report);
+    bool has_answered = thole_await(client, &ask) == 0 && ask.state == ASK_ANSWERED;
+    return has_answered && report.is_complete ? &report : NULL;
+}
+
 int backup_source_ask(struct backup_source *source,
                       const struct record_reader *reader,
                       struct fault *fault)
 {
-    static struct report report; /* Large. */
-    struct thole *client = reader->client;
     uint8_t node = thole_reader_fetch(reader->reader)->view.node;
-    const struct ask_target target = {
-        thole_core(client), {node, client_address(thole_core(client), node)}, ASK_TIMEOUT_NS};
-    struct ask ask = {0};
-    ask_report(&ask, target, REPORT_FACTS, &report);
-    if (thole_await(client, &ask) != 0 || ask.state != ASK_ANSWERED || !report.is_complete) {
+    const struct report *report = backup_source_report(reader->client, node, REPORT_FACTS);
+    if (report == NULL) {
         return fault_set(fault, FAULT_UNAVAILABLE,
                          "node %u has not reported its feature level: see `thole status`", node);
     }
-    uint64_t level = report_number(&report, REPORT_level);
+    uint64_t level = report_number(report, REPORT_level);
     if (level == 0) { /* An upgrade is not known to be committed. The newest level loses nothing. */
-        level = report_number(&report, REPORT_level_known);
+        level = report_number(report, REPORT_level_known);
     }
     *source = (struct backup_source){.group_count = source->group_count};
     source->level = level < LEVEL_NEWEST ? (uint32_t)level : LEVEL_NEWEST;
-    source->group = (uint32_t)report_number_or(&report, REPORT_group, 0);
-    uint32_t count = (uint32_t)report_number(&report, REPORT_groups);
+    source->group = (uint32_t)report_number_or(report, REPORT_group, 0);
+    uint32_t count = (uint32_t)report_number(report, REPORT_groups);
     source->group_count = max_u32(count, source->group_count);
-    source->protection = reported_protection(&report);
+    source->protection = reported_protection(report);
     return 0;
 }
 

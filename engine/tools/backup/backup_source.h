@@ -3,6 +3,7 @@
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_SOURCE_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_SOURCE_H
 
+#include "engine/client/protocol/answers.h"
 #include "engine/tools/records/record_reader.h"
 
 struct backup_source {
@@ -14,6 +15,13 @@ struct backup_source {
     uint32_t batch_count;    /* Of the unfinished batch, like the next. */
     uint32_t batch_bytes;
 };
+
+/* For a request to one node. */
+struct ask_target backup_source_target(struct thole *client, uint8_t node);
+
+/* Ask a node for its report, which is valid until the next call. NULL: it has not answered. */
+const struct report *
+backup_source_report(struct thole *client, uint8_t node, enum report_scope scope);
 
 /* Before each copy: ask the node that has given the reader its bounds. Returns 0 or -errno. */
 MUST_USE int backup_source_ask(struct backup_source *source,

@@ -160,6 +160,8 @@ bool examine_readers(struct cluster_view *view)
         leader->passed = health_find_late(positions, 0, start_offset);
         leader->threatened =
             health_find_late(positions, start_offset, positions->reply.threatened_offset);
+        leader->gaps = health_find_marks(positions, HEALTH_MARK_GAP);
+        leader->refusals = health_find_marks(positions, HEALTH_MARK_REFUSED);
     } else {
         positions->count = 0;
         leader->lacks_lists = true;

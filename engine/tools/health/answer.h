@@ -82,6 +82,8 @@ struct node_answer {
     uint32_t names_max;             /* ... and how many it can remember; 0: not reported. */
     struct late_readers passed;     /* A trim has passed these, ... */
     struct late_readers threatened; /* ... and the retention will soon pass these. */
+    struct late_readers gaps;       /* The marks of archivers, like the next. */
+    struct late_readers refusals;
 
     enum answer_member member;
     bool is_displaced; /* The member runs elsewhere, and the file's address serves another log. */

@@ -23,7 +23,7 @@
     X(retention_exceeds_log) X(age_differs) X(times_stand_still) X(clock_differs) \
     X(session_names_scarce) X(reader_passed) X(reader_threatened) X(lists_missing) \
     X(key_file_refused) X(keys_differ) X(plain_accepted) X(leaders_uneven) X(overloaded) \
-    X(reader_outdated) X(lifeline_missing)
+    X(reader_outdated) X(lifeline_missing) X(archive_gap) X(archive_refused)
 /* clang-format on */
 
 #define FINDING_ID(name) FINDING_##name,

@@ -96,7 +96,13 @@ const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 /* Why a node with this enum fitness must not lead, and what helps. */
 const char *health_explain_fitness(uint64_t fitness);
 
-/* Those of the readers whose positions are from `from` on and below `end`. */
+/* An archiver marks its trouble by a position whose name has one of these before its own. */
+#define HEALTH_MARK_GAP     "gap:"
+#define HEALTH_MARK_REFUSED "refused:"
+struct late_readers health_find_marks(const struct position_list *positions, const char *prefix);
+
+/* Those of the readers whose positions are from `from` on and below `end`. The mark of a gap needs
+ * no record, so it is no reader. */
 struct late_readers
 health_find_late(const struct position_list *positions, uint64_t from, uint64_t end);
 

@@ -8,13 +8,29 @@
 #include <stdio.h>
 #include <string.h>
 
+static bool is_mark(const struct reader_position *reader, const char *prefix)
+{
+    return memcmp(reader->name, prefix, strlen(prefix)) == 0;
+}
+
+struct late_readers health_find_marks(const struct position_list *positions, const char *prefix)
+{
+    struct late_readers marks = {0};
+    for (uint32_t i = 0; i < positions->count; i++) {
+        if (is_mark(&positions->readers[i], prefix) && marks.count++ == 0) {
+            marks.lowest = positions->readers[i];
+        }
+    }
+    return marks;
+}
+
 struct late_readers
 health_find_late(const struct position_list *positions, uint64_t from, uint64_t end)
 {
     struct late_readers late = {0};
     for (uint32_t i = 0; i < positions->count; i++) {
         const struct reader_position *reader = &positions->readers[i];
-        if (reader->offset >= from && reader->offset < end &&
+        if (reader->offset >= from && reader->offset < end && !is_mark(reader, HEALTH_MARK_GAP) &&
             (late.count++ == 0 || reader->offset < late.lowest.offset)) {
             late.lowest = *reader;
         }
@@ -22,13 +38,21 @@ health_find_late(const struct position_list *positions, uint64_t from, uint64_t 
     return late;
 }
 
+static const char *printable_name(const struct reader_position *reader,
+                                  char name[READER_NAME_MAX + 1])
+{
+    uint32_t bytes = reader_name_bytes(reader);
+    for (uint32_t i = 0; i < bytes; i++) {
+        name[i] = (char)(reader->name[i] < ' ' || reader->name[i] > '~' ? '?' : reader->name[i]);
+    }
+    name[bytes] = '\0';
+    return name;
+}
+
 const char *health_name_readers(const struct late_readers *late, char text[HEALTH_READERS_BYTES])
 {
-    char name[READER_NAME_MAX + 1] = "";
-    for (uint32_t i = 0; i < reader_name_bytes(&late->lowest); i++) {
-        uint8_t byte = late->lowest.name[i];
-        name[i] = (char)(byte < ' ' || byte > '~' ? '?' : byte);
-    }
+    char name[READER_NAME_MAX + 1];
+    (void)printable_name(&late->lowest, name);
     int at = late->count == 1 ? snprintf(text, HEALTH_READERS_BYTES, "reader")
                               : snprintf(text, HEALTH_READERS_BYTES, "%u readers, the last of them",
                                          late->count);
@@ -101,6 +125,25 @@ static void warn_readers(struct health *health, const struct node_answer *leader
     }
 }
 
+static void warn_archives(struct health *health, const struct node_answer *leader)
+{
+    char name[READER_NAME_MAX + 1];
+    if (leader->gaps.count > 0) {
+        health_add(health, FINDING_archive_gap,
+                   "an archive has a gap, because records were trimmed before they were archived. "
+                   "`thole backup --verify FOLDER` names them. Accept the gap with `thole position "
+                   "%s --forget`",
+                   printable_name(&leader->gaps.lowest, name));
+    }
+    if (leader->refusals.count > 0) {
+        health_add(health, FINDING_archive_refused,
+                   "nothing is archived from offset %" PRIu64 " on, because the archiver's folder "
+                   "has another history: give it a new folder. If you want no archive, run `thole "
+                   "position %s --forget`",
+                   leader->refusals.lowest.offset, printable_name(&leader->refusals.lowest, name));
+    }
+}
+
 /* Such a reader can only say that the record is damaged, or that no node leads. */
 static void warn_outdated_reader(struct health *health, const struct health_nodes *nodes)
 {
@@ -129,6 +172,7 @@ void health_warn_log(struct health *health, const struct health_nodes *nodes)
         return;
     }
     warn_names(health, nodes->leader);
+    warn_archives(health, nodes->leader);
     warn_readers(health, nodes->leader);
     if (nodes->leader->lacks_lists) {
         health_add(health, FINDING_lists_missing,

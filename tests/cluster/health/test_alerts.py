@@ -88,7 +88,7 @@ class Alerts(cluster.Light):
              SILENT[1:]),
             ([series("cluster_available", [0, 0, 1] * 27)], ['alertname="TholeUnavailable"']))
 
-    def test_only_an_archiver_that_falls_behind_fires_its_alert(self):
+    def test_only_an_archiver_that_falls_behind_or_has_a_gap_fires_its_alerts(self):
         def reader(name, offset_at, end_at):
             return [series("reader_offset", map(offset_at, range(SAMPLES)), reader=name),
                     series("reader_lag_records", [end_at(at) - offset_at(at)
@@ -99,6 +99,7 @@ class Alerts(cluster.Light):
             (reader("archive", lambda at: 7, lambda at: 7), []),
             (reader("archive", lambda at: 7, lambda at: 8), behind),
             (reader("archive-s3", lambda at: 50 * at, lambda at: 100 * at), behind),
+            (reader("gap:archive", lambda at: 7, lambda at: 7), ['alertname="TholeArchiveGap"']),
             (reader("billing", lambda at: 0, lambda at: 100 * at), []))
 
     def test_a_machine_that_dies_with_its_exporter_is_named(self):

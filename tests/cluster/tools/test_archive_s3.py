@@ -51,6 +51,7 @@ class ObjectStore(archive.Case):
         done = thole("-ec", STAND_INS + text.replace("https://s3.example.com", self.endpoint),
                      program="bash", cwd=self.folder, env=self.environment)
         self.assert_exit(done, 0)
+        return done
 
     def set_up(self):
         harness.need_programs("weed", "rclone", "zstd", "jq")
@@ -71,8 +72,9 @@ class ObjectStore(archive.Case):
         self.write(made)
         self.follow("apt install")
         settings = pathlib.Path(self.path("etc/systemd/system/thole-archive.service.d/s3.conf"))
-        options = shlex.split(re.search("OPTIONS=(.*)", settings.read_text("ascii"))[1])
-        self.archiver(made, *options, "--every", "300ms", env=self.environment)
+        options = shlex.split(re.search("UPLOAD=(.*)", settings.read_text("ascii"))[1])
+        self.archiver(made, *archive.service_flags(), *options,
+                      "--every", "300ms", env=self.environment)
         for turn in range(2, 7):
             made.append(lines(2000, turn))
             if turn == 3:
@@ -88,7 +90,13 @@ class ObjectStore(archive.Case):
         self.wait_position(made, bad + 3)
         records = self.records(self.read("--json"))
         self.assertEqual(len(records), bad + 3)
-        self.follow("rclone copy")
+        gone = pieces(self.archive)[-1]
+        gone.rename(self.path("aside"))  # Its upload must not replace the object by an empty one.
+        self.assertNotEqual(thole(str(gone), program=options[0].partition("=")[2],
+                                  env=self.environment).returncode, 0)
+        os.rename(self.path("aside"), gone)
+        for _ in range(2):
+            self.assertEqual(self.follow("rclone copy s3:").stderr, "")
         self.assertEqual([piece.read_bytes() for piece in pieces(self.path("fetched"))],
                          [piece.read_bytes() for piece in pieces(self.archive)])
         new = renamed(self.cluster(1, groups=1, size="32MiB"))
@@ -97,6 +105,28 @@ class ObjectStore(archive.Case):
         self.follow("DROP TABLE")
         new.start()
         self.assertEqual(self.records(new.read("--json", "--linearizable")), records[:bad])
+        self.follow("folder.conf")
+        settings = pathlib.Path(self.path("etc/systemd/system/thole-archive.service.d/folder.conf"))
+        folder = re.search("FOLDER=(.*)", settings.read_text("ascii"))[1]
+        new.append(["after the restore"])
+        self.write(new, *options, folder=folder, env=self.environment)
+        self.assertIn(pieces(folder)[-1].name, thole("ls", "s3:history/orders-restored",
+                                                     program="rclone", env=self.environment).stdout)
+        self.assertEqual(self.read("--from", bad, sources=["fetched", folder]),
+                         [b"after the restore"])
+
+    def test_a_mount_serves_a_bucket_without_a_download(self):
+        harness.need_programs("fusermount")
+        self.set_up()
+        self.start_store()
+        made = self.one_node()
+        expected = self.fill(made, 2)
+        self.follow("apt install")
+        self.addCleanup(subprocess.run, ["fusermount", "-uz", self.path("bucket")], check=False)
+        self.assertEqual(self.follow("rclone mount").stdout.encode().splitlines()[-10:],
+                         expected[:10])
+        self.assertEqual(self.read(sources=["bucket"]), expected)
+        self.assert_exit(thole("backup", "--verify", self.path("bucket")), 0)
 
 
 if __name__ == "__main__":

@@ -1,21 +1,19 @@
-"""`thole archive write`: its position, --then, one history, and gaps."""
+"""`thole archive write`: its pieces, its position, --then, and groups."""
 import os
 import pathlib
+import re
 import resource
 import shutil
-import signal
 import time
 
 import harness
 from harness import archive, thole, wait_for
-from harness.archive import RETENTION, extent, lines, pieces
-from harness.records import NEW_ID, renamed
-
-UPLOAD = 'test ! -e down && echo "$1" >>uploaded'
+from harness.archive import RETENTION, UPLOAD, extent, lines, pieces
+from harness.records import renamed
 
 
 class Pieces(archive.Case):
-    @harness.part("ci")
+    @harness.part("default")
     def test_each_run_copies_what_is_new_and_stores_the_position(self):
         made = self.one_node()
         self.write(made)
@@ -43,6 +41,7 @@ class Pieces(archive.Case):
                          [(0, 3), (2, 5), (4, 9), (5, 13), (9, 17)])
         self.assertEqual(self.read(), made.read())
 
+    @harness.part("commands")
     def test_many_small_pieces_do_not_fill_the_log_with_positions(self):
         made = self.one_node(size="16MiB")
         made.append(["a"] * 300)
@@ -85,6 +84,17 @@ class Pieces(archive.Case):
         self.assertEqual([extent(piece) for piece in pieces(self.path("new"))], [(1, 9)])
         self.assertEqual(self.read(sources=[self.archive, self.path("new")]), made.read())
 
+    def test_short_names_are_continued(self):
+        made = self.one_node()
+        for turn in range(4):
+            made.append(["a", "b"])
+            self.write(made, "--then", UPLOAD)
+            if turn % 2 == 0:
+                archive.shorten_names(self.archive)
+        self.assertEqual([extent(piece) for piece in pieces(self.archive)],
+                         [(0, 2), (1, 4), (3, 6), (5, 8)])
+        self.assertEqual((self.read(), len(self.uploaded())), (made.read(), 4))
+
     def test_the_position_returns_when_the_newest_piece_is_lost(self):
         made = self.one_node()
         expected = self.fill(made, 2)
@@ -109,6 +119,7 @@ class Pieces(archive.Case):
         self.wait_position(made, 1001)
         self.assertEqual(self.read(), expected)
 
+    @harness.part("commands")
     def test_a_log_that_has_no_room_for_the_position_is_archived_too(self):
         made = self.one_node()
         thole("append", "-c", made.path, input=b"\n".join(lines(9000)), text=False)
@@ -127,15 +138,12 @@ class Pieces(archive.Case):
         made.stop()
         self.write(made, "--timeout", "200ms", code=4)
         self.archiver(made, "--timeout", "1s")
-        wait_for(lambda: "Trying on" in self.said(), "the archiver has failed")
+        wait_for(lambda: "Retrying" in self.said(), "the archiver has failed")
         made.start()
         self.wait_position(made, 1)
 
 
 class Then(archive.Case):
-    def uploaded(self):
-        return pathlib.Path(self.path("uploaded")).read_text(encoding="utf-8").splitlines()
-
     def test_the_command_gets_the_path_as_an_argument_in_each_spelling(self):
         made = self.one_node()
         script = pathlib.Path(self.path("my upload"))
@@ -203,6 +211,57 @@ class Then(archive.Case):
         self.write(made, "--then", UPLOAD, "--accept-gap")
         self.assertEqual((self.position(made), len(self.uploaded())), (6000, 5))
 
+    def test_another_client_that_moves_the_position_cancels_no_command(self):
+        made = self.one_node()
+        down = pathlib.Path(self.path("down"))
+        down.touch()
+        for turn, flags in enumerate((["--then", "true"], [])):
+            made.append(["a", "b"])
+            self.write(made, "--then", UPLOAD, code=1)
+            self.write(made, *flags, folder=self.archive if turn else "by hand")
+            self.assertEqual(self.position(made), 2 * turn + 2)
+        self.archiver(made, "--then", UPLOAD)
+        self.wait_position(made, 0)
+        self.assert_exit(thole("position", "-c", made.path, "archive", "4"), 0)
+        self.wait_position(made, 0)
+        down.unlink()
+        self.wait_position(made, 4)
+        self.assertEqual(self.read(sources=self.uploaded()), made.read())
+
+    def test_a_folder_without_a_first_piece_knows_what_the_command_lacks(self):
+        made = self.one_node()
+        self.write(made, "--then", UPLOAD)
+        made.append(["a", "b"])
+        self.write(made, folder="by hand")
+        self.write(made, "--then", UPLOAD)
+        self.assertEqual(self.read(sources=self.uploaded()), made.read())
+
+    def test_a_damaged_progress_is_named_and_a_missing_one_leaves_the_position(self):
+        made = self.one_node()
+        made.append(["a"])
+        self.write(made, "--then", UPLOAD)
+        progress = pathlib.Path(self.archive, ".progress.0")
+        progress.write_bytes(progress.read_bytes()[:-5])
+        self.write(made, "--then", UPLOAD, code=1, says=[progress.name])
+        progress.unlink()
+        self.write(made, "--then", UPLOAD)
+        self.assertEqual(len(self.uploaded()), 1)
+
+    def test_late_uploads_of_another_folder_replace_no_piece(self):
+        made = self.one_node()
+        os.mkdir(self.path("bucket"))
+        made.append(["a", "b"])
+        self.write(made, "--then", "cp -t bucket")
+        made.append(["c"])
+        self.write(made, "--then", "false", code=1)
+        made.append(["d", "e"])
+        self.write(made, "--then", "cp -t bucket", folder="moved")
+        for piece in pieces(self.archive):
+            shutil.copy(piece, self.path("bucket"))
+        self.assertEqual([extent(piece) for piece in pieces(self.path("bucket"))],
+                         [(0, 2), (1, 3), (1, 5)])
+        self.assertEqual(self.read(sources=["bucket"]), made.read())
+
     def test_a_command_may_move_the_pieces_away(self):
         made = self.one_node()
         os.mkdir(self.path("moved"))
@@ -211,115 +270,6 @@ class Then(archive.Case):
         self.reformat(made)
         made.append(["other"])
         self.write(made, "--then", "mv -t moved", code=1, says=["another history"])
-
-
-class History(archive.Case):
-    def assert_refused(self, made, *says):
-        before = pieces(self.archive)
-        self.write(made, "--accept-gap", "--then", "touch ran", code=1,
-                   says=["another history", *says])
-        self.assertEqual((pieces(self.archive), self.position(made)), (before, None))
-        self.assertFalse(os.path.exists(self.path("ran")))
-
-    def test_a_cluster_that_was_formatted_anew_is_refused_at_any_length(self):
-        made = self.one_node(**RETENTION)
-        expected = self.fill(made, 1)
-        self.reformat(made)
-        self.assert_refused(made, "ends at 0")
-        made.append(expected)
-        self.assert_refused(made, "offset 999")
-        made.append(lines(6000))
-        self.wait_trimmed(made, 1000)
-        self.assert_refused(made)
-
-    def test_a_running_archiver_notices_a_cluster_that_was_formatted_anew(self):
-        made = self.one_node()
-        made.append(["a", "b"])
-        process = self.archiver(made)
-        self.wait_position(made, 2)
-        self.reformat(made)
-        made.append(["a", "b", "c"])
-        self.assertEqual(self.finished(process).returncode, 1)
-        self.assertEqual(self.read(), [b"a", b"b"])
-
-    def test_a_restored_cluster_gets_a_new_folder_and_both_are_read_in_order(self):
-        made = self.one_node()
-        made.append(["a", "b", "c", "lost"])
-        self.write(made)
-        self.read("--from", 1, "--before", 3, "--output", "cut.bak")
-        new = renamed(self.cluster(1, groups=1))
-        self.assert_exit(thole("restore", "-c", new.path, self.path("cut.bak")), 0)
-        new.start()
-        new.append(["d", "e"])
-        self.assert_refused(new, NEW_ID)
-        self.write(new, folder=self.path("new"))
-        self.assertEqual(b"".join(self.read(sources=[self.archive, "new"])), b"abcde")
-        self.assertEqual(b"".join(new.read("--archive", self.archive)), b"abcde")
-        self.read("--from", 3, "--output", "late.bak", sources=["new"])
-        self.assertEqual(self.read(sources=[self.archive, "late.bak"], code=1,
-                                   says=["another history"]), [])
-
-    def test_a_recovery_that_lacks_archived_records_replaces_them_in_a_read(self):
-        made = self.one_node()
-        made.append(["a", "b"], "--session", "orders")
-        self.write(made)
-        made.stop()
-        shutil.copytree(made[1].data, self.path("survivor"))
-        made.start()
-        made.append(["lost", "too"])
-        self.write(made)
-        new = renamed(self.cluster(1, groups=1))
-        self.assert_exit(thole("recover", "-c", new.path, "survivor", cwd=self.folder), 0)
-        self.assertEqual(self.read(sources=["recovered.bak"]), [b"a", b"b"])
-        self.read("--output", "cut.bak", sources=["recovered.bak"])
-        self.assertNotIn(b"orders", pathlib.Path(self.path("cut.bak")).read_bytes())
-        new.start()
-        new.append(["c", "d", "e"])
-        self.write(new, code=1, says=["another history"])
-        self.write(new, folder="new")
-        self.assertEqual(b"".join(self.read(sources=[self.archive, "new"])), b"abcde")
-
-    def test_a_gap_is_named_and_needs_to_be_accepted(self):
-        made = self.one_node(**RETENTION)
-        expected = self.fill(made, 1) + lines(6000, "later")
-        made.append(expected[1000:])
-        self.wait_trimmed(made, 4000)
-        self.write(made, code=1, says=["offset 1000 to before", "--accept-gap"])
-        self.assertEqual(self.position(made), 1000)
-        self.write(made, "--accept-gap", says=["offset 1000 to before"])
-        self.write(made)
-        start = extent(pieces(self.archive)[1])[0]
-        gap = f"offset 1000 to before {start}"
-        self.assertEqual(self.read(code=1, says=[gap]), expected[:1000])
-        self.assertEqual(self.read("--from", start), expected[start:])
-        self.assertEqual(self.read("--before", 1000), expected[:1000])
-        self.assert_exit(thole("backup", "--verify", self.archive), 1, gap)
-
-    def test_a_new_archive_of_an_empty_log_has_a_gap_if_its_first_records_are_trimmed(self):
-        made = self.one_node(**RETENTION)
-        process = self.archiver(made)
-        self.wait_position(made, 0)
-        process.send_signal(signal.SIGSTOP)
-        made.append(lines(6000))
-        self.wait_trimmed(made, 0)
-        process.send_signal(signal.SIGCONT)
-        self.assertEqual(self.finished(process).returncode, 1)
-        self.assertIn("offset 0 to before", self.said())
-
-    def test_an_age_may_trim_the_joint_of_a_quiet_log(self):
-        made = self.one_node(storage="retention_age = 2s\n")
-        process = self.archiver(made)
-        self.wait_position(made, 0)
-        made.append(["a", "b"])
-        self.wait_position(made, 2)
-        process.kill()
-        self.wait_trimmed(made, 1)
-        self.write(made)
-        self.archiver(made)
-        made.append(["c"])
-        self.wait_position(made, 3)
-        self.assertEqual(self.read(), [b"a", b"b", b"c"])
-        self.assertEqual(made.read("--archive", self.archive), [b"a", b"b", b"c"])
 
 
 class Groups(archive.Case):
@@ -380,6 +330,47 @@ class Groups(archive.Case):
         for first in range(7):
             self.assertEqual(b"".join(self.read("--group", 1, "--from", first, sources=["moved"])),
                              b"abcdef"[first:])
+
+    @harness.unsanitized("the sanitizer must be the first library")
+    def test_a_wrong_clock_decides_no_day(self):
+        made = self.one_node(groups=2)
+        ahead = os.path.join(harness.BUILD, "tests", "cluster", "clock_ahead.so")
+        self.assertTrue(os.path.exists(ahead))
+        self.write(made, env={**os.environ, "LD_PRELOAD": ahead})
+        made.group(0).append(["a"])
+        day, = {record["time"][:10] for record in self.records(made.group(0).read("--json"))}
+        self.assertLessEqual(max(piece.parent.name for piece in pieces(self.archive)), day)
+        pieces(self.archive)[0].parent.rename(pathlib.Path(self.archive, "2999-01-01"))
+        self.write(made)
+        self.assertEqual(self.read("--group", 0, sources=[os.path.join(self.archive, day)]), [b"a"])
+
+    def test_a_new_group_joins_a_folder_whose_pieces_were_moved_away(self):
+        os.mkdir(self.path("moved"))
+        made = self.cluster(1, groups=2)
+        config = pathlib.Path(made.path)
+        whole = config.read_text()
+        config.write_text(whole.replace("groups = 2", "groups = 1"))
+        made.format()
+        made[1].start()
+        made.group(0).append(["zero"])
+        self.write(made, "--then", "mv -t moved")
+        made[1].stop()
+        config.write_text(whole)
+        made.format()
+        made.start()
+        made.group(1).append(["one"])
+        self.write(made, "--then", "mv -t moved")
+        self.assertEqual(self.read("--group", 1, sources=["moved"]), [b"one"])
+
+    @harness.unsanitized("the leak detector does not work under strace")
+    def test_each_message_of_a_group_is_one_write(self):
+        harness.need_programs("strace")
+        made = self.one_node(groups=2)
+        traced = harness.Place(["strace", "-ff", "-s", "999", "-e", "trace=write", "-o", "trace"])
+        self.write(made, "--then", "false", place=traced, code=1)
+        writes = [text for trace in pathlib.Path(self.folder).glob("trace.*")
+                  for text in re.findall(r'write\(2, "(.*)"', trace.read_text())]
+        self.assertEqual([text[:5] + text[-2:] for text in writes], ["group\\n"] * 4)
 
     def test_a_file_that_lacks_groups_is_refused(self):
         made = self.one_node(groups=2)

@@ -38,7 +38,7 @@ spec:
         - name: archiver
           image: thole
           imagePullPolicy: IfNotPresent
-          args: [archive, write, /var/lib/thole/archive, --every, 10s]
+          args: [archive, write, /var/lib/thole/archive, --every, 10s, --continue-after-gap]
           resources:
             requests: {cpu: 50m, memory: 128Mi}
             limits: {memory: 256Mi}

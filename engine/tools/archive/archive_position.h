@@ -1,0 +1,46 @@
+/* archive_position.h: what an archiver stores in the cluster, all as positions of readers.
+ *
+ *     NAME            the first offset that the archive still needs
+ *     gap:NAME        NAME has passed a gap that no operator has accepted
+ *     refused:NAME    the folder has another history, so nothing is archived from this offset on
+ *
+ * The last two are marks, which `thole check` reports. The mark of a gap moves on before NAME does,
+ * so that it holds up no trim of any version. Does not know pieces.
+ */
+#ifndef ENGINE_TOOLS_ARCHIVE_ARCHIVE_POSITION_H
+#define ENGINE_TOOLS_ARCHIVE_ARCHIVE_POSITION_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+#include "engine/client/thole.h"
+
+#define NO_OFFSET UINT64_MAX
+
+struct archive_position {
+    struct thole *client;
+    const char *name;
+};
+
+/* These return like thole_ask(). Only -ENOENT sets no fault, and the offset is then NO_OFFSET. */
+int archive_position_get(struct archive_position position, uint64_t *offset, struct fault *fault);
+int archive_position_get_refused(struct archive_position position,
+                                 uint64_t *offset,
+                                 struct fault *fault);
+
+/* Store the offset, also if it is lower, and end the mark of a refusal. Returns 0 or -errno, like
+ * the following ones. */
+int archive_position_store(struct archive_position position, uint64_t offset, struct fault *fault);
+
+/* Move the mark of a gap to this offset. Only `is_new` creates it. */
+int archive_position_mark_gap(struct archive_position position,
+                              uint64_t offset,
+                              bool is_new,
+                              struct fault *fault);
+int archive_position_accept_gap(struct archive_position position, struct fault *fault);
+
+/* Mark a refusal, unless it is marked: at the position, or else at the start of the log. */
+int archive_position_mark_refused(struct archive_position position,
+                                  uint64_t log_start,
+                                  struct fault *fault);
+
+#endif

@@ -1,0 +1,79 @@
+/* log_watch.c: see log_watch.h. */
+#include "engine/tools/archive/log_watch.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/min_max.h"
+#include "engine/tools/backup/backup_source.h"
+
+#define LOOK_NS          CONNECT_WAIT_MAX_NS /* The client wakes up that often anyway. */
+#define RETENTION_SHARE  8u          /* The rest is left for a burst that outruns the copy. */
+#define GROWTH_BYTES_MAX (64u << 20) /* A piece of the default size. */
+#define AGE_SHARE        4u          /* An entry stays for at least half of the age. */
+
+static bool ask_status(struct thole *client, uint8_t node, struct wire_status_reply *status)
+{
+    struct wire_frame frame = {.header.kind = WIRE_STATUS};
+    struct ask ask = {0};
+    ask_exchange(&ask, backup_source_target(client, node), &frame);
+    if (thole_await(client, &ask) != 0 || ask.state != ASK_ANSWERED) {
+        return false;
+    }
+    *status = frame.status_reply;
+    return true;
+}
+
+void log_watch_begin(struct log_watch *watch, const struct record_reader *reader, uint64_t every_ns)
+{
+    uint64_t now_ns = clock_now_ns();
+    struct wire_status_reply status;
+    *watch = (struct log_watch){every_ns > LOOK_NS ? now_ns + LOOK_NS : UINT64_MAX,
+                                .node = thole_reader_fetch(reader->reader)->view.node};
+    if (watch->due_ns == UINT64_MAX || !ask_status(reader->client, watch->node, &status)) {
+        return;
+    }
+    const struct report *report = backup_source_report(reader->client, watch->node, REPORT_ALL);
+    if (report == NULL) {
+        return;
+    }
+    uint64_t retention_bytes = report_number_or(report, REPORT_log_retention_in_force,
+                                                report_number(report, REPORT_log_retention_bytes));
+    uint64_t kept_bytes =
+        min_u64(retention_bytes, report_number_or(report, REPORT_log_room_bytes, UINT64_MAX));
+    uint64_t wait_ns = report_number(report, REPORT_log_age_in_force) / AGE_SHARE;
+    watch->has_answered = true;
+    watch->term = status.term;
+    watch->commit_index = status.commit_index;
+    watch->written_pages = report_number(report, REPORT_log_write_pages);
+    watch->growth_bytes_max =
+        retention_bytes != 0 ? min_u64(kept_bytes / RETENTION_SHARE, GROWTH_BYTES_MAX) : UINT64_MAX;
+    watch->aged_ns = wait_ns != 0 && wait_ns < every_ns ? now_ns + wait_ns : UINT64_MAX;
+    watch->due_ns = retention_bytes != 0 ? watch->due_ns : watch->aged_ns;
+}
+
+/* Without the node's count of pages, the bound by the entries decides. */
+static bool has_grown(const struct log_watch *watch, struct thole *client, uint64_t commit_index)
+{
+    if (commit_index - watch->commit_index < watch->growth_bytes_max / ENTRY_BYTES_MAX) {
+        return false;
+    }
+    const struct report *report = backup_source_report(client, watch->node, REPORT_ALL);
+    uint64_t pages = report != NULL ? report_number(report, REPORT_log_write_pages) : 0;
+    return pages <= watch->written_pages ||
+           pages - watch->written_pages >= watch->growth_bytes_max / PAGE_BYTES;
+}
+
+bool log_watch_is_urgent(struct log_watch *watch, struct thole *client, uint64_t offset)
+{
+    uint64_t now_ns = clock_now_ns();
+    struct wire_status_reply status;
+    if (now_ns < watch->due_ns) {
+        return false;
+    }
+    watch->due_ns = now_ns + LOOK_NS;
+    if (!watch->has_answered || !ask_status(client, watch->node, &status) ||
+        status.term != watch->term || status.leader == 0) {
+        return true;
+    }
+    return status.end_offset > offset &&
+           (now_ns >= watch->aged_ns || has_grown(watch, client, status.commit_index));
+}
