@@ -106,6 +106,7 @@ python_tests += {
   'cluster_archive_write': ['tools/test_archive_write.py', ['ci', 'asan'], {'depends': clock_ahead}],
   'cluster_archive_history': ['tools/test_archive_history.py', ['ci', 'asan']],
   'cluster_archive_gaps': ['tools/test_archive_gaps.py', ['ci', 'asan']],
+  'cluster_operator': ['tools/test_operator.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_archive_faults': ['tools/test_archive_faults.py', ['faults'], {'priority': 10}],
   'cluster_archive_s3': ['tools/test_archive_s3.py', ['peers']],
   'cluster_findings': ['health/test_findings.py', ['commands', 'asan']],

@@ -9,6 +9,8 @@ This file has the names that most tests use. The other modules are imported by n
     pods                     nodes that start unattended, with names and changing addresses
     records, library         commands that keep running; the Python binding
     archive                  archivers, and pieces that a test makes itself
+    archive_site             the steps of an operator who has an archive
+    archive_model            the true history, and which reads an archive must serve
     early                    nodes whose writes a test holds, for early acknowledgements
     languages                programs in Rust, C++, Go and Java
     metrics                  the output and the server of `thole metrics`; Prometheus
