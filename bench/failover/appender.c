@@ -267,6 +267,7 @@ int appender_open(struct appender *appender,
         .records_max = load.outstanding_max,
         .on_completion = complete,
         .context = appender,
+        .touch_memory = 1,
     };
     struct thole_error error;
     appender->client = thole_client_open(&settings, &error);
@@ -277,7 +278,8 @@ int appender_open(struct appender *appender,
     const struct thole_settings of_tail = {.size = sizeof of_tail,
                                            .config_path = config->path,
                                            .group = config->group,
-                                           .timeout_ns = 2 * config->timeout_ns};
+                                           .timeout_ns = 2 * config->timeout_ns,
+                                           .touch_memory = 1};
     if (tail_open(&appender->tail, &of_tail, fault) != 0 ||
         watcher_start(&appender->watcher, 0, fault) != 0) {
         return fault_errno(fault);

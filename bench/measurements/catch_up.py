@@ -41,7 +41,8 @@ def learner(cluster: Cluster, node: int, durability: str) -> Iterator[Callable[[
     if durability == "dsync":
         call(cluster.thole, "format", "-c", config, "--node", node)
     with running(cluster.thole, "start", "-c", config, "--node", node,
-                 stderr=subprocess.STDOUT) as process, thole.Client(config) as client:
+                 stderr=subprocess.STDOUT) as process, \
+            thole.Client(config, touch_memory=True) as client:
         await_line(process, "serving node")
         call(cluster.thole, "member", "add", f"{node}={cluster.address(node)}", "-c",
              cluster.config)

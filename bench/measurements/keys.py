@@ -62,7 +62,8 @@ def latency_rounds(clusters: dict[str, Cluster], count: int) -> Rounds:
         commit_us(mode)  # The last write of the previous turn may delay this one.
         return statistics.median(commit_us(mode) for _ in range(TURN_COMMITS))
     with serving(clusters, "--idle block") as stack:
-        logs = {mode: stack.enter_context(thole.Client(cluster.config, key=MODES[mode] or None))
+        logs = {mode: stack.enter_context(thole.Client(cluster.config, key=MODES[mode] or None,
+                                                       touch_memory=True))
                 for mode, cluster in clusters.items()}
         return alternate(count, MODES, turn)
 

@@ -14,13 +14,13 @@ THREADS, THREAD_RECORDS = 64, 200
 
 
 def submit(config: str) -> int:
-    with thole.Client(config) as log:
+    with thole.Client(config, touch_memory=True) as log:
         return len([append.result() for append in [log.submit(RECORD) for _ in range(RECORDS)]])
 
 
 def gathered(config: str, at_once: int) -> int:
     async def run() -> None:
-        async with thole.AsyncClient(config) as log:
+        async with thole.AsyncClient(config, touch_memory=True) as log:
             for _ in range(RECORDS // at_once):
                 await asyncio.gather(*(log.append(RECORD) for _ in range(at_once)))
     asyncio.run(run())
@@ -33,7 +33,7 @@ def looping(config: str) -> int:
             await log.append(RECORD)
 
     async def run() -> None:
-        async with thole.AsyncClient(config) as log:
+        async with thole.AsyncClient(config, touch_memory=True) as log:
             await asyncio.gather(*(write(log) for _ in range(TASKS)))
     asyncio.run(run())
     return RECORDS
@@ -48,7 +48,8 @@ def bare_burst() -> int:
 
 
 def threads(config: str) -> int:
-    with thole.Client(config) as log, concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
+    with thole.Client(config, touch_memory=True) as log, \
+            concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
         return sum(pool.map(lambda count: len([log.append(RECORD) for _ in range(count)]),
                             [THREAD_RECORDS] * THREADS))
 

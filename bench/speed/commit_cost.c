@@ -435,8 +435,9 @@ static void open_client(struct rig *rig, struct nic *nic)
         port.nodes[i] = (struct client_node){(uint8_t)(i + 1), addresses[i]};
     }
     const struct thole_setup setup = {.port = &port, .seed = 1 + rig->session_count};
-    const struct thole_settings usual = {0};
-    const struct thole_settings small = {.memory_bytes = 2u << 20, .records_max = 64};
+    const struct thole_settings usual = {.touch_memory = 1};
+    const struct thole_settings small = {
+        .memory_bytes = 2u << 20, .records_max = 64, .touch_memory = 1};
     int result = thole_open_with(nic == &rig->session_port.nic ? &small : &usual, &setup,
                                  &rig->client, &rig->fault);
     require(result == 0, rig->fault.text);

@@ -1,7 +1,8 @@
 /* library_load.c: the loads of bench/figures and bench/bypass.
  *
- * Its clients use thole.h alone, with the default settings, in one event loop. It prints one JSON
- * object for each load. After a closed loop it reads the records back, and fails if they differ.
+ * Its clients use thole.h alone, in one event loop. They have the default settings, but touch their
+ * memory unless the first argument is --untouched. It prints one JSON object for each load. After a
+ * closed loop it reads the records back, and fails if they differ.
  */
 #include "bench/speed/read_back.h"
 #include "engine/base/clock.h"
@@ -46,6 +47,7 @@ struct member {
 static struct member members[CLIENTS_MAX];
 static struct pollfd sockets[CLIENTS_MAX];
 static uint32_t member_count;
+static bool touches_memory = true;
 static uint8_t payload[THOLE_RECORD_BYTES_MAX];
 
 static void close_members(void)
@@ -97,7 +99,8 @@ static struct member *add_member(const char *path)
     struct thole_settings settings = {.size = sizeof settings,
                                       .config_path = path,
                                       .on_completion = count_completion,
-                                      .context = member};
+                                      .context = member,
+                                      .touch_memory = touches_memory};
     struct thole_error error;
     member->client = thole_client_open(&settings, &error);
     if (member->client == NULL) {
@@ -359,6 +362,11 @@ static void run_closed_loops(const char *path, uint64_t length_ns, char **words)
 
 int main(int argc, char **argv)
 {
+    if (argc > 1 && strcmp(argv[1], "--untouched") == 0) {
+        touches_memory = false;
+        argc--;
+        argv++;
+    }
     uint64_t numbers[7] = {0};
     for (int i = 2; i < argc && i < 7; i++) {
         numbers[i] = strtoull(argv[i], NULL, 10);

@@ -65,7 +65,8 @@ static void add_writer(struct load *load, const char *path)
     const struct thole_settings settings = {.size = sizeof settings,
                                             .config_path = path,
                                             .memory_bytes = MEMORY_BYTES,
-                                            .records_max = RECORDS_MAX};
+                                            .records_max = RECORDS_MAX,
+                                            .touch_memory = 1};
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
     require(client != NULL, error.text);

@@ -313,7 +313,8 @@ static int add_writer(struct client_sender *sender, struct fault *fault)
     uint64_t record_bytes = record_body_bytes(run->options.size_bytes) + STATE_BYTES;
     struct thole_settings settings = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
                                       .timeout_ns = SENDER_PATIENCE_NS,
-                                      .records_max = records_max};
+                                      .records_max = records_max,
+                                      .touch_memory = 1};
     if (run->options.early &&
         early_records_open(&sender->writers[number].early, &settings, fault) != 0) {
         return fault_errno(fault);

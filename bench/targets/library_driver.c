@@ -48,7 +48,7 @@ static void complete(void *context, const struct thole_completion *completion)
 static void open_client(const char *path)
 {
     const struct thole_settings settings = {
-        .size = sizeof settings, .config_path = path, .on_completion = complete};
+        .size = sizeof settings, .config_path = path, .on_completion = complete, .touch_memory = 1};
     struct thole_error error;
     driver.client = thole_client_open(&settings, &error);
     if (driver.client == NULL) {

@@ -26,7 +26,7 @@
  *
  * Only one thread at a time may use a client, but any thread may call thole_wake(). The library
  * starts no threads, does not change how signals are handled, has no state besides its clients, and
- * allocates all memory when a client opens or gets a key, except that of further readers, of
+ * reserves all memory when a client opens or gets a key, except that of further readers, of
  * a comparison of repeats and of thole_request_begin(). Only a DPDK port has threads, and state
  * that its clients share. A call that polls before it sleeps blocks signals between its system
  * calls, so that a signal still ends the wait. It restores the mask of its thread before any
@@ -231,8 +231,9 @@ struct thole_settings {
      * only this client uses. */
     const char *session;
 
-    /* The size of the client's memory. 0: 16 MiB. If the size is too small, the error says how much
-     * is needed. */
+    /* The limit of the client's memory. 0: 16 MiB. The client takes only the pages that it has
+     * needed, and keeps them until it closes. If the limit is too low, the error says how much is
+     * needed. */
     uint64_t memory_bytes;
     /* The time limit for the outcome of an append, counted from the next poll. It also limits a
      * read that makes no progress. 0: 30 s. */
@@ -292,6 +293,11 @@ struct thole_settings {
     /* An enum thole_repeats. Choose THOLE_REPEATS_CHECK, unless the program gives a repeated record
      * other bytes on purpose, such as a new time. */
     uint64_t repeats;
+
+    /* 1: the client touches all of its memory when it opens, and that of a further reader when the
+     * reader opens. Appends then cause no page faults in it. 0: a page takes memory from its first
+     * use on. A client on a DPDK port always touches its memory. */
+    uint64_t touch_memory;
 };
 
 /* A value of settings.group_count. */
@@ -644,7 +650,7 @@ struct thole_reader;
 
 /* Open a reader, which returns committed records in order, each once, also when nodes restart or
  * the leader changes. The call does not wait: the next poll asks for the bounds. A client can have
- * any number of readers. Each reader after the first takes 1.5 MiB in addition to
+ * any number of readers. Each reader after the first takes up to 1.5 MiB in addition to
  * settings.memory_bytes.
  *
  * Returns 0 and sets `reader`; or -EINVAL, -E2BIG or -ENOMEM. */

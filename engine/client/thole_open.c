@@ -212,6 +212,9 @@ static int check_bounds(const struct thole_settings *settings, struct fault *fau
     if (settings->repeats > THOLE_REPEATS_ACCEPT) {
         return refuse(fault, -EINVAL, "settings.repeats must be a value of enum thole_repeats");
     }
+    if (settings->touch_memory > 1) {
+        return refuse(fault, -EINVAL, "settings.touch_memory must be 0 or 1");
+    }
     if (settings->records_max > WRITER_RECORDS_MAX) {
         fault_set(fault, FAULT_USAGE, "settings.records_max is %u, but at most %u are possible",
                   settings->records_max, WRITER_RECORDS_MAX);
@@ -398,10 +401,12 @@ static int open_plan(struct thole **out,
                      struct fault *fault)
 {
     struct mem mem;
+    const bool is_dpdk = thole_net_is_dpdk(settings->net, plan->setup);
+    const bool touches_memory = is_dpdk || settings->touch_memory != 0;
     /* Without system calls, a thread that polls many clients mostly waits for misses of the TLB. */
-    int result = thole_net_is_dpdk(settings->net, plan->setup)
-                     ? mem_open_huge(&mem, plan_bytes(plan))
-                     : mem_open(&mem, plan_bytes(plan));
+    int result = is_dpdk          ? mem_open_huge(&mem, plan_bytes(plan))
+                 : touches_memory ? mem_open(&mem, plan_bytes(plan))
+                                  : mem_open_untouched(&mem, plan_bytes(plan));
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client: %llu bytes are needed",
                   (unsigned long long)plan_bytes(plan));
@@ -414,6 +419,7 @@ static int open_plan(struct thole **out,
     client->on_completion = settings->on_completion;
     client->has_session_name = settings->session != NULL;
     client->large_is_off = plan->large_is_off;
+    client->touches_memory = touches_memory;
     client->context = settings->context;
     client->repeats.setting = (enum thole_repeats)settings->repeats;
     client->repeats.reason = THOLE_DIFFERS;

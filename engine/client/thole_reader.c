@@ -42,7 +42,8 @@ void thole_readers_init(struct thole *client, struct mem *mem)
 static int map_spare(struct thole *client)
 {
     struct mem mem;
-    if (mem_open(&mem, thole_reader_memory_bytes()) != 0) {
+    const uint64_t bytes = thole_reader_memory_bytes();
+    if ((client->touches_memory ? mem_open(&mem, bytes) : mem_open_untouched(&mem, bytes)) != 0) {
         return thole_fail(client, -ENOMEM, "no memory for a further reader: close another one");
     }
     struct thole_reader *reader = allocate_spare(client, &mem);

@@ -11,7 +11,7 @@
 
 /* A caller need not zero padding, and a later version would find a new member there. */
 _Static_assert(sizeof(struct thole_settings) ==
-                   offsetof(struct thole_settings, repeats) + sizeof(uint64_t),
+                   offsetof(struct thole_settings, touch_memory) + sizeof(uint64_t),
                "the settings end without padding");
 
 _Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,

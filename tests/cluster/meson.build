@@ -109,6 +109,7 @@ python_tests += {
   'cluster_operator': ['tools/test_operator.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_archive_faults': ['tools/test_archive_faults.py', ['faults'], {'priority': 10}],
   'cluster_archive_s3': ['tools/test_archive_s3.py', ['peers']],
+  'cluster_client_memory': ['client/test_client_memory.py', ['commands']],
   'cluster_findings': ['health/test_findings.py', ['commands', 'asan']],
   'cluster_group_count': ['client/test_group_count.py', ['commands', 'asan']],
   'cluster_key_lag': ['keys/test_key_lag.py', ['commands', 'asan']],

@@ -42,12 +42,12 @@ class AsyncClient:
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0, ack: str = "durable",
-                 repeats: str = "check_recovered") -> None:
+                 repeats: str = "check_recovered", touch_memory: bool = False) -> None:
         if config is not None:  # It is opened later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(text_of("config", config)))
         self._settings = Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net, group_count, ack, repeats)
+            net, group_count, ack, repeats, touch_memory)
         self._driver: Optional[Driver] = None
         self._is_closing = False  # The last flush has begun, and would miss further records.
         self._is_locking = False  # A lock() block has begun.

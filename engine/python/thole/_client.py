@@ -125,6 +125,9 @@ class Client:
     records could not be compared, flush() or close() then warns. "check_recovered" compares only
     records that come from a recovery or a restore, and "accept" none.
 
+    A client takes memory when it needs it. With `touch_memory=True` it takes all of `memory_bytes`
+    when it opens, which spares the first appends their page faults.
+
     `session`, `memory_bytes`, `records_max` and `timeout` are as in `struct thole_settings`, and 0
     selects the default. Every `timeout` is in seconds. If a call gets none, only the client's
     limits its wait."""
@@ -134,10 +137,10 @@ class Client:
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0, ack: str = "durable",
-                 repeats: str = "check_recovered") -> None:
+                 repeats: str = "check_recovered", touch_memory: bool = False) -> None:
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net, group_count, ack, repeats))
+            net, group_count, ack, repeats, touch_memory))
         self._waiting = Waiting(self._connection)
         self._latest = Latest()
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().

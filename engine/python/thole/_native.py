@@ -39,7 +39,8 @@ class Settings(ctypes.Structure):
                 ("group", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
                 ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p),
                 ("group_count", ctypes.c_uint64), ("ack", ctypes.c_uint64),
-                ("reserved", ctypes.c_uint64), ("repeats", ctypes.c_uint64)]
+                ("reserved", ctypes.c_uint64), ("repeats", ctypes.c_uint64),
+                ("touch_memory", ctypes.c_uint64)]
 
 
 class Early(ctypes.Structure):

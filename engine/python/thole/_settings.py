@@ -36,6 +36,7 @@ class Settings(NamedTuple):
     group_count: int
     ack: str
     repeats: str
+    touch_memory: bool
 
     def open(self) -> _native.Handle:
         if self.ack not in ACKS:
@@ -58,6 +59,7 @@ class Settings(NamedTuple):
             net=None if self.net is None else text_of("net", self.net),
             ack=ACKS.index(self.ack),
             repeats=REPEATS.index(self.repeats),
+            touch_memory=bool(self.touch_memory),
             group_count=(number_of("group_count", self.group_count, GROUPS_MAX) or
                          (_native.GROUPS_OF_FILE if checks_file else 0)))
         error = _native.Error()

@@ -10,7 +10,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let length = Duration::from_millis(arguments[2].parse()?);
     let record = vec![0; arguments[3].parse()?];
-    let client = Client::open(Settings::file(&arguments[1]))?;
+    let client = Client::open(Settings::file(&arguments[1]).touch_memory(true))?;
     client.connect()?;
 
     let (begin, mut bytes) = (Instant::now(), 0);

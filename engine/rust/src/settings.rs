@@ -54,6 +54,7 @@ pub struct Settings {
     group_count: u32,
     ack: Ack,
     repeats: Repeats,
+    touch_memory: bool,
 }
 
 impl Settings {
@@ -98,9 +99,16 @@ impl Settings {
         self
     }
 
-    /// The memory of the client. The default is 16 MiB.
+    /// The limit of the client's memory. The default is 16 MiB.
     pub fn memory_bytes(mut self, bytes: u64) -> Self {
         self.memory_bytes = bytes;
+        self
+    }
+
+    /// Whether the client takes all of its memory when it opens, which spares the first appends
+    /// their page faults. By default only a client on a DPDK port does.
+    pub fn touch_memory(mut self, touches: bool) -> Self {
+        self.touch_memory = touches;
         self
     }
 
@@ -165,6 +173,7 @@ impl Settings {
                 Repeats::Check => sys::THOLE_REPEATS_CHECK,
                 Repeats::Accept => sys::THOLE_REPEATS_ACCEPT,
             },
+            touch_memory: self.touch_memory.into(),
             ..Default::default()
         };
         // SAFETY: `self` owns the texts.

@@ -118,6 +118,7 @@ header! {
         ack: u64,
         reserved: u64,
         repeats: u64,
+        touch_memory: u64,
     }
 
     struct thole_early {

@@ -199,6 +199,17 @@ def tails():
     asyncio.SelectorEventLoop(Edges()).run_until_complete(follow())
 
 
+def touches():
+    """The first client has opened the port, so only the second one's own memory counts."""
+    def resident_kib():
+        with open("/proc/self/smaps_rollup", encoding="ascii") as summary:
+            return int(summary.read().split("Anonymous:")[1].split()[0])
+    with client():
+        before = resident_kib()
+        with client():
+            assert resident_kib() - before > 15 * 1024
+
+
 def reopen():
     for offset in range(20):
         with client() as log:

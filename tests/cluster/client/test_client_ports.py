@@ -120,6 +120,9 @@ class Memif(Case):
         self.assert_exit(self.program(made, "features", self.net), 0)
         self.assertEqual(made[1].stop(), 0)
 
+    def test_a_client_touches_its_memory_at_the_open(self):
+        self.assert_exit(self.program(self.linked(), "touches", self.net), 0)
+
     def test_an_event_loop_wakes_on_the_port_of_the_variable(self):
         self.assert_exit(self.program(self.linked(), "event_loop", "", THOLE_NET=self.net), 0)
 
