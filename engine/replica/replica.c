@@ -45,6 +45,7 @@ struct replica *replica_create(struct mem *mem,
         .catchup_bytes_per_s = config->catchup_bytes_per_s,
         .numbers_frames = config->level_newest == 0 || config->level_newest >= LEVEL_PIPELINE,
         .append = replica_append,
+        .begin_at = replica_begin_at,
         .replica = r,
     };
     r->raft = mem_alloc(mem, "raft core", 1, raft_size_bytes(), 64);

@@ -53,6 +53,12 @@ static void append_entry(void *replica, const uint8_t *entry, const struct entry
     log_append(&side->log, entry_header_of(entry), true);
 }
 
+static bool begins_at_zero(void *replica, uint64_t offset)
+{
+    (void)replica;
+    return offset == 0;
+}
+
 /* Copy entries to the disk's image. They become durable in report_durable(). */
 static void write_entries(struct pair_side *side, uint64_t first, uint64_t last)
 {
@@ -225,6 +231,7 @@ static void side_open(struct pair *pair, struct pair_side *side, uint8_t id, raf
         .numbers_frames = true,
         .replica = side,
         .append = append_entry,
+        .begin_at = begins_at_zero,
     };
 }
 

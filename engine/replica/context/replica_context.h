@@ -61,6 +61,8 @@ struct replica_context {
     /* The core accepted an entry, whose bytes are complete in the log: append it. `runs` is as in
      * entry_run_next(). */
     void (*append)(void *replica, const uint8_t *entry, const struct entry_runs *runs);
+    /* Let the empty log begin at this offset. Returns whether that is durable. */
+    bool (*begin_at)(void *replica, uint64_t offset);
     void *replica;
 };
 

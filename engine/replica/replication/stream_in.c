@@ -308,7 +308,9 @@ static bool deliver_entry(struct stream_in *in,
     };
     if (reassembly->index > context->log->last.index) {
         bytes = slot_of_complete(in, context, reassembly);
-        if (bytes == NULL) {
+        if (bytes == NULL ||
+            (UNLIKELY(reassembly->index == 1) &&
+             !context->begin_at(context->replica, entry_header_of(bytes)->first_offset))) {
             return false;
         }
         if (entry_header_of(bytes)->first_offset != context->log->next_offset) {

@@ -130,6 +130,22 @@ static void start_core(struct replica *r, uint64_t now_ns)
     begin_writing(r);
 }
 
+/* The first entry of a restored log has the first offset of its backup. Recovery expects that
+ * offset in the superblock, so the entry waits for it. One change at a time is under way. */
+bool replica_begin_at(void *replica, uint64_t offset)
+{
+    struct replica *r = replica;
+    const uint64_t durable_offset = wal_start_durable(r->wal).offset;
+    ASSERT(r->log.last.index == 0);
+    if (offset != durable_offset && offset < LAYOUT_POSITION_LIMIT && wal_is_idle(r->wal)) {
+        r->found.start.offset = offset;
+        wal_trim(r->wal, &r->found.start);
+        begin_untrimmed(r);
+        replicated_opened(&r->replicated, r->log.end_position);
+    }
+    return offset == durable_offset && offset == r->log.start.offset;
+}
+
 void replica_log_replace(struct replica *r, const struct wal_snapshot *snapshot)
 {
     struct replicated_origin origin = begin_log(r, &snapshot->start, snapshot->incomplete);

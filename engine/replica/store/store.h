@@ -14,6 +14,8 @@ void replica_store_init(struct replica *r, struct mem *mem);
 void replica_store_check(const struct replica *r);
 /* Submit and complete requests of the disk. Returns how many. */
 uint32_t replica_poll_disk(struct replica *r);
+/* Follower: see `begin_at` of struct replica_context. */
+bool replica_begin_at(void *replica, uint64_t offset);
 /* The same, unless nothing waits to be submitted. */
 uint32_t replica_submit(struct replica *r);
 /* Tell the core what has become durable. */

@@ -4,7 +4,7 @@ import pathlib
 import shutil
 
 import harness
-from harness import archive, thole
+from harness import archive, cluster, thole
 from harness.archive import RETENTION, extent, lines, pieces
 from harness.records import NEW_ID, renamed
 
@@ -174,6 +174,26 @@ class History(archive.Case):
         self.assertEqual(new.read(late), [b"b", b"c"])
         self.assert_exit(thole("read", "-c", new.path, late, "--from", "0"), 1, "not in the arch")
         self.assert_exit(thole("read", "-c", new.path, late, "--since", "1h"), 0, "offset 1 are")
+
+    def test_a_lost_volume_joins_a_log_that_was_restored_from_a_later_offset(self):
+        made = self.one_node()
+        made.append(["a", "b", "c"])
+        self.write(made)
+        self.read("--from", 1, "--output", "cut.bak")
+        new = renamed(self.cluster(3, groups=1, raft=cluster.HASTY))
+        self.assert_exit(thole("restore", "-c", new.path, self.path("cut.bak")), 0)
+        new.start()
+        new.wait_healthy()
+        new[3].kill()
+        shutil.rmtree(new[3].data)
+        new[3].format()
+        new[3].start()
+        self.assert_exit(thole("member", "join", "3", "-c", new.path, "--timeout", "1min"), 0)
+        new[3].kill()
+        self.assert_exit(thole("log", "verify", new[3].data), 0)
+        new[3].start()
+        self.assertEqual(new.read("--node", 3, "--linearizable", offsets=True),
+                         [(1, b"b"), (2, b"c")])
 
     def test_a_group_that_is_quiet_in_the_period_of_a_cut_keeps_its_history(self):
         made = self.one_node(groups=2)
