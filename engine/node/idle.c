@@ -244,6 +244,7 @@ static void idle_judge_wait(struct idle *idle, uint64_t wait_ns)
         idle->is_small || idle->sharing.limited || cpu_budget_is_limited(&idle->budget);
     bool is_wasted =
         idle->commit_ns >= IDLE_SLOW_COMMIT_NS || (has_few_cpus && wait_ns >= IDLE_LONG_WAIT_NS);
+    idle->wasteful_count += is_wasted;
     int64_t counted_ns = (int64_t)min_u64(wait_ns, IDLE_WASTE_MAX_NS / 2);
     int64_t waste_ns = idle->waste_ns + (is_wasted ? 2 * counted_ns : -counted_ns);
     idle->waste_ns = waste_ns > IDLE_WASTE_MAX_NS    ? IDLE_WASTE_MAX_NS

@@ -95,6 +95,7 @@ struct idle {
 
     /* Counters. */
     uint64_t yield_count;
+    uint64_t wasteful_count; /* Of waits. */
     uint64_t wait_count;
     uint64_t pause_count;
 };

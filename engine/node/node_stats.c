@@ -66,6 +66,8 @@ static uint64_t number_of(void *context, enum report_item item)
         return config->loop->usage.pause_count;
     case REPORT_loop_pause_ns:
         return config->loop->usage.pause_ns;
+    case REPORT_loop_wasteful_waits:
+        return config->loop->idles[0].wasteful_count;
     case REPORT_log_writes:
         return replica_write_profile(*config->replica).writes;
     case REPORT_log_write_pages:

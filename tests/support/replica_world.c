@@ -62,6 +62,7 @@ static struct replica_config config_of(struct world *w, uint32_t i, uint64_t ret
                                     .scrub_bytes_per_s = w->scrub_bytes_per_s,
                                     .scrub_every_ns = w->scrub_every_ns,
                                     .checkpoint_every_bytes = w->checkpoint_every_bytes,
+                                    .founding_delay_ns = w->founding_delay_ns,
                                     .disk_stall_ns = 1000000000,
                                     .log_memory_bytes = LOG_MEMORY_MIN,
                                     .retention_bytes = retention_bytes,

@@ -379,6 +379,9 @@
       "had the CPU or a call blocked.") \
     X(loop, pause_ns, COUNTER, \
       "The sum of the delays of iterations that began 1 ms or more late.") \
+    X(loop, wasteful_waits, COUNTER, \
+      "Waits for a client or the log that `--idle auto` judges too long to poll through.", \
+      IN_EXTRA_LIST) \
     X(log, writes, COUNTER, "Writes of entries.") \
     X(log, write_pages, COUNTER, "Pages of 4 KiB in the writes of entries.") \
     X(log, padding_bytes, COUNTER, "Zeros that fill the last pages of the written entries.") \

@@ -308,6 +308,16 @@ class Cost(Case):
         print(f"    {wake_ups:.1f} wake-ups of three nodes for a heartbeat")
         self.assertLess(wake_ups, WAKE_UPS_MAX)  # A slow host only lowers the count.
 
+    @harness.part("ci")
+    def test_a_node_judges_polling_through_slow_commits_as_waste(self):
+        made = self.cluster(count=1, size="8MiB")
+        made.format()
+        made[1].start("--slow-disk", "20ms")
+        for _ in range(3):
+            made.append(["a"])
+        stats = thole("net", "stat", "-c", made.path).stdout
+        self.assertRegex(stats, r"wasteful_waits +[1-9]")
+
     def test_a_pinned_node_spins_but_leaves_its_cpu_to_another_program(self):
         """A loop that spins yields now and then, and an idle one that blocks never does."""
         made = self.cluster(count=1, durability="memory")

@@ -161,10 +161,9 @@ class Ranges(Made):
                              expected(first, min(first + 2, 1100)))
 
     def test_a_piece_that_arrives_after_the_listing_leaves_no_gap(self):
-        """The pipe has no room for the first piece, so the read waits within it."""
-        first = self.put(0, end=1)
-        first.write_bytes(backup_bytes(0, [(1, b"x" * 50000)] * 9))
-        first.rename(first.with_name(f"{0:020}.bak"))
+        """The pipe has no room for the second piece, so the read waits within it."""
+        self.put(0, end=1)
+        self.put(1, end=9).write_bytes(backup_bytes(1, [(1, b"x" * 50000)] * 8))
         self.put(12, "2027-01-03")
         pathlib.Path(self.archive, "2027-01-02").mkdir()
         process = self.background("archive", "read", self.archive)

@@ -509,6 +509,19 @@ static void another_log_at_a_new_address_does_not_keep_the_client(void **state)
     assert_false(keeps_log_beside(stores[3], other));
 }
 
+/* It has not seen that node follow, so the answer shows no change of the role. */
+static void client_asks_a_leader_other_than_the_presumed_one_for_its_term(void **state)
+{
+    (void)state;
+    assert_int_not_equal(client_leader(client), 3);
+    (void)receive_requests(3);
+    list.leader = 3;
+    statuses_due = 1;
+    reply(3, 3);
+    (void)receive_requests(3);
+    assert_int_equal(statuses_due, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -557,6 +570,9 @@ int main(void)
                                         open_with_moved_node, close_client),
         cmocka_unit_test_setup_teardown(another_log_at_a_new_address_does_not_keep_the_client,
                                         open_with_moved_node, close_client),
+        cmocka_unit_test_setup_teardown(
+            client_asks_a_leader_other_than_the_presumed_one_for_its_term, open_confirmed,
+            close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

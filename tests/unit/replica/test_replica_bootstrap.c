@@ -261,6 +261,26 @@ static void node_that_joins_late_starts_no_second_log_with_a_wiped_node(void **s
     world_close(w);
 }
 
+static void founding_delay_begins_again_with_each_answer_of_a_survivor(void **state)
+{
+    (void)state;
+    const raft_set voters = 1u << 1 | 1u << 2;
+    struct world *w = world_open_members((const raft_set[]){voters, voters, ALL});
+    assert_int_equal(append(w, world_wait_leader(w), 1), WIRE_OK);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    w->founding_delay_ns = 5000ull * WORLD_MS;
+    world_restart_wiped(w, 0);
+    world_restart_wiped(w, 1);
+    world_run_by(w, 6000, WORLD_MS);
+    isolated = 2;
+    w->net.lose = lose_one;
+    w->net.context = w;
+    world_run_by(w, 4000, WORLD_MS);
+    assert_int_equal(status_of(w, 0).last_index, 0);
+    assert_int_equal(status_of(w, 1).last_index, 0);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +291,7 @@ int main(void)
         cmocka_unit_test(cluster_of_one_with_a_record_lets_other_nodes_wait_to_be_added),
         cmocka_unit_test(cluster_of_one_at_an_older_level_stops_also_after_its_first_record),
         cmocka_unit_test(cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member),
+        cmocka_unit_test(founding_delay_begins_again_with_each_answer_of_a_survivor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

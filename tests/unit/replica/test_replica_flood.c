@@ -137,6 +137,22 @@ static void flood_of_other_frames_keeps_no_entry_open(void **state)
     world_close(w);
 }
 
+static void entry_leaves_at_once_after_a_burst_that_has_emptied_the_port(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    const uint32_t leader = world_wait_leader(w);
+    world_run(w, 1000);
+    const struct replica_counters *counters = replica_counters(w->replica[leader]);
+    const uint64_t before = counters->entries_sealed;
+    for (uint32_t i = 1; i <= RX_BURST_MAX * 3 / 4; i++) {
+        world_send_record(w, leader, i, 8);
+    }
+    world_run(w, 1);
+    assert_int_equal(counters->entries_sealed, before + 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +161,7 @@ int main(void)
         cmocka_unit_test(requests_that_queue_in_the_port_share_one_entry),
         cmocka_unit_test(entry_leaves_at_once_if_the_port_held_only_full_bursts),
         cmocka_unit_test(flood_of_other_frames_keeps_no_entry_open),
+        cmocka_unit_test(entry_leaves_at_once_after_a_burst_that_has_emptied_the_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

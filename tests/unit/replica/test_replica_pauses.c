@@ -104,11 +104,35 @@ static void leader_stays_while_all_nodes_pause(void **state)
     }
 }
 
+static void every_node_tells_the_idle_policy_that_commits_are_slow(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    const uint32_t leader = world_wait_leader(w);
+    const uint32_t stall_ms = 20;
+    world_run(w, 1000);
+    for (uint32_t sequence = 1; sequence <= 4; sequence++) {
+        world_send_record(w, leader, sequence, 8);
+        for (uint32_t ms = 0; ms < 2 * stall_ms; ms++) {
+            for (uint32_t node = 0; node < WORLD_NODES; node++) {
+                w->disk[node].held = ms < stall_ms;
+            }
+            world_run_by(w, 1, WORLD_MS);
+        }
+    }
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        assert_in_range(replica_commit_ns(w->replica[node]), stall_ms / 2 * WORLD_MS,
+                        2 * stall_ms * WORLD_MS);
+    }
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(isolated_leader_is_replaced_even_if_the_nodes_run_rarely),
         cmocka_unit_test(leader_stays_while_all_nodes_pause),
+        cmocka_unit_test(every_node_tells_the_idle_policy_that_commits_are_slow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
