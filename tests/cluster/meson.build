@@ -45,6 +45,7 @@ python_tests += {
   'cluster_hosts': ['members/test_hosts.py', ['ci', 'asan', 'tsan'], {'priority': 10}],
   'cluster_identity': ['members/test_identity.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_interrupts': ['python/test_interrupts.py', ['ci'], {'priority': 10}],
+  'cluster_join_command': ['members/test_join_command.py', ['ci', 'asan']],
   'cluster_joining': ['members/test_joining.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_keys': ['keys/test_keys.py', ['default', 'asan', 'tsan'], {'priority': 10}],
   'cluster_kv': ['client/test_kv.py', ['ci', 'asan'], {'depends': example_kv, 'priority': 10}],

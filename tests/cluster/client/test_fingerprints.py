@@ -43,6 +43,7 @@ class History(Records):
 
 
 class Library(History):
+    @harness.part("ci")
     def test_a_restored_log_has_the_old_records_only_as_far_as_its_backup(self):
         old = self.one_node()
         old.append([b"kept"])
@@ -146,6 +147,7 @@ class Commands(History):
     def read_after(self, made, offset, previous, *more, command="read"):
         return run(command, "-c", made.path, "--from", str(offset), "--previous", previous, *more)
 
+    @harness.part("default")
     def test_read_and_tail_refuse_another_history(self):
         old = self.one_node()
         old.append([b"kept"])
@@ -169,6 +171,7 @@ class Commands(History):
         self.assert_ran(self.read_after(new, 0, kept), 2, "--from")
         self.assert_ran(run("tail", "-c", new.path, "--previous", kept), 2, "--from")
 
+    @harness.part("ci")
     def test_only_an_archive_can_compare_a_trimmed_record(self):
         made = self.one_node(segment="256KiB")
         log = self.client(made)

@@ -33,6 +33,7 @@ class CheckNode(cluster.Light):
         made[second].kill()
         made.wait(lambda: self.check(made, leader).returncode == 1, "the last node fails")
 
+    @harness.part("ci")
     def test_a_new_log_fails_until_it_is_a_voter_of_every_group(self):
         made, _ = self.healthy(groups=2)
         made[3].kill()

@@ -134,6 +134,26 @@ class Page(harness.Case):
             self.assertEqual(stored.splitlines(), self.orders)
 
 
+class Standby(changing.Light):
+    @harness.part("default")
+    def test_a_learner_takes_over_and_a_writer_repeats_what_it_lacks(self):
+        made = self.serving(count=1, groups=1)
+        learner = made.launch(2)
+        self.assert_exit(made.member("add", learner.argument), 0)
+        flags = ["--session", "orders", "--first", 1]
+        made.append(["a", "b"], *flags)
+        made.read("--linearizable", "--node", 2, path=learner.path)
+        self.assertEqual(learner.stop(), 0)
+        made.append(["a", "b", "lost"], *flags)
+        new = self.cluster(count=1, groups=1)
+        new.id = "2"
+        new.write_all()
+        self.assert_exit(thole("recover", "-c", new.path, learner.data, cwd=new.folder), 0)
+        new.start()
+        self.assertEqual(new.append(["a", "b", "lost"], *flags), [0, 1, 2])
+        self.assertEqual(new.read("--linearizable"), [b"a", b"b", b"lost"])
+
+
 class RandomLosses(changing.Light):
     """Each round adds a learner, loses the voters under load, and recovers from the learner."""
     WRITERS = ("a", "b", "c", "d")

@@ -119,6 +119,7 @@ class Unattended(pods.Case):
         self.assert_records(1)
         self.assert_records(5)
 
+    @harness.part("ci")
     def test_a_removed_node_stays_out_also_after_a_restart(self):
         made = self.serving()
         self.assertEqual(self.run_in(1, "member", "remove", "3").returncode, 0)
@@ -141,6 +142,7 @@ class Unattended(pods.Case):
         self.wait_said(3, "another log has replaced it", 2)
         self.assertEqual(self.members(), before)
 
+    @harness.part("ci")
     def test_an_empty_node_does_not_displace_a_member_that_works(self):
         made = self.serving()
         before = self.members()
@@ -176,6 +178,7 @@ class Unattended(pods.Case):
         self.start(2, 3)
         self.assert_no_new_log([2, 3], survivor=1)
 
+    @harness.part("ci")
     def test_empty_volumes_begin_no_log_beside_survivors_that_their_file_lacks(self):
         made = self.serving(5, raft=cluster.HASTY)
         self.grow()
