@@ -17,6 +17,7 @@ RUN = ["bench", "failover", *SMALL_LOG, "--rate", "100", "--at", "50ms", "--elec
 
 
 class Failover(NodesCase):
+    @harness.part("ci")
     def test_a_killed_leader_is_replaced_and_returns_for_the_next_repetition(self):
         process = thole(*RUN, "--repeat", "2", "--json", "--out", "out/kill", cwd=self.folder)
         self.assert_exit(process, 0)
@@ -68,6 +69,7 @@ class Failover(NodesCase):
         self.assertGreater(best, 0)
         self.assertEqual(result["tail_outage_ns"], {"best": best, "median": median, "worst": worst})
 
+    @harness.part("ci")
     def test_a_record_that_the_client_never_sent_makes_the_run_invalid(self):
         harness.need_io_uring()
         run = self.start(*RUN, "--repeat", "1000", "--fault", "pause")

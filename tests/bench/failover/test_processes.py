@@ -16,6 +16,7 @@ ENDLESS = [*RUN, "--duration", "1h", "--no-floor", "--idle", "block"]
 
 
 class Processes(NodesCase):
+    @harness.part("ci")
     def test_a_run_is_durable_verified_and_has_a_floor(self):
         for duration in harness.longer_and_longer():
             process = thole(*SHORT, *duration, cwd=self.folder)

@@ -35,6 +35,7 @@ def assert_all_counted(case, found):
 
 
 class OtherSystem(harness.Case):
+    @harness.part("ci")
     def test_an_overload_is_invalid_and_its_rate_is_the_capacity(self):
         before = time.time()
         done = harness.thole("bench", "run", *queue("capacity=100"), "--rate", "300", "--duration",
@@ -139,6 +140,7 @@ class Cluster(Light):
         self.assertEqual(int(found["cluster"]["id"], 16), int(written, 16))
         self.assertIn(found["cluster"]["addresses"][0], text)
 
+    @harness.part("ci")
     def test_a_full_log_gives_no_valid_rate(self):
         made = self.one_node(size="8MiB")
         for duration in harness.longer_and_longer(200):

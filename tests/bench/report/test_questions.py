@@ -27,6 +27,7 @@ class Questions(CommandCase):
         self.assert_exit(found, code)
         return text.stdout, self.object_of(found)
 
+    @harness.part("ci")
     def test_a_change_of_throughput_judges_only_a_capacity(self):
         gate = "--fail-if=throughput<-5%"
         for load, can_judge in [({"rate": 5000}, False), ({}, True),
@@ -99,6 +100,7 @@ class Questions(CommandCase):
                     for means in ["flush", "protected"]))
         self.assertIn("`durable_by = flush` in A, `durable_by = protected` in B", self.compare()[0])
 
+    @harness.part("ci")
     def test_loopback_against_a_nic_is_unfair(self):
         xdp = result(changes={"config.net": "af_xdp", "config.mtu": 1500})
         for mtu in 65535, 1500:

@@ -135,6 +135,7 @@ class Folder(CommandCase):
         written = found["writes"]["count"] * found["writes"]["mean_pages"] * 4096
         self.assertAlmostEqual(cost["disk_bytes"] * acked / written, 1, delta=0.25)
 
+    @harness.part("ci")
     def test_the_files_and_the_report_of_a_run_agree_with_its_result(self):
         process, found = self.bench_until(100, *SHORT, first_ms=300)
         self.check_headline_and_costs(process.stdout, found)

@@ -89,6 +89,7 @@ class Lists(SweepCase):
 class Knee(SweepCase):
     """test_bench_answer.c has the answers for systems of a known capacity."""
 
+    @harness.part("ci")
     def test_a_sweep_without_a_list_searches_and_begins_with_its_answer(self):
         process = self.sweep("--rate", "2k", "--up-to", "4k", "--precision", "100", "--out", "out",
                              *BRIEF)

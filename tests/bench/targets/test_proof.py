@@ -34,6 +34,7 @@ class Proof(TargetCase):
                 proof = self.proof_of(mock(behaviour), durable=True)
                 self.assertEqual((proof["records_flushed"], proof["flushes"]), (48, [48]))
 
+    @harness.part("ci")
     def test_a_majority_must_flush(self):
         self.assertEqual(self.proof_of(mock("good", "3", "2"), durable=True)["flushes"],
                          [48, 48, 0])

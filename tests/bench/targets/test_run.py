@@ -13,6 +13,7 @@ from target_case import ENDLESS, EXAMPLE, SHORT, TargetCase, mock, python_target
 
 
 class Run(TargetCase):
+    @harness.part("ci")
     def test_the_example_gives_a_whole_result(self):
         harness.need_io_uring()
         for duration in harness.longer_and_longer():
@@ -50,6 +51,7 @@ class Run(TargetCase):
                                 result["latency_ns"]["service"]["max"])
         self.assert_nothing_is_left()
 
+    @harness.part("ci")
     def test_a_wrong_count_makes_the_run_invalid(self):
         for behaviour, key, count in [("loses", "lost", 3), ("doubles", "duplicated", 2)]:
             result = self.result_of(mock(behaviour), "--clients", "4", "--durability", "memory",

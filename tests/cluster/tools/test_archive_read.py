@@ -56,6 +56,7 @@ class Made(archive.Case):
 
 
 class Ranges(Made):
+    @harness.part("ci")
     def test_every_range_of_offsets_or_times_is_exact(self):
         self.make(3, per_day=2)
         for first in range(8):
@@ -68,6 +69,7 @@ class Ranges(Made):
         self.read("--from", 8, code=1, says=["7 to before 8"])
         self.read("--before", 9, code=1, says=["7 to before 9"])
 
+    @harness.part("ci")
     def test_the_oldest_pieces_may_be_deleted_and_other_files_are_ignored(self):
         for piece in self.make(10)[:5]:
             piece.rename(f"{piece}.zst")
@@ -76,6 +78,7 @@ class Ranges(Made):
         self.assertEqual(self.read("--from", 3, code=1, says=["3 to before 10"]), [])
         self.verify(0)
 
+    @harness.part("ci")
     def test_a_missing_or_damaged_piece_fails_only_the_reads_that_need_it(self):
         all_pieces = self.make(10)
         whole = all_pieces[5].read_bytes()
@@ -93,6 +96,7 @@ class Ranges(Made):
             self.assertEqual(self.read("--since", at(13)), expected(13, 21))
             self.verify(1, name)
 
+    @harness.part("ci")
     def test_a_check_names_every_problem(self):
         all_pieces = self.make(10)
         all_pieces[2].unlink()
@@ -100,6 +104,7 @@ class Ranges(Made):
         all_pieces[9].write_bytes(all_pieces[9].read_bytes()[:-1])
         self.verify(1, "5 to before 6", all_pieces[5].name, all_pieces[9].name)
 
+    @harness.part("ci")
     def test_a_piece_of_another_history_is_refused_with_a_joint_and_without(self):
         self.make(2)
         for first, more, printed in ((4, {"fork": 4}, 5), (5, {"cluster_id": 2}, 0),
@@ -135,6 +140,7 @@ class Ranges(Made):
         done = thole("archive", "read", "-", input=second.read_bytes(), text=False)
         self.assertEqual(done.stdout.splitlines(), expected(2, 5))
 
+    @harness.part("ci")
     def test_a_period_that_the_pieces_do_not_reach_is_never_silent(self):
         *_, newest = self.make(3)
         self.read("--since", "2100-01-01", says=["in the future"])
@@ -151,6 +157,7 @@ class Ranges(Made):
             self.assertEqual(thole("archive", "read", self.archive).stderr, "")
             packed.unlink()
 
+    @harness.part("ci")
     def test_the_days_of_many_pieces_may_have_any_order(self):
         days = harness.rng(self).sample(range(2020, 2030), 10)
         for number in range(1100):
@@ -160,6 +167,7 @@ class Ranges(Made):
             self.assertEqual(self.read("--from", first, "--count", 2),
                              expected(first, min(first + 2, 1100)))
 
+    @harness.part("ci")
     def test_a_piece_that_arrives_after_the_listing_leaves_no_gap(self):
         """The pipe has no room for the second piece, so the read waits within it."""
         self.put(0, end=1)
@@ -172,7 +180,6 @@ class Ranges(Made):
         self.assertEqual(process.stdout.read().encode().split()[8:], expected(9, 15))
         self.assertEqual(process.wait(), 0)
 
-    @harness.part("commands")
     def test_a_search_among_many_pieces_opens_few(self):
         harness.need_programs("strace")
         count = 5000
@@ -192,6 +199,7 @@ class Ranges(Made):
                 piece.unlink()
 
 
+@harness.part("ci")
 class Overlaps(Made):
     """A bucket gets the pieces of several archivers, in any order."""
 
@@ -245,6 +253,7 @@ class Overlaps(Made):
         self.assertEqual(self.read(code=1, says=["another history"]), [])
 
 
+@harness.part("ci")
 class Links(Made):
     """The old log has the offsets 0 to 9, and a restore has discarded those from 4 on."""
 
@@ -294,6 +303,7 @@ class Links(Made):
         self.assertEqual(self.read("--before", 2, sources=["empty", "old"]), expected(0, 2))
 
 
+@harness.part("ci")
 class Cuts(archive.Case):
     def test_a_cut_keeps_offsets_times_and_whole_batches(self):
         made = self.one_node()
@@ -328,6 +338,7 @@ class Consumers(archive.Case):
         self.assert_exit(done, 0)
         return done.stdout.encode().splitlines()
 
+    @harness.part("ci")
     def test_a_read_takes_the_trimmed_records_from_the_archive(self):
         made, all_lines = self.trimmed()
         times = [record["time"] for record in self.records(self.read("--json"))]
@@ -349,7 +360,6 @@ class Consumers(archive.Case):
             with self.subTest(flags):
                 self.assertEqual(self.tail(made, *flags), all_lines[first:end])
 
-    @harness.part("commands")
     def test_a_slow_consumer_returns_to_the_archive_whenever_the_retention_passes_it(self):
         made, all_lines = self.trimmed()
         process = self.background("tail", "-c", made.path, "-f", "--from", "5", "--archive",
@@ -382,6 +392,7 @@ class Consumers(archive.Case):
                 self.reformat(made)
                 made.append([b"text", b"\xff", b"later"])
 
+    @harness.part("ci")
     def test_records_that_are_in_neither_place_fail_the_read(self):
         made, all_lines = self.trimmed()
         made.append(lines(6000))
@@ -393,6 +404,7 @@ class Consumers(archive.Case):
         self.assertEqual(made.read("--archive", self.archive, "--from", 5, code=1), [])
         made.read("--archive", self.path("mistyped"), "--from", 12999, code=3)
 
+    @harness.part("ci")
     def test_an_archive_of_another_history_gives_no_record(self):
         made, _ = self.trimmed()
         self.reformat(made)

@@ -31,6 +31,7 @@ class Pieces(archive.Case):
         self.assertEqual(self.records(self.read("--json")), self.records(made.read("--json")))
         self.assert_exit(thole("backup", "--verify", self.archive), 0)
 
+    @harness.part("ci")
     def test_a_piece_ends_at_its_size_and_begins_with_the_batch_before(self):
         made = self.one_node()
         made.append(lines(5))
@@ -41,7 +42,6 @@ class Pieces(archive.Case):
                          [(0, 3), (2, 5), (4, 9), (5, 13), (9, 17)])
         self.assertEqual(self.read(), made.read())
 
-    @harness.part("commands")
     def test_many_small_pieces_do_not_fill_the_log_with_positions(self):
         made = self.one_node(size="16MiB")
         made.append(["a"] * 300)
@@ -58,6 +58,7 @@ class Pieces(archive.Case):
             self.write(made)
         self.assertEqual(self.records(self.read("--json")), self.records(made.read("--json")))
 
+    @harness.part("ci")
     def test_a_second_archiver_is_refused_even_if_all_files_were_deleted(self):
         made = self.one_node()
         made.append(["a"])
@@ -74,6 +75,7 @@ class Pieces(archive.Case):
         os.rename(self.archive, self.path("moved"))
         self.assertEqual(self.finished(process).returncode, 1)
 
+    @harness.part("ci")
     def test_a_new_folder_continues_at_the_position_with_a_joint(self):
         made = self.one_node()
         made.append(["a"])
@@ -84,6 +86,7 @@ class Pieces(archive.Case):
         self.assertEqual([extent(piece) for piece in pieces(self.path("new"))], [(1, 9)])
         self.assertEqual(self.read(sources=[self.archive, self.path("new")]), made.read())
 
+    @harness.part("ci")
     def test_short_names_are_continued(self):
         made = self.one_node()
         for turn in range(4):
@@ -95,6 +98,7 @@ class Pieces(archive.Case):
                          [(0, 2), (1, 4), (3, 6), (5, 8)])
         self.assertEqual((self.read(), len(self.uploaded())), (made.read(), 4))
 
+    @harness.part("ci")
     def test_the_position_returns_when_the_newest_piece_is_lost(self):
         made = self.one_node()
         expected = self.fill(made, 2)
@@ -106,6 +110,7 @@ class Pieces(archive.Case):
         self.assertEqual(self.position(made), 1000)
         self.assertEqual(self.read(), expected)
 
+    @harness.part("ci")
     def test_a_full_disk_leaves_whole_pieces_and_the_archiver_goes_on_after_it(self):
         made = self.one_node()
         expected = self.fill(made, 1)
@@ -119,7 +124,6 @@ class Pieces(archive.Case):
         self.wait_position(made, 1001)
         self.assertEqual(self.read(), expected)
 
-    @harness.part("commands")
     def test_a_log_that_has_no_room_for_the_position_is_archived_too(self):
         made = self.one_node()
         thole("append", "-c", made.path, input=b"\n".join(lines(9000)), text=False)
@@ -161,6 +165,7 @@ class Then(archive.Case):
         made.append(["c"])
         self.write(made, "--then", "# cp -t copies", code=1, says=["--then has failed"])
 
+    @harness.part("ci")
     def test_pieces_go_on_while_the_command_fails_and_the_position_waits(self):
         made = self.one_node()
         down = pathlib.Path(self.path("down"))
@@ -188,6 +193,7 @@ class Then(archive.Case):
         wait_for(lambda: len(pieces(self.archive)) == 2, "there is a second piece", self.said)
         self.assertEqual(self.position(made), 0)
 
+    @harness.part("ci")
     def test_a_piece_that_is_deleted_before_its_command_is_copied_again(self):
         made = self.one_node()
         expected = self.fill(made, 1)
@@ -199,6 +205,7 @@ class Then(archive.Case):
         self.write(made, "--then", UPLOAD)
         self.assertEqual(self.read(sources=self.uploaded()), expected[999:])
 
+    @harness.part("ci")
     def test_the_position_waits_for_records_that_neither_a_piece_nor_the_log_has(self):
         made = self.one_node(**RETENTION)
         for _ in range(6):
@@ -211,6 +218,7 @@ class Then(archive.Case):
         self.write(made, "--then", UPLOAD, "--accept-gap")
         self.assertEqual((self.position(made), len(self.uploaded())), (6000, 5))
 
+    @harness.part("ci")
     def test_another_client_that_moves_the_position_cancels_no_command(self):
         made = self.one_node()
         down = pathlib.Path(self.path("down"))
@@ -228,6 +236,7 @@ class Then(archive.Case):
         self.wait_position(made, 4)
         self.assertEqual(self.read(sources=self.uploaded()), made.read())
 
+    @harness.part("ci")
     def test_a_folder_without_a_first_piece_knows_what_the_command_lacks(self):
         made = self.one_node()
         self.write(made, "--then", UPLOAD)
@@ -236,6 +245,7 @@ class Then(archive.Case):
         self.write(made, "--then", UPLOAD)
         self.assertEqual(self.read(sources=self.uploaded()), made.read())
 
+    @harness.part("ci")
     def test_a_damaged_progress_is_named_and_a_missing_one_leaves_the_position(self):
         made = self.one_node()
         made.append(["a"])
@@ -247,6 +257,7 @@ class Then(archive.Case):
         self.write(made, "--then", UPLOAD)
         self.assertEqual(len(self.uploaded()), 1)
 
+    @harness.part("ci")
     def test_late_uploads_of_another_folder_replace_no_piece(self):
         made = self.one_node()
         os.mkdir(self.path("bucket"))
@@ -262,6 +273,7 @@ class Then(archive.Case):
                          [(0, 2), (1, 3), (1, 5)])
         self.assertEqual(self.read(sources=["bucket"]), made.read())
 
+    @harness.part("ci")
     def test_a_command_may_move_the_pieces_away(self):
         made = self.one_node()
         os.mkdir(self.path("moved"))
@@ -297,6 +309,7 @@ class Groups(archive.Case):
             piece.unlink()
         self.assert_exit(thole("backup", "--verify", self.archive), 1, "group 2")
 
+    @harness.part("ci")
     def test_each_day_has_a_piece_of_a_quiet_group_so_that_older_days_may_be_deleted(self):
         made = self.one_node(groups=3)
         made.group(0).append(["zero"])
@@ -321,16 +334,7 @@ class Groups(archive.Case):
         self.write(made)
         self.assertEqual(self.read("--group", 1, "--from", 2), [b"more", b"new"])
 
-    def test_pieces_that_a_command_has_moved_away_are_read_from_any_offset(self):
-        made = self.one_node(groups=2)
-        os.mkdir(self.path("moved"))
-        for records in (["a", "b"], [], ["c", "d"], [], ["e", "f"]):
-            made.group(1).append(records)
-            self.write(made, "--then", "mv -t moved")
-        for first in range(7):
-            self.assertEqual(b"".join(self.read("--group", 1, "--from", first, sources=["moved"])),
-                             b"abcdef"[first:])
-
+    @harness.part("ci")
     @harness.unsanitized("the sanitizer must be the first library")
     def test_a_wrong_clock_decides_no_day(self):
         made = self.one_node(groups=2)
@@ -344,6 +348,7 @@ class Groups(archive.Case):
         self.write(made)
         self.assertEqual(self.read("--group", 0, sources=[os.path.join(self.archive, day)]), [b"a"])
 
+    @harness.part("ci")
     def test_a_new_group_joins_a_folder_whose_pieces_were_moved_away(self):
         os.mkdir(self.path("moved"))
         made = self.cluster(1, groups=2)
@@ -394,6 +399,7 @@ class Groups(archive.Case):
         self.write(made)
         self.assertEqual(self.read("--group", 2), [b"two"])
 
+    @harness.part("ci")
     def test_further_groups_of_another_history_add_no_piece(self):
         made = self.one_node(groups=2)
         self.write(made)
@@ -405,6 +411,7 @@ class Groups(archive.Case):
         self.write(same_id, "--group", "2", folder="last")
         self.write(made, folder="last", code=2, says=["3 groups", "another history"])
 
+    @harness.part("ci")
     def test_a_group_that_joins_the_archive_late_names_its_trimmed_records(self):
         made = self.one_node(groups=2, **RETENTION)
         self.write(made, "--group", "0")

@@ -207,6 +207,7 @@ class Backups(Records):
         self.assertTrue(os.path.exists(part))
         return re.search("restore id ([0-9a-f-]+):", said).group(1)
 
+    @harness.part("ci")
     def test_an_interrupted_restore_leaves_no_log_and_goes_on_with_its_id(self):
         _, path, wanted = self.small_backup()
         new = self.new_cluster()
@@ -282,6 +283,7 @@ class Backups(Records):
         new.wait_status(lambda found: "node 3 has another store id" in found["notes"],
                         "the others say whose store id is wrong")
 
+    @harness.part("ci")
     def test_a_machine_with_another_configuration_or_backup_is_told_so(self):
         made, path, _ = self.small_backup()
         new = self.new_cluster()
@@ -329,6 +331,7 @@ class Backups(Records):
         self.assert_exit(thole("restore", "-c", new.path, path, place=forbidden()), 0)
         self.check_restored(new, wanted)
 
+    @harness.part("ci")
     def test_what_comes_in_the_way_meanwhile_is_left_alone(self):
         _, path, _ = self.small_backup()
         new = self.new_cluster()
@@ -422,6 +425,7 @@ class Backups(Records):
             restored = self.restore(self.new_cluster(count=1), path)
             self.assertEqual((restored["first_offset"], restored["end_offset"]), (start, end))
 
+    @harness.part("ci")
     def test_a_backup_streams_to_stdout_and_an_empty_log_is_one_too(self):
         made, _ = self.healthy(count=1)
         done = thole("backup", "-c", made.path, text=False)

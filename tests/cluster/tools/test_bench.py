@@ -157,6 +157,7 @@ class Bench(Roomy):
             self.assertIsNone(found["floors_ns"])
             self.assertIsNone(found["ratio_to_floor"]["p50"])
 
+    @harness.part("ci")
     def test_memory_mode_is_not_durable_and_has_nothing_to_verify(self):
         made = self.cluster(durability="memory")
         made.start()
@@ -232,6 +233,7 @@ class Bench(Roomy):
         made.wait(lambda: not any(map(harness.is_running, children)), "the floor has ended")
         self.assertEqual(self.folders(made), [["log"]] * 3)
 
+    @harness.part("ci")
     def test_the_report_for_people_ends_with_the_verdict(self):
         made, _ = self.healthy()
         done = thole("bench", "run", "-c", made.path, "--closed", *SHORT)

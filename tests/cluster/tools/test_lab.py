@@ -377,6 +377,7 @@ class Unprivileged(LabCase):
         self.enterContext(unittest.mock.patch.dict(os.environ, LSAN_OPTIONS=options))
         super().setUp()
 
+    @harness.part("network")
     def test_an_ordinary_user_has_a_lab_over_af_packet(self):
         self.play("--net", "af_packet")
 
