@@ -75,14 +75,19 @@ int mem_open_huge(struct mem *mem, uint64_t bytes)
     return map_and_touch(mem, bytes, true);
 }
 
-int mem_open_secret(struct mem *mem, uint64_t bytes)
+int mem_keep_secret(struct mem *mem)
 {
-    int result = mem_open(mem, bytes);
-    if (result == 0 && madvise(mem->base, mem->bytes, MADV_DONTDUMP) != 0) {
+    if (madvise(mem->base, mem->bytes, MADV_DONTDUMP) != 0) {
         mem_close(mem);
         return -ENOMEM;
     }
-    return result;
+    return 0;
+}
+
+int mem_open_secret(struct mem *mem, uint64_t bytes)
+{
+    int result = mem_open(mem, bytes);
+    return result != 0 ? result : mem_keep_secret(mem);
 }
 
 /* qemu-user reports success for advice that it ignores, and so also for an invalid one. */

@@ -44,6 +44,9 @@ MUST_USE int mem_open_huge(struct mem *mem, uint64_t bytes);
  * never need. */
 MUST_USE int mem_open_untouched(struct mem *mem, uint64_t bytes);
 
+/* Keep an open region out of core dumps. Returns 0, or -ENOMEM with the region closed. */
+MUST_USE int mem_keep_secret(struct mem *mem);
+
 /* Like mem_open(), but no core dump contains the memory. */
 MUST_USE int mem_open_secret(struct mem *mem, uint64_t bytes);
 

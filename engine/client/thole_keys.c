@@ -10,7 +10,8 @@
 
 static struct port_owner owner_of(const struct thole *client)
 {
-    return (struct port_owner){.cluster = client->config.cluster};
+    return (struct port_owner){.cluster = client->config.cluster,
+                               .is_untouched = !client->touches_memory};
 }
 
 static const char *path_of(const struct thole *client)

@@ -16,7 +16,10 @@ int port_keys_set(struct nic **nic,
     if (owner.node == 0 && keys->sends_plain) {
         return 0;
     }
-    const struct seal_config config = {.keys = keys, .cluster = owner.cluster, .node = owner.node};
+    const struct seal_config config = {.keys = keys,
+                                       .cluster = owner.cluster,
+                                       .node = owner.node,
+                                       .is_untouched = owner.is_untouched};
     return seal_open(nic, &config, fault);
 }
 

@@ -10,7 +10,8 @@
 
 struct port_owner {
     uint64_t cluster;
-    uint8_t node; /* 0: a client. */
+    uint8_t node;      /* 0: a client. */
+    bool is_untouched; /* As in struct seal_config. */
 };
 
 /* Wrap `*nic` in the sealing layer, or give new keys to the layer that it is. Call it on the port's

@@ -248,6 +248,12 @@ uint64_t seal_clients_memory_bytes(void)
     return SEAL_CLIENTS * sizeof(struct channel);
 }
 
+static int open_region(const struct seal_config *config, struct mem *mem, uint64_t bytes)
+{
+    int result = config->is_untouched ? mem_open_untouched(mem, bytes) : mem_open(mem, bytes);
+    return result != 0 ? result : mem_keep_secret(mem);
+}
+
 /* Returns NULL without memory. */
 static struct seal *allocate(const struct seal_config *config)
 {
@@ -259,7 +265,7 @@ static struct seal *allocate(const struct seal_config *config)
                            slots * (sizeof(struct channel) + sizeof(uint32_t)) +
                            config->destinations_max * sizeof(struct destination);
     struct mem mem;
-    if (mem_open_secret(&mem, sizeof(struct seal) + buffers_bytes + ALIGNMENT_BYTES) != 0) {
+    if (open_region(config, &mem, sizeof(struct seal) + buffers_bytes + ALIGNMENT_BYTES) != 0) {
         return NULL;
     }
     struct seal *seal = mem_alloc(&mem, "layer", 1, sizeof *seal, LINE_BYTES);
@@ -267,7 +273,7 @@ static struct seal *allocate(const struct seal_config *config)
     seal->tx_buffers = mem_alloc(&mem, "sealed", TX_BURST_MAX, FRAME_BYTES_MAX, LINE_BYTES);
     seal->mem = mem;
     struct mem *state = &seal->state_mem;
-    if (mem_open_secret(state, state_bytes + ALIGNMENT_BYTES) != 0) {
+    if (open_region(config, state, state_bytes + ALIGNMENT_BYTES) != 0) {
         mem_close(&mem);
         return NULL;
     }

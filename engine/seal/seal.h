@@ -33,7 +33,8 @@ struct seal_environment {
 struct seal_config {
     const struct seal_keys *keys; /* Copied. */
     uint64_t cluster;
-    uint8_t node; /* 0: a client, which answers no handshake. */
+    uint8_t node;      /* 0: a client, which answers no handshake. */
+    bool is_untouched; /* A page of the layer takes memory only from its first use on. */
     /* In the fields below, 0 chooses the default. */
     uint32_t destinations_max; /* The addresses of nodes that it sends to: SEAL_DESTINATIONS. */
     uint32_t clients_max;      /* The channels that a node has for clients: SEAL_CLIENTS. */

@@ -67,7 +67,6 @@ struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_
     uint32_t limit_at = queue->bytes_max;
     if (queue->head == queue->tail) {
         ASSERT(at == 0);
-        queue->base = queue->head;
     } else {
         uint32_t begin = writer_queue_span(queue, queue->head)->at;
         at = find_place(queue, begin, room.bytes);
@@ -82,7 +81,7 @@ struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_
     }
     queue->end_at = at;
     queue->limit_at = limit_at;
-    queue->open = writer_queue_slot(queue, queue->tail);
+    queue->open = &queue->spans[queue->tail & queue->mask];
     ASSERT(queue->open->count == 0);
     *queue->open = (struct writer_span){.mark = SPAN_UNMARKED, .at = at, .state = SPAN_WAITING};
     return queue->open;
@@ -152,7 +151,7 @@ struct writer_extent writer_queue_next_unit(const struct writer_queue *queue)
 static void keep(struct writer_queue *queue, uint64_t number, struct writer_extent kept)
 {
     struct writer_span *span = writer_queue_span(queue, number);
-    struct writer_span *rest = writer_queue_slot(queue, number + kept.count);
+    struct writer_span *rest = &queue->spans[(number + kept.count) & queue->mask];
     ASSERT(kept.count < span->count);
     ASSERT(kept.bytes < span->bytes);
     ASSERT(rest->count == 0);

@@ -53,7 +53,7 @@ struct writer_extent {
 };
 
 struct writer_queue {
-    struct writer_span *spans; /* See writer_queue_slot(). */
+    struct writer_span *spans; /* By the number of their first record & mask. */
     struct writer_span *open;  /* The newest span, while further records may join it; or NULL. */
     uint32_t mask;
     uint32_t records_max;
@@ -63,7 +63,6 @@ struct writer_queue {
     uint32_t limit_at;   /* The bytes from end_at up to here are free, while a span is open. */
     uint32_t wrapped_at; /* The value of end_at before the last wrap, ... */
     uint64_t wrapped;    /* ... and the first record after it. */
-    uint64_t base;       /* The value of `head` when the queue was last empty. */
     uint64_t head;
     uint64_t sent;
     uint64_t marked; /* The spans from this record on have no mark. */
@@ -116,21 +115,13 @@ MUST_USE static inline bool writer_queue_push(struct writer_queue *queue,
 /* Give this mark to the spans that have none, and close the newest one. */
 void writer_queue_mark(struct writer_queue *queue, uint64_t mark);
 
-/* The place of a span that begins with this record. An empty queue starts at the first place again,
- * so a writer that holds little uses few pages. */
-static inline struct writer_span *writer_queue_slot(const struct writer_queue *queue,
-                                                    uint64_t number)
-{
-    return &queue->spans[(number - queue->base) & queue->mask];
-}
-
 /* The span that begins with this record. */
 static inline struct writer_span *writer_queue_span(const struct writer_queue *queue,
                                                     uint64_t number)
 {
     ASSERT(number >= queue->head);
     ASSERT(number < queue->tail);
-    struct writer_span *span = writer_queue_slot(queue, number);
+    struct writer_span *span = &queue->spans[number & queue->mask];
     ASSERT(span->count > 0);
     return span;
 }

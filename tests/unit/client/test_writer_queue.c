@@ -89,16 +89,6 @@ static void outage_at_any_moment_of_a_stream_finds_the_whole_ring(void **state)
     }
 }
 
-static void lone_records_use_only_the_first_span(void **state)
-{
-    (void)state;
-    for (uint32_t i = 0; i < 3; i++) {
-        assert_true(push(UNIT_BYTES));
-        assert_ptr_equal(writer_queue_span(&queue, queue.head), queue.spans);
-        pop();
-    }
-}
-
 static void no_record_overwrites_another(void **state)
 {
     (void)state;
@@ -123,7 +113,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(stream_reuses_the_front_of_the_ring, setup, teardown),
         cmocka_unit_test_setup_teardown(outage_at_any_moment_of_a_stream_finds_the_whole_ring,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(lone_records_use_only_the_first_span, setup, teardown),
         cmocka_unit_test_setup_teardown(no_record_overwrites_another, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
