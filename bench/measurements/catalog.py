@@ -27,7 +27,7 @@ class Comparison(NamedTuple):
 COMPARISONS = {
     "peers": Comparison("thole beside libraft, etcd and Redis", peers.measure,
                         ["thole-libraft"], servers=["etcd", "redis"]),
-    "peers-clients": Comparison("the same with 64 and 1,000 separate clients",
+    "peers-clients": Comparison("the same with 16, 64 and 1,000 separate clients",
                                 peers.measure_clients, ["thole-libraft"],
                                 servers=["etcd", "redis"]),
     "peers-light": Comparison("their CPU time and latency under a light load",

@@ -13,7 +13,8 @@ from .table import Figure, Goal, Table, gain, numbers
 SERVERS_CPU = "cost_per_record.servers_cpu_ns"
 WARM_UP_S = 0.5
 SMALL_LOGS = "thole:--log-size 256MiB"  # Formatting the default size would take most of the time.
-RATE_GOALS = {("64 writers", "libraft"): Goal(low=1.5), ("1000 writers", "libraft"): Goal(low=1.2)}
+RATE_GOALS = {("16 writers", "libraft"): Goal(low=1.8), ("64 writers", "libraft"): Goal(low=1.5),
+              ("1000 writers", "libraft"): Goal(low=1.2)}
 CPU_GOALS = {"200/s": Goal(high=0.25), "1000/s": Goal(high=0.6)}
 P99_GOALS = {("1000/s", "libraft"): Goal(high=1.2)}
 EARLY_P50_GOALS = {("1 client", "redis"): Goal(high=1)}
@@ -125,9 +126,10 @@ def measure(setup: Setup) -> Table:
 
 
 def measure_clients(setup: Setup) -> Table:
-    table, rows = run(setup, Plan([SMALL_LOGS, "libraft"], "--writers 64,1000 -- --no-floor", 6, 1),
-                      ["clients", "system", "thousand records/s", "thole's rate / this", "p50, us",
-                       "p99, us", "CPU, us", "client's CPU, us"])
+    plan = Plan([SMALL_LOGS, "libraft"], "--writers 16,64,1000 -- --no-floor", 6, 1)
+    table, rows = run(setup, plan, ["clients", "system", "thousand records/s",
+                                    "thole's rate / this", "p50, us", "p99, us", "CPU, us",
+                                    "client's CPU, us"])
     for row in rows:
         table.add(row.amount, row.system, row.figure(RATE),
                   row.against_thole(RATE, RATE_GOALS.get(row.key)), row.median(P50), row.p99(),
