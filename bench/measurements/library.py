@@ -1,7 +1,7 @@
 """What a program gets from libthole: three durable nodes over udp, also on slow and lossy links.
 
-    writer   one writer of `bench run`, whose verifier also reads the logs; then a program with 256
-             records in flight. fio writes three files on the same disk
+    writer   a program with 8,192 records in flight, and fio with three files on the same disk; then
+             one writer of `bench run`, and the program with 256 records in flight
     reader   one reader of records that the nodes must read from the disk
     tail     100 readers follow 10,000 records of 256 bytes a second
     link     64 writers share a link of 200 Mbit/s
@@ -130,18 +130,31 @@ def tcp_rate(seconds: float) -> float:
 
 # ---- The scenarios. ----
 
-def one_writer(loads: Loads) -> Figures:
-    result = loads.setup.bench(loads.seconds, "--closed --clients=8192 --size=1KiB --no-floor",
-                               "-c", loads.near)
+def fio_rate(seconds: float) -> float:
+    """For each of three files."""
     jobs = call_json("fio", "--name=log", "--numjobs=3", "--size=128M", "--overwrite=1",
                      "--rw=write", "--bs=64k", "--iodepth=8",
                      "--ioengine=io_uring", "--direct=1", "--sync=dsync", "--time_based",
-                     f"--runtime={int(loads.seconds * 1000)}ms", "--output-format=json")
-    fio = statistics.mean(job["write"]["bw_bytes"] for job in jobs["jobs"]) / 1e6
-    rate = result["achieved_per_s"] * 1024 / 1e6
-    few = loads.cluster.load(loads.seconds / 2, "wait", ",".join(map(str, loads.pids)), 1024, 256)
-    return {"MB/s": rate, "fio, MB/s for each of three logs": fio, "share of fio": rate / fio,
-            "256 outstanding, MB/s": few["records"] * 1024 * 1000 / few["ns"],
+                     f"--runtime={int(seconds * 1000)}ms", "--output-format=json")
+    return float(statistics.mean(job["write"]["bw_bytes"] for job in jobs["jobs"]) / 1e6)
+
+
+def one_writer(loads: Loads) -> Figures:
+    """If a load would wrap the logs, `bench run` reads all three from their disk during the load,
+    which fio does not do. So the share of fio is that of a program that reads back afterwards."""
+    def closed_loop(seconds: float, outstanding: int) -> Any:
+        found = loads.cluster.load(seconds, "wait", ",".join(map(str, loads.pids)), 1024,
+                                   outstanding)
+        return {**found, "bytes": found["records"] * 1024}
+    many, fio = closed_loop(loads.seconds, 8192), fio_rate(loads.seconds)
+    result = loads.setup.bench(loads.seconds, "--closed --clients=8192 --size=1KiB --no-floor",
+                               "-c", loads.near)
+    few = closed_loop(loads.seconds / 2, 256)
+    return {"MB/s": mb_per_s(many), "fio, MB/s for each of three logs": fio,
+            "share of fio": mb_per_s(many) / fio,
+            "`bench run`, share of fio": result["achieved_per_s"] * 1024 / 1e6 / fio,
+            "`bench run`, 1 if it read meanwhile": int(result["verify"]["beside_load"]),
+            "256 outstanding, MB/s": mb_per_s(few),
             "256 outstanding, us of the nodes' CPU for a record":
                 few["node_cpu_ns"] / few["records"] / 1000}
 
