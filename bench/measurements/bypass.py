@@ -1,7 +1,7 @@
 """What bypass gains with one client and with many, beside kernel UDP on the same links.
 
-Two tables come from one run of bench/bypass, with few rows and many rounds. Three durable nodes
-have a third, because stalls of their disk make it take far more rounds to show a difference.
+Two tables come from one run of bench/bypass, with few rows and many rounds. bypass_durable.py has
+the table of three durable nodes.
 """
 import functools
 import pathlib
@@ -13,16 +13,14 @@ from .processes import Failed
 from .setup import Setup
 from .table import Figure, Goal, Table, gain
 
-ROUNDS, DURABLE_ROUNDS, LENGTH_S = 12, 36, 0.25
+ROUNDS, LENGTH_S = 12, 0.25
 CLIENTS, QUICK_CLIENTS = (64, 1000), (8,)
 # The rows of bench/bypass by nodes and port.
 ROWS = {
     "1, in memory": {"udp": "udp-veth", "af_xdp": "af_xdp", "vhost": "vhost"},
     "1, durable": {"udp": "udp-veth-durable", "vhost": "vhost-durable"},
     "3, in memory": {"udp": "3-udp-veth", "af_xdp": "3-af_xdp", "virtio": "3-virtio"},
-    "3, durable": {"udp": "3-udp-veth-durable", "af_xdp": "3-af_xdp-durable"},
 }
-DURABLE_CLUSTER = "3, durable"
 GOALS = {
     ("3-af_xdp", "commit_p50_ns"): Goal(high=0.8),
     ("3-af_xdp", "clients_64_per_s"): Goal(low=1.25),
@@ -47,30 +45,27 @@ class Row(NamedTuple):
 
 
 @functools.cache
-def run(build: pathlib.Path, rounds: int, clients: tuple[int, ...], is_durable: bool) -> list[Row]:
-    rows = {nodes: ports for nodes, ports in ROWS.items()
-            if (nodes == DURABLE_CLUSTER) == is_durable}
+def run(build: pathlib.Path, rounds: int, clients: tuple[int, ...]) -> list[Row]:
     result = result_of("bypass", "--build", build, "--seconds", LENGTH_S, "--rounds", rounds,
                        "--clients", ",".join(map(str, clients)),
-                       *(name for ports in rows.values() for name in ports.values()))
+                       *(name for ports in ROWS.values() for name in ports.values()))
     found = {row["name"]: row for key in ("rows", "durable_rows", "cluster_rows")
              for row in result[key]}
     if failures := [f"{name}: {row['failure']}" for name, row in found.items() if row["failure"]]:
         raise Failed("; ".join(failures))
     return [Row(name, nodes, ", ".join(filter(None, [f"`{port}`", found[name]["xdp_mode"]])),
                 found[name]["figures"], found[ports["udp"]]["figures"])
-            for nodes, ports in rows.items() for port, name in ports.items()]
+            for nodes, ports in ROWS.items() for port, name in ports.items()]
 
 
 def clients_of(setup: Setup) -> tuple[int, ...]:
     return QUICK_CLIENTS if setup.is_quick else CLIENTS
 
 
-def rows_of(setup: Setup, is_durable: bool = False) -> list[Row]:
+def rows_of(setup: Setup) -> list[Row]:
     if not setup.is_root:
         raise Unavailable("the rows on veth need root; bench/bypass measures the others")
-    rounds = setup.rounds(DURABLE_ROUNDS if is_durable else ROUNDS)
-    return run(setup.build, rounds, clients_of(setup), is_durable)
+    return run(setup.build, setup.rounds(ROUNDS), clients_of(setup))
 
 
 def least_verified_share(rows: list[Row], loads: list[str]) -> float:
@@ -103,27 +98,4 @@ def measure_many_clients(setup: Setup) -> Table:
                       row.median(f"{load}_busy_share", 0.01))
     table.notes.append(describe_verification(
         rows_of(setup), [f"clients_{count}" for count in clients_of(setup)]))
-    return table
-
-
-def measure_durable_cluster(setup: Setup) -> Table:
-    udp, xdp = rows = rows_of(setup, is_durable=True)
-    table = Table(["load", "measures", udp.port, xdp.port, "ratio", "verified, %"],
-                  notes=[setup.describe_rounds(DURABLE_ROUNDS, LENGTH_S)])
-
-    def add(title: str, load: str, *measures: tuple[str, str, float]) -> None:
-        verified = str(int(100 * least_verified_share(rows, [load])))
-        for what, key, unit in measures:
-            sides = [row.median(f"{load}_{key}", unit).values for row in rows]
-            table.add(title, what, *(Figure(values, spread="quartiles") for values in sides),
-                      gain(sides[1], sides[0]), verified)
-            title = verified = ""
-    p50, p99 = ("p50, us", "p50_ns", 1e3), ("p99, us", "p99_ns", 1e3)
-    add("one client, one record at a time", "commit", p50, p99)
-    add("one client, 1,024 records of 1 KiB in flight", "large", ("MB/s", "per_s", 1e6 / 1024))
-    for count in clients_of(setup):
-        add(f"{count:,} clients, one record each", f"clients_{count}",
-            ("thousand records/s", "per_s", 1e3), p50, ("thread busy, %", "busy_share", 0.01))
-    table.notes.append("The figures have their quartiles. The last column is the least share of a "
-                       "load that was read back.")
     return table

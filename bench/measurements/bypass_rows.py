@@ -1,13 +1,16 @@
 """The rows of bench/bypass, and one measurement of each. The working directory is temporary."""
 import argparse
+import collections
 import contextlib
 import dataclasses
 import json
 import pathlib
+import shlex
 import time
 from collections.abc import Iterator
+from typing import Any
 
-from . import network
+from . import disk_interrupts, network
 from .built import LOAD, MANY_CLIENTS, XDP_SOCKETS
 from .processes import PATIENCE_S, Failed, call, call_json, running
 from .switch import Switch
@@ -17,6 +20,9 @@ CLIENT_IPV4 = f"{network.SEGMENT}.9"
 CLIENT = f"address={CLIENT_IPV4}"
 PAIR = ["node", "client"]  # The ends of the veth pair of a single node.
 ENDS = ["n1", "n2", "n3", "program"]  # The ports of the bridge, and of the switch.
+PROBE_END, PROBE_IPV4 = "probe", f"{network.SEGMENT}.8"  # The switch's port for --leader-cpu.
+PROBE_ATTEMPTS = 5  # Each waits for 500 ms, and a busy switch can take longer to add its port.
+STEADY_LEADER = "election = 500ms-1s\nheartbeat = 15ms\n"  # For --leader-cpu.
 LOADS = {"commit": (256, 1), "small": (64, 8192), "large": (1024, 1024)}  # Bytes, and outstanding.
 
 
@@ -32,6 +38,7 @@ class Row:
     splits_runs: bool = False  # The kernel carries each frame as a packet of its own.
     on_veth: bool = False  # Its kernel sockets use the interfaces of AF_XDP.
     xdp_mode: str | None = None  # As the kernel reports it.
+    switch: dict[str, Any] | None = None  # See place_switch().
     baseline: str = "udp-polling"  # For the ratio of p50.
     is_goal_of: str = ""  # The row on AF_XDP whose rate is compared with this one.
     clients_baseline: str = ""  # For the ratio of the rates with many clients.
@@ -114,22 +121,32 @@ def make_links() -> None:
     network.make_segment(ENDS)
 
 
+def place_switch(allowed: list[int], interrupts: collections.Counter[int]) -> dict[str, Any]:
+    """The switch never yields, so on the CPU of the disk's interrupts it would delay the kernel's
+    work for each write. It gets the last of the CPUs with the fewest such interrupts."""
+    cpu = min(reversed(allowed), key=lambda cpu: interrupts[cpu])
+    total = interrupts.total()
+    return {"cpu": cpu, "other_count": len(allowed) - 1,
+            "disk_interrupt_share": interrupts[cpu] / total if total else None}
+
+
 def cpus_of(row: Row, options: argparse.Namespace) -> list[int]:
-    """Those of the nodes and, last, of the program. A switch never yields, so it has the last
-    allowed CPU for itself."""
+    """Those of the nodes and, last, of the program. A switch has its CPU for itself."""
     if row.nodes < 3:
         return list(options.cpus)
-    free = (options.allowed[:-1] if row.has_switch else []) or options.allowed
+    free = [cpu for cpu in options.allowed
+            if row.switch is None or cpu != row.switch["cpu"]] or options.allowed
     return [free[number % len(free)] for number in range(row.nodes + 1)]
 
 
 @contextlib.contextmanager
 def path_of(row: Row, options: argparse.Namespace) -> Iterator[list[int]]:
     """Prepare what lies between the ports. Yields the ids of its processes."""
-    if row.has_switch:
+    if row.switch is not None:
+        ends = [*ENDS, PROBE_END] if options.leader_cpu else ENDS
         switch = Switch(pathlib.Path.cwd())
         with switch.database():
-            switch.configure(dict.fromkeys(ENDS, "dpdkvhostuser"), options.allowed[-1])
+            switch.configure(dict.fromkeys(ends, "dpdkvhostuser"), row.switch["cpu"])
             with switch.forwarding() as process:
                 yield [process.pid]
     elif row.splits_runs:
@@ -151,13 +168,13 @@ def hosts_of(row: Row) -> Iterator[list[list[str]]]:
                for interface, address in zip(row.interfaces, addresses, strict=True)]
 
 
-def write_config(row: Row, port: int, durability: str) -> None:
+def write_config(row: Row, port: int, durability: str, raft: str) -> None:
     subnet = "127.0.0" if row.node_net == "udp" and not row.on_veth else network.SEGMENT
     nodes = "".join(f"[node {number}]\naddress = {subnet}.{number}:{port}\ndata = logs/n{number}\n"
                     for number in range(1, row.nodes + 1))
     pathlib.Path("cluster.ini").write_text(
         f"[cluster]\nid = 1\n{nodes}[storage]\ndurability = {durability}\nsize = 128MiB\n"
-        "segment = 4MiB\nretention = 32MiB\n[raft]\nscrub = 0\n", encoding="ascii")
+        f"segment = 4MiB\nretention = 32MiB\n[raft]\nscrub = 0\n{raft}", encoding="ascii")
 
 
 @contextlib.contextmanager
@@ -176,13 +193,27 @@ def node_of(thole: list[object], number: int, *flags: object) -> Iterator[int]:
         raise Failed(f"the node has ended with {node.returncode}: {said.read_text('utf-8')}")
 
 
+def probe_of(row: Row, options: argparse.Namespace) -> list[str]:
+    """The flags with which many-clients prints the leader's counters around each load. The program
+    holds its own port, so the probe needs another one."""
+    if not options.leader_cpu or row.nodes == 1:
+        return []
+    net = f"virtio:{PROBE_END},address={PROBE_IPV4}" if row.has_switch else "udp"
+    command = (f"THOLE_NET={net} {shlex.quote(str(options.build / 'thole'))} net stat "
+               "-c cluster.ini --node 1 --json >counters.json")
+    return ["--probe", f"({' || '.join([command] * PROBE_ATTEMPTS)}) && cat counters.json"]
+
+
 def run_loads(row: Row, options: argparse.Namespace) -> str:
     thole, durability = options.build / "thole", row.durability or options.durability
+    if row.has_switch and row.switch is None:
+        row.switch = place_switch(options.allowed, disk_interrupts.counts_by_cpu(options.dir)
+                                  if durability == "dsync" else collections.Counter())
     cpus, numbers = cpus_of(row, options), range(1, row.nodes + 1)
     is_crowded = len(set(cpus)) < len(cpus)
     # A node that never yields can keep the kernel from completing its writes.
     idle = "yield" if durability == "dsync" or is_crowded else "spin"
-    write_config(row, options.port, durability)
+    write_config(row, options.port, durability, STEADY_LEADER if options.leader_cpu else "")
     for number in numbers if durability == "dsync" else []:
         call(thole, "format", "-c", "cluster.ini", "--node", number, "--force")
     with path_of(row, options) as pids, hosts_of(row) as hosts, contextlib.ExitStack() as nodes:
@@ -203,9 +234,9 @@ def run_loads(row: Row, options: argparse.Namespace) -> str:
         if options.clients and row.has_many_clients:
             # Shared memory raises no interrupt, so there a program cannot sleep under load.
             sleeps = row.has_defaults and not row.client_net.startswith(("vhost", "memif"))
-            output += call(*client, options.build / MANY_CLIENTS, "cluster.ini",
-                           int(options.seconds * 1000), "wait" if sleeps else polling,
-                           *options.clients)
+            output += call(*client, options.build / MANY_CLIENTS, *probe_of(row, options),
+                           "cluster.ini", int(options.seconds * 1000),
+                           "wait" if sleeps else polling, *options.clients)
     return output
 
 
@@ -218,14 +249,38 @@ def measure_sockets(row: Row, options: argparse.Namespace) -> dict[str, float]:
     return {"large_per_s": found["bytes"] / LOADS["large"][0] * 1e9 / found["ns"]}
 
 
+def objects_in(text: str) -> Iterator[Any]:
+    while text := text.lstrip():
+        found, end = json.JSONDecoder().raw_decode(text)
+        text = text[end:]
+        yield found
+
+
+def leader_cpu_ns(before: Any, after: Any, records: int) -> float:
+    """For each record between two probes. The loop's CPU time includes its polling for work, and
+    its busy time includes the turns of other threads on its CPU. The lower one is nearer to its
+    work."""
+    def growth(name: str) -> int:
+        return int(after["nodes"][0]["counters"][name] - before["nodes"][0]["counters"][name])
+    if growth("replica.request_records") < records:
+        raise Failed("node 1 has not led during the whole load")
+    return min(growth("loop.cpu_ns"), growth("loop.busy_ns")) / records
+
+
 def measure(row: Row, options: argparse.Namespace) -> dict[str, float]:
     if row.nodes == 0:
         return measure_sockets(row, options)
     figures = {}
-    results = [json.loads(line) for line in run_loads(row, options).splitlines()]
-    for found in results[len(LOADS):]:
+    results = list(objects_in(run_loads(row, options)))
+    for place, found in enumerate(results):
+        if "clients" not in found:
+            continue
+        load = f"clients_{found['clients']}"
         for key in "per_s", "p50_ns", "p99_ns", "busy_share", "verified_share":
-            figures[f"clients_{found['clients']}_{key}"] = found[key]
+            figures[f"{load}_{key}"] = found[key]
+        if probe_of(row, options):
+            figures[f"{load}_leader_cpu_ns"] = leader_cpu_ns(results[place - 2], results[place - 1],
+                                                             found["probed_records"])
     for name, found in zip(LOADS, results[:len(LOADS)], strict=True):
         found["cpu_ns"] = found["client_cpu_ns"] + found["node_cpu_ns"]
         figures[f"{name}_per_s"] = found["records"] * 1e9 / found["ns"]

@@ -5,9 +5,9 @@ import shutil
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from . import (archive, built, bypass, catch_up, commands, crowd, curve, early, engine, failover,
-               floor, instrument, keys, library, model, overhead, peers, ports, python, repeats,
-               rust, sites, start, storm, switch, testpmd)
+from . import (archive, built, bypass, bypass_durable, catch_up, commands, crowd, curve, early,
+               engine, failover, floor, instrument, keys, library, model, overhead, peers, ports,
+               python, repeats, rust, sites, start, storm, switch, testpmd)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -45,9 +45,10 @@ COMPARISONS = {
                                bypass.measure_many_clients,
                                [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY], ["ip"],
                                has_switch=True),
-    "bypass-durable": Comparison("three durable nodes on udp and on AF_XDP",
-                                 bypass.measure_durable_cluster,
-                                 [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY], ["ip"]),
+    "bypass-durable": Comparison("three durable nodes on udp, AF_XDP and virtio, and libraft",
+                                 bypass_durable.measure,
+                                 [built.LOAD, built.MANY_CLIENTS, built.DPDK_LIBRARY,
+                                  "thole-libraft"], ["ip"], has_switch=True),
     "bypass-all": Comparison("one client on every path of bench/bypass", commands.measure_bypass,
                              [built.LOAD, built.DPDK_LIBRARY, built.XDP_SOCKETS], ["ip"],
                              has_switch=True),

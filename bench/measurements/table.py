@@ -6,7 +6,7 @@ typical.
 import dataclasses
 import math
 import statistics
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Literal
 
 from .peers_table import format_number, value_at
@@ -91,26 +91,36 @@ class Table:
     notes: list[str] = dataclasses.field(default_factory=list)
     details: list[str] = dataclasses.field(default_factory=list)  # Notes that the manual omits.
     chart: str = ""  # SVG.
+    sentences: list[tuple[str, Sequence[Figure]]] = dataclasses.field(default_factory=list)
 
     def add(self, *cells: str | Figure) -> None:
         self.rows.append(cells)
 
+    def add_note(self, text: str, *figures: Figure) -> None:
+        """A last note, with a figure for each {}. These are judged like those of the rows."""
+        self.sentences.append((text, figures))
+
     def figures(self) -> list[Figure]:
-        return [cell for row in self.rows for cell in row if isinstance(cell, Figure)]
+        return [cell for row in [*self.rows, *(figures for _, figures in self.sentences)]
+                for cell in row if isinstance(cell, Figure)]
+
+    def all_notes(self, form: Callable[[Figure], str]) -> list[str]:
+        return self.notes + [text.format(*map(form, figures)) for text, figures in self.sentences]
 
     def as_markdown(self) -> str:
         """For the manual, which has no goals."""
         lines = [[cell.without_goal() if isinstance(cell, Figure) else cell for cell in row]
                  for row in [self.headings, *self.rows]]
         head, *body = (f"| {' | '.join(line)} |" for line in lines)
-        return "\n".join([head, "|---" * len(self.headings) + "|", *body, "", *self.notes]).rstrip()
+        return "\n".join([head, "|---" * len(self.headings) + "|", *body, "",
+                          *self.all_notes(Figure.without_goal)]).rstrip()
 
     def as_text(self) -> str:
         lines = [[str(cell).replace("`", "").strip("*") for cell in row]
                  for row in [self.headings, *self.rows]]
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
         rows = ["   ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
-        return "\n".join(f"  {line}" for line in rows + self.notes + self.details)
+        return "\n".join(f"  {line}" for line in rows + self.all_notes(str) + self.details)
 
 
 def numbers(results: Iterable[Any], path: str, unit: float = 1) -> list[float]:

@@ -1,10 +1,14 @@
 /* many_clients.c: the load of bench/bypass in which each client has one record in flight.
  *
- *     many-clients CLUSTER.INI MILLISECONDS poll|yield|wait CLIENTS...
+ *     many-clients [--group G] [--probe COMMAND] CLUSTER.INI MILLISECONDS poll|yield|wait
+ *                  CLIENTS...
  *
  * One thread polls clients of thole.h in turn. With `yield` it shares its CPU with a node. With
  * `wait` it sleeps in an event loop instead. The numbers of clients ascend, and the program prints
  * one JSON object for each, after it has read the records back.
+ *
+ * A shell runs COMMAND before each warm-up and after each load, while no record is in flight. It
+ * can read the nodes' counters. `probed_records` is the number of records between those two runs.
  */
 #include "bench/speed/read_back.h"
 #include "engine/base/clock.h"
@@ -33,6 +37,9 @@
 
 #define EVENTS_MAX 64
 
+static const char usage[] = "usage: many-clients [--group G] [--probe COMMAND] CLUSTER.INI "
+                            "MILLISECONDS poll|yield|wait CLIENTS...";
+
 struct writer {
     struct thole *client;
     uint64_t sent_ns; /* 0: it has no record in flight. */
@@ -42,6 +49,8 @@ struct writer {
 struct load {
     struct writer writers[CLIENTS_MAX];
     uint32_t writer_count;
+    uint32_t group;
+    const char *probe; /* NULL: none. */
     uint32_t polls_per_yield;
     int epoll;       /* -1: the thread polls. */
     uint64_t end_ns; /* From then on no record is sent. */
@@ -66,6 +75,7 @@ static void add_writer(struct load *load, const char *path)
                                             .config_path = path,
                                             .memory_bytes = MEMORY_BYTES,
                                             .records_max = RECORDS_MAX,
+                                            .group = load->group,
                                             .touch_memory = 1};
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
@@ -193,19 +203,30 @@ static uint64_t run_load(struct load *load, uint64_t length_ns)
     return clock_now_ns() - begin_ns;
 }
 
+static void run_probe(const struct load *load)
+{
+    if (load->probe != NULL) {
+        require(fflush(stdout) == 0 && system(load->probe) == 0, "the probe has failed");
+    }
+}
+
 static void measure(struct load *load, uint64_t length_ns)
 {
     read_back_begin(&load->sent, RECORD_BYTES);
     (void)run_load(load, 0); /* It opens the sessions. */
+    run_probe(load);
+    const uint64_t first_probed = load->sent.next;
     (void)run_load(load, length_ns / WARM_UP_SHARE);
     double elapsed_ns = (double)run_load(load, length_ns);
+    run_probe(load);
     const char *failure = read_back_verify(&load->sent, load->writers[0].client);
     require(failure == NULL, failure);
     printf("{\"clients\": %u, \"per_s\": %.1f, \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64
-           ", \"busy_share\": %g, \"verified_share\": %g}\n",
+           ", \"busy_share\": %g, \"verified_share\": %g, \"probed_records\": %" PRIu64 "}\n",
            load->writer_count, (double)load->latency.count * 1e9 / elapsed_ns,
            histogram_percentile(&load->latency, 50), histogram_percentile(&load->latency, 99),
-           (double)load->busy_ns / elapsed_ns, read_back_share(&load->sent, load->latency.count));
+           (double)load->busy_ns / elapsed_ns, read_back_share(&load->sent, load->latency.count),
+           load->sent.next - first_probed);
 }
 
 /* If the hard limit is too low as well, opening a client says so. */
@@ -221,7 +242,15 @@ static void raise_descriptor_limit(void)
 int main(int argc, char **argv)
 {
     static struct load load; /* Large. */
-    require(argc >= 5, "usage: many-clients CLUSTER.INI MILLISECONDS poll|yield|wait CLIENTS...");
+    for (; argc > 2 && strncmp(argv[1], "--", 2) == 0; argc -= 2, argv += 2) {
+        if (strcmp(argv[1], "--group") == 0) {
+            load.group = (uint32_t)strtoul(argv[2], NULL, 10);
+        } else {
+            require(strcmp(argv[1], "--probe") == 0, usage);
+            load.probe = argv[2];
+        }
+    }
+    require(argc >= 5, usage);
     const bool waits = strcmp(argv[3], "wait") == 0;
     load.epoll = waits ? epoll_create1(EPOLL_CLOEXEC) : -1;
     require(!waits || load.epoll >= 0, "cannot create an epoll set");

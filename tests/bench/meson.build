@@ -39,4 +39,5 @@ python_tests += {
   'bench_writers': ['load/test_writers.py', ['commands']],
   'bench_instructions': ['load/test_instructions.py', ['measure', 'ci', 'optimized'], {'depends': commit_cost}],
   'bench_bypass': ['load/test_bypass.py', ['network'], {'depends': [speed_programs, libthole_dpdk]}],
+  'bench_bypass_durable': ['load/test_bypass_durable.py', ['measure']],
 }

@@ -42,6 +42,17 @@ class Bypass(harness.Case):
         for name in "3-udp-1500", "3-af_xdp-durable", "3-virtio":
             self.assertEqual(self.measure(name)[name]["nodes"], 3)
 
+    def test_the_leader_has_its_cpu_time_for_a_request_on_each_port(self):
+        network.need()
+        rows = self.rows_of(self.finished(self.start(
+            "3-udp-veth-durable", "3-af_xdp-durable", "3-virtio-durable", *SHORT, "--leader-cpu",
+            "--json")))
+        for row in rows.values():
+            self.assertGreater(row["figures"]["clients_3_leader_cpu_ns"][0], 0)
+        switch = rows["3-virtio-durable"]["switch"]
+        if switch["other_count"] > 0:
+            self.assertLess(switch["disk_interrupt_share"] or 0, 1)
+
     def test_the_baseline_of_af_xdp_is_udp_on_the_same_interfaces(self):
         network.need()
         for udp, xdp, mode in [("udp-veth", "af_xdp", "native"),

@@ -240,19 +240,6 @@ class Figures(harness.Case):
                                  r"3, in memory \| `af_xdp` .* 0.50 \[0.40..0.60\]")
         command.assert_called_once()
 
-    def test_three_durable_nodes_have_more_rounds_and_the_least_verified_share(self):
-        bypass, setup = catalog.bypass, catalog.Setup(self.build, is_root=True)
-        rows = [{"name": name, "failure": None, "xdp_mode": None,
-                 "figures": collections.defaultdict(([value] * 6).copy)}
-                for name, value in [("3-udp-veth-durable", 2), ("3-af_xdp-durable", 1)]]
-        rows[0]["figures"]["large_verified_share"] = [1, 0.759, 1]
-        result = {"rows": [], "durable_rows": [], "cluster_rows": rows}
-        with mock.patch.object(bypass, "result_of", return_value=result) as command:
-            table = bypass.measure_durable_cluster(setup).as_markdown()
-        self.assertRegex(table, r"64 clients.* 0.50 \[0.50..0.50\] \| 100 \|")
-        self.assertRegex(table, r"1 KiB.* \| 75 \|")
-        self.assertIn(bypass.DURABLE_ROUNDS, command.call_args.args)
-
     def test_the_name_of_a_phase_may_contain_a_dot(self):
         phases = {"records of 60,000 bytes": {"longest_ns": 40000},
                   "1.5 MiB": {"longest_ns": 20000}}
