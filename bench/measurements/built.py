@@ -5,6 +5,7 @@ LOAD, RELAY, FLOOR_PROBE, COMMIT_COST, XDP_SOCKETS = (
     os.path.join("bench", "speed", name)
     for name in ("library-load", "tun-relay", "floor-probe", "commit-cost", "xdp-sockets"))
 MANY_CLIENTS = os.path.join("bench", "speed", "many-clients")
+FLUSHING_FILE = os.path.join("bench", "speed", "flushing-file")
 DRIVER = os.path.join("bench", "speed", "library-driver")
 LIBRARY = os.path.join("engine", "client", "libthole.so.0")  # ninja builds it with LOAD.
 DPDK_LIBRARY = os.path.join("engine", "client", "libthole-dpdk.so.0")

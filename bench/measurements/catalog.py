@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from . import (archive, built, bypass, bypass_durable, catch_up, commands, crowd, curve, early,
                engine, failover, floor, instrument, keys, library, model, overhead, peers, ports,
-               python, repeats, rust, sites, start, storm, switch, testpmd)
+               python, repeats, rust, sites, start, storm, switch, testpmd, waiting)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -30,6 +30,8 @@ COMPARISONS = {
     "peers-clients": Comparison("the same with 16, 64 and 1,000 separate clients",
                                 peers.measure_clients, ["thole-libraft"],
                                 servers=["etcd", "redis"]),
+    "waiting": Comparison("clients that wait, on disks that flush", waiting.measure,
+                          [built.LOAD, built.MANY_CLIENTS, built.FLUSHING_FILE]),
     "peers-light": Comparison("their CPU time and latency under a light load",
                               peers.measure_light_load, ["thole-libraft"],
                               servers=["etcd", "redis"]),
@@ -102,7 +104,7 @@ COMPARISONS = {
                       ["fio"]),
 }
 # These have a table in docs/performance.md, in this order. The manual only quotes the others.
-ON_PAGE = ["peers", "peers-clients", "peers-light", "curve", "early", "peers-early",
+ON_PAGE = ["peers", "peers-clients", "waiting", "peers-light", "curve", "early", "peers-early",
            "bypass-durable", "bypass", "many-clients", "failover", "keys", "sites", "model",
            "worlds", "instructions", "ports"]
 

@@ -25,12 +25,17 @@ class Cluster:
     port_base: int = PORT_BASE
     like_services: bool = False  # Each node has its own session.
     raft: str = "election = 1s-2s\nheartbeat = 15ms\n"  # A pause of the host causes no election.
+    groups: int = 1
+    devices: Sequence[str] = ()  # One for each node of each group, in place of the files.
 
     def __post_init__(self) -> None:
         self.thole = self.build / "thole"
         self.nodes = range(1, self.count + 1)
         self.folder = pathlib.Path(tempfile.mkdtemp(dir=".")).resolve()
         self.config = self.write("cluster.ini", self.nodes, self.host, self.durability)
+        for number, device in enumerate(self.devices):
+            group, place = divmod(number, self.count)
+            (self.folder / f"n{place + 1}{f'.{group}' if group else ''}").symlink_to(device)
         for node in self.nodes if self.durability == "dsync" else []:
             call(self.thole, "format", "-c", self.config, "--node", node)
 
@@ -40,8 +45,9 @@ class Cluster:
     def write(self, name: str, nodes: Sequence[int], host: str, durability: str) -> pathlib.Path:
         sections = "".join(f"[node {node}]\naddress = {host.format(node)}:{self.port_base + node}\n"
                            f"data = n{node}\n" for node in nodes)
+        groups = f"groups = {self.groups}\n" if self.groups > 1 else ""
         (self.folder / name).write_text(
-            f"[cluster]\nid = 1\n{sections}[storage]\ndurability = {durability}\n"
+            f"[cluster]\nid = 1\n{groups}{sections}[storage]\ndurability = {durability}\n"
             f"size = {self.log_mib}MiB\nsegment = 4MiB\nretention = {self.log_mib * 5 // 8}MiB\n"
             f"[raft]\nscrub = 0\n{self.raft}", encoding="ascii")
         return self.folder / name
@@ -69,10 +75,10 @@ class Cluster:
             require(True)
 
     def load(self, seconds: float, *words: object, config: pathlib.Path | None = None,
-             before: Sequence[object] = ()) -> Any:
+             before: Sequence[object] = (), touches_memory: bool = True) -> Any:
         """Run a load of bench/speed/library_load.c."""
-        return call_json(*before, self.build / LOAD, config or self.config,
-                         int(seconds * 1000), *words)
+        return call_json(*before, self.build / LOAD, *([] if touches_memory else ["--untouched"]),
+                         config or self.config, int(seconds * 1000), *words)
 
 
 def mb_per_s(load: Any) -> float:

@@ -27,6 +27,7 @@ class Setup:
     build: pathlib.Path
     is_quick: bool = False
     is_root: bool = os.geteuid() == 0  # Before a user namespace makes every user look like root.
+    other_build: pathlib.Path | None = None  # For a comparison of two builds.
     servers: dict[str, str] = dataclasses.field(default_factory=dict)  # Of other systems.
     failures: list[str] = dataclasses.field(default_factory=list)
     left_out: list[str] = dataclasses.field(default_factory=list)

@@ -18,6 +18,10 @@ speed_programs = [
     build_by_default: get_option('tests'),
   ),
   executable(
+    'flushing-file', 'flushing_file.c', include_directories: root, dependencies: base,
+    build_by_default: get_option('tests'),
+  ),
+  executable(
     'xdp-sockets', 'xdp_sockets.c', include_directories: root, dependencies: net, override_options: gnu11,
     build_by_default: get_option('tests'),
   ),

@@ -35,6 +35,7 @@ python_tests += {
   'bench_target_run': ['targets/test_run.py', ['commands', 'asan']],
   'bench_target_silence': ['targets/test_silence.py', ['commands']],
   'bench_verdict': ['verdict/test_verdict.py', ['commands']],
+  'bench_waiting': ['load/test_waiting.py', ['measure'], {'depends': speed_programs}],
   'bench_workloads': ['sweep/test_workloads.py', ['default', 'asan']],
   'bench_writers': ['load/test_writers.py', ['commands']],
   'bench_instructions': ['load/test_instructions.py', ['measure', 'ci', 'optimized'], {'depends': commit_cost}],
