@@ -1,6 +1,7 @@
 /* archive_logs.c: see archive_logs.h. */
 #include "engine/tools/common/archive_logs.h"
 
+#include "engine/base/min_max.h"
 #include "engine/tools/common/record_mark.h"
 
 struct known_piece {
@@ -87,7 +88,8 @@ int archive_logs_check(struct archive_folder *folder, struct fault *fault)
 {
     struct archive_piece piece = {0};
     struct known_piece furthest = {0};
-    struct known_piece ended = {0}; /* The end of the log before, which must not go on. */
+    struct known_piece ended = {0};  /* The end of the log before, which must not go on. */
+    uint64_t log_begin = UINT64_MAX; /* Of the log of `furthest`. */
     folder->survey.has_two_logs = has_several_logs(folder);
     if (!folder->survey.has_two_logs) {
         return 0;
@@ -97,6 +99,7 @@ int archive_logs_check(struct archive_folder *folder, struct fault *fault)
         if (!describe(folder, piece, &next)) {
             continue;
         }
+        log_begin = min_u64(log_begin, piece.first_offset);
         if (ended.piece.exists && record_origins_match(next.origin, ended.origin)) {
             if (next.end_offset > ended.end_offset) {
                 (void)refuse(folder, piece, furthest.piece, fault);
@@ -104,7 +107,8 @@ int archive_logs_check(struct archive_folder *folder, struct fault *fault)
         } else if (!furthest.piece.exists || record_origins_match(next.origin, furthest.origin)) {
             furthest =
                 !furthest.piece.exists || next.end_offset > furthest.end_offset ? next : furthest;
-        } else if (have_joint(folder, furthest.piece, piece)) {
+        } else if (piece.first_offset > log_begin && have_joint(folder, furthest.piece, piece)) {
+            log_begin = piece.first_offset;
             ended = furthest;
             furthest = next;
         } else {

@@ -1,8 +1,8 @@
 /* archive_logs.h: checks that a folder with pieces of several logs has one history.
  *
  * That happens if a restored or recovered cluster uploads to the place of the old one. Nothing in
- * the folder says which log is the newer. So they count as one history only if one ends with the
- * very batch with which the other begins.
+ * the folder says which log is the newer. So they count as one history only if one begins earlier,
+ * and ends with the very batch with which the other begins.
  */
 #ifndef ENGINE_TOOLS_COMMON_ARCHIVE_LOGS_H
 #define ENGINE_TOOLS_COMMON_ARCHIVE_LOGS_H

@@ -252,6 +252,11 @@ class Overlaps(Made):
         self.put(4)  # The old log has gone on, so the new one has discarded records.
         self.assertEqual(self.read(code=1, says=["another history"]), [])
 
+    def test_a_log_of_one_batch_may_be_a_restore_of_the_longer_one(self):
+        self.put(0, end=5)
+        self.put(0, end=1, cluster_id=2)
+        self.assertEqual(self.read(code=1, says=["another history"]), [])
+
 
 @harness.part("ci")
 class Links(Made):
