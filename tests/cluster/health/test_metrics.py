@@ -223,6 +223,7 @@ class WithPrometheus(Metrics):
         servers = [metrics.serve(self, made.path) for _ in range(2)]
         prometheus = metrics.Prometheus(self, [url for _, url in servers], out.name)
         self.set_position(made.group(0), "billing", 0)
+        self.set_position(made.group(1), "gap:archive", 0)
         self.check_queries(made, prometheus)
 
         def wait_firing(name, *wanted):
@@ -233,6 +234,7 @@ class WithPrometheus(Metrics):
                              lambda: str(prometheus.firing()))
         for name in "TholeNodeDown", "TholeLogFilling", "TholeLogFull", "TholeMetricsMissing":
             wait_firing(name)
+        wait_firing("TholeArchiveGap", ("1", None))
         made[3].kill()
         wait_firing("TholeNodeDown", ("0", "3"), ("1", "3"))
         made[3].start()
