@@ -174,7 +174,8 @@ void thole_repeats_end(struct thole *client)
         mem_close(&mem);
     }
     check->memory = NULL;
-    check->is_active = false;
+    check->search = (struct repeat_search){0};
+    client->may_repeat = false;
 }
 
 static void open_reader(struct thole *client, const struct writer_repeat *repeat, uint64_t offset)
@@ -229,7 +230,6 @@ static void begin(struct thole *client)
                                            .only_recovered = !check->locates &&
                                                              check->setting != THOLE_REPEATS_CHECK};
     check->log = (struct log_excerpt){.end = UINT64_MAX};
-    check->is_active = true;
 }
 
 static uint32_t compare(struct thole *client)
@@ -257,7 +257,11 @@ static uint32_t compare(struct thole *client)
 uint32_t thole_repeats_step(struct thole *client)
 {
     struct thole_repeats_check *check = &client->repeats;
-    if (!check->is_active) {
+    const enum writer_state state = writer_state(client->writer);
+    if (state == WRITER_IDLE || state == WRITER_OPENING) {
+        return 0;
+    }
+    if (check->search.session == 0) {
         begin(client);
     }
     const bool has_repeat = writer_has_repeat(client->writer);

@@ -312,6 +312,7 @@ int thole_set_first(struct thole *client, uint64_t sequence)
         return thole_fail(client, -EBUSY, "the session is open already, or being opened");
     }
     writer_set_first(client->writer, sequence);
+    client->may_repeat = true;
     return 0;
 }
 
@@ -332,6 +333,7 @@ int thole_reopen(struct thole *client)
             "some replicated records are not committed yet: call thole_flush() first");
     }
     client->early_cleared = client->early_flushed;
+    thole_repeats_end(client);
     client->repeats.fault = (struct fault){0};
     if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
         client->lookup_ns = 0;
