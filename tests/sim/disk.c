@@ -313,6 +313,21 @@ static uint64_t pass_caps(struct sim_disk *disk, uint64_t bytes, uint64_t from_n
     return max_u64(disk->free_ns, disk->request_free_ns);
 }
 
+/* When the flush ends that makes a write durable. The kernel sends one flush at a time, and all
+ * writes that complete meanwhile share the next one (block/blk-flush.c). */
+static uint64_t pass_flush(struct sim_disk *disk, uint64_t written_ns)
+{
+    const uint64_t flush_ns = disk->sim->swarm.hardware.flush_ns;
+    if (flush_ns == 0) {
+        return written_ns;
+    }
+    if (written_ns > disk->flush_begin_ns) {
+        disk->flush_begin_ns = max_u64(written_ns, disk->flush_end_ns);
+        disk->flush_end_ns = disk->flush_begin_ns + flush_ns;
+    }
+    return disk->flush_end_ns;
+}
+
 /* When a request completes. In a timed run its bytes wait for those of the earlier ones. */
 static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
 {
@@ -323,8 +338,9 @@ static uint64_t completion_ns(struct sim_disk *disk, const struct disk_io *io)
     if (swarm->is_timed) {
         SIM_TRACE(sim, "node %u %s %u bytes at %lu", disk->node + 1,
                   io->op == DISK_READ ? "reads" : "writes", io->bytes, io->offset);
-        return pass_caps(disk, io->bytes, from_ns) +
-               (io->op == DISK_READ ? hardware->read_ns : hardware->write_ns[disk->node]);
+        const uint64_t passed_ns = pass_caps(disk, io->bytes, from_ns);
+        return io->op == DISK_READ ? passed_ns + hardware->read_ns
+                                   : pass_flush(disk, passed_ns + hardware->write_ns[disk->node]);
     }
     uint64_t latency_ns = prng_between(&sim->random_disk, swarm->disk_min_ns, swarm->disk_max_ns);
     if (!sim->calm && sim_happens(&sim->random_disk, swarm->disk_slow_ppm)) {
@@ -436,6 +452,8 @@ void sim_disk_reset(struct sim_disk *disk)
     disk->slow_until_ns = 0;
     disk->free_ns = 0;
     disk->request_free_ns = 0;
+    disk->flush_begin_ns = 0;
+    disk->flush_end_ns = 0;
     disk->order = 0;
 }
 

@@ -82,6 +82,8 @@ struct sim_disk {
     uint64_t slow_ns;
     uint64_t free_ns; /* When it has transferred the bytes of all requests, if it has a rate. */
     uint64_t request_free_ns; /* The same for its cap on requests. */
+    uint64_t flush_begin_ns;  /* Of the latest flush, which may be still to begin. */
+    uint64_t flush_end_ns;
     uint64_t order;
     uint32_t done_count;
     struct disk_done done[DISK_QUEUE_MAX];

@@ -53,6 +53,7 @@ struct sim_hardware {
         has_separate_caps; /* A short request leaves the rest of its time to the bytes of others. */
     uint64_t read_ns;
     uint64_t write_ns[SIM_NODES_MAX];
+    uint64_t flush_ns;     /* Each write then waits for a flush of this length; 0: for none. */
     uint64_t iteration_ns; /* CPU time of a node's iteration that works, ... */
     uint64_t frame_ns;     /* ... and for each frame that it receives or sends. */
     uint64_t handshake_ns; /* CPU time of a node that answers one; 0: the hosts have no keys. */
