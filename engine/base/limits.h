@@ -256,7 +256,11 @@
  * the end of the log (docs/internals/storage.md). */
 #define WRITE_WINDOW_BYTES (4u * 1024u * 1024u)
 
-#define WATERMARK_IDLE_NS 1000000u /* Idle time before a watermark page is written. */
+/* The idle time before a watermark page is written: that of this many writes, within these limits.
+ * An entry may have to wait behind the page, so a slow disk must get it seldom. */
+#define WATERMARK_IDLE_WRITES 10u
+#define WATERMARK_IDLE_NS     1000000u
+#define WATERMARK_IDLE_MAX_NS 100000000u
 
 /* A node writes a checkpoint when its log has grown by CHECKPOINT_EVERY_BYTES, and by
  * CHECKPOINT_LOG_RATIO times the size of its state. A start reads one window above the log's end in

@@ -507,8 +507,8 @@ static void durable_advance(struct wal *wal, uint64_t now_ns)
         ASSERT(oldest->end > wal->durable_position);
         wal->durable_position = oldest->end;
         wal->durable_last = oldest->last;
-        wal->idle_since_ns = now_ns;
         wal->last_write_ns = now_ns - oldest->submitted_ns;
+        wal_delay_watermark(wal, now_ns);
         latency_record(&wal->write_latency, wal->last_write_ns);
         wal->flight_head++;
     }
@@ -667,7 +667,7 @@ uint64_t wal_deadline_ns(const struct wal *wal)
 {
     bool waits = wal->failed == 0 && !wal->watermark_in_flight && watermark_unrecorded(wal) &&
                  log_is_quiet(wal);
-    return waits ? wal->idle_since_ns + WATERMARK_IDLE_NS : UINT64_MAX;
+    return waits ? wal->watermark_due_ns : UINT64_MAX;
 }
 
 int wal_failed(const struct wal *wal)

@@ -228,8 +228,8 @@ wal_read(struct wal *wal, uint64_t position, uint32_t byte_count, void *buffer, 
  * read are filled with bytes that fail every check. */
 MUST_USE bool wal_read_done(struct wal *wal, uint32_t *cookie);
 
-/* Submit what is queued as one batch, collect completions, and write a watermark page after
- * WATERMARK_IDLE_NS without a write. Returns the number of requests submitted and completed. */
+/* Submit what is queued as one batch, collect completions, and write a watermark page when the log
+ * has been idle for long enough. Returns the number of requests submitted and completed. */
 uint32_t wal_poll(struct wal *wal, uint64_t now_ns);
 
 /* Describe the log for scan_page_judge() and scan_page_is_intact(). The result has no disk. */
@@ -267,8 +267,8 @@ uint64_t wal_deadline_ns(const struct wal *wal);
 /* 0, or the negative errno of the write that failed. The replica must stop. */
 int wal_failed(const struct wal *wal);
 /* Begin a clean stop: from now on, a watermark page is written as soon as the log is quiet, without
- * WATERMARK_IDLE_NS of waiting. Writes are still accepted, but no repair or snapshot check. Poll
- * until wal_is_idle(). */
+ * the usual wait. Writes are still accepted, but no repair or snapshot check. Poll until
+ * wal_is_idle(). */
 void wal_stop_begin(struct wal *wal);
 
 /* clang-format off */

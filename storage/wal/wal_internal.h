@@ -2,6 +2,7 @@
 #ifndef STORAGE_WAL_WAL_INTERNAL_H
 #define STORAGE_WAL_WAL_INTERNAL_H
 
+#include "engine/base/min_max.h"
 #include "storage/layout/checkpoint.h"
 #include "storage/layout/segment.h"
 #include "storage/layout/snapshot.h"
@@ -133,7 +134,7 @@ struct wal {
     uint64_t watermark_position; /* In the watermark page that is being written. */
     uint64_t watermark_epoch;
     uint64_t watermark_sequence;
-    uint64_t idle_since_ns;
+    uint64_t watermark_due_ns;
     /* Since when the request of each kind has been in flight, reads of a snapshot check included;
      * 0: there is none. */
     uint64_t update_since_ns;
@@ -142,6 +143,9 @@ struct wal {
     uint64_t checkpoint_since_ns;
     uint64_t repair_since_ns;
     bool watermark_in_flight;
+    /* The next page waits twice as long. That changes whenever entries have met a page in flight,
+     * so that a writer with a fixed pause does not meet each one. */
+    bool watermark_waits_longer;
     struct snapshot_job snapshot;
     bool repairing;
     uint64_t repair_position; /* Of the page that is being repaired. */
@@ -285,5 +289,13 @@ void wal_update_copy_done(struct wal *wal, uint64_t now_ns);
 /* Write a watermark page if one is due. */
 void wal_watermark_begin(struct wal *wal, uint64_t now_ns);
 void wal_watermark_done(struct wal *wal);
+
+/* A write has ended, so the idle time before a watermark page begins anew. */
+static inline void wal_delay_watermark(struct wal *wal, uint64_t now_ns)
+{
+    const uint64_t idle_ns = max_u64(WATERMARK_IDLE_WRITES * wal->last_write_ns, WATERMARK_IDLE_NS);
+    wal->watermark_due_ns =
+        now_ns + (min_u64(idle_ns, WATERMARK_IDLE_MAX_NS) << wal->watermark_waits_longer);
+}
 
 #endif

@@ -108,7 +108,7 @@ void wal_update_copy_done(struct wal *wal, uint64_t now_ns)
     }
     wal->current = wal->next;
     wal->updating = false;
-    wal->idle_since_ns = now_ns;
+    wal_delay_watermark(wal, now_ns);
     if (wal->truncating) {
         truncate_done(wal);
     }
@@ -116,7 +116,7 @@ void wal_update_copy_done(struct wal *wal, uint64_t now_ns)
 
 void wal_watermark_begin(struct wal *wal, uint64_t now_ns)
 {
-    bool due = wal->stopping || now_ns - wal->idle_since_ns >= WATERMARK_IDLE_NS;
+    bool due = wal->stopping || now_ns >= wal->watermark_due_ns;
     if (wal->watermark_in_flight || !watermark_unrecorded(wal) || !log_is_quiet(wal) || !due) {
         return;
     }
@@ -144,6 +144,8 @@ void wal_watermark_done(struct wal *wal)
 {
     ASSERT(wal->watermark_in_flight);
     wal->watermark_in_flight = false;
+    wal->watermark_waits_longer =
+        !wal->watermark_waits_longer && wal->flight_head != wal->flight_tail;
     if (wal->watermark_epoch == wal->current.epoch &&
         wal->watermark_position > wal->recorded_position) {
         wal->recorded_position = wal->watermark_position;
