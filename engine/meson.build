@@ -10,7 +10,7 @@ engine_sources = files(
   'replica/replication/stream_in.c', 'replica/replication/stream_out.c',
   'replica/requests/batcher.c', 'replica/requests/batcher_early.c',
   'replica/requests/batcher_frames.c', 'replica/requests/batcher_large.c',
-  'replica/requests/batcher_session.c', 'replica/requests/gate.c', 'replica/requests/offset_search.c',
+  'replica/requests/batcher_session.c', 'replica/requests/gate.c', 'replica/requests/gathering.c', 'replica/requests/offset_search.c',
   'replica/requests/pending_reads.c', 'replica/requests/read_cache.c', 'replica/requests/read_cursor.c',
   'replica/requests/read_table.c', 'replica/requests/reader.c', 'replica/requests/reader_serve.c',
   'replica/requests/staging.c', 'replica/requests/staging_fragments.c', 'replica/requests/staging_uploads.c',

@@ -65,6 +65,7 @@ struct sim_swarm {
     uint32_t node_count;
     uint32_t founder_count; /* The first voters; the other nodes may join later. 0: all nodes. */
     uint32_t client_count;
+    bool disk_flushes; /* What the nodes believe. Only a timed run has flushes. */
     uint64_t election_min_ns;
     uint64_t election_max_ns;
     uint64_t heartbeat_ns;

@@ -202,6 +202,7 @@ unit_tests = {
     'batcher_large': [engine],
     'batcher_placed': [engine],
     'gate': [engine],
+    'gathering': [engine],
     'staging': [engine],
     'batcher_session': [engine, session_fixture],
     'batcher_session_limits': [engine, session_fixture],

@@ -102,6 +102,7 @@ static inline struct gate_request gate_request_of(const struct batcher *batcher,
     const uint64_t count = uncommitted_count(context);
     return (struct gate_request){
         .now_ns = context->now_ns,
+        .opened_ns = batcher->opened_ns,
         .pipeline = {.count = count,
                      .bytes = log->end_position - context->commit_position,
                      .level = batcher->limits.level,
@@ -111,6 +112,7 @@ static inline struct gate_request gate_request_of(const struct batcher *batcher,
                                                                batcher_early_index(batcher, context)
                                                          : count,
         .body_bytes = batcher->body_bytes,
+        .record_count = batcher->record_count,
         .session_record_count = batcher->session_record_count,
         .has_early = batcher->has_early,
         .yields = context->writers_yield,
@@ -123,6 +125,10 @@ __attribute__((noinline, flatten)) enum gate_verdict
 batcher_ask_gate(struct batcher *batcher, const struct replica_context *context)
 {
     ASSERT(batcher_is_open(batcher));
+    /* The drain notes a commit only after this decision, which must await that commit's clients. */
+    if (UNLIKELY(gathering_is_on(&batcher->gate.gathering))) {
+        gate_note_commit(&batcher->gate, raft_commit_index(context->raft), context->now_ns);
+    }
     struct gate_request request = gate_request_of(batcher, context);
     if (UNLIKELY(context->crowded_since_ns != 0)) {
         request.crowd_record_count = batcher->record_count - batcher->asked_record_count;
@@ -363,6 +369,7 @@ static void append_records(struct batcher *batcher,
     }
     uint64_t offset = tail_offset(batcher, context);
     batcher->record_count += request->count;
+    gate_note_records(&batcher->gate, request->count, context->now_ns);
     context->counters->request_records += request->count;
     if (UNLIKELY(request->early) && !request->conditional && !request->large) {
         request->run.is_early = true;

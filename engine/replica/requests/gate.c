@@ -4,6 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/entry.h"
 #include "engine/base/min_max.h"
+#include "engine/replica/requests/mean.h"
 
 /* The depth is this multiple of the bytes that the measured rate needs. So the depth doubles in
  * each commit time until entries begin to queue. */
@@ -48,8 +49,6 @@
  * take more of it. So an entry stays open while each burst adds this many records. It then soon
  * becomes a bulk entry, and a flood of other frames cannot delay it. */
 #define CROWD_RECORDS (RX_BURST_MAX / 2u)
-
-#define MEAN_PARTS 16u /* The weight of a sample in a mean is 1/MEAN_PARTS. */
 
 void gate_init(struct gate *gate, struct gate_settings settings)
 {
@@ -134,6 +133,13 @@ static uint64_t overlap_due_ns(const struct gate *gate, const struct gate_reques
     return 2 * pipeline.count < width ? 0 : gate->sealed_ns + gate->usual_ns / width;
 }
 
+/* Early clients wait for no flush, and bulk writers need a deep pipeline. */
+static bool gathers(const struct gate *gate, const struct gate_request *request)
+{
+    return gathering_is_on(&gate->gathering) && !request->has_early &&
+           request->pipeline.bytes <= ENTRY_BYTES_MAX / 2;
+}
+
 struct gate_decision gate_decide(const struct gate *gate, const struct gate_request *request)
 {
     const struct gate_decision open = {GATE_OPEN, UINT64_MAX};
@@ -150,7 +156,13 @@ struct gate_decision gate_decide(const struct gate *gate, const struct gate_requ
     if (request->crowd_record_count >= CROWD_RECORDS) {
         return closed;
     }
-    if (pipeline.count < UNCOMMITTED_MIN) {
+    if (UNLIKELY(gathers(gate, request))) {
+        /* A second entry would only wait for the first one's flush, and split the clients. */
+        const uint64_t due_ns = gathering_due_ns(&gate->gathering, request->opened_ns);
+        if (pipeline.count == 0) {
+            return now_ns < due_ns ? (struct gate_decision){GATE_CLOSED, due_ns} : open;
+        }
+    } else if (pipeline.count < UNCOMMITTED_MIN) {
         return open;
     }
     const uint64_t busy_ns = overlap_due_ns(gate, request);
@@ -195,7 +207,8 @@ void gate_note_sealed(struct gate *gate, const struct gate_request *request, uin
     ASSERT(gate->tail - gate->head < GATE_TIMED_MAX);
     bool overlaps = gate->tail - gate->head >= UNCOMMITTED_MIN;
     struct gate_entry *entry = &gate->entries[gate->tail++ % GATE_TIMED_MAX];
-    *entry = (struct gate_entry){index, request->now_ns, .overlaps = overlaps};
+    *entry = (struct gate_entry){index, request->now_ns, .record_count = request->record_count,
+                                 .overlaps = overlaps};
     gate->sealed_ns = request->now_ns;
     if (is_bulk(request)) {
         note_bulk(gate, entry, request);
@@ -247,14 +260,6 @@ static void measure(struct gate *gate, const struct gate_entry *entry, uint64_t 
     }
 }
 
-/* A sample counts as at most twice the mean, or one stall would excuse the queues that follow. */
-static uint64_t mean_with(uint64_t mean_ns, uint64_t sample_ns)
-{
-    return mean_ns == 0
-               ? sample_ns
-               : mean_ns - mean_ns / MEAN_PARTS + min_u64(sample_ns, 2 * mean_ns) / MEAN_PARTS;
-}
-
 /* Adjust the width to the commit time of an entry that is not a bulk entry. Under a steady load all
  * entries overlap, and their mean can only lower usual_ns. If the disks become slower, the width
  * shrinks until entries without overlap have raised it. */
@@ -280,6 +285,17 @@ static void adjust_width(struct gate *gate, const struct gate_entry *entry)
                       : min_u32(gate->width + WIDTH_STEP, WIDTH_MAX);
 }
 
+/* If the clients fill more than one entry, no entry can gather them. */
+static void begin_round(struct gate *gate, const struct gate_entry *entry, uint64_t now_ns)
+{
+    const struct gathering_commit commit = {
+        .now_ns = now_ns, .sealed_ns = entry->sealed_ns, .record_count = entry->record_count};
+    gathering_note_commit(&gate->gathering, &commit);
+    if (entry->flight_bytes > ENTRY_BYTES_MAX) {
+        gate->gathering.trust = 0;
+    }
+}
+
 void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns)
 {
     for (; gate->head != gate->tail; gate->head++) {
@@ -292,6 +308,9 @@ void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns)
             measure(gate, entry, now_ns);
         } else {
             adjust_width(gate, entry);
+        }
+        if (gate->settings.disk_flushes && entry->record_count > 0) {
+            begin_round(gate, entry, now_ns);
         }
     }
 }

@@ -12,6 +12,10 @@
  * leave the commit time as it is, and shrinks to UNCOMMITTED_MIN when commits queue. Such an entry
  * also stays open while the leader works off a queue of requests in its port.
  *
+ * On a disk that flushes, clients that wait for their answers would split into groups that take
+ * turns. The gate *gathers* them: it keeps one entry uncommitted, and seals the next one when the
+ * answered clients have come back (gathering.h).
+ *
  * gate_decide() has all rules, and changes nothing. The other functions only measure. One input
  * closes a loop: the catch-up paces itself by `commit_ns`, and makes writers yield if a voter still
  * loses ground (engine/replica/replication/catch_up.c).
@@ -23,6 +27,7 @@
 
 #include "engine/base/level.h"
 #include "engine/base/limits.h"
+#include "engine/replica/requests/gathering.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,11 +47,13 @@ struct pipeline {
 /* The open entry, and what the gate must know of the leader at this time. */
 struct gate_request {
     uint64_t now_ns;
+    uint64_t opened_ns; /* When the entry got its first record. */
     struct pipeline pipeline;
     /* The entries that must be answered before this one: for early clients those that are not held,
      * and otherwise the uncommitted ones. */
     uint64_t unanswered_count;
     uint32_t body_bytes;
+    uint32_t record_count;
     uint32_t session_record_count;
     /* The records that it has gained from the latest burst, if further frames wait in the port. */
     uint32_t crowd_record_count;
@@ -77,6 +84,7 @@ struct gate_entry {
     uint64_t sealed_ns;
     /* The bytes of this entry and of the uncommitted ones before it; 0: not a bulk entry. */
     uint32_t flight_bytes;
+    uint32_t record_count;
     bool is_alone; /* No earlier entry was uncommitted when this one was sealed. */
     bool overlaps; /* At least UNCOMMITTED_MIN were. */
     bool is_early; /* Its clients did not have to wait for their commits. */
@@ -100,7 +108,8 @@ struct gate {
     uint64_t measured_ns; /* usual_ns as the last entry without overlap left it. */
     uint64_t commit_ns;   /* The time that the latest commit took; 0: not known. */
     uint64_t sealed_ns;   /* When the latest entry was sealed. */
-    uint32_t head;        /* The uncommitted client entries are [head, tail). */
+    struct gathering gathering; /* Only with settings.disk_flushes. */
+    uint32_t head;              /* The uncommitted client entries are [head, tail). */
     uint32_t tail;
     struct gate_entry entries[GATE_TIMED_MAX];
 };
@@ -131,6 +140,14 @@ uint64_t gate_last_within(const struct gate *gate, uint64_t span_ns);
 
 /* This entry was sealed, and has this index. Note all commits first. */
 void gate_note_sealed(struct gate *gate, const struct gate_request *request, uint64_t index);
+
+/* The open entry has gained this many records. */
+static inline void gate_note_records(struct gate *gate, uint32_t count, uint64_t now_ns)
+{
+    if (gate->settings.disk_flushes) {
+        gathering_note_records(&gate->gathering, count, now_ns);
+    }
+}
 
 /* The entries up to `index` have committed. */
 void gate_note_commit(struct gate *gate, uint64_t index, uint64_t now_ns);

@@ -28,6 +28,12 @@ static uint32_t application_count;
 static struct histogram histograms[HISTOGRAMS_MAX];
 static uint32_t histogram_count;
 
+static uint64_t draw_exponential_ns(struct sim *sim, double mean_ns)
+{
+    double uniform = (double)prng_between(&sim->random_client, 1, UINT32_MAX) / UINT32_MAX;
+    return (uint64_t)(-log(uniform) * mean_ns);
+}
+
 /* ---- What the library reports. A record's tag and its first bytes are its due time. ---- */
 
 static void note_record(struct application *application, uint64_t offset, uint64_t due_ns)
@@ -49,7 +55,10 @@ static void receive_outcome(void *context, const struct thole_completion *comple
     note_record(application, completion->offset, completion->tag);
     application->oldest_ns = completion->tag;
     if (application->config.kind == APPLICATION_WRITER && application->config.records_per_s == 0) {
-        application->due_ns = sim->now_ns + application->config.pause_ns;
+        const uint64_t pause_ns = application->config.pause_ns;
+        application->due_ns = sim->now_ns + (application->config.varies_pause
+                                                 ? draw_exponential_ns(sim, (double)pause_ns)
+                                                 : pause_ns);
     }
 }
 
@@ -97,9 +106,9 @@ static bool append(struct application *application, uint64_t due_ns)
 
 static uint64_t draw_gap_ns(const struct application *application)
 {
-    struct prng *prng = &application->sim->random_client;
-    double uniform = (double)prng_between(prng, 1, UINT32_MAX) / UINT32_MAX;
-    return (uint64_t)(-log(uniform) * 1e9 / application->config.records_per_s);
+    const double mean_ns = 1e9 / application->config.records_per_s;
+    return application->config.is_periodic ? (uint64_t)mean_ns
+                                           : draw_exponential_ns(application->sim, mean_ns);
 }
 
 static void append_due(struct application *application)

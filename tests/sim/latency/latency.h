@@ -14,7 +14,7 @@
  *     of_early.c     early writers, and overlapping writes
  *     of_worlds.c    paths that a seed draws           network.c      rings, queues and policers
  *     of_sites.c     a rack, a lab and cloud zones     of_clouds.c    fixed points of the zones
- *     of_steady.c    the sites while nothing fails
+ *     of_steady.c    the sites while nothing fails   of_flushes.c   disks that merge flushes
  */
 #ifndef TESTS_SIM_LATENCY_LATENCY_H
 #define TESTS_SIM_LATENCY_LATENCY_H
@@ -40,6 +40,7 @@ extern const struct latency_event latency_events_of_clients[];
 extern const struct latency_event latency_events_of_crowds[];
 extern const struct latency_event latency_events_of_pipeline[];
 extern const struct latency_event latency_events_of_early[];
+extern const struct latency_event latency_events_of_flushes[];
 extern const struct latency_event latency_events_of_large[];
 extern const struct latency_event latency_events_of_paths[];
 extern const struct latency_event latency_events_of_worlds[];
@@ -70,6 +71,8 @@ struct application_config {
     uint32_t batch_records; /* A bulk writer appends batches of this many records; 0: none. */
     double records_per_s;   /* Poisson arrivals; 0: a writer waits for each outcome, ... */
     uint64_t pause_ns;      /* ... and then this long. */
+    bool varies_pause;      /* Its pauses are exponentially distributed instead. */
+    bool is_periodic;       /* Its arrivals have equal gaps instead. */
     uint8_t node;           /* To read from; 0: the default. */
     bool reads_large;       /* A replayer takes large records. */
     uint32_t session_count; /* Of a flood. */
