@@ -116,16 +116,26 @@ static int lock_folder(struct archiver_settings *settings, struct fault *fault)
     return 0;
 }
 
+/* A service leaves the refusal of another cluster's folder to its archivers, which mark it. */
+static bool leaves_refusal(const struct archive_write *command, struct archive_piece newest)
+{
+    struct backup_header header;
+    return command->settings.every_ns != 0 && newest.exists &&
+           archive_piece_header(&command->names, newest, &header) &&
+           header.cluster != groups_file()->cluster;
+}
+
 static int open_folder(struct archive_write *command, struct fault *fault)
 {
     struct archive_folder *names = &command->names;
-    struct archive_piece newest;
+    struct archive_piece newest = {0};
     names->path = command->folder;
     if (create_folder(command, fault) == 0 && lock_folder(&command->settings, fault) == 0 &&
         archive_folder_find(names, UINT64_MAX, 0, &newest, fault) == 0) {
         command->settings.is_emptied = names->has_days && names->group_count == 0;
     }
-    if (fault->code == 0 && !groups_has_choice() && names->group_count > groups_covered()) {
+    if (fault->code == 0 && !groups_has_choice() && names->group_count > groups_covered() &&
+        !leaves_refusal(command, newest)) {
         option_refuse(fault,
                       "the archive %.150s has %u groups, but %.150s has %u. Set `groups` in its "
                       "[cluster], or name a new folder for a cluster with another history",

@@ -106,6 +106,13 @@ class History(archive.Case):
         self.write(new, folder="new")
         self.assertEqual(self.read(sources=[self.archive, "new"]), [b"a", b"b", b"c"])
 
+    def test_a_cluster_with_fewer_groups_than_the_folder_warns_too(self):
+        self.write(self.one_node(groups=2))
+        new = renamed(self.cluster(1, groups=1))
+        new.format()
+        new.start()
+        self.assert_service_refused(new)
+
     def test_the_warning_does_not_pass_for_the_position_of_a_log_with_the_old_id(self):
         made = self.one_node()
         os.mkdir(self.path("moved"))
