@@ -94,9 +94,9 @@ class Case(cluster.Light):
         return done.stdout.encode().splitlines()
 
     def records(self, printed):
-        """The objects of `--json`, without the terms that only a cluster knows."""
-        return [{key: value for key, value in json.loads(line).items() if key != "term"}
-                for line in printed]
+        """The objects of `--json`, without what only a cluster knows."""
+        return [{key: value for key, value in json.loads(line).items()
+                 if key not in ("term", "sequence")} for line in printed]
 
     def position(self, log, name="archive"):
         done = thole("position", "-c", log.path, name)
