@@ -52,7 +52,9 @@ static const struct option_row write_options[] = {
     {"continue-after-gap", NULL,
      "Go on although records were trimmed before they were archived, and let `thole check` warn",
      OPTION_SWITCH(struct archive_write, settings.continues_after_gap)},
-    {"accept-gap", NULL, "The same without that warning, which it also ends",
+    {"accept-gap", NULL,
+     "Go on although records were trimmed before they were archived, and end that warning of "
+     "`thole check`",
      OPTION_SWITCH(struct archive_write, settings.accepts_gap)},
     {"timeout", "DURATION", "Count this time without an answer as a failure (5s)",
      OPTION_DURATION(struct archive_write, settings.timeout_ns, 1, UINT64_MAX)},

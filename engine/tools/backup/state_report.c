@@ -22,6 +22,8 @@ static const char lost_advice[] =
     "    `thole position`.\n"
     "  - Fencing tokens begin at 1. Reset the highest token that their receivers remember.\n";
 
+static const char archive_advice[] = "  - An archiver needs a new folder.\n";
+
 static bool is_known(const struct backup_state_header *state)
 {
     return state->magic[0] != 0;
@@ -40,15 +42,18 @@ void state_report_print(const struct backup_state_header *state, FILE *out)
 {
     static bool has_printed_kept;
     static bool has_printed_lost;
+    static bool has_printed_archive;
     if (!is_known(state)) {
         fprintf(out, "The new log has no sessions, positions or locks of the old one.\n");
         advise(lost_advice, &has_printed_lost, out);
+        advise(archive_advice, &has_printed_archive, out);
         return;
     }
     fprintf(out, "Kept %u named session%s and %u position%s of readers, as at the last record.\n",
             state->session_count, state->session_count == 1 ? "" : "s", state->position_count,
             state->position_count == 1 ? "" : "s");
     advise(kept_advice, &has_printed_kept, out);
+    advise(archive_advice, &has_printed_archive, out);
     if (state->is_partial != 0) {
         fprintf(out, "The old log may lack sessions, positions and locks from before its first "
                      "record.\n`thole sessions` and `thole position` list those that it had. For "

@@ -45,9 +45,7 @@ int archive_source_sample(void *side,
         *fault = sampling.problem.code != 0 ? sampling.problem : *fault;
     }
     sample->origin = reader.origin;
-    sample->end_offset = reader.next_offset;
     sample->first_offset = reader.first_offset;
-    sample->begins_empty = reader.first_time_ns == UINT64_MAX && sampling.problem.code == 0;
     return fault_errno(fault);
 }
 
@@ -77,7 +75,6 @@ int archive_link_prove(struct archive_link *link, struct fault *fault)
         return fault_errno(fault);
     }
     bool is_same_log = record_origins_match(earlier.origin, later.origin);
-    bool abuts = !earlier.mark.is_set && earlier.end_offset == begin && later.begins_empty;
     for (uint32_t i = 0; i < SAMPLES_MAX && earlier.mark.is_set && later.mark.is_set; i++) {
         uint64_t offset = earlier.mark.offset;
         if (offset == later.mark.offset) {
@@ -93,5 +90,5 @@ int archive_link_prove(struct archive_link *link, struct fault *fault)
         }
     }
     link->proven_end = is_same_log ? UINT64_MAX : begin;
-    return is_same_log || abuts ? 0 : refuse_unproven(link, fault);
+    return is_same_log ? 0 : refuse_unproven(link, fault);
 }

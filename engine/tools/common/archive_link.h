@@ -5,7 +5,9 @@
  *
  *   - The first record that both have is the same.
  *   - They have no common record, and are copies of the same log.
- *   - The later log was empty at the very offset at which the earlier source ends.
+ *
+ * It proves nothing that one ends where the other begins. A corrected import has as many records as
+ * the discarded one, and an age may have trimmed them all.
  *
  * Does not know whether the later side is a source or a running cluster.
  */
@@ -19,9 +21,7 @@ struct archive_sample {
     struct record_mark mark; /* Of its first record there, if it has any. */
     uint64_t time_ns;        /* Of that record. */
     struct record_origin origin;
-    uint64_t end_offset;   /* Without a record: where the side ends. */
-    uint64_t first_offset; /* Only from offset 0 on: where the side begins, ... */
-    bool begins_empty;     /* ... and whether its log had no record then. */
+    uint64_t first_offset; /* Only from offset 0 on: where the side begins. */
 };
 
 /* Returns 0 or -errno. */

@@ -129,11 +129,12 @@ static void warn_archives(struct health *health, const struct node_answer *leade
 {
     char name[READER_NAME_MAX + 1];
     if (leader->gaps.count > 0) {
-        health_add(health, FINDING_archive_gap,
-                   "an archive has a gap, because records were trimmed before they were archived. "
-                   "`thole backup --verify FOLDER` names them. Accept the gap with `thole position "
-                   "%s --forget`",
-                   printable_name(&leader->gaps.lowest, name));
+        health_add(
+            health, FINDING_archive_gap,
+            "an archive has a gap, because records were trimmed before they were archived. "
+            "`thole backup --verify FOLDER` names them, unless the folder begins after them. "
+            "Accept the gap with `thole position %s --forget`",
+            printable_name(&leader->gaps.lowest, name));
     }
     if (leader->refusals.count > 0) {
         health_add(health, FINDING_archive_refused,

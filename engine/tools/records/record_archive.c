@@ -69,9 +69,7 @@ static int sample_log(void *side, uint64_t from, struct archive_sample *sample, 
         *fault = (struct fault){0};
     }
     sample->origin = record_reader_origin(reader);
-    sample->end_offset = reader->bounds.end;
     sample->first_offset = sample->mark.is_set ? sample->mark.offset : reader->bounds.start;
-    sample->begins_empty = reader->bounds.start == reader->bounds.end;
     reader->range = before.range;
     reader->on_record = before.on_record;
     reader->context = before.context;

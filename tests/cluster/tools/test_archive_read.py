@@ -297,11 +297,11 @@ class Links(Made):
         self.assertEqual(self.read("--before", 1, sources=["gaps", "new"]), expected(0, 1))
         self.read(sources=["gaps", "new"], code=1, says=["1 to before 2"])
 
-    def test_a_log_that_was_empty_at_the_end_of_the_old_one_continues_it(self):
+    def test_a_log_that_was_empty_at_the_end_of_the_old_one_may_have_replaced_its_records(self):
         self.put(10, end=10, cluster_id=2, folder="new")
         self.put(10, cluster_id=2, folder="new")
-        self.assertEqual(self.read("--from", 9, sources=["old", "new"]),
-                         [b"9!", *expected(10, 13)])
+        self.assert_no_record("old", "new")
+        self.assertEqual(self.read("--from", 10, sources=["old", "new"]), expected(10, 13))
 
     def test_a_source_that_the_range_does_not_need_may_lack_the_group(self):
         os.mkdir(self.path("empty"))
