@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/min_max.h"
+#include "engine/base/time/units.h"
 #include "engine/replica/requests/mean.h"
 
 /* Any other round lowers the trust by TRUST_LOSS. So chance does not begin the gathering, and two
@@ -10,11 +11,22 @@
 #define TRUST_MAX  16u
 #define TRUST_LOSS 3u
 
-/* The clients have one turn to come back, and each next one at most this part of a turn. */
+/* The clients have one turn to come back, and each next one at most this part of a turn. The first
+ * one may take all of a short turn. */
 #define GAP_PARTS 2u
 
 /* A record may wait this many turns behind uncommitted entries anyway, so no longer for clients. */
 #define HOLD_TURNS_MAX 2u
+
+/* With a shorter turn, clients need much of it to come back. Their groups then drift apart, and
+ * look like an open loop. Only a trial of the gathering shows the difference. */
+#define SHORT_TURN_NS NS_PER_MS
+
+/* The rounds between two trials. Each trial lengthens the pause, and each gathered round shortens
+ * it. So an open loop soon has fewer trials than its p99.9 would show. */
+#define TRIAL_PAUSE_MIN    32u
+#define TRIAL_PAUSE_MAX    8192u
+#define TRIAL_PAUSE_GROWTH 4u
 
 uint64_t gathering_due_ns(const struct gathering *gathering, uint64_t opened_ns)
 {
@@ -59,16 +71,38 @@ static bool had_waiting_clients(const struct gathering *gathering, uint64_t now_
            gathering->pending_count > 1;
 }
 
+/* A trial gives all trust in advance, which three odd rounds use up. */
+static void count_for_trial(struct gathering *gathering)
+{
+    if (++gathering->split_count >= TRIAL_PAUSE_MIN + gathering->trial_delay) {
+        gathering->trust = TRUST_MAX;
+        gathering->split_count = 0;
+        gathering->trial_delay =
+            min_u32(TRIAL_PAUSE_GROWTH * gathering->trial_delay + TRIAL_PAUSE_MIN, TRIAL_PAUSE_MAX);
+    }
+}
+
+static void end_round(struct gathering *gathering, const struct gathering_commit *commit)
+{
+    const bool has_waited = had_waiting_clients(gathering, commit->now_ns);
+    gathering->trust = has_waited ? min_u32(gathering->trust + 1, TRUST_MAX)
+                                  : gathering->trust - min_u32(gathering->trust, TRUST_LOSS);
+    if (gathering_is_on(gathering)) {
+        gathering->trial_delay -= has_waited ? gathering->trial_delay / MEAN_PARTS : 0;
+    } else if (gathering->turn_ns < SHORT_TURN_NS &&
+               gathering->pending_count > commit->record_count) {
+        count_for_trial(gathering);
+    }
+    gathering->answered_count = 0;
+    gathering->awaited_count = 0;
+    gathering->other_count = 0;
+}
+
 void gathering_note_commit(struct gathering *gathering, const struct gathering_commit *commit)
 {
     const uint64_t now_ns = commit->now_ns;
     if (gathering->awaited_count == 0 || now_ns >= gathering->due_ns) {
-        gathering->trust = had_waiting_clients(gathering, now_ns)
-                               ? min_u32(gathering->trust + 1, TRUST_MAX)
-                               : gathering->trust - min_u32(gathering->trust, TRUST_LOSS);
-        gathering->answered_count = 0;
-        gathering->awaited_count = 0;
-        gathering->other_count = 0;
+        end_round(gathering, commit);
     }
     if (now_ns > gathering->committed_ns) { /* Otherwise it has shared the flush of another one. */
         const uint64_t begun_ns = max_u64(commit->sealed_ns, gathering->committed_ns);
@@ -80,4 +114,7 @@ void gathering_note_commit(struct gathering *gathering, const struct gathering_c
     gathering->answered_count += commit->record_count;
     gathering->awaited_count += commit->record_count;
     await_next(gathering, now_ns);
+    if (gathering->turn_ns < SHORT_TURN_NS) {
+        gathering->due_ns = now_ns + gathering->turn_ns;
+    }
 }

@@ -25,6 +25,8 @@ struct gathering {
     uint32_t answered_count; /* The records that the commits of this round have answered, ... */
     uint32_t awaited_count;  /* ... less those that have come back in time. */
     uint32_t other_count;    /* The further records of this round. */
+    uint32_t split_count;    /* The rounds since the last trial in which records took turns. */
+    uint32_t trial_delay;    /* The next trial needs this many more of them than the first. */
     uint64_t committed_ns;   /* When the latest commit was. */
     uint64_t returned_ns;    /* When the latest record came back; committed_ns if none has. */
     uint64_t due_ns;         /* A later record has not come back in time. */

@@ -141,6 +141,17 @@ static void clients_pause(struct sim *sim)
     }
 }
 
+/* Clients that need most of a short flush to come back look like an open loop. */
+static void clients_return_late(struct sim *sim)
+{
+    const struct crowd crowd = start(
+        sim, 16,
+        (struct application_config){.kind = APPLICATION_WRITER, .pause_ns = flushes_ns(sim, 60)});
+    latency_run(sim, flushes_ns(sim, 30000));
+    measure(sim, 300);
+    expect(sim, "p50 with pauses of 0.6 flushes", crowd, 50, 150);
+}
+
 /* No pause may meet the watermark page again and again. */
 static void client_pauses(struct sim *sim)
 {
@@ -184,6 +195,20 @@ static void loops_are_open(struct sim *sim)
     }
 }
 
+/* Here the gate tries to gather from time to time. */
+static void loops_are_open_on_short_flushes(struct sim *sim)
+{
+    const struct crowd sparse = start_open(sim, 16, 0.3, false);
+    measure(sim, 20000);
+    expect(sim, "p99 of 0.3 records in a flush", sparse, 99, 301);
+    crowd_stop(sparse);
+    const struct crowd dense = start_open(sim, 16, 3, false);
+    measure(sim, 2000);
+    expect(sim, "p50 of 3 records in a flush", dense, 50, 283);
+    expect(sim, "their p99", dense, 99, 337);
+    expect(sim, "their p99.9", dense, 99.9, 340);
+}
+
 static void loads_are_mixed(struct sim *sim)
 {
     const struct crowd lone = start_waiting(sim, 1);
@@ -206,8 +231,10 @@ const struct latency_event latency_events_of_flushes[] = {
     {"flush_serves_threads_of_one_client", threads_share_a_client, prepare},
     {"flush_outlasts_clients_that_stop", clients_stop, prepare},
     {"flush_meets_clients_that_pause", clients_pause, prepare},
+    {"flush_is_short_for_its_clients", clients_return_late, prepare_short_flush},
     {"flush_meets_one_client_that_pauses", client_pauses, prepare},
     {"flush_meets_open_loops", loops_are_open, prepare},
+    {"flush_is_short_for_open_loops", loops_are_open_on_short_flushes, prepare_short_flush},
     {"flush_meets_mixed_loads", loads_are_mixed, prepare},
     {0},
 };

@@ -132,18 +132,35 @@ static void gathering_needs_flushes_several_clients_and_many_rounds(void **state
     assert_true(gathering_is_on(&gate.gathering));
 }
 
-/* Each commit is followed by as many records as it has answered, but they never pause. */
-static void steady_open_loop_is_not_gathered(void **state)
+/* In how many rounds of an open loop the gate gathers. Each commit is followed by as many records
+ * as it has answered, but they never pause. */
+static uint32_t count_gathered(uint64_t turn_ns, uint32_t round_count)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < round_count; i++) {
+        seal();
+        arrive(CLIENTS, turn_ns / (CLIENTS + 1));
+        commit(turn_ns / (CLIENTS + 1));
+        count += gathering_is_on(&gate.gathering);
+    }
+    return count;
+}
+
+static void only_short_turns_have_trials_which_become_rare(void **state)
 {
     (void)state;
     begin(true);
     arrive(CLIENTS, 0);
-    for (uint32_t i = 0; i < ROUNDS; i++) {
-        seal();
-        arrive(CLIENTS, TURN_NS / (CLIENTS + 1));
-        commit(TURN_NS / (CLIENTS + 1));
-        assert_false(gathering_is_on(&gate.gathering));
-    }
+    assert_int_equal(count_gathered(TURN_NS, 1000), 0);
+    begin(true);
+    arrive(CLIENTS, 0);
+    assert_int_equal(count_gathered(TURN_NS / 8, ROUNDS), 3);
+    assert_in_range(count_gathered(TURN_NS / 8, 10000), 3, 20);
+    assert_in_range(count_gathered(TURN_NS / 8, 100000), 3, 50);
+    wait_in_rounds(CLIENTS, 5 * ROUNDS); /* They earn early trials again. */
+    arrive(CLIENTS, 0);
+    (void)count_gathered(TURN_NS / 8, ROUNDS);
+    assert_int_not_equal(count_gathered(TURN_NS / 8, 3 * ROUNDS), 0);
 }
 
 static void gathering_outlasts_two_odd_rounds_but_not_three(void **state)
@@ -184,7 +201,7 @@ int main(void)
         cmocka_unit_test(record_that_has_waited_for_two_turns_waits_for_no_client),
         cmocka_unit_test(second_entry_needs_idle_disks_unless_it_is_early_or_follows_bulk),
         cmocka_unit_test(gathering_needs_flushes_several_clients_and_many_rounds),
-        cmocka_unit_test(steady_open_loop_is_not_gathered),
+        cmocka_unit_test(only_short_turns_have_trials_which_become_rare),
         cmocka_unit_test(gathering_outlasts_two_odd_rounds_but_not_three),
         cmocka_unit_test(clients_that_fill_several_entries_end_the_gathering),
     };
