@@ -213,7 +213,7 @@ static void loads_are_mixed(struct sim *sim)
 {
     const struct crowd lone = start_waiting(sim, 1);
     const struct crowd rare = start_open(sim, 2, 0.05, false);
-    measure(sim, 3000);
+    measure(sim, 20000);
     expect(sim, "p99 of one waiting client", lone, 99, 210);
     expect(sim, "p90 of a rare writer beside it", rare, 90, 227);
     crowd_stop(rare);
