@@ -16,6 +16,8 @@ COMPILER = os.environ.get("CC", "cc").split()
 # thole.h lets later versions add members to these structures.
 GROWING = ("thole_settings", "thole_range", "thole_item", "thole_bounds", "thole_query",
            "thole_answer")
+# In every version a leader has this figure only after an ACK has been late.
+OCCASIONAL_KEY = re.compile(r"follower\.\d+\.network_ns")
 thole = harness.thole
 
 # Every key of the configuration, as version 0.1.0 described it.
@@ -376,6 +378,8 @@ class Commands(Programs):
         """Every key of then is there, with a value of the same type where both have one."""
         if isinstance(then, dict):
             for key, value in then.items():
+                if key not in now and OCCASIONAL_KEY.fullmatch(key):
+                    continue
                 self.assertIn(key, now, place)
                 self.assert_keys(now[key], value, f"{place}.{key}")
         elif isinstance(then, list) and then and now:
