@@ -1,4 +1,4 @@
-"""Tells a program that has asked for the check of repeats which records the check has missed."""
+"""Reports the records that the check of repeats has missed, if a program has asked for it."""
 from __future__ import annotations
 
 import warnings

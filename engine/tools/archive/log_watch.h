@@ -1,4 +1,4 @@
-/* log_watch.h: tells an archiver between two rounds that the retention is coming closer.
+/* log_watch.h: warns an archiver between two rounds that the retention is coming closer.
  *
  * It counts the bytes that the log has grown by, because records differ in size, and a commit takes
  * whole pages. A look costs one small request, unless many entries were committed. A log that its

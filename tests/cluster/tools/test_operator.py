@@ -38,8 +38,8 @@ class Operator(archive.Case):
         for group, records in enumerate(site.now.records):
             places = [site.now.bucket]
             places += [] if is_uploaded else site.now.folders[-1:] + site.rescues
-            owed = set(range(len(records) if is_uploaded else site.positions(group)[0]))
-            lost[group] = owed.difference(site.excused[group], *(
+            due = set(range(len(records) if is_uploaded else site.positions(group)[0]))
+            lost[group] = due.difference(site.excused[group], *(
                 holdings(place, group, [site.now]).offsets for place in places))
         if any(lost.values()) or site.is_refused:
             site.now.made.wait(lambda: site.now.made.status()["healthy"], "it is healthy")
