@@ -14,6 +14,7 @@
 #include "net/kernel/arp_table.h"
 #include "net/udp/nic_socket_internal.h"
 
+#include <asm/socket.h> /* SO_NETNS_COOKIE, which musl does not define. */
 #include <linux/filter.h>
 #include <linux/sockios.h>
 #include <netinet/udp.h>
