@@ -3,8 +3,9 @@
  * In most cases the copy is from the time when node 1 was the only voter, and node 2 its learner.
  * Node 1 must not replicate to a node 2 that has followed later leaders. */
 #include "engine/raft/quorum.h"
+#include "engine/replica/members/members.h"
 #include "engine/wire/layout.h"
-#include "storage/layout/layout.h"
+#include "storage/layout/superblock.h"
 #include "tests/support/log_space.h"
 
 #include <string.h>
@@ -189,6 +190,36 @@ static void such_a_learner_is_led_by_an_only_voter_that_has_those_members(void *
     assert_int_equal(world_commit_index(w, 1), world_commit_index(w, 0));
 }
 
+/* Let the superblock of node 1 know committed members that its log lacks. */
+static void keep_later_members(struct world *w, uint64_t index, raft_set voters)
+{
+    world_copy_disk(w, 0, DISK_READ, old_disk);
+    for (uint32_t i = 0; i < 4; i++) {
+        uint8_t *page = old_disk + layout_superblock_at(i / 2, i % 2);
+        struct superblock superblock;
+        memcpy(&superblock, page, sizeof superblock);
+        superblock.members.committed_index = index;
+        superblock.members.committed_voters = voters;
+        superblock_encode(&superblock, page);
+    }
+    world_copy_disk(w, 0, DISK_WRITE, old_disk);
+}
+
+/* A node that catches up passes configurations in which an earlier node with its id was the only
+ * voter. A crash can take their entries, as it can take any others. */
+static void learner_keeps_committed_members_whose_only_voter_had_its_id(void **state)
+{
+    struct world *w = *state;
+    world_change(w, (struct raft_change){RAFT_REPLACE, .node = 2, .old = 1});
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 1, .store = WORLD_FIRST_STORE});
+    const uint64_t index = raft_last(replica_raft(w->replica[0])).index + 10;
+    keep_later_members(w, index, set_of(1));
+    isolate(w, 0);
+    world_restart(w, 0);
+    world_run_by(w, 10, WORLD_MS);
+    assert_int_equal(replica_kept_members(w->replica[0])->committed_index, index);
+}
+
 /* The disk lacks only a write that had not completed, as after a power cut. */
 static void learner_is_led_again_after_a_crash_has_taken_its_promotion(void **state)
 {
@@ -255,6 +286,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             such_a_learner_is_led_by_an_only_voter_that_has_those_members, open_with_a_learner,
             close_world),
+        cmocka_unit_test_setup_teardown(learner_keeps_committed_members_whose_only_voter_had_its_id,
+                                        open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_whose_damage_hides_later_members_is_not_led,
                                         open_with_a_learner, close_world),
     };
