@@ -228,7 +228,10 @@ unit_tests = {
     'backup_file': [engine, declare_dependency(sources: backup_sources)],
     'doctor': [engine, net, declare_dependency(sources: doctor_sources)],
     'examine': [health, engine, client_core, health_fixture, declare_dependency(
-      sources: files('../../engine/tools/cluster/examine.c', '../../engine/tools/cluster/view.c'),
+      sources: files(
+        '../../engine/tools/cluster/examine.c', '../../engine/tools/cluster/examine_members.c',
+        '../../engine/tools/cluster/view.c',
+      ),
       link_args: '-Wl,--wrap=ask_report',
     )],
     'health': [health, engine, health_fixture],

@@ -78,13 +78,17 @@ static void ask_best_node(struct cluster_view *view)
     }
 }
 
+static bool knows_members(const struct member_list *members)
+{
+    return members->from != 0 && members->reply.level >= LEVEL_MEMBERS &&
+           members->reply.bootstrapped;
+}
+
 /* The files still decide while a single node has begun the log alone and has no other member yet,
  * because that may be a mistake in one of them. */
 static bool is_decisive(const struct member_list *members)
 {
-    const struct wire_members_reply *reply = &members->reply;
-    return members->from != 0 && reply->level >= LEVEL_MEMBERS && reply->bootstrapped &&
-           (reply->count > 1 || reply->index > 1);
+    return knows_members(members) && (members->reply.count > 1 || members->reply.index > 1);
 }
 
 static bool is_survey_outdated(const struct cluster_view *view)
@@ -184,7 +188,7 @@ bool examine_members(struct cluster_view *view)
     }
     view->members.address[0] = '\0';
     view->is_forwarded = is_forwarded(view);
-    if (is_decisive(&view->members)) {
+    if (knows_members(&view->members)) {
         drop_former_members(view);
     }
     for (uint32_t i = 0; i < view->members.reply.count && is_decisive(&view->members); i++) {

@@ -1,4 +1,6 @@
-/* test_examine.c: how long `thole check` waits for the first commit of a new leader. */
+/* test_examine.c: how long `thole check` waits for the first commit of a new leader, and which
+ * nodes it remembers from one examination to the next. */
+#include "engine/base/level.h"
 #include "engine/tools/cluster/examine.h"
 #include "tests/support/answers.h"
 #include "tests/support/cmocka.h"
@@ -64,11 +66,51 @@ static void check_reports_a_leader_that_does_not_commit_in_time(void **state)
     assert_true(view.health.found[FINDING_leader_not_ready]);
 }
 
+/* Node 1 has listed these members. The last round of the step copies them into the view. */
+static void accept_members(uint64_t index, raft_set learners)
+{
+    view.members = (struct member_list){
+        .from = 1,
+        .reply = {.index = index,
+                  .voters = set_of(1),
+                  .learners = learners,
+                  .level = LEVEL_NEWEST,
+                  .count = (uint8_t)(1 + set_count(learners)),
+                  .bootstrapped = true},
+        .list = {{.id = 1}, {.id = 2}},
+    };
+    view.round = UINT16_MAX - 1;
+    assert_true(examine_members(&view));
+}
+
+/* An exporter keeps its view. The founder's crash takes the entry that has added node 2. */
+static void view_forgets_a_learner_that_a_sole_founder_has_lost(void **state)
+{
+    static _Alignas(PAGE_BYTES) uint8_t memory[1u << 20];
+    (void)state;
+    struct mem mem;
+    struct nic port = {.frame_bytes_max = FRAME_BYTES_USUAL};
+    struct world w = sound();
+    w.config.node_count = 1;
+    const struct client_config config = {.cluster = 1,
+                                         .id = 1,
+                                         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
+                                         .node_count = 1,
+                                         .nodes = {{1, w.config.nodes[0].address}}};
+    mem_init(&mem, memory, sizeof memory);
+    view_init(&view, &w.config, client_init(&mem, &config, &port));
+    accept_members(2, set_of(2));
+    assert_int_equal(answers_all_nodes(&view.config), set_of(1) | set_of(2));
+    accept_members(1, 0);
+    assert_int_equal(answers_all_nodes(&view.config), set_of(1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(check_waits_only_until_the_leader_has_committed),
         cmocka_unit_test(check_reports_a_leader_that_does_not_commit_in_time),
+        cmocka_unit_test(view_forgets_a_learner_that_a_sole_founder_has_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
