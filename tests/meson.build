@@ -68,6 +68,7 @@ sim = executable(
   'sim/upgrade.c',
   'sim/checks/answer.c', 'sim/checks/check.c', 'sim/checks/checkpoint.c', 'sim/checks/ledger.c',
   'sim/checks/final_disks.c', 'sim/checks/liveness.c', 'sim/checks/members_check.c', 'sim/checks/large_goal.c',
+  'sim/checks/positions_check.c', 'sim/checks/superblock_check.c',
   'sim/clients/program.c', 'sim/clients/program_fetch.c', 'sim/clients/program_identity.c',
   'sim/clients/program_lock.c', 'sim/clients/program_writer.c', 'sim/clients/record.c', 'sim/clients/scripted.c',
   'sim/clients/stray.c', 'sim/clients/unknown_sender.c',

@@ -46,6 +46,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(trims_requested) X(additions) X(promotions) X(removals) X(replacements) X(leaders_removed)  \
     X(moves) X(all_moved) X(wipes) X(voters_lost) X(readditions) X(changes_refused)              \
     X(changes_truncated) X(joint_inherited) X(removals_noticed) X(positions_stored)            \
+    X(positions_rewound) X(positions_removed) X(leaders_yielded)                                   \
     X(positions_listed) X(retentions_differ) X(rescues) X(refusals_final) X(readers_released)      \
     X(outcomes_committed) X(outcomes_rejected) X(outcomes_unsent) X(outcomes_unknown)              \
     X(outcomes_repeated) X(requests_repeated) X(writers_filled) X(writers_fenced)                  \

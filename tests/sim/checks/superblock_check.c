@@ -1,0 +1,66 @@
+/* superblock_check.c: a superblock never goes back. What one update has recorded, each later update
+ * of the same store records too.
+ *
+ * An older copy of a disk replaces the simulator's own copy of the superblock, so it is no update.
+ */
+#include "tests/sim/sim.h"
+
+/* Below LEVEL_MEMBERS a snapshot lacks the index of its configuration, and the voters never change.
+ */
+static bool members_go_back(const struct kept_members *last, const struct kept_members *next)
+{
+    bool lacks_index =
+        next->committed_index == 0 && next->committed_voters == last->committed_voters;
+    return last->log_id == next->log_id && next->committed_index < last->committed_index &&
+           !lacks_index;
+}
+
+/* The name of a member of struct superblock that has fallen; NULL: none has. */
+static const char *find_fall(const struct superblock *last, const struct superblock *next)
+{
+#define FIELD(name)                                                                                \
+    {                                                                                              \
+#name, last->name, next->name                                                              \
+    }
+    const struct {
+        const char *name;
+        uint64_t last;
+        uint64_t next;
+    } fields[] = {
+        FIELD(version),
+        FIELD(bootstrapped),
+        FIELD(incarnation),
+        FIELD(term),
+        FIELD(entry_term),
+        FIELD(epoch),
+        FIELD(start_position),
+        FIELD(start_index),
+        FIELD(start_offset),
+        FIELD(protection),
+        FIELD(members.highest_index),
+        FIELD(members.is_superseded),
+    };
+#undef FIELD
+    for (uint32_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        if (fields[i].next < fields[i].last) {
+            return fields[i].name;
+        }
+    }
+    if ((last->members.all_voters & ~next->members.all_voters) != 0) {
+        return "members.all_voters";
+    }
+    if (last->term == next->term && last->vote != 0 && last->vote != next->vote) {
+        return "vote";
+    }
+    return members_go_back(&last->members, &next->members) ? "members.committed_index" : NULL;
+}
+
+void superblock_check_update(const struct sim_disk *disk, const struct superblock *next)
+{
+    struct sim *sim = disk->sim;
+    const struct superblock *last = &disk->superblock;
+    const char *field = last->store == next->store ? find_fall(last, next) : NULL;
+    if (field != NULL && !sim->has_two_histories) {
+        sim_violation(sim, "the superblock of node %u goes back in `%s`", disk->node + 1, field);
+    }
+}
