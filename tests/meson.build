@@ -86,13 +86,16 @@ sim = executable(
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c', 'sim/faults/hang.c',
   'sim/faults/evidence.c', 'sim/latency/of_failovers.c',
-  'sim/faults/real_sizes.c',
+  'sim/faults/real_sizes.c', 'sim/faults/ambush.c', 'sim/faults/flood.c', 'sim/faults/ports.c', 'sim/faults/upsets.c',
   'sim/faults/early.c', 'sim/checks/early_replies.c', 'sim/clients/program_early.c', 'sim/latency/of_early.c',
   'sim/time/clocks.c', 'sim/time/time_check.c',
   view_sources,
   include_directories: root,
   link_with: [engine_lib, thole_objects, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],
-  link_args: '-Wl,--wrap=clock_gettime,--wrap=mem_open,--wrap=mem_open_untouched,--wrap=mem_close,--wrap=stall_age_ns',
+  link_args: [
+    '-Wl,--wrap=clock_gettime,--wrap=mem_open,--wrap=mem_open_untouched,--wrap=mem_close,--wrap=stall_age_ns',
+    '-Wl,--wrap=port_backlog_put',
+  ],
   dependencies: [isal, models, cc.find_library('m')],
 )
 # The suites and the arguments of each run with fixed seeds.

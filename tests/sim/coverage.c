@@ -1,6 +1,8 @@
 /* coverage.c: the states that many seeds must reach. Without them a run proves little. */
 #include "tests/sim/sim.h"
 
+#include "engine/replica/shared/shared.h"
+
 #include <stdio.h>
 
 #define COVER_COUNT         (sizeof(struct sim_cover_counters) / sizeof(uint64_t))
@@ -28,7 +30,8 @@ static const char *const common_states[] = {
     "deep_entries", "reads_ahead",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs", "read_blocks",
     "batches", "batches_unsupported", "clocks_outvoted",
-    "times_stood", "sessions_saved_early", "fetched_from_spare", "commits_requested", NULL,
+    "times_stood", "sessions_saved_early", "fetched_from_spare", "commits_requested",
+    "foundings_delayed", "flushes_shared", "gatherings", NULL,
 };
 /* These occur in fewer than three of a hundred seeds. */
 static const char *const rare_states[] = {
@@ -39,6 +42,19 @@ static const char *const rare_states[] = {
     "largest_batches", "pipelines_deep", "pipelines_full", "writers_moved", NULL,
 };
 /* clang-format on */
+
+void coverage_note_poll(struct sim *sim, const struct sim_node *node)
+{
+    struct sim_cover_counters *covers = &sim->totals->covers;
+    const struct replica *replica = node->replica;
+    covers->gatherings += node->leads && gathering_is_on(&replica->batcher.gate.gathering);
+    for (uint32_t i = 0; i < replica->context.peer_count && node->leads; i++) {
+        const struct stream_fetch *fetch = &replica->outs[i].fetch;
+        covers->catch_ups_overtaken +=
+            (fetch->state == FETCH_WANTED || fetch->state == FETCH_READING) &&
+            fetch->position < replica->context.start.position;
+    }
+}
 
 void coverage_note_seed(struct sim *sim)
 {
@@ -104,7 +120,7 @@ bool coverage_is_complete(const struct sim *sim)
     const struct sim_totals *totals = sim->totals;
     uint32_t missing = 0;
     for (uint32_t kind = 0; kind < FAULT_KINDS; kind++) {
-        if (sim->forced == 0 || (sim->forced & 1u << kind) != 0) {
+        if (sim->forced == 0 || (sim->forced & 1ull << kind) != 0) {
             missing += missing_report(totals, sim_faults[kind]->states);
         }
     }

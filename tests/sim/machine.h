@@ -32,6 +32,7 @@ struct sim_nic {
     struct nic nic; /* First member: the shipped code sees only this part. */
     struct sim *sim;
     uint32_t endpoint;
+    uint64_t full_until_ns;   /* faults/ports.c: it refuses all frames until then. */
     uint64_t link_free_ns;    /* When its link has sent all frames, if that has a rate. */
     uint64_t outward_free_ns; /* The same for the two directions of its bottleneck. */
     uint64_t inward_free_ns;
@@ -132,6 +133,7 @@ struct sim_node {
     int64_t usual_drift_ppm; /* Unless slow_clock.c slows its clock. */
     uint64_t clock_offset_ns;
     uint64_t opened_ns;
+    uint64_t opened_clock_ns; /* The same on its own clock. */
     /* Since the start of this life. */
     uint64_t commit_index;
     uint64_t applied_index;

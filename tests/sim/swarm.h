@@ -65,7 +65,8 @@ struct sim_swarm {
     uint32_t node_count;
     uint32_t founder_count; /* The first voters; the other nodes may join later. 0: all nodes. */
     uint32_t client_count;
-    bool disk_flushes; /* What the nodes believe. Only a timed run has flushes. */
+    bool disk_flushes; /* What the nodes believe; hardware.flush_ns is the truth. */
+    uint64_t founding_delay_ns;
     uint64_t election_min_ns;
     uint64_t election_max_ns;
     uint64_t heartbeat_ns;
@@ -101,18 +102,24 @@ struct sim_swarm {
     uint64_t delay_max_ns;
     uint64_t slow_max_ns;
     uint64_t late_max_ns;
+    uint32_t node_refusal_ppm; /* Of the bursts that a port gets. */
+    uint32_t client_refusal_ppm;
 
     uint64_t disk_min_ns;
     uint64_t disk_max_ns;
     uint32_t disk_slow_ppm;
     uint64_t disk_slow_max_ns;
     uint32_t write_error_ppm;
+    uint32_t read_error_ppm; /* Of reads of several pages, each of which is readable. */
 
-    uint32_t forced; /* Faults (bit = kind) that the command line names. */
+    uint64_t forced; /* Faults (bit = kind) that the command line names. */
     uint32_t weights[FAULT_KINDS];
     uint64_t fault_period_ns;
     uint32_t promise_crash_ppm; /* A crash just after a vote or an acknowledgement left. */
     uint32_t recovery_crash_ppm;
+    uint32_t superblock_crash_ppm; /* Just after a copy of the superblock was written. */
+    uint32_t ambush_ppm;           /* Of a node's rare steps. */
+    uint32_t upset_ppm;            /* Of a client's polls. */
     uint64_t damage_set; /* Nodes (bit = number) whose log may be damaged: fewer than half. */
     bool drifts;
     bool upgrades_early;
@@ -162,6 +169,8 @@ static inline uint32_t swarm_founder_count(const struct sim_swarm *swarm)
 }
 
 void swarm_draw(struct sim_swarm *swarm, struct prng *prng);
+/* What only a run with faults varies. */
+void swarm_draw_machines(struct sim_swarm *swarm, struct prng *prng);
 /* Each log gets its own number of segments. */
 void swarm_draw_logs(struct sim_swarm *swarm, struct prng *prng, uint32_t segments_max);
 /* Some logs get few, large segments. */

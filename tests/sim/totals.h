@@ -14,7 +14,7 @@
     X(write_whole) X(write_absent) X(write_torn) X(rot_up) X(rot_down) X(rot_superblock)           \
     X(clock_drift) X(freeze) X(echo) X(too_large) X(stranger_garbage)                 \
     X(stranger_cluster) X(stranger_replay) X(stranger_forgery) X(stranger_question)           \
-    X(program_cut) X(program_freeze) X(clock_step)
+    X(program_cut) X(program_freeze) X(clock_step) X(read_error) X(crash_at_superblock)
 COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
 
 /* States that the seeds reached; coverage.c checks those that --covered requires. The names are
@@ -79,6 +79,9 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(early_replies) X(early_survived) X(early_lost) X(early_confirmed) X(early_failed)            \
     X(outcomes_replicated) X(writers_moved)                                                        \
     X(disk_waits) X(disk_waits_repeated) X(resumptions)                                            \
+    X(bursts_refused) X(frames_kept) X(requests_interrupted) X(versions_forgotten)                 \
+    X(paths_resized) X(sheddings) X(requests_shed) X(ambushes) X(foundings_delayed)                \
+    X(flushes_shared) X(gatherings) X(catch_ups_overtaken)                                         \
     X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 

@@ -171,8 +171,9 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
         .node = to_client ? 0 : (uint8_t)(to + 1),
         .peers = UINT64_MAX,
     };
-    if (to == SIM_UNKNOWN_SENDER && kind == WIRE_MEMBERS) {
-        self.node = frame->data[TO_OFFSET]; /* It has used the id of that node. */
+    if (to >= sim->swarm.node_count && kind == WIRE_MEMBERS) {
+        /* The unknown sender has used that node's id, or a founder asks its asker in return. */
+        self.node = frame->data[TO_OFFSET] != 0 ? frame->data[TO_OFFSET] : 1;
     }
     /* The receiver may have restarted since: accept any incarnation. */
     memcpy(&self.incarnation, frame->data + TO_INCARNATION_OFFSET, sizeof self.incarnation);
@@ -250,6 +251,15 @@ static void commit_check(struct sim *sim, struct sim_node *node)
     node->commit_index = commit;
 }
 
+/* The node has begun a new log. */
+static void founding_check(struct sim *sim, const struct sim_node *node)
+{
+    if (node_clock_ns(sim, node) - node->opened_clock_ns < sim->swarm.founding_delay_ns) {
+        sim_violation(sim, "node %u begins a log within the founding delay", node->disk.node + 1);
+    }
+    sim->totals->covers.foundings_delayed += sim->swarm.founding_delay_ns != 0;
+}
+
 static void log_end_check(struct sim *sim, struct sim_node *node)
 {
     uint64_t last = raft_last(replica_raft(node->replica)).index;
@@ -262,6 +272,9 @@ static void log_end_check(struct sim *sim, struct sim_node *node)
             sim_violation(sim, "node %u truncates entry %lu, which is committed",
                           node->disk.node + 1, i);
         }
+    }
+    if (node->last_index == 0 && last > 0 && raft_is_leader(replica_raft(node->replica))) {
+        founding_check(sim, node);
     }
     node->last_index = last;
     if (node->promised_index > last) {

@@ -260,6 +260,27 @@ void scripted_probe(struct sim *sim, uint32_t number, uint32_t target)
     plain_request(sim, number, (struct wire_request){.record_count = 1}, target);
 }
 
+void scripted_abandon(struct sim *sim, uint32_t target, uint32_t count)
+{
+    static uint8_t part[FRAME_BYTES_MAX];
+    struct sim_client *client = &sim->clients[0];
+    const uint32_t part_bytes = wire_request_bytes(ENTRY_FRAME_BYTES_MIN);
+    for (uint32_t i = 0; i < count && ledger_has_room(sim, client->next_sequence); i++) {
+        const struct record_header header = {.bytes = 2 * part_bytes,
+                                             .sequence = client->next_sequence++};
+        struct wire_frame frame = {.header.kind = WIRE_REQUEST,
+                                   .request = {.first_sequence = header.sequence,
+                                               .record_count = 1,
+                                               .request_bytes = record_body_bytes(header.bytes)},
+                                   .payload = part,
+                                   .payload_bytes = part_bytes};
+        memcpy(part, &header, sizeof header);
+        ledger_send(sim,
+                    &(struct sim_sending){.sequence = header.sequence, .payload = header.sequence});
+        scripted_send(sim, 0, client->plain, &frame, target);
+    }
+}
+
 /* The reply to a linearizable read must include everything that was committed before the client
  * sent it. */
 static void linearizable_check(struct sim *sim,

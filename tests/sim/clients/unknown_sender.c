@@ -56,6 +56,8 @@ void answers_allowed_raise(struct sim *sim,
 {
     uint32_t *allowed = &sim->unknown_sender.answers_allowed[frame->to][frame->from];
     *allowed += reason == WIRE_DROP_ok ? answers_max(decoded, frame->from) : 0;
+    *allowed += reason == WIRE_DROP_ok && decoded->header.kind == WIRE_MEMBERS &&
+                sim->swarm.founding_delay_ns != 0;  /* A founder asks in return. */
     *allowed += reason == WIRE_DROP_unknown_sender; /* The node may ask it for the members. */
 }
 

@@ -20,6 +20,60 @@ static void choose_disks(struct sim_swarm *swarm, struct prng *prng)
     }
 }
 
+static void page_flip(struct sim_disk *disk, uint64_t page, struct prng *prng)
+{
+    uint64_t flips = prng_between(prng, 1, 16);
+    for (uint64_t i = 0; i < flips; i++) {
+        uint64_t at = prng_below(prng, PAGE_BYTES);
+        disk->image[page * PAGE_BYTES + at] ^= (uint8_t)prng_between(prng, 1, 255);
+    }
+}
+
+static void rot_count(struct sim *sim, struct sim_node *node, bool superblock)
+{
+    node->damaged = true;
+    node->decayed = true;
+    sim->totals->faults.rot_superblock += superblock;
+    sim->totals->faults.rot_up += node->state == SIM_UP;
+    sim->totals->faults.rot_down += node->state != SIM_UP;
+}
+
+/* Corrupt both copies of a superblock slot while the node is down and cannot rewrite them. Its next
+ * start must refuse. */
+static void rot_slot(struct sim *sim, struct sim_node *node)
+{
+    node_kill(sim, node->disk.node);
+    uint32_t slot = (uint32_t)prng_below(&sim->random_disk, SUPERBLOCK_SLOTS);
+    for (uint32_t copy = 0; copy < SUPERBLOCK_COPIES; copy++) {
+        page_flip(&node->disk, layout_superblock_at(slot, copy) / PAGE_BYTES, &sim->random_disk);
+    }
+    rot_count(sim, node, true);
+    SIM_TRACE(sim, "node %u: superblock slot %u is corrupted", node->disk.node + 1, slot);
+}
+
+static void rot_any_page(struct sim *sim, struct sim_node *node)
+{
+    struct sim_disk *disk = &node->disk;
+    struct prng *prng = &sim->random_disk;
+    uint64_t first = disk->geometry.ring_offset / PAGE_BYTES;
+    uint64_t end = sim_disk_page_count(disk);
+    bool superblock = prng_below(prng, 10) == 0;
+    if (prng_below(prng, 25) == 0) {
+        rot_slot(sim, node);
+        return;
+    }
+    for (uint32_t tries = 0; tries < 256 && end > 0; tries++) {
+        uint64_t page = superblock ? prng_below(prng, first) : prng_between(prng, first, end - 1);
+        if (!disk->pages[page].dirty) {
+            continue;
+        }
+        page_flip(disk, page, prng);
+        rot_count(sim, node, superblock);
+        SIM_TRACE(sim, "node %u: page %lu is corrupted", disk->node + 1, page);
+        return;
+    }
+}
+
 static void corrupt_page(struct sim *sim)
 {
     uint32_t number = faults_choose_victim(sim);
@@ -27,7 +81,7 @@ static void corrupt_page(struct sim *sim)
         number = (number + 1) % sim->swarm.node_count;
     }
     if (decay_is_allowed(sim, number)) {
-        sim_disk_rot(sim, &sim->nodes[number]);
+        rot_any_page(sim, &sim->nodes[number]);
     }
 }
 

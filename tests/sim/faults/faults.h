@@ -17,8 +17,12 @@
 
 #include <stdbool.h>
 
+struct client;
+struct nic_frame;
+struct nic_send;
 struct sim;
 struct sim_frame;
+struct sim_nic;
 struct sim_node;
 struct sim_swarm;
 
@@ -56,10 +60,14 @@ enum sim_fault_kind {
     FAULT_REAL_SIZES,
     FAULT_EVIDENCE,
     FAULT_EARLY,
+    FAULT_PORTS,
+    FAULT_UPSETS,
+    FAULT_FLOOD,
+    FAULT_AMBUSH,
     FAULT_KINDS
 };
 
-_Static_assert(FAULT_KINDS <= 32, "a set of faults has one bit for each");
+_Static_assert(FAULT_KINDS <= 64, "a set of faults has one bit for each");
 
 /* A weight is the mean number of actions in one period. */
 enum sim_period {
@@ -73,7 +81,7 @@ struct sim_fault {
     const char *flag;
     const char *help;
     uint32_t percent; /* Of the seeds that draw it. */
-    uint32_t implies; /* Faults (bit = kind) that come with it. */
+    uint64_t implies; /* Faults (bit = kind) that come with it. */
     bool needs_three_nodes;
     bool needs_new_version; /* The nodes get that early. */
     enum sim_period period;
@@ -94,7 +102,7 @@ extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_f
     members_fault, decay_fault, tear_fault, rot_fault, rollback_fault, age_fault, full_fault,
     quota_fault, minority_fault, links_fault, window_fault, keys_fault, lock_fault, commands_fault,
     library_fault, histories_fault, large_fault, hang_fault, real_sizes_fault, evidence_fault,
-    early_fault;
+    early_fault, ports_fault, upsets_fault, flood_fault, ambush_fault;
 
 /* faults.c */
 extern const struct sim_fault *const sim_faults[FAULT_KINDS];
@@ -118,6 +126,25 @@ uint64_t quota_slowdown(const struct sim_swarm *swarm);
 uint32_t hang_poll_replica(struct sim *sim, struct sim_node *node);
 /* The requests for which silent nodes wait end now. */
 void hang_end(struct sim *sim);
+
+/* ports.c */
+/* How many frames of a burst the port accepts. */
+uint32_t ports_accept(struct sim_nic *port, uint32_t count);
+/* Whether the frame comes from the node's backlog. */
+bool ports_has_kept(const struct sim_node *node, const struct nic_send *send);
+
+/* upsets.c */
+/* The client is about to be polled, at this time of its own clock. */
+void upsets_strike(struct sim *sim, struct client *client, uint64_t now_ns);
+
+/* flood.c */
+/* Fill up a burst that has `count` frames. Returns the new count. Such a frame has no owner. */
+uint32_t
+flood_fill(struct sim_nic *port, struct nic_frame *frames, uint32_t count, uint32_t count_max);
+
+/* ambush.c */
+/* A node that runs has been polled and checked. It may be down afterwards. */
+void ambush_polled(struct sim *sim, struct sim_node *node);
 
 /* partitions.c */
 /* These nodes (bit = number) and the others lose each other. */

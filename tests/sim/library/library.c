@@ -88,7 +88,7 @@ static void begin(struct sim *sim)
     uint64_t crowd =
         library.gap_ns == 0 ? 1 + library_draw(&library, 64) : library_draw(&library, 24);
     /* The largest crowd costs as much as thirty usual seeds, so it is rarer without the flag. */
-    uint64_t largest_every = (sim->forced & 1u << FAULT_LIBRARY) != 0 ? 4 : 16;
+    uint64_t largest_every = (sim->forced & 1ull << FAULT_LIBRARY) != 0 ? 4 : 16;
     uint32_t large_count = sim->seed % largest_every == 0 ? LIBRARY_READERS_MAX : 4 * CROWD_READERS;
     library.reader_count = crowd == 0  ? large_count
                            : crowd < 5 ? CROWD_READERS
