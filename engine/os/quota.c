@@ -206,6 +206,8 @@ uint32_t quota_millicpus(const struct quota *quota)
 
 /* ---- Memory ---- */
 
+#define UNLIMITED_BYTES (1ull << 62) /* Version 1 has a number near 2^63 for no limit. */
+
 struct memory_limits {
     uint64_t memory_bytes;
     uint64_t swap_bytes;
@@ -243,12 +245,44 @@ static uint64_t read_kib_as_bytes(const char *root, const char *path, const char
 
 uint64_t quota_memory_bytes(const char *root)
 {
-    const uint64_t unlimited = 1ull << 62; /* Version 1 has a number near 2^63 for no limit. */
     struct memory_limits limits = {
-        unlimited, read_kib_as_bytes(root, "/proc/meminfo", "SwapTotal:"), unlimited};
+        UNLIMITED_BYTES, read_kib_as_bytes(root, "/proc/meminfo", "SwapTotal:"), UNLIMITED_BYTES};
     groups_visit(root, "memory", keep_lowest, &limits);
     uint64_t bytes = min_u64(limits.memory_bytes + limits.swap_bytes, limits.sum_bytes);
-    return bytes < unlimited ? bytes : UINT64_MAX;
+    return bytes < UNLIMITED_BYTES ? bytes : UINT64_MAX;
+}
+
+static uint64_t read_anonymous_bytes(const struct group *group)
+{
+    const char *name = group->hierarchy->is_v2 ? "anon " : "total_rss ";
+    uint64_t bytes = 0;
+    struct file_lines lines;
+    file_lines_open(&lines, "%s%s/memory.stat", group->root, group->folder);
+    while (file_lines_next(&lines)) {
+        if (strncmp(lines.line, name, strlen(name)) == 0) {
+            bytes = strtoull(lines.line + strlen(name), NULL, 10);
+        }
+    }
+    file_lines_close(&lines);
+    return bytes;
+}
+
+static void keep_least_room(const struct group *group, void *context)
+{
+    uint64_t *room_bytes = context;
+    struct memory_limits own = {UNLIMITED_BYTES, UNLIMITED_BYTES, UNLIMITED_BYTES};
+    keep_lowest(group, &own);
+    if (own.memory_bytes < UNLIMITED_BYTES) {
+        uint64_t used_bytes = min_u64(read_anonymous_bytes(group), own.memory_bytes);
+        *room_bytes = min_u64(*room_bytes, own.memory_bytes - used_bytes);
+    }
+}
+
+uint64_t quota_memory_room_bytes(const char *root)
+{
+    uint64_t room_bytes = UINT64_MAX;
+    groups_visit(root, "memory", keep_least_room, &room_bytes);
+    return room_bytes;
 }
 
 int quota_memory_check(uint64_t more_bytes, struct fault *fault)

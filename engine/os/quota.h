@@ -37,6 +37,10 @@ uint32_t quota_millicpus(const struct quota *quota);
 /* The memory that these groups allow, with the swap that they may use; UINT64_MAX: no limit. */
 uint64_t quota_memory_bytes(const char *root);
 
+/* The least that a limit of these groups leaves beside their anonymous memory, which the kernel
+ * cannot reclaim without swap; UINT64_MAX: no limit. */
+uint64_t quota_memory_room_bytes(const char *root);
+
 /* Check that this process can touch this much further memory. Above the limit no allocation fails:
  * the kernel kills the process. Returns 0 or -errno. */
 MUST_USE int quota_memory_check(uint64_t more_bytes, struct fault *fault);

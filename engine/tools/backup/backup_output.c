@@ -7,6 +7,7 @@
 #include "engine/base/min_max.h"
 #include "engine/config/config.h"
 #include "engine/os/file.h"
+#include "engine/os/quota.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "storage/kernel/disk_content.h"
@@ -24,6 +25,10 @@
 /* Stdout gets nothing before this much is copied, so that the copy can begin again after a trim. By
  * then it is several segments ahead of the log's start. */
 #define STDOUT_BUFFER_BYTES (4u * SEGMENT_BYTES_DEFAULT)
+
+/* In a node's container the kernel would kill the node for that buffer. So the buffer leaves this
+ * much of a memory limit to the rest of the command, to probes and to the kernel. */
+#define MEMORY_RESERVE_BYTES (48ull << 20)
 
 /* The files of one call of backup_each_group(). */
 static struct {
@@ -243,14 +248,17 @@ static int open_stdout(struct backup_output *output, struct fault *fault)
             fault, FAULT_USAGE,
             "a backup cannot be written to a terminal: name a file with --output FILE");
     }
-    output->buffer = malloc(STDOUT_BUFFER_BYTES);
+    uint64_t room_bytes = quota_memory_room_bytes("");
+    uint64_t spare_bytes = room_bytes - min_u64(room_bytes, MEMORY_RESERVE_BYTES);
+    uint64_t buffer_bytes = max_u64(min_u64(STDOUT_BUFFER_BYTES, spare_bytes), BUFSIZ);
+    output->buffer = malloc(buffer_bytes);
     output->file = output->buffer != NULL ? fdopen(dup(STDOUT_FILENO), "wb") : NULL;
     if (output->file == NULL) {
         write_fault(output, errno, fault);
         free(output->buffer);
         return fault_errno(fault);
     }
-    (void)setvbuf(output->file, output->buffer, _IOFBF, STDOUT_BUFFER_BYTES);
+    (void)setvbuf(output->file, output->buffer, _IOFBF, buffer_bytes);
     return 0;
 }
 

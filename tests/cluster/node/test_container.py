@@ -129,6 +129,21 @@ class MemoryLimit(cluster.Light):
             self.assertEqual("memory limit" in done.stdout, is_named)
         self.assert_exit(thole("start", *node, place=self.limited(mib - 16)), 3, "memory limit")
 
+    def test_a_backup_to_stdout_holds_back_only_what_the_limit_has_room_for(self) -> None:
+        made, _ = self.healthy(count=1, groups=1, size="64MiB")
+        made.append([b"x" * 100000] * 400)
+
+        def resident_mib(limit_mib: int) -> int:
+            """At the first output, when the buffer is full."""
+            with self.limited(limit_mib).popen(harness.THOLE, "backup", "-c", made.path,
+                                               stdout=subprocess.PIPE) as backup:
+                backup.stdout.peek()
+                status = Path(f"/proc/{backup.pid}/status").read_text("ascii")
+                self.assertGreater(len(backup.stdout.read()), 40000000)
+            self.assertEqual(backup.returncode, 0)
+            return int(status.split("RssAnon:")[1].split()[0]) >> 10
+        self.assertLess(resident_mib(50) + 30, resident_mib(256))
+
     def test_the_demo_names_a_limit_that_is_too_low(self) -> None:
         for mib in 64, 256:
             done = thole("demo", "--log-size", "16MiB", place=self.limited(mib), cwd=self.folder)

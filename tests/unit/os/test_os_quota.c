@@ -123,6 +123,25 @@ static void memory_limit_is_the_lowest_of_all_groups_with_the_swap_that_they_all
     assert_int_equal(quota_memory_bytes(root_folder), 4000);
 }
 
+static void room_is_the_least_that_a_limit_leaves_beside_anonymous_memory(void **state)
+{
+    (void)state;
+    root_folder_put("/proc/self/mountinfo",
+                    V2_MOUNT "32 31 0:29 / /v1 rw - cgroup cgroup rw,memory\n");
+    root_folder_put("/proc/self/cgroup", "4:memory:/\n0::/a/b\n");
+    root_folder_put("/v1/memory.limit_in_bytes", "9223372036854771712\n");
+    assert_int_equal(quota_memory_room_bytes(root_folder), UINT64_MAX);
+    root_folder_put("/sys/fs/cgroup/a/b/memory.max", "5000\n");
+    root_folder_put("/sys/fs/cgroup/a/b/memory.stat", "anon 1000\nfile 3000\nanon_thp 7\n");
+    assert_int_equal(quota_memory_room_bytes(root_folder), 4000);
+    root_folder_put("/sys/fs/cgroup/a/memory.max", "8000\n");
+    root_folder_put("/sys/fs/cgroup/a/memory.stat", "anon 6000\n");
+    assert_int_equal(quota_memory_room_bytes(root_folder), 2000);
+    root_folder_put("/v1/memory.limit_in_bytes", "4000\n");
+    root_folder_put("/v1/memory.stat", "rss 1\ntotal_rss 4001\ntotal_rss_huge 0\n");
+    assert_int_equal(quota_memory_room_bytes(root_folder), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +160,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             memory_limit_is_the_lowest_of_all_groups_with_the_swap_that_they_allow,
             root_folder_make, root_folder_remove),
+        cmocka_unit_test_setup_teardown(
+            room_is_the_least_that_a_limit_leaves_beside_anonymous_memory, root_folder_make,
+            root_folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
