@@ -2,6 +2,8 @@
 0.3.0 on they have groups themselves."""
 import json
 import os
+import pathlib
+import re
 
 import harness
 import released
@@ -47,6 +49,25 @@ class Groups(cluster.Light):
                                      program=old).stdout) for folder in ("", "group1")]
             self.assertEqual([(log["records"], log["configuration"]["level"]) for log in logs],
                              [(0, 4), (1, 4)])
+
+    def test_a_restore_id_of_0_8_0_continues_with_host_names(self):
+        old = released.V0_8_0.build().thole
+        for groups in 1, 2:
+            made, _ = self.healthy(count=1, groups=groups)
+            backup = os.path.join(made.folder, "backup")
+            self.assert_exit(thole("backup", "-c", made.path, "-o", backup), 0)
+            new = renamed(self.cluster(groups=groups))
+            config = pathlib.Path(new.path)
+            config.write_text(config.read_text("ascii").replace("127.0.0.1", "localhost"), "ascii")
+            new.write_group_files(new.path)
+            more = []
+            for node, program in enumerate([old, harness.THOLE, old], 1):
+                done = thole("restore", "-c", new.path, backup, "--node", str(node), "--json",
+                             *more, program=program)
+                self.assert_exit(done, 0)
+                more = ["--restore-id", re.search(r'"restore_id": *"(.*?)"', done.stdout)[1]]
+            new.start()
+            new.wait_healthy()
 
 
 @released.each_with_keys

@@ -214,7 +214,7 @@ static int recover_run(void *arguments)
 {
     struct recover_command *command = arguments;
     struct fault fault = {0};
-    if (groups_load(command->arguments.path, &fault) != 0 ||
+    if (groups_load_for_node(command->arguments.path, &fault) != 0 ||
         survivors_check(&command->survivors, command->arguments.path, &fault) != 0) {
         return command_fail(&fault);
     }

@@ -18,14 +18,18 @@ static uint32_t add(uint32_t crc, uint64_t word)
     return crc32c(crc, &word, sizeof word);
 }
 
-/* A checksum of what all machines must agree on. Folders, port specs and log sizes may differ. */
-static uint32_t configuration_crc(const struct config *config, const struct backup_header *header)
+/* A checksum of what all machines must agree on. Folders, port specs and log sizes may differ. The
+ * log gets host names as typed, so their addresses count only with `is_resolved`. */
+static uint32_t
+configuration_crc(const struct config *config, const struct backup_header *header, bool is_resolved)
 {
     uint32_t crc = add(add(0, config->cluster), config->segment_bytes);
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];
-        crc = add(add(add(crc, node->id), node->address.ipv4), node->address.port);
-        if (header->version >= BACKUP_VERSION_TIMES) { /* The log gets the addresses as typed. */
+        bool is_typed = node->host[0] != '\0' && !is_resolved;
+        const struct nic_address address = is_typed ? (struct nic_address){0} : node->address;
+        crc = add(add(add(crc, node->id), address.ipv4), address.port);
+        if (is_typed || header->version >= BACKUP_VERSION_TIMES) {
             crc = add(crc32c(crc, node->host, (uint32_t)strlen(node->host)), node->port);
         }
     }
@@ -50,9 +54,18 @@ struct restore_id restore_id_of(uint64_t number,
     ASSERT(number != 0);
     return (struct restore_id){
         .number = number,
-        .configuration_crc = configuration_crc(config, header),
+        .configuration_crc = configuration_crc(config, header, false),
+        .resolved_crc = configuration_crc(config, header, true),
         .backup_crc = backup_crc(header, trailer),
     };
+}
+
+bool restore_id_accepts_configuration(struct restore_id *own, const struct restore_id *given)
+{
+    if (given->configuration_crc == own->resolved_crc) {
+        own->configuration_crc = own->resolved_crc;
+    }
+    return given->configuration_crc == own->configuration_crc;
 }
 
 const char *restore_id_format(const struct restore_id *id, char *text)

@@ -390,7 +390,7 @@ int restore_join(struct restore *restore, const struct restore_id *given, struct
     const struct config *config = restore->config;
     uint64_t number = given != NULL ? given->number : random_id();
     restore->id = restore_id_of(number, config, &restore->source, &restore->trailer);
-    if (given != NULL && given->configuration_crc != restore->id.configuration_crc) {
+    if (given != NULL && !restore_id_accepts_configuration(&restore->id, given)) {
         fault_set(
             fault, FAULT_USAGE,
             "%.200s is not the configuration of --restore-id: `id`, `segment` and the numbers "

@@ -75,7 +75,9 @@ int groups_load(const char *path, struct fault *fault)
 
 int groups_load_for_node(const char *path, struct fault *fault)
 {
-    ASSERT(groups.path == NULL);
+    if (groups.path != NULL) {
+        return 0;
+    }
     if (config_load_unresolved(&groups.file, path, fault) != 0 ||
         (config_host_resolve_anew(&groups.file, path, fault) != 0 &&
          !config_host_may_be_stale(&groups.file))) {

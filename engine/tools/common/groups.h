@@ -29,8 +29,8 @@ bool groups_has_choice(void);
  * the chosen group. Returns 0 or -errno. */
 MUST_USE int groups_load(const char *path, struct fault *fault);
 
-/* The same for a command about one node, which the stale name of another must not stop: two host
- * names may have one address. */
+/* The same for a command about one node or about logs on disk, which a stale name must not stop:
+ * two host names may have one address. */
 MUST_USE int groups_load_for_node(const char *path, struct fault *fault);
 
 /* Look the hosts of that file up again. */

@@ -3,6 +3,7 @@
 
 #include "engine/base/min_max.h"
 #include "engine/config/group.h"
+#include "engine/config/host_names.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -39,7 +40,7 @@ static int count_configured(struct folder_groups *groups, struct fault *fault)
     if (option_default_config(NULL, NULL, &groups->config_path, fault) != 0) {
         return fault_errno(fault);
     }
-    if (config_load(&file, groups->config_path, fault) != 0) {
+    if (config_load_unresolved(&file, groups->config_path, fault) != 0) {
         if (!is_named) {
             option_warn("a lost last group would go unnoticed, because the configuration is not "
                         "readable: %s",

@@ -244,7 +244,7 @@ static int resize_run(void *arguments)
 {
     struct resize *resize = arguments;
     struct fault fault = {0};
-    if (groups_load(resize->path, &fault) != 0 ||
+    if (groups_load_for_node(resize->path, &fault) != 0 ||
         group_logs_check(groups_file(), (uint8_t)resize->node, &fault) != 0) {
         return command_fail(&fault);
     }

@@ -296,7 +296,7 @@ static void restore_id_is_parsed_from_its_text_alone(void **state)
     struct restore_id found;
     char text[RESTORE_ID_BYTES];
     assert_true(restore_id_parse(restore_id_format(&id, text), &found));
-    assert_memory_equal(&found, &id, sizeof id);
+    assert_memory_equal(&found, &id, offsetof(struct restore_id, resolved_crc));
     for (uint32_t i = 0; text[i] != '\0'; i++) {
         char kept = text[i];
         for (const char *bad = "gG A\n"; *bad != '\0'; bad++) {
@@ -323,7 +323,7 @@ static void restore_id_depends_on_what_machines_must_agree_on(void **state)
     strcpy(same.nodes[1].data, "elsewhere");
     same.size_bytes = 1;
     struct restore_id again = restore_id_of(1, &same, &reader.header, &reader.trailer);
-    assert_memory_equal(&again, &id, sizeof id);
+    assert_memory_equal(&again, &id, offsetof(struct restore_id, resolved_crc));
     struct config others[5];
     for (uint32_t i = 0; i < 5; i++) {
         others[i] = config;
@@ -349,6 +349,31 @@ static void restore_id_depends_on_what_machines_must_agree_on(void **state)
     assert_int_not_equal(again.backup_crc, id.backup_crc);
     again = restore_id_of(1, &config, &reader.header, &trailer);
     assert_int_not_equal(again.backup_crc, id.backup_crc);
+}
+
+static void restore_id_covers_host_names_as_typed(void **state)
+{
+    (void)state;
+    const struct backup_trailer trailer = {0};
+    for (uint32_t version = BACKUP_VERSION; version <= BACKUP_VERSION_STATE; version++) {
+        const struct backup_header header = {.version = (uint16_t)version};
+        struct config config = three_nodes();
+        struct restore_id own = restore_id_of(1, &config, &header, &trailer);
+        assert_int_equal(own.configuration_crc, own.resolved_crc); /* As in released versions. */
+        strcpy(config.nodes[1].host, "pod-2");
+        config.nodes[1].port = config.nodes[1].address.port;
+        const struct restore_id first = restore_id_of(1, &config, &header, &trailer);
+        const struct restore_id released = {.configuration_crc = first.resolved_crc};
+        own = first;
+        assert_true(restore_id_accepts_configuration(&own, &released));
+        assert_int_equal(own.configuration_crc, released.configuration_crc);
+        config.nodes[1].address = (struct nic_address){0}; /* The name is not found. */
+        own = restore_id_of(1, &config, &header, &trailer);
+        assert_true(restore_id_accepts_configuration(&own, &first));
+        strcpy(config.nodes[1].host, "pod-4");
+        own = restore_id_of(1, &config, &header, &trailer);
+        assert_false(restore_id_accepts_configuration(&own, &first));
+    }
 }
 
 static void store_ids_differ_by_node_and_by_restore(void **state)
@@ -484,6 +509,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(every_changed_byte_of_a_state_is_detected, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(restore_id_depends_on_the_state, set_up, tear_down),
+        cmocka_unit_test(restore_id_covers_host_names_as_typed),
         cmocka_unit_test(store_ids_differ_by_node_and_by_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
