@@ -39,6 +39,7 @@ engine_sources = files(
   'replica/replica_config.c',
   'node/cpu_budget.c', 'node/cpu_sharing.c', 'node/idle.c', 'node/poll_loop.c', 'node/polling_thread.c',
   'node/leaders/balance.c', 'node/leaders/leader_report.c', 'node/leaders/successors.c', 'node/refusal_report.c',
+  'node/permission.c',
 )
 engine_needs = [base, raft, net_socket, storage, client_core]
 # Not compiled against `net`: DPDK's flags name another -march, and gcc inlines no function across that.

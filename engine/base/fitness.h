@@ -10,6 +10,7 @@ enum fitness {
     FITNESS_UNSETTLED,      /* It is not sure to which cluster or history it belongs. */
     FITNESS_DAMAGED,        /* As leader it could not read an entry that its quorum needs. */
     FITNESS_FULL,           /* As leader it had no room for a position that frees the log. */
+    FITNESS_NOT_PERMITTED,  /* It knows of no log, and has no permission to begin one. */
 };
 
 #endif

@@ -44,6 +44,9 @@ __attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_
 {
     uint64_t hosts_ns = peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
     node->chores_ns = min_u64(now_ns + CHORES_NS, hosts_ns);
+    if (!atomic_load_explicit(&node->repairing, memory_order_relaxed)) {
+        permission_poll(&node->permission, node->replica, now_ns);
+    }
     node_report_changes(node, now_ns);
     node_port_report_arp(node);
     lifeline_exchange(&node->lifeline, node->replica, now_ns);
@@ -145,6 +148,7 @@ static void fill_replica_config(const struct node_config *config, struct replica
     replica->log_memory_bytes = NODE_LOG_MEMORY_BYTES;
     replica->seed = config->seed;
     replica->accept = config->accept;
+    replica->needs_permission = config->permission_path != NULL;
 }
 
 /* Host names enter the replicated configuration as typed. */
@@ -269,6 +273,8 @@ int node_create(struct node *node,
     node->config = *config;
     node->loop_count = loop_count;
     node->out = config->out;
+    node->permission = (struct permission){.path = config->permission_path, .out = config->out};
+    permission_look(&node->permission);
     node->device.interrupt_cpu = -1;
     struct peer_hosts *hosts = &node->peer_hosts;
     *hosts = (struct peer_hosts){.config = config->cluster, .out = config->out};

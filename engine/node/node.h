@@ -15,6 +15,7 @@
 #include "engine/node/lifeline/lifeline.h"
 #include "engine/node/node_stats.h"
 #include "engine/node/peer_hosts.h"
+#include "engine/node/permission.h"
 #include "engine/node/poll_loop.h"
 #include "engine/node/refusal_report.h"
 #include "engine/replica/replica.h"
@@ -51,6 +52,7 @@ struct node_config {
     const struct disk_slow_settings *slow; /* Delays for tests; NULL: none. Borrowed. */
     bool posix;                            /* Use a disk without io_uring. */
     enum wal_accept accept;                /* struct replica_config */
+    const char *permission_path;           /* See permission.h. May be NULL. */
     bool verbose;                          /* Print the memory table. */
     /* Called on the loop's thread when node_groups_watch(), node_missing() or
      * node_print_low_mtu_peers() has news, and when a repair ends. May be NULL. */
@@ -107,6 +109,7 @@ struct node {
     struct succession succession;
     struct leader_report leaders;
     struct refusal_report refusals;
+    struct permission permission;
     bool is_stopping;
     uint64_t chores_ns; /* When the loop next does the work that no commit waits for. */
     struct lifeline lifeline;

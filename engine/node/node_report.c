@@ -395,8 +395,8 @@ void node_report_changes(struct node *node, uint64_t now_ns)
         .members = members->voters | members->outgoing | members->learners,
         .silent = raft_silent_members(raft, silence_ns),
         .quorums_lost = raft_counters(raft)->quorum_lost,
-        .is_excused =
-            status.is_waiting || status.is_removed || status.is_superseded || status.is_diverged,
+        .is_excused = status.is_waiting || status.is_removed || status.is_superseded ||
+                      status.is_diverged || replica_awaits_permission(node->replica),
         .voters = status.last_index > 0 && members->outgoing == 0 ? members->voters : 0,
         .learners = members->learners,
         .step_downs = raft_counters(raft)->step_downs,

@@ -307,6 +307,15 @@ void replica_note_unopened(struct replica *r, struct unopened_log log)
     }
 }
 
+void replica_permit_new_log(struct replica *r, bool is_permitted)
+{
+    ASSERT(r->config.needs_permission);
+    if (is_permitted != replica_has_permission(r)) {
+        require_full_iteration(r);
+        replica_bootstrap_permit(r, is_permitted);
+    }
+}
+
 void replica_note_gone(struct replica *r, uint8_t node, uint64_t now_ns)
 {
     ASSERT(now_ns >= r->context.now_ns);

@@ -75,6 +75,7 @@ struct replica_config {
     struct replica_wall_clock wall_clock;
     /* clock_now_ns() minus the clock of replica_poll(); borrowed. NULL: stages read no clock. */
     const uint64_t *stopped_ns;
+    bool needs_permission;      /* It begins a log only after replica_permit_new_log(). */
     enum wal_accept accept;     /* Which damaged logs to open, and with what loss. */
     uint32_t level_newest;      /* 0: LEVEL_NEWEST. Tests simulate an older version with less. */
     uint32_t lacked_protection; /* See struct recover_config. */
@@ -201,6 +202,12 @@ struct unopened_log {
 /* The caller found that the log of such a voter was never opened. The cluster can begin without
  * that voter, because its log holds nothing. */
 void replica_note_unopened(struct replica *replica, struct unopened_log log);
+
+/* With `needs_permission`: give or withdraw the permission to create a cluster's first entry. */
+void replica_permit_new_log(struct replica *replica, bool is_permitted);
+
+/* Whether the log is empty, no other node has shown one, and that permission is missing. */
+bool replica_awaits_permission(const struct replica *replica);
 
 /* The reason why replica_status.failed is not 0; NULL: no more than that errno is known. */
 const struct fault *replica_fault(const struct replica *replica);

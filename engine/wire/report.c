@@ -124,9 +124,9 @@ enum report_state report_state(const struct report *report, enum report_item ite
     if (report->is_present[item]) {
         return REPORT_PRESENT;
     }
-    bool has_arrived = (uint32_t)item < REPORT_FACTS_END
-                           ? report->is_complete || report->has_facts
-                           : report->is_complete && report->scope == REPORT_ALL;
+    bool is_in_scope = (uint32_t)item < REPORT_RARE_END || report->scope == REPORT_ALL;
+    bool has_arrived = (report->is_complete && is_in_scope) ||
+                       (report->has_facts && (uint32_t)item < REPORT_FACTS_END);
     return has_arrived ? REPORT_ABSENT : REPORT_NOT_RECEIVED;
 }
 
@@ -310,7 +310,8 @@ static void read_key(struct report_list *list, struct report_list_item *item)
 /* Continue with the next list that the node has announced, if there is one. */
 static void end_list(struct report *report)
 {
-    uint64_t lists = report->scope == REPORT_ALL ? report_number_or(report, REPORT_lists, 0) : 0;
+    uint64_t wanted = report->scope == REPORT_ALL ? UINT64_MAX : report_list_bit(STATS_LIST_RARE);
+    uint64_t lists = report_number_or(report, REPORT_lists, 0) & wanted;
     for (; lists != 0; lists &= lists - 1) {
         uint32_t number = STATS_LIST_EXTRA + (uint32_t)__builtin_ctzll(lists);
         if (number > report->next.histogram) {
@@ -347,8 +348,8 @@ void report_receive(struct report *report, const struct wire_frame *reply, struc
     struct wire_item item;
     for (uint32_t at = 0; wire_item_next(reply->payload, reply->payload_bytes, &at, &item);) {
         report->has_facts |= item.kind != WIRE_ITEM_FACT;
-        if (report->has_facts && report->scope == REPORT_FACTS) {
-            report->is_complete = true;
+        if (item.kind != WIRE_ITEM_FACT && report->scope == REPORT_FACTS) {
+            end_list(report);
             return;
         }
         struct report_list_item received = {.value = item.value, .kind = item.kind};

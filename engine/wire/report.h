@@ -45,6 +45,7 @@ enum report_item { REPORT_TABLE(REPORT_ID, REPORT_WORD_ID) REPORT_ITEMS };
 enum {
     REPORT_FIRST_REPLY_END = REPORT_ROWS(FIRST_REPLY_FACTS),
     REPORT_FACTS_END = REPORT_FIRST_REPLY_END + REPORT_ROWS(FURTHER_FACTS),
+    REPORT_RARE_END = REPORT_FACTS_END + REPORT_ROWS(RARE_FACTS),
 };
 
 extern const struct report_row report_rows[REPORT_ITEMS];
@@ -57,6 +58,7 @@ enum report_item report_item_named(const char *name);
 #define STATS_LIST_EXTRA     128u /* The counters for which the main list has no room. */
 #define STATS_LIST_KEYS      129u /* For each key the fact `key.N`: "NAME ROLE TIME". */
 #define STATS_LIST_FOLLOWERS 130u /* The fact `followers`, and the facts `follower.N.NAME`. */
+#define STATS_LIST_RARE      131u /* RARE_FACTS */
 
 #define REPORT_KEY_PREFIX  "key."
 #define REPORT_KEY_UNIT_NS 1000000u /* Of that time. */
@@ -84,7 +86,7 @@ const struct report_row *report_follower_row(const char *name, uint8_t *node);
 enum report_state { REPORT_NOT_RECEIVED, REPORT_ABSENT, REPORT_PRESENT };
 
 enum report_scope {
-    REPORT_FACTS, /* The facts before the first counter, which need few replies. */
+    REPORT_FACTS, /* The facts before the first counter, and the rare ones: few replies. */
     REPORT_ALL,   /* All lists but the histograms. */
 };
 

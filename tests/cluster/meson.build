@@ -62,6 +62,7 @@ python_tests += {
   'cluster_messages': ['node/test_messages.py', ['default', 'asan', 'tsan'], {'priority': 10}],
   'cluster_metrics': ['health/test_metrics.py', ['default', 'asan'], {'priority': 10}],
   'cluster_minority': ['replication/test_minority.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_new_log': ['members/test_new_log.py', ['faults', 'asan']],
   'cluster_nat': ['net/test_nat.py', ['default', 'asan'], {'priority': 10}],
   'cluster_network': ['net/test_network.py', ['default', 'asan'], {'priority': 10}],
   'cluster_node_groups': ['node/test_node_groups.py', ['default', 'asan', 'tsan'], {'priority': 10}],

@@ -63,6 +63,7 @@ static struct replica_config config_of(struct world *w, uint32_t i, uint64_t ret
                                     .scrub_every_ns = w->scrub_every_ns,
                                     .checkpoint_every_bytes = w->checkpoint_every_bytes,
                                     .founding_delay_ns = w->founding_delay_ns,
+                                    .needs_permission = w->needs_permission,
                                     .disk_stall_ns = 1000000000,
                                     .log_memory_bytes = LOG_MEMORY_MIN,
                                     .retention_bytes = retention_bytes,

@@ -48,6 +48,7 @@ struct world {
     uint64_t scrub_every_ns;
     uint64_t checkpoint_every_bytes; /* From the next restart on; 0: no checkpoints. */
     uint64_t founding_delay_ns;      /* From the next restart on. */
+    bool needs_permission;           /* Likewise. */
     uint64_t now_ns;
     uint64_t retention_age_ns[WORLD_NODES]; /* In each file, from the next restart on. */
     int64_t clock_errors_ns[WORLD_NODES]; /* Each wall clock shows WORLD_DATE_NS + now_ns + this. */

@@ -56,7 +56,7 @@
       "Why the node must not lead. 0: it may; 1: its disk stalls; 2: its log lacks sessions; 3: " \
       "its log is too small for them; 4: it is not sure to which cluster it belongs; 5: " \
       "damage in its log has just stopped the commits; 6: its log has just had no room for a " \
-      "reader's position.") \
+      "reader's position; 7: its log is empty, and the file of `--new-log-if` is missing.") \
     X(scrub, off, NUMBER, "1 on a durable node with `scrub = 0`; otherwise absent.") \
     X(keys, fingerprint, NUMBER, "The same on nodes with the same secrets and roles.") \
     X(keys, send, TEXT, "How the node sends: `plain`, `authenticated` or `encrypted`.") \
@@ -127,6 +127,12 @@
     X(program, start_ns, NUMBER, "When the node started, since 1970.", \
       .metric = "node_start_time_seconds") \
     WORD(lists, NUMBER, "The node's further lists of items; bit N is list 128 + N.")
+
+/* The main list has no room for these facts. A node announces their list only while one of them is
+ * not 0, so that they usually cost no request. */
+#define RARE_FACTS(X, WORD) \
+    X(new_log, permitted, NUMBER, "1 while the file of `--new-log-if` exists.", \
+      .list = STATS_LIST_RARE)
 
 #define PORT_COUNTERS(X) \
     X(port, rx_frames, COUNTER, "Frames received.") \
@@ -460,9 +466,9 @@
 #define REPLICA_COUNTERS(X) REPLICA_WORK_COUNTERS(X) REPLICA_REPAIR_COUNTERS(X)
 
 #define REPORT_TABLE(X, WORD) \
-    FIRST_REPLY_FACTS(X, WORD) FURTHER_FACTS(X, WORD) PORT_COUNTERS(X) FRAME_COUNTERS(X) \
-    REPLICA_COUNTERS(X) CAPTURE_COUNTERS(X) SEAL_COUNTERS(X) MACHINE_ITEMS(X, WORD) \
-    RAFT_COUNTERS(X) SETTING_ITEMS(X, WORD)
+    FIRST_REPLY_FACTS(X, WORD) FURTHER_FACTS(X, WORD) RARE_FACTS(X, WORD) PORT_COUNTERS(X) \
+    FRAME_COUNTERS(X) REPLICA_COUNTERS(X) CAPTURE_COUNTERS(X) SEAL_COUNTERS(X) \
+    MACHINE_ITEMS(X, WORD) RAFT_COUNTERS(X) SETTING_ITEMS(X, WORD)
 
 /* clang-format on */
 

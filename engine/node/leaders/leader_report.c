@@ -42,6 +42,8 @@ find_cause(const struct leader_report *report, const struct leader_sample *sampl
         return "it cannot read an entry that its quorum needs";
     case FITNESS_FULL:
         return "its log is fuller than those of a quorum, and has no room for a reader's position";
+    case FITNESS_NOT_PERMITTED:
+        return "it has no permission to begin a log";
     case FITNESS_FIT:
         break;
     }

@@ -18,6 +18,10 @@
  * survive. They wait for the founding delay, in which such a member's frames make them join. The
  * delay begins anew with each report of that member, so a short silence is not taken for its end.
  *
+ * If no member survives, empty nodes cannot tell a new cluster from one whose volumes are all
+ * missing. So a node may need the operator's permission for the first entry. Without it the node
+ * does not lead, and keeps querying its peers. When it comes, the first start begins anew.
+ *
  * A cluster of one has no peer to query. If nodes that it does not know send to it as to a member,
  * their clients expect more than one disk, so it accepts no appends. From LEVEL_MEMBERS on that
  * holds only before its first record: later such nodes are waiting to be added (discovery.c).
@@ -42,11 +46,30 @@ bool replica_joins_late(const struct replica *r)
     return UNLIKELY(r->members->bootstrap.leaderless != 0) && raft_last(r->raft).index == 0;
 }
 
+bool replica_has_permission(const struct replica *r)
+{
+    return r->members->bootstrap.is_permitted;
+}
+
+static bool lacks_permission(const struct replica *r)
+{
+    return UNLIKELY(r->config.needs_permission) && !replica_has_permission(r);
+}
+
+bool replica_awaits_permission(const struct replica *r)
+{
+    const struct bootstrap *bootstrap = &r->members->bootstrap;
+    return lacks_permission(r) && r->opened && raft_last(r->raft).index == 0 &&
+           !raft_is_joining(r->raft) && (bootstrap->started | bootstrap->served) == 0;
+}
+
 bool replica_voters_agree(const struct replica *r)
 {
     uint64_t since_ns = max_u64(r->members->bootstrap.opened_ns, r->members->discovery.reported_ns);
+    since_ns = max_u64(since_ns, r->members->bootstrap.permitted_ns);
     bool is_early = r->context.now_ns - since_ns < r->config.founding_delay_ns;
-    if (r->members->bootstrap.started != 0 || own_voters(r) == 0 || is_early) {
+    if (r->members->bootstrap.started != 0 || own_voters(r) == 0 || is_early ||
+        lacks_permission(r)) {
         return false;
     }
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
@@ -70,6 +93,16 @@ static void forget_voters(struct replica *r, raft_set peers)
         if (set_has(peers, r->outs[i].peer)) {
             r->members->reports[r->outs[i].peer].voters = 0;
         }
+    }
+}
+
+/* A peer may have got its old volume back since it replied. */
+void replica_bootstrap_permit(struct replica *r, bool is_permitted)
+{
+    r->members->bootstrap.is_permitted = is_permitted;
+    r->members->bootstrap.permitted_ns = r->context.now_ns;
+    if (r->opened && raft_last(r->raft).index == 0) {
+        forget_voters(r, UINT64_MAX);
     }
 }
 
@@ -199,7 +232,8 @@ raft_set replica_bootstrap_wanted(const struct replica *r)
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint8_t peer = r->outs[i].peer;
         bool agrees = own_voters(r) != 0 && r->members->reports[peer].voters == own_voters(r);
-        wanted |= !agrees || set_has(r->members->bootstrap.started, peer) ? set_of(peer) : 0;
+        bool may_change = set_has(r->members->bootstrap.started, peer) || lacks_permission(r);
+        wanted |= !agrees || may_change ? set_of(peer) : 0;
     }
     return wanted;
 }

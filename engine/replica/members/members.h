@@ -190,6 +190,9 @@ uint32_t replica_level_first(const struct replica *r);
 raft_set replica_bootstrap_waits_for(const struct replica *r);
 /* Begin without a voter of replica_missing(), whose log was never opened. */
 void replica_bootstrap_without(struct replica *r, struct unopened_log log);
+/* The permission of replica_permit_new_log(). */
+bool replica_has_permission(const struct replica *r);
+void replica_bootstrap_permit(struct replica *r, bool is_permitted);
 /* Outside nodes that recently sent to this one as to a member, if that shows a wrong file. */
 raft_set replica_outsiders(const struct replica *r);
 /* This node is the only voter of its cluster, and other nodes count it among theirs. */

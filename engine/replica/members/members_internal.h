@@ -46,15 +46,17 @@ struct peer_paths {
 
 /* What the peers report before the cluster's first entry is committed; see bootstrap.c. */
 struct bootstrap {
-    raft_set served;      /* Peers that know of a committed entry. */
-    uint64_t opened_ns;   /* When this node opened its log. */
-    raft_set outsiders;   /* No members here, but they send to this node as to a member. */
-    uint64_t outsider_ns; /* When the last frame of one arrived. */
-    uint64_t leading_ns;  /* Since when this node leads; 0: it does not. */
-    raft_set unopened;    /* Silent voters whose logs were never opened. */
-    raft_set started;     /* Voters whose logs are not empty, while this node's is. */
-    raft_set leaderless;  /* Those of them that have no leader, or follow this node. */
-    uint64_t started_ns;  /* When one of them replied last. */
+    raft_set served;       /* Peers that know of a committed entry. */
+    uint64_t opened_ns;    /* When this node opened its log. */
+    raft_set outsiders;    /* No members here, but they send to this node as to a member. */
+    uint64_t outsider_ns;  /* When the last frame of one arrived. */
+    uint64_t leading_ns;   /* Since when this node leads; 0: it does not. */
+    raft_set unopened;     /* Silent voters whose logs were never opened. */
+    raft_set started;      /* Voters whose logs are not empty, while this node's is. */
+    raft_set leaderless;   /* Those of them that have no leader, or follow this node. */
+    uint64_t started_ns;   /* When one of them replied last. */
+    bool is_permitted;     /* See replica_permit_new_log(). */
+    uint64_t permitted_ns; /* When that changed last. */
 };
 
 /* Where a node may be; see peers.c. Port 0: not known. */

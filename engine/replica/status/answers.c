@@ -178,7 +178,7 @@ void replica_answer_stats(struct replica *r,
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATS_REPLY);
     reply.payload = r->status->stats;
     uint8_t list = frame->stats.histogram;
-    if (list == STATS_LIST_MAIN || list == STATS_LIST_EXTRA) {
+    if (stats_is_of_table(list)) {
         reply.payload_bytes = write_report(r, frame->stats, &reply.stats_reply);
     } else if (list == STATS_LIST_KEYS && seal_is_layer(r->nic)) {
         reply.payload_bytes = stats_write_keys(r->nic, replica_wall_ns(r), frame->stats,

@@ -2,8 +2,9 @@
  *
  * It must not lead while its disk stalls, while its log lacks client sessions or is too small for
  * them, while other nodes or its superblock dispute that it is a cluster of its own, while it is
- * diverged, or while it joins a cluster that began without it (rule B8, design D11). It also
- * lets others lead for a moment if its own damage stops the commits, or its own log a release.
+ * diverged, while it joins a cluster that began without it (rule B8, design D11), or while it may
+ * not begin a log. It also lets others lead for a moment if its own damage stops the commits, or
+ * its own log a release.
  */
 #include "engine/replica/status/status_internal.h"
 
@@ -106,6 +107,9 @@ static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
     }
     if (replica_yields_for_room(r)) {
         return FITNESS_FULL;
+    }
+    if (replica_awaits_permission(r)) {
+        return FITNESS_NOT_PERMITTED;
     }
     return r->status->stalled ? FITNESS_STALLED : FITNESS_FIT;
 }

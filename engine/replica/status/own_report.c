@@ -227,5 +227,9 @@ void replica_fill_report(struct replica *r, struct report *report)
     add_counters(report, of_raft, r->opened ? raft_counters(r->raft) : NULL);
     uint64_t of_keys = seal_is_layer(r->nic) ? report_list_bit(STATS_LIST_KEYS) : 0;
     uint64_t of_leader = leads(r) ? report_list_bit(STATS_LIST_FOLLOWERS) : 0;
-    report_set(report, REPORT_lists, report_list_bit(STATS_LIST_EXTRA) | of_keys | of_leader);
+    bool is_permitted = replica_has_permission(r);
+    uint64_t rare = is_permitted ? report_list_bit(STATS_LIST_RARE) : 0;
+    report_set(report, REPORT_new_log_permitted, is_permitted);
+    report_set(report, REPORT_lists,
+               report_list_bit(STATS_LIST_EXTRA) | of_keys | of_leader | rare);
 }

@@ -89,7 +89,7 @@ uint32_t stats_write(const struct report *report,
                      uint8_t out[STATS_BYTES_MAX],
                      struct wire_stats_reply *reply)
 {
-    ASSERT(request.histogram == STATS_LIST_MAIN || request.histogram == STATS_LIST_EXTRA);
+    ASSERT(stats_is_of_table(request.histogram));
     struct page page = {.out = out, .reply.first = request.first};
     for (uint32_t item = 0; item < REPORT_ITEMS; item++) {
         if (report_rows[item].list != request.histogram) {

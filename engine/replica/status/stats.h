@@ -4,9 +4,15 @@
 
 #include "engine/replica/replica.h"
 
-/* Write the present items of STATS_LIST_MAIN or STATS_LIST_EXTRA from number `request.first` on, as
- * many as fit, and describe them in `reply`. `host` supplies the current numbers of its items.
- * Returns the number of bytes. */
+/* Whether the rows of engine/base/report/table.h make up this list. */
+static inline bool stats_is_of_table(uint8_t list)
+{
+    return list == STATS_LIST_MAIN || list == STATS_LIST_EXTRA || list == STATS_LIST_RARE;
+}
+
+/* Write the present items of such a list from number `request.first` on, as many as fit, and
+ * describe them in `reply`. `host` supplies the current numbers of its items. Returns the number of
+ * bytes. */
 uint32_t stats_write(const struct report *report,
                      const struct replica_host *host,
                      struct wire_stats request,

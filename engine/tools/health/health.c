@@ -62,6 +62,8 @@ const char *health_explain_fitness(uint64_t fitness)
         return "its log has damage that stops the commits. Start the nodes that are down";
     case FITNESS_FULL:
         return "its log has no room for a reader's position. It needs the `size` of the others";
+    case FITNESS_NOT_PERMITTED:
+        return "its log is empty, and it may not begin a new one";
     default:
         return "see its messages";
     }
@@ -503,6 +505,7 @@ static void judge_voters(struct health *health, const struct health_nodes *voter
         set_has(voters->all & ~(voters->reachable | voters->strays), named) ? named : 0;
     health_note_mismatch(health, voters);
     bool explained = leader == NULL && note_lost_entries(health, voters);
+    explained |= health_note_forbidden_log(health, voters);
     health_note_lost_majority(health, voters);
     /* Unless the silent leader is seen to be down, the cluster may serve other clients. */
     const struct node_answer *silent =
@@ -581,6 +584,7 @@ void health_judge(struct health *health,
     note_stall(health, &nodes);
     note_inherited_entries(health, &nodes);
     health_warn_keys(health, &nodes);
+    health_warn_permission(health, &nodes);
     health_warn_time(health, &nodes);
     health_warn_lifelines(health, &voters);
     health->healthy = health->available && health->note_count == 0;

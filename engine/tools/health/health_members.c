@@ -3,6 +3,7 @@
 #include "engine/tools/health/health_rules.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/fitness.h"
 #include "engine/base/level.h"
 
 #include <inttypes.h>
@@ -292,6 +293,47 @@ void health_note_lost_majority(struct health *health, const struct health_nodes 
                "nothing. Only if those are lost for good, stop all nodes, and give every surviving "
                "log to `thole recover`",
                health_name_nodes(new, names), health_name_nodes(old, others));
+}
+
+static bool awaits_permission(const struct node_answer *answer)
+{
+    return answer->reachable && answer_has(answer, REPORT_unfit) &&
+           answer_number(answer, REPORT_unfit) == FITNESS_NOT_PERMITTED;
+}
+
+/* Beside a log that has served, the permission is no way out. */
+bool health_note_forbidden_log(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    raft_set waiting = answers_select(nodes->config, nodes->answers, awaits_permission);
+    if (waiting == 0 || nodes->bootstrapped != 0 || nodes->leader != NULL) {
+        return false;
+    }
+    health_add(health, FINDING_new_log_forbidden,
+               "the log of %s is empty, and a new one needs your permission. If the cluster has "
+               "served before, check the mounts, and start the nodes on their old volumes. Only "
+               "for a new cluster or group, create the file of `--new-log-if`; in Kubernetes, the "
+               "ConfigMap thole-new-log",
+               health_name_nodes(waiting, names));
+    return true;
+}
+
+static bool has_permission(const struct node_answer *answer)
+{
+    return answer_is_of_member(answer) && answer_exceeds(answer, REPORT_new_log_permitted, 0);
+}
+
+void health_warn_permission(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    raft_set permitted = answers_select(nodes->config, nodes->answers, has_permission);
+    if (permitted != 0 && nodes->bootstrapped != 0) {
+        health_add(health, FINDING_new_log_permitted,
+                   "a new log is still permitted on %s, so empty volumes would begin a second one. "
+                   "When all groups serve, delete the file of `--new-log-if`; in Kubernetes, the "
+                   "ConfigMap thole-new-log",
+                   health_name_nodes(permitted, names));
+    }
 }
 
 /* ---- Members that do not follow. ---- */

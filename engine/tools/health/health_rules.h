@@ -60,6 +60,13 @@ health_rule health_note_others;
 /* Note a cluster that has served before, but whose logs are new on a majority of its nodes. */
 health_rule health_note_lost_majority;
 
+/* Note empty nodes that wait for the file of `--new-log-if`. Returns whether that is why there is
+ * no leader. */
+bool health_note_forbidden_log(struct health *health, const struct health_nodes *nodes);
+
+/* Warn if that file outlasts the first start. */
+health_rule health_warn_permission;
+
 /* Note voters that answer but do not follow the leader or lag behind it, unless another note
  * explains it. */
 health_rule health_note_followers;

@@ -112,6 +112,10 @@ static const struct option_row start_options[] = {
     {"join", NULL,
      "If the node is new or has lost its log, make it a voter, as `thole member join` does",
      OPTION_SWITCH(struct start, joins)},
+    {"new-log-if", "FILE",
+     "Empty nodes begin a new log only while FILE exists (always). Create it for the first start "
+     "and for new groups, and then delete it",
+     OPTION_TEXT(struct start, config.permission_path)},
     {"net", "SPEC",
      "Network port instead of the configuration's `spec`: udp, af_packet:IF, af_xdp:IF, tap:NAME, "
      "virtio:PATH, memif:PATH, vhost:PATH, pci:BDF or vdev:RAW",

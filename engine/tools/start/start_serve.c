@@ -226,6 +226,9 @@ static int wait_for_end(struct node_groups *groups,
             if (works) {
                 report_stop(node, &progress[i]);
             }
+            if (may_read_files) {
+                permission_look(&node->permission);
+            }
             if (may_read_files && progress[i].state != NODE_STOPPED) {
                 start_report_unopened_logs(node);
             }

@@ -281,6 +281,50 @@ static void founding_delay_begins_again_with_each_answer_of_a_survivor(void **st
     world_close(w);
 }
 
+static struct world *open_without_permission(void)
+{
+    struct world *w = world_open_members((const raft_set[]){ALL, ALL, ALL});
+    w->needs_permission = true;
+    world_restart(w, 0);
+    return w;
+}
+
+static void empty_nodes_neither_lead_nor_begin_a_log_without_the_permission(void **state)
+{
+    (void)state;
+    struct world *w = open_without_permission();
+    run_without_entries(w);
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        assert_true(replica_awaits_permission(w->replica[node]));
+        assert_int_equal(status_of(w, node).term, 0);
+    }
+    replica_permit_new_log(w->replica[1], true);
+    assert_int_equal(world_wait_leader(w), 1);
+    replica_permit_new_log(w->replica[1], false);
+    assert_int_equal(append(w, 1, 1), WIRE_OK);
+
+    world_restart_wiped(w, 0); /* It finds the cluster, which needs no permission. */
+    world_run_by(w, PATIENCE, STEP_NS);
+    assert_false(replica_awaits_permission(w->replica[0]));
+    assert_true(status_of(w, 0).is_waiting);
+    world_close(w);
+}
+
+static void permission_that_ends_within_the_founding_delay_begins_no_log(void **state)
+{
+    (void)state;
+    struct world *w = open_without_permission();
+    w->founding_delay_ns = 1500ull * WORLD_MS;
+    world_restart(w, 0);
+    run_without_entries(w);
+    replica_permit_new_log(w->replica[0], true);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_int_equal(status_of(w, 0).role, RAFT_LEADER);
+    replica_permit_new_log(w->replica[0], false);
+    run_without_entries(w);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +336,8 @@ int main(void)
         cmocka_unit_test(cluster_of_one_at_an_older_level_stops_also_after_its_first_record),
         cmocka_unit_test(cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member),
         cmocka_unit_test(founding_delay_begins_again_with_each_answer_of_a_survivor),
+        cmocka_unit_test(empty_nodes_neither_lead_nor_begin_a_log_without_the_permission),
+        cmocka_unit_test(permission_that_ends_within_the_founding_delay_begins_no_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

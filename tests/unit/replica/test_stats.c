@@ -39,7 +39,8 @@ static int set_up(void **state)
     report_set_text(&sent, REPORT_lifeline_at,
                     nic_address_text(longest_address, (char[NIC_ADDRESS_BYTES]){0}));
     report_set_text(&sent, REPORT_keys_send, "authenticated");
-    report_set(&sent, REPORT_lists, 1);
+    report_set(&sent, REPORT_lists,
+               report_list_bit(STATS_LIST_EXTRA) | report_list_bit(STATS_LIST_RARE));
     report_begin(&report, REPORT_ALL);
     return 0;
 }
@@ -144,6 +145,7 @@ static void a_fact_is_absent_only_after_all_facts_have_arrived(void **state)
 {
     (void)state;
     sent.is_present[REPORT_groups] = false;
+    report_set(&sent, REPORT_lists, report_list_bit(STATS_LIST_EXTRA));
     report_begin(&report, REPORT_FACTS);
     (void)exchange();
     assert_int_equal(report_state(&report, REPORT_groups), REPORT_NOT_RECEIVED);
@@ -151,6 +153,22 @@ static void a_fact_is_absent_only_after_all_facts_have_arrived(void **state)
     assert_int_equal(report_state(&report, REPORT_groups), REPORT_ABSENT);
     assert_int_equal(report_number(&report, REPORT_groups), 1);
     assert_int_equal(report_state(&report, REPORT_port_rx_frames), REPORT_NOT_RECEIVED);
+}
+
+static void rare_facts_are_among_the_facts_while_the_node_announces_them(void **state)
+{
+    (void)state;
+    report_begin(&report, REPORT_FACTS);
+    while (report_request(&report).histogram != STATS_LIST_RARE) {
+        (void)exchange();
+        assert_int_equal(report_state(&report, REPORT_new_log_permitted), REPORT_NOT_RECEIVED);
+    }
+    assert_int_equal(complete(), 1);
+    assert_int_equal(report_state(&report, REPORT_new_log_permitted), REPORT_PRESENT);
+    report_set(&sent, REPORT_lists, report_list_bit(STATS_LIST_EXTRA));
+    report_begin(&report, REPORT_FACTS);
+    (void)complete();
+    assert_int_equal(report_state(&report, REPORT_new_log_permitted), REPORT_ABSENT);
 }
 
 static void a_list_is_requested_only_if_the_node_announces_it(void **state)
@@ -369,6 +387,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(every_item_arrives_once, set_up),
         cmocka_unit_test_setup(a_fact_is_absent_only_after_all_facts_have_arrived, set_up),
+        cmocka_unit_test_setup(rare_facts_are_among_the_facts_while_the_node_announces_them,
+                               set_up),
         cmocka_unit_test_setup(a_list_is_requested_only_if_the_node_announces_it, set_up),
         cmocka_unit_test_setup(a_report_begins_again_when_items_are_renumbered, set_up),
         cmocka_unit_test_setup(a_report_begins_again_when_the_node_restarts, set_up),

@@ -99,6 +99,24 @@ static void voters_that_cannot_lead_are_no_election(void **state)
     assert_true(has_note(&w, "an election is in progress"));
 }
 
+static void permission_is_advised_only_while_no_node_has_served(void **state)
+{
+    (void)state;
+    struct world w = sound();
+    for (uint32_t i = 0; i < 3; i++) {
+        w.answers[i].status = (struct wire_status_reply){.role = WIRE_FOLLOWER, .voters = VOTERS};
+        set_fact(&w.answers[i], REPORT_unfit, FITNESS_NOT_PERMITTED);
+    }
+    judge(&w);
+    assert_int_equal(w.health.note_count, 1);
+    assert_true(w.health.found[FINDING_new_log_forbidden]);
+    w.answers[2].status.bootstrapped = true;
+    set_fact(&w.answers[2], REPORT_unfit, FITNESS_FIT);
+    judge(&w);
+    assert_false(w.health.found[FINDING_new_log_forbidden]);
+    assert_true(w.health.found[FINDING_majority_lost]);
+}
+
 static void node_that_serves_with_damaged_entries_is_named(void **state)
 {
     (void)state;
@@ -447,6 +465,7 @@ int main(void)
         cmocka_unit_test(leader_that_does_not_answer_does_not_count),
         cmocka_unit_test(leader_of_the_highest_term_counts),
         cmocka_unit_test(voters_that_cannot_lead_are_no_election),
+        cmocka_unit_test(permission_is_advised_only_while_no_node_has_served),
         cmocka_unit_test(first_start_names_the_nodes_it_waits_for),
         cmocka_unit_test(voter_that_does_not_know_of_the_first_commit_is_not_healthy),
         cmocka_unit_test(node_with_a_wrong_store_id_and_degraded_node_are_named),

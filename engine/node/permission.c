@@ -1,0 +1,55 @@
+/* permission.c: see permission.h. */
+#include "engine/node/permission.h"
+
+#include <unistd.h>
+
+/* A node that has only lost its volume finds its cluster sooner, and needs no permission. */
+#define QUIET_NS 3000000000ull
+
+void permission_look(struct permission *permission)
+{
+    if (permission->path != NULL) {
+        atomic_store(&permission->is_given, access(permission->path, F_OK) == 0);
+    }
+}
+
+static void print_notice(const struct permission *permission, uint8_t id)
+{
+    if (permission->printed == PERMISSION_AWAITED) {
+        fprintf(permission->out,
+                "node %u waits: its log is empty, it has found no other, and it begins a new one "
+                "only while %s exists (--new-log-if). If the cluster has served before, check the "
+                "mounts, and start the nodes on their old volumes. Only for a new cluster or "
+                "group, create that file; in Kubernetes, the ConfigMap thole-new-log\n",
+                id, permission->path);
+    } else if (permission->printed == PERMISSION_LEFT_OVER) {
+        fprintf(permission->out,
+                "warning: the log of node %u has begun, and %s still permits a new one. Delete "
+                "that file when all groups serve, or empty volumes would begin a second log\n",
+                id, permission->path);
+    }
+}
+
+void permission_poll(struct permission *permission, struct replica *replica, uint64_t now_ns)
+{
+    if (permission->path == NULL) {
+        return;
+    }
+    bool is_given = atomic_load(&permission->is_given);
+    replica_permit_new_log(replica, is_given);
+    struct replica_status status;
+    replica_status(replica, &status);
+    enum permission_notice notice =
+        is_given && status.commit_index > 0 ? PERMISSION_LEFT_OVER : PERMISSION_NO_NOTICE;
+    if (!replica_awaits_permission(replica)) {
+        permission->awaited_ns = 0;
+    } else if (permission->awaited_ns == 0) {
+        permission->awaited_ns = now_ns;
+    } else if (now_ns - permission->awaited_ns >= QUIET_NS) {
+        notice = PERMISSION_AWAITED;
+    }
+    if (notice != permission->printed) {
+        permission->printed = notice;
+        print_notice(permission, status.id);
+    }
+}

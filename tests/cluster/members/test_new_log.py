@@ -1,0 +1,72 @@
+"""`thole start --new-log-if`: empty nodes begin a log only with the operator's permission."""
+import json
+import os
+import pathlib
+import shutil
+
+import harness
+from harness import cluster, thole
+
+
+class Permission(cluster.Light):
+    def waiting(self, count, **more):
+        """Empty nodes that run without the permission."""
+        self.permission = pathlib.Path(self.path("new-log"))
+        made = self.cluster(count, raft=cluster.HASTY, **more)
+        for node in made.nodes:
+            node.flags += ["--new-log-if", str(self.permission)]
+        made.format()
+        made.start()
+        self.wait_findings(made, {"new_log_forbidden"})
+        return made
+
+    def wait_findings(self, made, wanted, group=0):
+        def found():
+            done = thole("status", "-c", made.path, "--group", str(group), "--json")
+            return {finding["name"] for finding in json.loads(done.stdout)["findings"]}
+        made.wait(lambda: found() == wanted, f"the findings are {wanted}")
+
+    @harness.part("default")
+    def test_a_log_begins_with_the_file_and_check_warns_until_that_is_deleted(self):
+        made = self.waiting(1, groups=1)
+        self.permission.touch()
+        self.wait_findings(made, {"new_log_permitted"})
+        self.assertEqual(made.append(["a"]), [0])
+        self.assertIn("--new-log-if", thole("check", "-c", made.path).stdout)
+        made.wait(lambda: str(self.permission) in made[1].said(), "the node warns")
+        self.permission.unlink()
+        self.wait_findings(made, set())
+
+    def test_a_waiting_node_and_status_name_both_ways_out(self):
+        made = self.waiting(3, groups=1)
+        made.wait(lambda: str(self.permission) in made[1].said(), "the node says why it waits")
+        for said in made[1].said(), thole("status", "-c", made.path).stdout:
+            self.assertRegex(" ".join(said.split()), "old volumes.*create .*file")
+        self.assert_exit(thole("append", "-c", made.path, "--timeout", "1s", input="a\n"), 4)
+
+    def test_only_the_empty_group_waits_and_its_old_logs_serve_again(self):
+        made = self.waiting(3, groups=2)
+        self.permission.touch()
+        made.wait_healthy()
+        self.permission.unlink()
+        for group in made.groups:
+            group.append(["a"])
+        made.stop()
+        places = [made.group(1).data(node.data) for node in made.nodes]
+        for number, place in enumerate(places):
+            os.rename(place, self.path(f"old{number}"))
+        made.format()
+        made.start()
+        self.wait_findings(made, {"new_log_forbidden"}, group=1)
+        self.assertEqual(made.group(0).append(["b"]), [1])
+        for number, (node, place) in enumerate(zip(made.nodes, places)):
+            node.kill()
+            shutil.rmtree(place)
+            os.rename(self.path(f"old{number}"), place)
+            node.start()
+        made.wait_healthy()
+        self.assertEqual(made.group(1).append(["b"]), [1])
+
+
+if __name__ == "__main__":
+    harness.main()
