@@ -3,7 +3,8 @@
  *
  * Each attempt finds its step from what the leader and the node report, so the command can be
  * interrupted anywhere. It needs a leader, so it does nothing after a majority is lost. It never
- * accepts a trim, never removes a member that works, and never brings back a log that was removed.
+ * accepts a trim or a shorter retention, never removes a member that works, and never brings back a
+ * log that was removed.
  */
 #include "engine/base/clock.h"
 #include "engine/base/crc.h"
@@ -170,7 +171,12 @@ static void attempt(const struct join *join, struct group_join *group)
     const struct config_node *self =
         &cluster->config.nodes[answers_slot_of(&cluster->config, join->node)];
     struct member_steps steps = {
-        .cluster = cluster, .node = join->node, .address = self->address, .wait_ns = PROGRESS_NS};
+        .cluster = cluster,
+        .node = join->node,
+        .address = self->address,
+        .wait_ns = PROGRESS_NS,
+        .is_unattended = true,
+    };
     standing_address_text(self, steps.text);
     if (self->address.port == 0) {
         config_host_fault(self, &cluster->fault);
@@ -250,7 +256,7 @@ const struct command command_member_join = {
             "the member with its id if that does not work. A learner is promoted. The command "
             "tries again until it has succeeded, and prints what it waits for.\n\n"
             "It refuses a node that was removed and still has its log. It waits while there is no "
-            "leader, and while the change would delete records."
+            "leader, and while the change would delete records, now or when the log has grown."
             "\vExit codes: 0 the node is a voter; 1 it is refused; after --timeout that of the "
             "last attempt, such as 4 without a leader.\n\n"
             "Example:\n  thole member join 4 -c cluster.ini",

@@ -19,6 +19,7 @@ struct member_steps {
     uint64_t store;             /* Of the node that answers there; 0: none does. */
     uint64_t wait_ns;           /* How long a learner may make no progress. */
     bool accepts_trim;          /* A change may delete records. */
+    bool is_unattended;         /* No operator sees a warning, so no later trim is accepted. */
     bool has_changed;           /* An earlier step has changed the members. */
     bool is_replacing;          /* The command itself says what becomes of a learner that lags. */
 };

@@ -79,11 +79,15 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
         return MEMBER_TRIM_FORCED;
     }
     survey.voters &= ~(joining & leaving); /* The facts are those of the log that replaces it. */
-    if (!retention_forces_trim(&survey, remaining, text)) {
+    if (!retention_forces_trim(&survey, remaining, text) &&
+        !(steps->is_unattended && retention_shrinks(&survey, remaining, text))) {
         return MEMBER_TRIM_NONE;
     }
-    fault_set(&steps->cluster->fault, FAULT_FAILED, "%s%s, or accept that with --accept-trim",
-              steps->has_changed ? "" : "nothing was changed: ", text);
+    const char *command = !steps->is_unattended ? ""
+                          : leaving != 0        ? "thole member replace "
+                                                : "thole member promote ";
+    fault_set(&steps->cluster->fault, FAULT_FAILED, "%s%s, or accept that with %s--accept-trim",
+              steps->has_changed ? "" : "nothing was changed: ", text, command);
     return MEMBER_TRIM_FORCED;
 }
 

@@ -103,11 +103,11 @@ static uint64_t deleted_bytes(const struct retention_survey *survey, struct limi
 {
     uint64_t segment_bytes = fact(survey, survey->leader, REPORT_log_segment_bytes);
     uint64_t used_bytes = fact(survey, survey->leader, REPORT_log_used_bytes);
-    uint64_t unit_bytes = fact(survey, limit.node, REPORT_log_segment_bytes);
     if (used_bytes <= limit.bytes) {
         return 0;
     }
-    unit_bytes = min_u64(segment_bytes, unit_bytes);
+    uint64_t unit_bytes =
+        min_u64(segment_bytes, fact(survey, limit.node, REPORT_log_segment_bytes));
     unit_bytes = unit_bytes != 0 ? unit_bytes : PAGE_BYTES;
     uint64_t bytes = used_bytes - limit.bytes + (limit.is_size ? unit_bytes - 1 : 0);
     return min_u64(bytes, used_bytes) / unit_bytes * unit_bytes;
@@ -224,12 +224,9 @@ forces_age(const struct retention_survey *survey, raft_set voters, char text[HEA
     return true;
 }
 
-bool retention_forces_trim(const struct retention_survey *survey,
-                           raft_set voters,
-                           char text[HEALTH_NOTE_BYTES])
+/* The limit with these voters if it is lower than that with the present ones; otherwise none. */
+static struct limit find_lower_limit(const struct retention_survey *survey, raft_set voters)
 {
-    char size[UNITS_TEXT_BYTES];
-    char loss[PHRASE_BYTES];
     /* A voter with a short retention is no threat until another node must lead. */
     struct limit before =
         set_has(voters, survey->leader) ? retention_with(survey, survey->voters) : in_force(survey);
@@ -240,7 +237,37 @@ bool retention_forces_trim(const struct retention_survey *survey,
         before = limit_by_size(survey, survey->voters, in_force(survey));
         after = limit_by_size(survey, voters, in_force(survey));
     }
-    if (after.bytes >= before.bytes || deleted_bytes(survey, after) == 0) {
+    return after.bytes < before.bytes ? after : (struct limit){KEEPS_ALL};
+}
+
+bool retention_shrinks(const struct retention_survey *survey,
+                       raft_set voters,
+                       char text[HEALTH_NOTE_BYTES])
+{
+    char size[UNITS_TEXT_BYTES];
+    const struct limit after = find_lower_limit(survey, voters);
+    if (after.is_size) {
+        (void)snprintf(text, HEALTH_NOTE_BYTES,
+                       "the log of node %u has room for %s, so all nodes would keep no more, "
+                       "whatever the retention. Give it a larger `size` with `thole log resize`",
+                       after.node, units_format_size(after.bytes, size));
+    } else if (after.bytes != KEEPS_ALL) {
+        (void)snprintf(text, HEALTH_NOTE_BYTES,
+                       "`retention = %s` of node %u would count, so all nodes would keep less than "
+                       "now. Correct its file, and restart it",
+                       name_retention(after, size), after.node);
+    }
+    return after.bytes != KEEPS_ALL;
+}
+
+bool retention_forces_trim(const struct retention_survey *survey,
+                           raft_set voters,
+                           char text[HEALTH_NOTE_BYTES])
+{
+    char size[UNITS_TEXT_BYTES];
+    char loss[PHRASE_BYTES];
+    const struct limit after = find_lower_limit(survey, voters);
+    if (deleted_bytes(survey, after) == 0) {
         return forces_age(survey, voters, text);
     }
     const char *lost = name_loss(survey, after, loss);

@@ -37,6 +37,12 @@ bool retention_forces_trim(const struct retention_survey *survey,
                            raft_set voters,
                            char text[HEALTH_NOTE_BYTES]);
 
+/* With these voters the cluster would keep less than with the present ones, once its log has grown.
+ */
+bool retention_shrinks(const struct retention_survey *survey,
+                       raft_set voters,
+                       char text[HEALTH_NOTE_BYTES]);
+
 /* There is no retention, and the log of this node, which has reported, can never catch up. */
 bool retention_outgrows_log(const struct retention_survey *survey,
                             uint8_t node,

@@ -106,9 +106,31 @@ static void departure_of_the_last_voter_without_an_age_forces_a_trim(void **stat
     assert_false(retention_forces_trim(&survey, 0x6, text));
 }
 
+static void retention_shrinks_only_below_what_the_voters_keep(void **state)
+{
+    (void)state;
+    struct retention_survey survey = survey_of(LEVEL_RETENTION, 24 * MIB);
+    set_fact(&answers[4], REPORT_log_ring_bytes, 26 * MIB);
+    assert_false(retention_shrinks(&survey, VOTERS | set_of(4), text));
+    set_fact(&answers[4], REPORT_log_ring_bytes, 20 * MIB);
+    assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
+    assert_true(retention_shrinks(&survey, VOTERS | set_of(4), text));
+    set_fact(&answers[3], REPORT_log_ring_bytes, 22 * MIB);
+    assert_true(retention_shrinks(&survey, VOTERS | set_of(4), text));
+    set_fact(&answers[3], REPORT_log_ring_bytes, 20 * MIB);
+    assert_false(retention_shrinks(&survey, VOTERS | set_of(4), text));
+    for (uint32_t level = LEVEL_RETENTION - 1; level <= LEVEL_RETENTION; level++) {
+        survey = survey_of(level, 24 * MIB);
+        set_fact(&answers[4], REPORT_log_retention_bytes, 20 * MIB);
+        assert_int_equal(retention_shrinks(&survey, VOTERS | set_of(4), text),
+                         level < LEVEL_RETENTION);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(retention_shrinks_only_below_what_the_voters_keep),
         cmocka_unit_test(departure_of_the_last_voter_without_an_age_forces_a_trim),
         cmocka_unit_test(difference_is_named_with_what_the_shortest_retention_deletes),
         cmocka_unit_test(small_voter_forces_a_trim_only_with_a_retention_and_records_beyond_it),
