@@ -2,11 +2,15 @@
 #include "engine/tools/admin/check_node.h"
 
 #include "engine/base/clock.h"
+#include "engine/config/group.h"
 #include "engine/config/host_watch.h"
+#include "engine/identity/node_mark.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
+#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/cluster/standing.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/own_node.h"
 
@@ -16,9 +20,30 @@
 
 struct node_check {
     uint8_t node;
+    bool is_own; /* It was given as `auto`. */
     uint64_t wait_ns;
     struct standing standings[GROUPS_MAX]; /* By group. */
 };
+
+/* A copied file can name the node of another installation, with the same id and keys. A node behind
+ * a NAT or on a DPDK port rightly answers at an address that the kernel lacks, so its log decides.
+ */
+static bool runs_elsewhere(const struct cluster_view *cluster, const struct standing *standing)
+{
+    static struct config group; /* Large. */
+    if (!own_node_lacks_address(standing->address)) {
+        return false;
+    }
+    config_group(groups_file(), cluster->group, &group);
+    const struct config_node *self = &group.nodes[answers_slot_of(&group, standing->node)];
+    if (self->listen.port == 0 && !node_mark_exists(NODE_MARK_RUNNING, &group, self)) {
+        return true;
+    }
+    char path[PATH_MAX];
+    struct superblock found;
+    return group.durability == CONFIG_DSYNC && data_log_path(self->data, path, sizeof path) &&
+           local_log_superblock(path, &found) && found.store != standing->own.sender.store;
+}
 
 /* Returns whether another examination may give a better result. All groups are examined each time,
  * so that the verdict is about one process. */
@@ -31,8 +56,13 @@ static bool examine(struct node_check *check, const struct cluster_set *groups, 
     cluster_set_look(groups, plan_status);
     for (uint32_t i = 0; i < groups->count; i++) {
         struct cluster_view *cluster = groups->views[i];
-        standing_find(cluster, check->node, &check->standings[cluster->group]);
-        counts = counts && check->standings[cluster->group].kind == STANDING_COUNTS;
+        struct standing *standing = &check->standings[cluster->group];
+        standing_find(cluster, check->node, standing);
+        if (check->is_own && standing->kind == STANDING_COUNTS &&
+            runs_elsewhere(cluster, standing)) {
+            standing->kind = STANDING_ELSEWHERE;
+        }
+        counts = counts && standing->kind == STANDING_COUNTS;
     }
     return !counts && groups->views[0]->denied.code == 0;
 }
@@ -68,6 +98,7 @@ int check_node_run(const char *path, uint8_t node, uint64_t wait_ns)
 {
     static struct node_check check; /* Large. */
     struct fault fault = {0};
+    check.is_own = node == NODE_AUTO;
     if (groups_load_for_node(path, &fault) != 0 ||
         own_node_resolve(groups_file(), &node, &fault) != 0) {
         return command_fail(&fault);

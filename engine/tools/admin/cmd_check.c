@@ -24,7 +24,9 @@ struct check {
 static const struct option_row check_options[] = {
     OPTION_CONFIG(struct check, flags.path),
     OPTION_GROUP,
-    {"node", "N", "Check only that this node counts in the quorum; `auto` as with `thole start`",
+    {"node", "N",
+     "Check only that this node counts in the quorum; `auto` as with `thole start`, and then it "
+     "must run on this machine",
      OPTION_READ(struct check, node, own_node_read)},
     {"wait", "DURATION", "Wait up to DURATION for the check to pass",
      OPTION_DURATION(struct check, wait_ns, 0, UINT64_MAX)},

@@ -153,6 +153,7 @@ static bool advance(struct group_join *group, struct member_steps *steps)
     case STANDING_NO_QUORUM:
     case STANDING_LAGS:
     case STANDING_NO_COMMITS:
+    case STANDING_ELSEWHERE:
     case STANDING_COUNTS:
         break;
     }

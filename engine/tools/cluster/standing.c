@@ -172,6 +172,13 @@ const char *standing_explain(const struct standing *standing, char text[STANDING
                        standing->node, standing->leader);
         return text;
     }
+    if (standing->kind == STANDING_ELSEWHERE) {
+        (void)snprintf(text, STANDING_TEXT_BYTES,
+                       "node %u answers at %s, but that is not this machine's node. Correct the "
+                       "addresses in the configuration; in Kubernetes, their namespace",
+                       standing->node, nic_address_text(standing->address, part));
+        return text;
+    }
     if (standing->kind == STANDING_LAGS) {
         (void)snprintf(detail, sizeof detail, "it lacks %s",
                        units_format_size(standing->member.missing_bytes, part));

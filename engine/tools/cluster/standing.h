@@ -22,6 +22,7 @@ enum standing_kind {
     STANDING_NO_QUORUM,
     STANDING_LAGS,
     STANDING_NO_COMMITS, /* The leader has entries that it does not commit. */
+    STANDING_ELSEWHERE,  /* Only set by the caller: it counts, but is not this machine's node. */
     STANDING_COUNTS,
 };
 

@@ -1,12 +1,13 @@
 /* own_node.c: see own_node.h. */
 #include "engine/tools/common/own_node.h"
 
+#include <arpa/inet.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/socket.h>
 #include <unistd.h>
-
-#define NODE_AUTO UINT8_MAX
 
 _Static_assert(NODE_AUTO > NODE_ID_MAX, "it is no id");
 
@@ -84,4 +85,17 @@ int own_node_resolve(const struct config *file, uint8_t *node, struct fault *fau
     int result = gethostname(host, sizeof host - 1);
     ASSERT(result == 0); /* Linux allows 64 bytes. */
     return find_node(file, host, node, fault);
+}
+
+bool own_node_lacks_address(struct nic_address address)
+{
+    const struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr = {htonl(address.ipv4)}};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    bool lacks =
+        bind(fd, (const struct sockaddr *)&name, sizeof name) != 0 && errno == EADDRNOTAVAIL;
+    (void)close(fd);
+    return lacks;
 }

@@ -5,6 +5,8 @@
 #include "engine/config/config.h"
 #include "engine/tools/common/option.h"
 
+#define NODE_AUTO UINT8_MAX
+
 /* Reads an id or `auto` into a uint8_t, for own_node_resolve(). */
 option_reader own_node_read;
 
@@ -12,5 +14,8 @@ option_reader own_node_read;
  * without their domains. If there is none, it is the node with the number after the name's last
  * dash. Returns 0 or -errno. */
 MUST_USE int own_node_resolve(const struct config *file, uint8_t *node, struct fault *fault);
+
+/* Whether the kernel says that this is none of its addresses. False after any other error. */
+bool own_node_lacks_address(struct nic_address address);
 
 #endif

@@ -7,28 +7,10 @@
 
 #include "engine/base/clock.h"
 #include "engine/config/host_names.h"
+#include "engine/tools/common/own_node.h"
 #include "net/spec.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #define PAUSE_NS 250000000u /* Between two lookups. */
-
-/* Any other error is left to the port, which explains it. */
-static bool machine_lacks(uint32_t ipv4)
-{
-    const struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(ipv4)}};
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return false;
-    }
-    bool lacks =
-        bind(fd, (const struct sockaddr *)&address, sizeof address) != 0 && errno == EADDRNOTAVAIL;
-    (void)close(fd);
-    return lacks;
-}
 
 /* A node behind a NAT or on a DPDK port may rightly have an address that the kernel lacks. */
 static bool is_name_unusable(const struct node_config *config)
@@ -36,7 +18,7 @@ static bool is_name_unusable(const struct node_config *config)
     const struct config_node *self = config->self;
     bool binds_address = config->spec->kind == NIC_UDP && self->listen.port == 0;
     return self->host[0] != '\0' &&
-           (self->address.port == 0 || (binds_address && machine_lacks(self->address.ipv4)));
+           (self->address.port == 0 || (binds_address && own_node_lacks_address(self->address)));
 }
 
 /* `fault` is that of the last lookup. */

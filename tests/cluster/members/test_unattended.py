@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import harness
-from harness import cluster, pods
+from harness import cluster, network, pods
 from harness.disks.sick import forbidden
 
 RECORDS = [b"one", b"two"]
@@ -216,6 +216,62 @@ class Unattended(pods.Case):
         self.wait_said(4, "waits to join")
         self.assertNotEqual(self.members()[0].get(4, ["none"])[0], "voter")
         self.assertEqual(made.read("--count", 2), RECORDS)
+
+    def test_a_small_log_waits_to_join_a_young_cluster_until_it_is_resized(self):
+        made = self.serving(4, groups=1, size="32MiB", storage="retention = 16MiB\n")
+        self.list_nodes(4, ("32MiB", "8MiB"))
+        self.start(4)
+        self.wait_said(4, "thole log resize")
+        self.assertEqual(self.members()[0][4][0], "learner")
+        made[4].stop()
+        self.list_nodes(4)
+        self.assert_exit(self.run_in(4, "log", "resize", "--node", "4"), 0)
+        self.start(4)
+        self.wait_ready(4)
+
+    def test_a_restore_goes_on_whatever_the_name_server_says(self):
+        made = self.serving()
+        self.assert_exit(self.run_in(1, "backup", "--linearizable", "-o", self.path("set")), 0)
+        self.lose_volumes(1, 2, 3)
+        self.text = self.text.replace(cluster.CLUSTER_ID, "b7").replace(
+            made[3].address.split(":")[1], made[2].address.split(":")[1])
+        self.list_nodes(3)
+        first = self.run_in(1, "restore", self.path("set"), "--node", "1", "--json")
+        more = ["--restore-id", json.loads(first.stdout.splitlines()[0])["restore_id"]]
+        made[3].address = made[2].address  # A stale name has the address of another pod.
+        self.publish()
+        self.assert_exit(self.run_in(2, "restore", self.path("set"), "--node", "2", *more), 0)
+        pathlib.Path(made.folder, "hosts").write_text("", encoding="ascii")
+        self.assert_exit(self.run_in(3, "restore", self.path("set"), "--node", "3", *more), 0)
+        self.start(1, 2, 3)
+        self.wait_ready(1, 2, 3)
+        self.assert_records(3)
+
+
+class Probe(cluster.Light):
+    @harness.part("ci")
+    def test_auto_passes_only_for_the_node_of_this_machine(self):
+        network.need()
+        net = network.Network(["n1", "home"])
+        self.addCleanup(net.close)
+        made, _ = self.healthy(count=1, groups=1, net=net)
+
+        def probe(host, path, node="auto"):
+            named = harness.Place([*net[host].prefix, "unshare", "--uts", "sh", "-c",
+                                   'hostname pod-1 && exec "$@"', "sh"])
+            return harness.thole("check", "--node", node, "-c", path, place=named)
+        self.assert_exit(probe("n1", made.path), 0)
+        self.assert_exit(probe("home", made.path), 1)
+        self.assert_exit(probe("home", made.path, node="1"), 0)
+
+        # Behind a NAT the address is never the machine's, so the log decides.
+        text = pathlib.Path(made.path).read_text("ascii").replace(
+            "data =", "listen = 0.0.0.0:7001\ndata =")
+        pathlib.Path(made.path).write_text(text, "ascii")
+        self.assert_exit(probe("home", made.path), 0)
+        pathlib.Path(self.path("copy.ini")).write_text(text, "ascii")
+        self.assert_exit(harness.thole("format", "--node", "1", "-c", self.path("copy.ini")), 0)
+        self.assert_exit(probe("home", self.path("copy.ini")), 1)
 
 
 class Formatting(pods.Case):
