@@ -372,6 +372,14 @@ static void spread_groups(struct options *options)
     }
 }
 
+static void remove_folder(void)
+{
+    if (is_temporary) {
+        (void)!folder_remove_all(folder);
+    }
+    is_temporary = false;
+}
+
 /* Create the folder of the logs: that of --dir, or a temporary one. */
 static int create_folder(const struct options *options, struct fault *fault)
 {
@@ -382,6 +390,7 @@ static int create_folder(const struct options *options, struct fault *fault)
     } else {
         snprintf(folder, sizeof(folder), FOLDER_NAME);
         created = is_temporary = mkdtemp(folder) != NULL;
+        (void)atexit(remove_folder); /* DPDK may end the process at its start. */
     }
     if (!created) {
         return fault_set(
@@ -468,13 +477,6 @@ static void close_group(struct run *run)
     cluster_local_close(&local->cluster);
 }
 
-static void stop(void)
-{
-    if (is_temporary) {
-        (void)!folder_remove_all(folder);
-    }
-}
-
 const struct system system_local = {
     .state_bytes = sizeof(struct local),
     .start = start,
@@ -485,5 +487,5 @@ const struct system system_local = {
     .write_pages = write_pages,
     .describe = describe,
     .close = close_group,
-    .stop = stop,
+    .stop = remove_folder,
 };

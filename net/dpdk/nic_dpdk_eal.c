@@ -33,6 +33,9 @@ enum eal_state { EAL_NEVER, EAL_RUNNING, EAL_FAILED, EAL_STOPPED };
 static struct {
     enum eal_state state;
     bool keeps_running;
+    bool has_arguments; /* Of the user. */
+    const struct output
+        *starting; /* During rte_eal_init(), unless the process is an application. */
     FILE *log;
     bool shows_log;        /* On stderr. */
     char line[LINE_BYTES]; /* The line that EAL is writing. */
@@ -141,13 +144,12 @@ static void output_restore(const struct output *output)
     if (output->file < 0) {
         return;
     }
-    char text[OUTPUT_BYTES];
-    ssize_t bytes = pread(output->file, text, sizeof(text), 0);
-    if (bytes > 0) {
+    char text[OUTPUT_BYTES] = "";
+    if (pread(output->file, text, sizeof(text) - 1, 0) > 0) {
         /* If EAL has printed something, such as an option that it does not know, the first line
          * names the cause. */
-        char *line_end = memchr(text, '\n', (size_t)bytes);
-        message_read(text, line_end == NULL ? (size_t)bytes : (size_t)(line_end - text), true);
+        const char *line = text + strspn(text, "\n");
+        message_read(line, strcspn(line, "\n"), true);
         message_read("\n", 1, true);
     }
     (void)close(output->file);
@@ -223,8 +225,9 @@ static int arguments_choose(const struct eal_needs *needs,
     (void)snprintf(text[0], LINE_BYTES, "%llu", (unsigned long long)(bytes >> 20) + 1);
     /* With one lcore EAL starts no worker threads. The threads that poll are not EAL's. */
     (void)snprintf(text[1], LINE_BYTES, "0@%d", cpu);
-    (void)snprintf(text[2], LINE_BYTES, "%s%s", is_pci ? needs->pci : "",
-                   is_pci ? needs->pci_arguments : "");
+    /* Of an argument that is repeated, the driver uses the last value. */
+    (void)snprintf(text[2], LINE_BYTES, "%s%s%s", is_pci ? needs->pci : "",
+                   is_pci ? needs->pci_defaults : "", is_pci ? needs->pci_arguments : "");
     const struct {
         bool is_wanted;
         const char *option;
@@ -254,11 +257,34 @@ static int arguments_choose(const struct eal_needs *needs,
     return count;
 }
 
+/* EAL calls exit() after it has printed a help, and from DPDK 25.11 on also for an argument that it
+ * cannot parse. Its words are then still hidden, and its exit code is 0 or 234. glibc lets a
+ * handler call exit() again: the other handlers run, and the new code counts. */
+static void explain_exit(void)
+{
+    if (eal.starting == NULL) {
+        return;
+    }
+    output_restore(eal.starting);
+    eal.state = EAL_FAILED;
+    eal.starting = NULL;
+    (void)fprintf(stderr, "thole: DPDK has ended the process at its start. %s. DPDK said: %s\n",
+                  eal.has_arguments ? "Check the arguments after `--` in its list of EAL parameters"
+                                    : "`-- --log-level=debug` shows more",
+                  eal_errors());
+    exit(eal.has_arguments ? FAULT_USAGE : FAULT_ENVIRONMENT);
+}
+
 static int init_redirected(int argc, char **argv)
 {
     struct output output;
+    if (atexit(explain_exit) != 0) {
+        return -ENOMEM;
+    }
     output_redirect(&output);
+    eal.starting = &output;
     int result = rte_eal_init(argc, argv) < 0 ? -rte_errno : 0;
+    eal.starting = NULL;
     output_restore(&output);
     return result;
 }
@@ -365,6 +391,7 @@ static int eal_first_start(const struct eal_needs *needs,
                   "\"EAL parameters\"");
         return -EINVAL;
     }
+    eal.has_arguments = arguments->count > 0;
     eal.shows_log = has_option(arguments, "--log-level");
     cookie_io_functions_t functions = {.write = log_write};
     eal.log = fopencookie(NULL, "w", functions);

@@ -26,6 +26,7 @@ struct eal_needs {
     bool huge_pages;
     const char *pci; /* The NIC to use, which needs huge pages. NULL: EAL scans no PCI bus. */
     const char *pci_arguments; /* For its driver, each behind a comma. */
+    const char *pci_defaults;  /* The same, for what those do not name. */
     bool has_numa_node;        /* The memory should lie on `numa_node`. */
     int numa_node;
     /* The process is an application, whose other threads may be printing. Its stdout, its stderr

@@ -17,6 +17,7 @@
 #include <linux/mempolicy.h>
 #include <net/if.h>
 #include <rte_malloc.h>
+#include <rte_version.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -153,6 +154,25 @@ static struct mac mac_choose(const struct nic_queue *queue)
     return mac_is_unicast(&mac) ? mac : mac_from_ipv4(queue->nic.self.ipv4);
 }
 
+/* From DPDK 26.03 on the tap driver drops packets to addresses that it does not know. Earlier
+ * versions have no such filter, and do not support the call. */
+static int mac_admit(const struct nic_queue *queue, const struct mac *mac, struct fault *fault)
+{
+    if (strcmp(queue->facts.driver, "net_tap") != 0) {
+        return 0;
+    }
+    struct rte_ether_addr address;
+    memcpy(address.addr_bytes, mac->bytes, MAC_BYTES);
+    int result = rte_eth_dev_mac_addr_add(queue->device_id, &address, 0);
+    if (result == 0 || result == -ENOTSUP) {
+        return 0;
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "DPDK's tap driver refuses the port's MAC address (%s). DPDK said: %s",
+              strerror(-result), eal_errors());
+    return result;
+}
+
 /* Where the kernel has put the first buffer; NO_NUMA_NODE: it does not say. */
 static int numa_node_of(const struct rte_mempool *pool)
 {
@@ -180,6 +200,10 @@ static void queue_describe(struct nic_queue *queue, const struct port_plan *plan
 static int queue_init(struct nic_queue *queue, const struct port_plan *plan, struct fault *fault)
 {
     struct headers_end self = {.mac = mac_choose(queue), .address = queue->nic.self};
+    int result = mac_admit(queue, &self.mac, fault);
+    if (result != 0) {
+        return result;
+    }
     endpoint_init(&queue->endpoint, &self, plan->config->fresh_ns, &queue->nic.counters);
     queue->endpoint.accept = plan->queues[queue->number].accept;
     queue->endpoint.gateway = (struct endpoint_gateway){
@@ -202,7 +226,7 @@ static int queue_init(struct nic_queue *queue, const struct port_plan *plan, str
     if (inbox == NULL) {
         return memory_fault(fault);
     }
-    int result = hand_over_open(queue, inbox, packet_bytes_max(plan));
+    result = hand_over_open(queue, inbox, packet_bytes_max(plan));
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot create the descriptors that wake a queue: %s. See `ulimit -n`",
@@ -400,6 +424,7 @@ static struct eal_needs eal_needs_of(const struct port_plan *plan)
         .is_guest = config->is_for_clients && config->eal_argc == 0,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
         .pci_arguments = config->spec->arguments,
+        .pci_defaults = pci_nic_defaults("", config->spec, RTE_VER_YEAR * 100 + RTE_VER_MONTH),
         .has_numa_node = plan->numa_node != NO_NUMA_NODE,
         .numa_node = plan->numa_node,
     };

@@ -104,9 +104,9 @@ static bool link_is_up(const struct watch_target *target)
 static void errors_find(struct queue_watch *queue)
 {
     static const char *const names[QUEUE_ERRORS_MAX][2] = {
-        {"rx", "bad_desc_num"},
-        {"rx", "bad_req_id"},
-        {"tx", "bad_req_id"},
+        {"rx", "bad_desc_num"},    {"rx", "bad_req_id"},
+        {"rx", "bad_desc"}, /* This and the next exist from DPDK 24.11 on. */
+        {"rx", "unknown_error"},   {"tx", "bad_req_id"},
         {"tx", "prepare_ctx_err"},
     };
     queue->error_id_count = 0;

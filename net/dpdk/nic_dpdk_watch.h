@@ -15,7 +15,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-#define QUEUE_ERRORS_MAX 4u
+#define QUEUE_ERRORS_MAX 6u
 
 /* What the thread shares with the poll loop of one queue. */
 struct queue_watch {

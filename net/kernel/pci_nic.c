@@ -147,6 +147,27 @@ int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *f
     return -ENODEV;
 }
 
+/* Whether DPDK's iavf drives this NIC: see pci_id_iavf_map in its source. */
+static bool is_iavf(const char *root, const char *bdf)
+{
+    static const char *const devices[] = {"0x154c", "0x1571", "0x1889", "0x374d", "0x37cd", NULL};
+    char vendor[16];
+    char device[16];
+    return file_read_line(vendor, sizeof vendor, PCI_PATH "/vendor", root, bdf) &&
+           file_read_line(device, sizeof device, PCI_PATH "/device", root, bdf) &&
+           strcmp(vendor, "0x8086") == 0 && is_one_of(device, devices);
+}
+
+/* From DPDK 26.07 on iavf resets itself by default, and keeps the event to itself. The port would
+ * then miss that its flow rules are gone, and that its MAC address may have changed. DPDK 22.11
+ * refuses the argument. */
+const char *pci_nic_defaults(const char *root, const struct nic_spec *spec, uint32_t dpdk_version)
+{
+    bool resets_itself =
+        spec->kind == NIC_PCI && dpdk_version >= 2607 && is_iavf(root, spec->device);
+    return resets_itself ? ",auto_reset=0" : "";
+}
+
 int pci_nic_numa_node(const char *root, const struct nic_spec *spec)
 {
     struct interface interface = {0};

@@ -257,10 +257,11 @@ class Usage(CommandCase):
         self.assert_says(process, "nowhere.ini")
 
     def test_a_wrong_eal_argument_exits_2_without_eals_own_words(self):
-        process = thole("demo", *QUICK, "--", "--no-such-eal-flag", cwd=self.folder)
-        self.assert_exit(process, 2)
-        self.assert_says(process, "thole:")
-        self.assertEqual(os.listdir(self.folder), [])
+        for argument in "--no-such-eal-flag", "--he":  # For the second, every EAL calls exit().
+            process = thole("demo", *QUICK, "--", argument, cwd=self.folder)
+            self.assert_exit(process, 2)
+            self.assert_says(process, "thole:")
+            self.assertEqual(os.listdir(self.folder), [])
 
 
 class Version(CommandCase):

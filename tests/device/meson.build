@@ -79,7 +79,7 @@ nic_port = executable(
   'test_nic_port.c', 'nic_cases.c', 'nic_entries.c', 'nic_queues.c', 'nic_rig.c', 'nic_segment.c',
   'segment.c', '../../bench/ports/veth.c',
   include_directories: root, dependencies: [net, engine, dpdk, threads, base, cmocka], override_options: gnu11,
-  link_args: '-Wl,--wrap=rte_eth_stats_get',
+  link_args: '-Wl,--wrap=rte_eth_stats_get,--wrap=rte_eth_dev_mac_addr_add',
 )
 foreach driver : ['af_packet', 'af_xdp', 'tap', 'vhost']
   test(

@@ -295,6 +295,8 @@ static void bad_descriptor_in_the_last_queue_of_ena_fails_the_port(void **state)
     assert_int_equal(ena_failure_after("rx_q31_l4_csum_bad"), NIC_PORT_WORKS);
     assert_int_equal(ena_failure_after("rx_q31_bad_desc_num"), NIC_PORT_RESET);
     assert_int_equal(ena_failure_after("rx_q31_bad_req_id"), NIC_PORT_RESET);
+    assert_int_equal(ena_failure_after("rx_q31_bad_desc"), NIC_PORT_RESET);
+    assert_int_equal(ena_failure_after("rx_q31_unknown_error"), NIC_PORT_RESET);
     assert_int_equal(ena_failure_after("tx_q31_bad_req_id"), NIC_PORT_RESET);
     assert_int_equal(ena_failure_after("tx_q31_prepare_ctx_err"), NIC_PORT_RESET);
 }

@@ -127,13 +127,15 @@ static void arguments_reach_eal(void **state)
     assert_int_equal(outcome.code, 0);
 }
 
-/* The output is one line of this program, with the cause and a remedy. It may quote EAL. */
+/* The output is one line of this program, with the cause and a remedy. It may quote EAL. If EAL has
+ * ended the process, the open has not returned a fault. */
 static void fault_check(const struct outcome *outcome, int code, const char *remedy)
 {
     print_message("%s\n", outcome->output);
     assert_int_equal(outcome->code, code);
-    assert_memory_equal(outcome->output, "FAULT ", 6);
-    assert_null(strchr(outcome->output, '\n'));
+    bool has_returned = strncmp(outcome->output, "FAULT ", 6) == 0;
+    assert_true(has_returned || strncmp(outcome->output, "thole: ", 7) == 0);
+    assert_int_equal(strcspn(outcome->output, "\n"), strlen(outcome->output) - !has_returned);
     assert_non_null(strstr(outcome->output, remedy));
 }
 
@@ -155,6 +157,15 @@ static void help_option_is_a_usage_error(void **state)
     fault_check(&outcome, FAULT_USAGE, "EAL");
 }
 
+/* Old versions take this for --help, and new ones do not know it. All call exit(). */
+static void argument_for_which_eal_ends_the_process_is_a_usage_error(void **state)
+{
+    (void)state;
+    struct outcome outcome;
+    run(&(struct child){.argc = 1, .argv = {"--he"}}, &outcome);
+    fault_check(&outcome, FAULT_USAGE, "after `--`");
+}
+
 static void lack_of_memory_is_an_environment_error_with_the_amount(void **state)
 {
     (void)state;
@@ -174,6 +185,7 @@ int main(void)
         cmocka_unit_test(arguments_reach_eal),
         cmocka_unit_test(invalid_argument_is_a_usage_error_that_quotes_eal),
         cmocka_unit_test(help_option_is_a_usage_error),
+        cmocka_unit_test(argument_for_which_eal_ends_the_process_is_a_usage_error),
         cmocka_unit_test(lack_of_memory_is_an_environment_error_with_the_amount),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,6 +14,7 @@
 #include "tests/support/cmocka.h"
 
 #include <rte_ethdev.h>
+#include <rte_version.h>
 #include <rte_mbuf.h>
 #include <stdio.h>
 #include <string.h>
@@ -281,6 +282,38 @@ static void port_whose_card_asks_for_a_reset_fails(void **state)
     rig_close(&cases);
 }
 
+/* ---- The filter of tap ---- */
+
+typedef int mac_adder(uint16_t port, struct rte_ether_addr *address, uint32_t pool);
+mac_adder driver_mac_add __asm__("__real_rte_eth_dev_mac_addr_add");
+mac_adder noted_mac_add __asm__("__wrap_rte_eth_dev_mac_addr_add");
+
+static struct rte_ether_addr added_mac;
+static int mac_refusal; /* 0: the driver answers. */
+
+int noted_mac_add(uint16_t port, struct rte_ether_addr *address, uint32_t pool)
+{
+    added_mac = *address;
+    return mac_refusal != 0 ? mac_refusal : driver_mac_add(port, address, pool);
+}
+
+/* From DPDK 26.03 on the tap driver drops packets to other addresses. */
+static void only_tap_is_given_the_mac_of_its_port(void **state)
+{
+    (void)state;
+    struct fault fault = {0};
+    struct nic *nic = NULL;
+    mac_refusal = -ENOSPC;
+    int result = rig_port_try_open(&nic, 1, "", &rig_plain, &fault);
+    assert_int_equal(result, rig_is_tap() ? -ENOSPC : 0);
+    mac_refusal = 0;
+    if (rig_is_tap()) {
+        nic = rig_port_open(0, "", &rig_plain);
+        assert_memory_equal(added_mac.addr_bytes, nic_dpdk_port_facts(nic).mac, sizeof added_mac);
+    }
+    nic_close(nic);
+}
+
 /* ---- Large frames ---- */
 
 /* Set the MTU of both ends of every pair, and with them that of the bridge. */
@@ -378,6 +411,7 @@ int main(int argc, char **argv)
         {cmocka_unit_test(polling_thread_asks_the_driver_for_nothing), "tap vhost"},
         {cmocka_unit_test(port_that_sends_nothing_fails), ""},
         {cmocka_unit_test(port_whose_card_asks_for_a_reset_fails), ""},
+        {cmocka_unit_test(only_tap_is_given_the_mac_of_its_port), "tap"},
         {cmocka_unit_test(mixed_burst_reaches_each_destination), "tap vhost"},
         {cmocka_unit_test(port_recovers_from_an_overflow), ""},
         {cmocka_unit_test(two_threads_send_to_each_other), "tap"},
@@ -400,7 +434,9 @@ int main(int argc, char **argv)
         {cmocka_unit_test(queues_case_sleeping_owner_wakes_for_a_frame), ""},
         {cmocka_unit_test(queues_case_full_inbox_drops_only_its_own_frames), "tap"},
         {cmocka_unit_test(queues_case_closed_queue_holds_back_no_other), "tap"},
-        {cmocka_unit_test(queues_case_too_few_queues_are_refused_with_a_remedy), "tap vhost"},
+        /* Later versions of tap have as many queues as a port can ask for. */
+        {cmocka_unit_test(queues_case_too_few_queues_are_refused_with_a_remedy),
+         RTE_VERSION < RTE_VERSION_NUM(24, 11, 0, 0) ? "tap vhost" : "vhost"},
         {cmocka_unit_test(mute_queue_fails_although_another_one_sends), "tap"},
     };
     int failed = 0;

@@ -87,6 +87,19 @@ static void ena_card_is_not_sent_to_a_driver_without_its_interrupts(void **state
     assert_non_null(strstr(fault.remedy, "noiommu"));
 }
 
+static void iavf_is_told_to_report_its_resets_where_it_would_not(void **state)
+{
+    (void)state;
+    const struct nic_spec spec = spec_of("pci:" BDF);
+    assert_string_equal(pci_nic_defaults(root_folder, &spec, 2607), "");
+    root_folder_put(CARD "/vendor", "0x8086\n");
+    root_folder_put(CARD "/device", "0x1889\n");
+    assert_string_equal(pci_nic_defaults(root_folder, &spec, 2607), ",auto_reset=0");
+    assert_string_equal(pci_nic_defaults(root_folder, &spec, 2211), "");
+    root_folder_put(CARD "/device", "0x1592\n"); /* ice */
+    assert_string_equal(pci_nic_defaults(root_folder, &spec, 2607), "");
+}
+
 static void numa_node_is_that_of_the_card(void **state)
 {
     (void)state;
@@ -178,6 +191,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(mana_card_is_selected_by_its_mac_address, root_folder_make,
                                         root_folder_remove),
         cmocka_unit_test_setup_teardown(ena_card_is_not_sent_to_a_driver_without_its_interrupts,
+                                        root_folder_make, root_folder_remove),
+        cmocka_unit_test_setup_teardown(iavf_is_told_to_report_its_resets_where_it_would_not,
                                         root_folder_make, root_folder_remove),
         cmocka_unit_test_setup_teardown(numa_node_is_that_of_the_card, root_folder_make,
                                         root_folder_remove),
