@@ -21,18 +21,6 @@
 #define CAP_IPC_LOCK         14u         /* linux/capability.h */
 #define FIRST_USER_NAMESPACE 0xeffffffdu /* Its inode number: PROC_USER_INIT_INO in the kernel. */
 
-static bool has_word(const char *text, const char *word)
-{
-    size_t bytes = strlen(word);
-    for (const char *at = strstr(text, word); at != NULL; at = strstr(at + bytes, word)) {
-        bool begins = at == text || at[-1] == ' ';
-        if (begins && (at[bytes] == ' ' || at[bytes] == '\0')) {
-            return true;
-        }
-    }
-    return false;
-}
-
 uint64_t host_capabilities(void)
 {
     char bits[HOST_TEXT_BYTES];
@@ -63,18 +51,12 @@ static void read_memory(struct host *host)
 
 void host_read(struct host *host)
 {
-    static char flags[FILE_LINE_BYTES];
     *host = (struct host){.cpu_count = host_online_cpus()};
-    file_read_value("model name", host->cpu, sizeof(host->cpu), "/proc/cpuinfo");
-    file_read_value("flags", flags, sizeof(flags), "/proc/cpuinfo");
-    host->is_guest = has_word(flags, "hypervisor");
-    host->has_constant_tsc = has_word(flags, "constant_tsc");
-    host->has_nonstop_tsc = has_word(flags, "nonstop_tsc");
+    host_read_model(host, "");
     struct utsname names;
     if (uname(&names) == 0) {
         (void)snprintf(host->kernel, sizeof(host->kernel), "%s", names.release);
     }
-    file_read_line(host->vendor, HOST_TEXT_BYTES, "/sys/class/dmi/id/sys_vendor");
     file_read_line(host->clock, HOST_TEXT_BYTES, SYS_CLOCK "/current_clocksource");
     file_read_line(host->clocks, HOST_TEXT_BYTES, SYS_CLOCK "/available_clocksource");
     file_read_line(host->isolated, HOST_LIST_BYTES, SYS_CPU "/isolated");

@@ -22,6 +22,7 @@ struct host {
     char cpu[HOST_TEXT_BYTES]; /* The model. */
     uint32_t cpu_count;        /* Online. */
     char kernel[HOST_TEXT_BYTES];
+    bool is_arm; /* Then it has no TSC, and a guest shows only in what its firmware says. */
     bool is_guest;
     char vendor[HOST_TEXT_BYTES]; /* Of the machine, such as QEMU for a guest. */
     bool has_constant_tsc;
@@ -42,6 +43,11 @@ struct host_cpu {
 };
 
 void host_read(struct host *host);
+
+/* The part of host_read() that finds the CPU's model, its TSC, the vendor and a hypervisor. `root`
+ * is put before every path: "" for this machine, a folder in tests. */
+void host_read_model(struct host *host, const char *root);
+
 void host_cpu_read(struct host_cpu *found, int cpu);
 
 /* The effective capabilities of this process, as bits. */

@@ -251,29 +251,43 @@ static void judge_core(const struct doctor_facts *facts, struct doctor_rows *row
 static void judge_clock(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct host *host = &facts->host;
-    bool sound = host->has_constant_tsc && host->has_nonstop_tsc;
-    doctor_add(rows, "TSC", sound ? DOCTOR_OK : DOCTOR_WARNING, "constant_tsc and nonstop_tsc",
-               "%s, %s", host->has_constant_tsc ? "constant" : "not constant",
-               host->has_nonstop_tsc ? "never stops" : "may stop");
-    bool is_tsc = strcmp(host->clock, "tsc") == 0;
+    if (!host->is_arm) { /* Arm's counter always has a constant rate, and never stops. */
+        bool sound = host->has_constant_tsc && host->has_nonstop_tsc;
+        doctor_add(rows, "TSC", sound ? DOCTOR_OK : DOCTOR_WARNING, "constant_tsc and nonstop_tsc",
+                   "%s, %s", host->has_constant_tsc ? "constant" : "not constant",
+                   host->has_nonstop_tsc ? "never stops" : "may stop");
+    }
+    const char *best = host->is_arm ? "arch_sys_counter" : "tsc";
+    bool is_best = strcmp(host->clock, best) == 0;
     /* These are read from a shared page, also without a system call, but slightly slower. */
     bool is_page = strcmp(host->clock, "kvm-clock") == 0 ||
                    strncmp(host->clock, "hyperv_clocksource", 18) == 0;
     enum doctor_severity slow = is_page ? DOCTOR_NOTE : DOCTOR_WARNING;
     struct doctor_row *row = doctor_add(
-        rows, "clock", is_tsc ? DOCTOR_OK : slow, "tsc: read in 20 ns, without a system call",
+        rows, "clock", is_best ? DOCTOR_OK : slow,
+        host->is_arm ? "arch_sys_counter: read without a system call"
+                     : "tsc: read in 20 ns, without a system call",
         "%s (available: %s)", host->clock[0] == '\0' ? "unknown" : host->clock, host->clocks);
-    if (!is_tsc && strstr(host->clocks, "tsc") != NULL) {
-        doctor_remedy(row, "echo tsc | sudo tee "
-                           "/sys/devices/system/clocksource/clocksource0/current_clocksource");
+    if (!is_best && strstr(host->clocks, best) != NULL) {
+        doctor_remedy(row,
+                      "echo %s | sudo tee "
+                      "/sys/devices/system/clocksource/clocksource0/current_clocksource",
+                      best);
     }
-    doctor_add(rows, "virtualisation", host->is_guest ? DOCTOR_NOTE : DOCTOR_OK,
-               "none, for measurements of the hardware",
-               host->is_guest ? "a guest%s%s: the host takes its CPUs away at times, and does not "
-                                "notice when it yields"
-                              : "none%s%s",
-               host->is_guest && host->vendor[0] != '\0' ? " of " : "",
-               host->is_guest ? host->vendor : "");
+}
+
+static void judge_virtualisation(const struct host *host, struct doctor_rows *rows)
+{
+    const char *required = "none, for measurements of the hardware";
+    if (host->is_guest) {
+        doctor_add(rows, "virtualisation", DOCTOR_NOTE, required,
+                   "a guest%s%s: the host takes its CPUs away at times, and does not notice when "
+                   "it yields",
+                   host->vendor[0] != '\0' ? " of " : "", host->vendor);
+    } else {
+        doctor_add(rows, "virtualisation", DOCTOR_OK, required, "%s",
+                   host->is_arm ? "none that the firmware names" : "none");
+    }
 }
 
 /* ---- Memory and kernel ---- */
@@ -368,6 +382,7 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
     judge_poller_cpu(facts, rows);
     judge_core(facts, rows);
     judge_clock(facts, rows);
+    judge_virtualisation(&facts->host, rows);
     judge_memory_limit(facts, rows);
     judge_memory(facts, rows);
     judge_kernel(facts, rows);
