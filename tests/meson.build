@@ -74,7 +74,9 @@ sim = executable(
   'sim/clients/stray.c', 'sim/clients/unknown_sender.c',
   'sim/commands/commands.c', 'sim/commands/examinations.c', 'sim/commands/requests.c',
   'sim/library/appends.c', 'sim/library/library.c', 'sim/library/polls.c', 'sim/library/process.c',
-  'sim/library/queries.c', 'sim/library/readers.c',
+  'sim/library/queries.c', 'sim/library/readers.c', 'sim/library/early.c', 'sim/library/locks.c',
+  'sim/library/mistakes.c', 'sim/library/old_reads.c', 'sim/library/opening.c', 'sim/library/positions.c',
+  'sim/library/repeats.c', 'sim/library/waits.c',
   'sim/latency/application.c', 'sim/latency/events.c', 'sim/latency/measure.c', 'sim/latency/of_clients.c',
   'sim/latency/of_crowds.c', 'sim/latency/of_nodes.c', 'sim/latency/of_pipeline.c', 'sim/latency/layers.c',
   'sim/latency/ideal.c', 'sim/latency/network.c', 'sim/latency/of_paths.c', 'sim/latency/of_worlds.c',
@@ -95,6 +97,8 @@ sim = executable(
   link_args: [
     '-Wl,--wrap=clock_gettime,--wrap=mem_open,--wrap=mem_open_untouched,--wrap=mem_close,--wrap=stall_age_ns',
     '-Wl,--wrap=port_backlog_put',
+    '-Wl,--wrap=mem_wipe_on_fork,--wrap=getenv,--wrap=getrandom,--wrap=nic_socket_open,--wrap=nic_socket_renew',
+    '-Wl,--wrap=node_mark_exists,--wrap=ppoll,--wrap=__ppoll_chk,--wrap=pthread_sigmask,--wrap=preemptions_count',
   ],
   dependencies: [isal, models, cc.find_library('m')],
 )

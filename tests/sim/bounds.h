@@ -11,6 +11,7 @@
 /* Each scripted client has a program. One more program uses the public library. */
 #define SIM_LIBRARY_PROGRAM SIM_CLIENTS_MAX
 #define SIM_PROGRAMS_MAX    (SIM_CLIENTS_MAX + 1u)
+#define SIM_LIBRARY_PAYLOAD ((SIM_CLIENTS_MAX + SIM_LIBRARY_PROGRAM + 1ull) << SIM_NUMBER_SHIFT)
 /* Endpoints: the nodes, then the scripted clients, the programs, and the unknown sender. */
 #define SIM_FIRST_PROGRAM      (SIM_NODES_MAX + SIM_CLIENTS_MAX)
 #define SIM_LIBRARY_ENDPOINT   (SIM_FIRST_PROGRAM + SIM_LIBRARY_PROGRAM)

@@ -39,7 +39,11 @@ static const char *const rare_states[] = {
     "groups_refused", "joint_inherited", "old_machines", "programs_misled", "regained",
     "short_recoveries_with_bad_pages", "strays_superseded", "test_bed_clients", "test_beds",
     "verdicts_unhealthy", "library_slow_crowds", "library_seldom_by_key", "terms_used_twice",
-    "largest_batches", "pipelines_deep", "pipelines_full", "writers_moved", NULL,
+    "largest_batches", "pipelines_deep", "pipelines_full", "writers_moved",
+    "library_flushes_failed", "library_early_failures", "library_requests_withheld",
+    "library_repeats_differed", "library_repeats_trimmed", "library_locks", "library_locks_lost",
+    "library_locks_refused", "library_unlocks", "library_trims_refused",
+    "library_sessions_inherited", "library_denied", NULL,
 };
 /* clang-format on */
 

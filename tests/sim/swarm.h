@@ -60,6 +60,20 @@ struct sim_hardware {
     uint64_t checkpoint_bytes_per_s; /* At which a node works on a checkpoint. */
 };
 
+/* How often the program on the library does its rarer things. */
+struct sim_library_mix {
+    bool is_prompt;       /* It polls whenever thole.h asks for it. Otherwise it draws its pace. */
+    uint32_t lock_ppm;    /* Of its starts: it uses the lock, if it is prompt. */
+    uint32_t check_ppm;   /* Of its starts: it has THOLE_REPEATS_CHECK. */
+    uint32_t wait_ppm;    /* Of its turns: it makes a call that sleeps, ... */
+    uint32_t fork_ppm;    /* ... continues as its child, ... */
+    uint32_t repeat_ppm;  /* ... reopens its session to repeat records, ... */
+    uint32_t mistake_ppm; /* ... makes wrong calls, ... */
+    uint32_t refusal_ppm; /* ... or lacks a key for a while. */
+    uint32_t loss_ppm;    /* Of its polls after an early outcome: it loses the confirmation. */
+    uint32_t trim_ppm;    /* Of its requests. */
+};
+
 /* The parameters of one seed. Probabilities are in parts per million. */
 struct sim_swarm {
     uint32_t node_count;
@@ -154,7 +168,8 @@ struct sim_swarm {
     uint32_t seek_ppm;  /* A fetch first looks for the offset of a time. */
     uint32_t lock_ppm;  /* A program appends only while it holds the lock. */
     bool has_keys;      /* keys.c seals all frames. */
-    bool has_strays;    /* mistakes.c starts stray nodes. */
+    struct sim_library_mix library;
+    bool has_strays; /* mistakes.c starts stray nodes. */
 
     /* The run measures latency. Its logs exceed the tables of check.c and ledger.c, so only the
      * replicas' own invariants and the applications of latency/ check it. */

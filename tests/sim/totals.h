@@ -67,6 +67,13 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(library_reopened) X(library_killed) X(library_read) X(library_reads_ended)                   \
     X(library_reads_closed) X(library_reads_timed_out) X(library_answers) X(library_cancelled)     \
     X(library_slow_crowds) X(library_seldom_by_key)                                                \
+    X(library_sleeps) X(library_wakes) X(library_flushes) X(library_flushes_failed)                \
+    X(library_early_failures) X(library_requests_withheld) X(library_repeats_equal)                \
+    X(library_repeats_differed) X(library_repeats_trimmed) X(library_locks) X(library_locks_lost)  \
+    X(library_locks_refused) X(library_unlocks) X(library_rewinds) X(library_forgettings)          \
+    X(library_trims) X(library_trims_refused) X(library_forks) X(library_abandoned)                \
+    X(library_sessions_inherited) X(library_old_records) X(library_cursor_records)                 \
+    X(library_mistakes) X(library_denied)                                                          \
     X(examinations) X(examinations_cancelled) X(leaders_named) X(verdicts_healthy)                 \
     X(verdicts_unhealthy) X(verdicts_repeated) X(groups_confirmed) X(groups_refused)               \
     X(asks_cancelled) X(asks_timed_out) X(asked_reports) X(asked_histograms) X(asked_sessions)     \

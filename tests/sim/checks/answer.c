@@ -261,7 +261,10 @@ static void opened_check(struct sim *sim,
     const struct sim_stream *stream = ledger_session(sim, reply->session);
     const struct sim_register *registered =
         stream == NULL ? NULL : ledger_register(sim, stream, reply->epoch);
-    if (registered == NULL || registered->owner != incarnation->owner ||
+    /* A child of fork() first asks whether a relative owns the session. */
+    if (registered == NULL ||
+        (registered->owner != incarnation->owner &&
+         !ledger_is_relative(sim, incarnation, registered->owner)) ||
         !ledger_name_is(stream, incarnation->name, incarnation->name_bytes)) {
         sim_violation(sim,
                       "a client gets session %" PRIu64 " in epoch %u; the log says "

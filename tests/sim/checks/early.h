@@ -24,6 +24,8 @@ const char *early_outcomes_note(struct sim_writing *writing,
                                 uint64_t offset);
 /* The oldest one that awaits its confirmation, or NULL. */
 const struct sim_replicated *early_outcomes_oldest(const struct sim_writing *writing);
+/* Whether the record is committed at the offset of its outcome. */
+bool early_outcome_is_in_place(const struct sim *sim, const struct sim_replicated *record);
 void early_outcomes_check(struct sim *sim, struct sim_program *program);
 /* A writer that has just stopped must show whether an early outcome has failed. */
 void early_outcomes_check_stop(struct sim *sim, const struct sim_program *program);

@@ -161,6 +161,13 @@ const struct sim_incarnation *ledger_incarnation(const struct sim *sim, uint64_t
     return NULL;
 }
 
+bool ledger_is_relative(const struct sim *sim, const struct sim_incarnation *client, uint64_t id)
+{
+    const struct sim_incarnation *other = ledger_incarnation(sim, id);
+    return client->first_relative != 0 && other != NULL && other < client &&
+           other->first_relative == client->first_relative;
+}
+
 void ledger_open(struct sim *sim, uint32_t number, uint32_t epoch)
 {
     sim->ledger.incarnations[number].open_epochs |=

@@ -87,8 +87,9 @@ struct sim_incarnation {
     uint64_t open_epochs; /* Bit n: it requested its session with epoch n (63: or a later one). */
     uint64_t end_token;   /* Of its last END. */
     uint32_t endpoint;
-    bool requests_end; /* Of a session with its name. */
-    bool contends;     /* For the lock, which chooses ids and owners itself. */
+    uint32_t first_relative; /* The first incarnation of a program that may fork; 0: none. */
+    bool requests_end;       /* Of a session with its name. */
+    bool contends;           /* For the lock, which chooses ids and owners itself. */
     uint8_t name_bytes;
     uint8_t name[SESSION_NAME_MAX];
 };

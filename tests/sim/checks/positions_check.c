@@ -87,5 +87,6 @@ void positions_check_entry(struct sim *sim, const uint8_t *entry)
                       entry_header_of(entry)->index);
     }
     *positions = next;
+    library_note_positions(sim);
     covers->positions_stored++;
 }

@@ -10,6 +10,8 @@
 #define SIM_PENDING_MAX    4096u /* Records of one writer without an outcome. */
 #define SIM_REMEMBERED_MAX 16u   /* Frames of one incarnation that stray.c may repeat. */
 
+#define SIM_LOCK_NAME "sim"
+
 /* The records that a program appends at once. */
 struct sim_call {
     const struct client_record *records;
@@ -66,6 +68,11 @@ struct sim_writing {
     uint32_t name_bytes;
     char name[SESSION_NAME_MAX + 1];
     struct sim_accepted records[SIM_PENDING_MAX];
+    bool checks_repeats;
+    bool is_copied; /* By fork(), just now. So it has stopped, but may have begun anew. */
+    /* The session that its parent had, until it has opened that itself; 0: none. */
+    uint64_t inherited_session;
+    uint32_t inherited_epoch;
     bool may_be_early;
     uint32_t failed_incarnation; /* The last one in which an early outcome has failed. */
     uint64_t replicated;         /* These three follow struct writer_early. */
@@ -73,6 +80,11 @@ struct sim_writing {
     uint64_t failed;
     struct sim_replicated early[SIM_REPLICATED_MAX];
 };
+
+static inline bool writing_has_stopped(const struct sim_writing *writing)
+{
+    return writing->is_copied || writer_is_stopped(writing->writer);
+}
 
 /* The offset that a client has found for a time, in a log with this end. */
 struct sim_search {

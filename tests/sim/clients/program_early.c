@@ -28,7 +28,7 @@ const struct sim_replicated *early_outcomes_oldest(const struct sim_writing *wri
     return ended < writing->replicated ? &writing->early[ended % SIM_REPLICATED_MAX] : NULL;
 }
 
-static bool is_in_place(const struct sim *sim, const struct sim_replicated *record)
+bool early_outcome_is_in_place(const struct sim *sim, const struct sim_replicated *record)
 {
     return record->offset < sim->offset_end &&
            sim->offsets[record->offset].payload == record->payload;
@@ -38,9 +38,8 @@ static void check_first_failure(struct sim *sim, struct sim_program *program)
 {
     const struct writer_early *early = writer_early(program->writing.writer);
     const struct sim_replicated *record = early_outcomes_oldest(&program->writing);
-    bool has_cause = early->failed_state == WRITER_MOVED
-                         ? !is_in_place(sim, record)
-                         : writer_is_stopped(program->writing.writer);
+    bool has_cause = early->failed_state == WRITER_MOVED ? !early_outcome_is_in_place(sim, record)
+                                                         : writing_has_stopped(&program->writing);
     if (!has_cause || early->failed_sequence != record->sequence ||
         early->failed_offset != record->offset ||
         writer_durable(program->writing.writer) >= record->sequence) {
@@ -64,7 +63,7 @@ void early_outcomes_check_stop(struct sim *sim, const struct sim_program *progra
 {
     const enum writer_state state = writer_state(program->writing.writer);
     const bool has_failed = program->writing.failed_incarnation == program->incarnation;
-    if (state != WRITER_FENCED && state != WRITER_OVERTAKEN &&
+    if (state != WRITER_FENCED && state != WRITER_OVERTAKEN && state != WRITER_COPIED &&
         reports_failure(state) != has_failed) {
         sim_violation(sim, "the writer of program %u stops in state %d, although %s has failed",
                       program->number, (int)state, has_failed ? "an early outcome" : "none");
@@ -78,7 +77,7 @@ void early_outcomes_check(struct sim *sim, struct sim_program *program)
     ASSERT(early->replicated == writing->replicated);
     for (; writing->confirmed < early->confirmed; writing->confirmed++) {
         const struct sim_replicated *record = early_outcomes_oldest(writing);
-        if (!is_in_place(sim, record)) {
+        if (!early_outcome_is_in_place(sim, record)) {
             sim_violation(sim,
                           "program %u: record %" PRIu64
                           " is confirmed, but not committed at offset %" PRIu64,

@@ -50,11 +50,16 @@ void locking_note_id(struct sim *sim, struct sim_program *program)
     }
 }
 
-static void release(struct sim *sim, struct sim_program *program)
+void locking_note_release(struct sim *sim, const struct sim_program *program)
 {
     if (sim->lock_holder.incarnation == program->incarnation) {
         sim->lock_holder.until_ns = 0;
     }
+}
+
+static void release(struct sim *sim, struct sim_program *program)
+{
+    locking_note_release(sim, program);
     lock_release(&program->locking.lock, sim->now_ns);
     program_wake(sim, program);
 }
@@ -68,7 +73,7 @@ static void acquire(struct sim *sim, struct sim_program *program)
         .timeout_ns = timeout_ns(sim, program),
         .seed = prng_next(&sim->random_client),
     };
-    lock_acquire(&program->locking.lock, &config, "sim", sim->now_ns);
+    lock_acquire(&program->locking.lock, &config, SIM_LOCK_NAME, sim->now_ns);
     locking_note_id(sim, program);
     program_wake(sim, program);
 }
@@ -105,10 +110,9 @@ bool locking_allows_append(struct sim *sim, struct sim_program *program)
     return is_held && wants;
 }
 
-static void holder_check(struct sim *sim, struct sim_program *program)
+void locking_check_holder(struct sim *sim, const struct sim_program *program, uint64_t left_ns)
 {
     struct sim_lock_holder *holder = &sim->lock_holder;
-    uint64_t left_ns = lock_check(&program->locking.lock, sim->now_ns);
     if (left_ns == 0) {
         return;
     }
@@ -134,7 +138,7 @@ uint32_t locking_poll(struct sim *sim, struct sim_program *program)
     sim->totals->covers.locks_broken_on_retry += ends_lease && lock->step == LOCK_STEP_FREE;
     locking_note_id(sim, program);
     if (!identity_is_misled(sim, program)) {
-        holder_check(sim, program);
+        locking_check_holder(sim, program, lock_check(lock, sim->now_ns));
     }
     if (lock->state == LOCK_IDLE && lock->end == LOCK_END_FULL) {
         program->writing.goal = SIM_NEVER; /* Only an operator can make room. */

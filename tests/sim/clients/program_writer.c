@@ -403,7 +403,7 @@ static const char *outcome_fault(struct sim *sim,
     bool is_refusal = outcome->result == WRITER_REJECTED && outcome->status == WIRE_CONDITION;
     if (record->session == 0) {
         bool is_rest = record->conditional && !record->starts_call && writing->call_is_refused;
-        bool agrees = is_refusal ? is_rest : writer_is_stopped(writing->writer);
+        bool agrees = is_refusal ? is_rest : writing_has_stopped(writing);
         return agrees && outcome->result != WRITER_COMMITTED ? NULL : "was never sent";
     }
     if (outcome->first_sequence != record->sequence) {
@@ -438,7 +438,7 @@ static const char *outcome_fault(struct sim *sim,
         bool is_old = !is_own && known->outcome != SIM_UNDECIDED;
         return is_old && record->conditional ? NULL : "does not repeat a number with a condition";
     }
-    return writer_is_stopped(writing->writer) ? NULL : "is given up by a writer that continues";
+    return writing_has_stopped(writing) ? NULL : "is given up by a writer that continues";
 }
 
 void writing_check_outcome(void *context, const struct writer_outcome *outcome)
@@ -504,12 +504,15 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     struct sim_writing *writing = &program->writing;
     struct writer *writer = writing->writer;
     struct sim_cover_counters *covers = &sim->totals->covers;
-    const struct sim_stream *stream = ledger_session(sim, writer_session(writer));
+    const bool inherits = writing->inherited_session != 0 && writer_session(writer) == 0;
+    const struct sim_stream *stream =
+        ledger_session(sim, inherits ? writing->inherited_session : writer_session(writer));
+    const uint32_t epoch = inherits ? writing->inherited_epoch : writer_epoch(writer);
     const enum writer_state cause = writing_stop_cause(writing);
     bool has_reason = true;
     switch (cause) {
     case WRITER_FENCED:
-        has_reason = stream != NULL && stream->epoch > writer_epoch(writer);
+        has_reason = stream != NULL && stream->epoch > epoch;
         covers->writers_fenced++;
         break;
     case WRITER_EXPIRED:
@@ -536,11 +539,15 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         covers->writers_moved++;
         break;
     case WRITER_UNCONFIRMED: /* It is never a cause. */
-    case WRITER_DIFFERS:     /* No simulated log is recovered. */
         has_reason = false;
         break;
-    case WRITER_DENIED:
+    case WRITER_DIFFERS: /* No simulated log is recovered. */
+        has_reason = writing->checks_repeats;
+        break;
     case WRITER_COPIED:
+        has_reason = writing->is_copied;
+        break;
+    case WRITER_DENIED:
     case WRITER_OVERTAKEN:
     case WRITER_REFUSED:
     case WRITER_GAP:

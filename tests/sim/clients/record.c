@@ -19,7 +19,7 @@ static uint64_t mix(uint64_t value)
 
 static uint64_t first_word(const struct sim *sim, uint64_t payload)
 {
-    return mix(sim->seed ^ mix(payload));
+    return mix(sim->seed ^ mix(library_original_payload(payload)));
 }
 
 void record_fill(const struct sim *sim, uint64_t payload, uint8_t *to, uint32_t bytes)

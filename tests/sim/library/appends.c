@@ -10,7 +10,6 @@
 #define MEMORY_BYTES     (4u * 1024u * 1024u)
 #define DEFAULT_NS       (30ull * NS_PER_SEC) /* The time limit that thole.h promises for 0. */
 #define CALL_RECORDS_MAX 12u
-#define REWIND_MAX       32u
 
 /* ---- Appends. ---- */
 
@@ -18,6 +17,13 @@ static int call_library(struct library *library, const struct sim_call *call)
 {
     struct thole_data data[CALL_RECORDS_MAX] = {0};
     uint64_t tag = library->program->next_payload;
+    if ((tag & SIM_PAYLOAD_LARGE) == 0 && library_draw(library, 8) == 0) {
+        const struct thole_burst burst = {
+            call->records, .tag = tag, .count = call->count, .is_batch = call->is_batch,
+            .expected_offset = call->expected_offset == SIM_NEVER ? NULL : &call->expected_offset};
+        const int count = thole_append_burst(library->client, &burst);
+        return count == (int)call->count ? 0 : count;
+    }
     for (uint32_t i = 0; i < call->count; i++) {
         data[i] = (struct thole_data){call->records[i].payload, call->records[i].bytes};
     }
@@ -33,6 +39,10 @@ static int call_library(struct library *library, const struct sim_call *call)
 static void append(struct library *library, struct sim_call call)
 {
     struct sim_writing *writing = &library->program->writing;
+    if (!locks_allow_append(library)) {
+        return;
+    }
+    repeats_prepare(library, call.count);
     writing_fill(library->sim, library->program, &call);
     uint32_t bytes = 0;
     for (uint32_t i = 0; i < call.count; i++) {
@@ -44,15 +54,18 @@ static void append(struct library *library, struct sim_call call)
     }
     /* A large append may receive replies, so the writer can stop during the call. */
     int result = call_library(library, &call);
+    const bool lacks_lock =
+        library->program->locking.is_used && thole_lock_left_ms(library->client) < 0;
     int expected = call.count > writing->records_max    ? -EMSGSIZE
+                   : lacks_lock                         ? -ENOLCK
                    : writer_is_stopped(writing->writer) ? -ESHUTDOWN
                                                         : 0;
     if ((library->program->next_payload & SIM_PAYLOAD_LARGE) != 0 &&
-        client_lacks_large(thole_core(library->client))) {
+        (library->world.large_variable != NULL ||
+         client_lacks_large(thole_core(library->client)))) {
         expected = -EMSGSIZE;
     }
-    bool is_empty =
-        writing->accepted == writing->reported && early_outcomes_oldest(writing) == NULL;
+    bool is_empty = library_is_flushed(library) && library->received == writing->reported;
     if (result != expected && (result != -EAGAIN || is_empty)) {
         sim_violation(library->sim, "an append of the library returns %d instead of %d", result,
                       expected);
@@ -86,10 +99,19 @@ static void withdraw(struct library *library)
 
 /* ---- Outcomes. ---- */
 
-static enum wire_status status_of(const struct sim_writing *writing,
+static bool reports_early_failure(const struct library *library, enum thole_reason reason)
+{
+    if (library->lacks_unconfirmed && reason == THOLE_UNSUPPORTED) {
+        return writer_state(library->program->writing.writer) == WRITER_UNCONFIRMED;
+    }
+    return reason == THOLE_UNCONFIRMED || reason == THOLE_MOVED;
+}
+
+static enum wire_status status_of(const struct library *library,
                                   const struct thole_completion *completion)
 {
-    if (completion->reason == THOLE_UNCONFIRMED || completion->reason == THOLE_MOVED) {
+    const struct sim_writing *writing = &library->program->writing;
+    if (reports_early_failure(library, completion->reason)) {
         return writing_stop_cause(writing) == WRITER_FULL ? WIRE_FULL : WIRE_OK;
     }
     if (completion->reason == THOLE_EXPIRED && completion->detail == THOLE_FORGOTTEN) {
@@ -104,19 +126,22 @@ static enum wire_status status_of(const struct sim_writing *writing,
 static bool has_right_reason(const struct library *library, const struct thole_completion *done)
 {
     const struct sim_writing *writing = &library->program->writing;
-    const enum wire_status status = status_of(writing, done);
+    const enum wire_status status = status_of(library, done);
     struct thole_session session;
     thole_session(library->client, &session);
     if (done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED) {
         return done->reason == THOLE_NONE;
     }
-    if (session.stopped == THOLE_UNCONFIRMED || session.stopped == THOLE_MOVED) {
+    if (reports_early_failure(library, session.stopped)) {
         return status == WIRE_CONDITION || status == WIRE_FORGOTTEN ||
                (done->reason == session.stopped &&
                 done->detail == writer_early(writing->writer)->failed_offset);
     }
-    return (done->reason != THOLE_DENIED || library_has_wrong_groups(library)) &&
-           (status != WIRE_OK || done->reason == session.stopped);
+    return (done->reason != THOLE_DENIED || library_may_be_denied(library)) &&
+           (status != WIRE_OK ||
+            done->reason == (writing->is_copied && session.stopped == THOLE_NONE
+                                 ? THOLE_FENCED
+                                 : session.stopped));
 }
 
 static void check_completion(struct library *library, const struct thole_completion *done)
@@ -132,11 +157,15 @@ static void check_completion(struct library *library, const struct thole_complet
         .first_sequence = done->sequence,
         .count = 1,
         .result = results[done->outcome],
-        .status = status_of(writing, done),
+        .status = status_of(library, done),
         .first_offset = done->offset,
         .offset_known = done->offset != THOLE_NO_OFFSET,
         .detail = done->detail,
     };
+    if (!library_is_misled(library)) {
+        early_note_outcome(library, done);
+        repeats_check_outcome(library, done);
+    }
     writing_check_outcome(library->program, &outcome);
     if (done->tag != tag || !has_right_reason(library, done)) {
         sim_violation(library->sim, "an outcome of the library (%s: %s) has a wrong %s",
@@ -147,26 +176,57 @@ static void check_completion(struct library *library, const struct thole_complet
     covers->library_committed += done->outcome == THOLE_COMMITTED;
     covers->library_refused += done->outcome == THOLE_REFUSED;
     covers->library_unknown += done->outcome == THOLE_UNKNOWN;
+    covers->library_denied += done->reason == THOLE_DENIED && !library_has_wrong_groups(library);
     library->met_full_log |= library->has_goals && outcome.status == WIRE_FULL;
 }
 
 static void on_completion(void *context, const struct thole_completion *done)
 {
     struct library *library = context;
-    check_completion(library, done);
+    if (library->received++ == library->program->writing.reported) {
+        check_completion(library, done);
+    }
     if (!library->sim->calm && library_draw(library, 8) == 0) {
         append_one(library);
+    }
+    if (library_happens(library, library->sim->swarm.library.mistake_ppm)) {
+        mistakes_in_callback(library);
+    }
+}
+
+/* The outcomes that the program has not taken, at the last check. */
+static struct {
+    struct thole_completion outcomes[LIBRARY_RECORDS_MAX];
+    uint32_t count;
+    uint64_t end;
+} peeked;
+
+void appends_check(struct library *library)
+{
+    peeked.count = thole_peek(library->client, peeked.outcomes, LIBRARY_RECORDS_MAX, &peeked.end);
+    for (uint64_t i = library->program->writing.reported - library->received; i < peeked.count;
+         i++) {
+        check_completion(library, &peeked.outcomes[i]);
     }
 }
 
 void appends_collect(struct library *library)
 {
     struct thole_completion done[CALL_RECORDS_MAX];
-    for (uint32_t count = CALL_RECORDS_MAX; count == CALL_RECORDS_MAX;) {
-        count = thole_next(library->client, done, CALL_RECORDS_MAX);
-        for (uint32_t i = 0; i < count; i++) {
-            check_completion(library, &done[i]);
+    const uint32_t most = peeked.count > 0 ? (uint32_t)library_draw(library, CALL_RECORDS_MAX) : 1;
+    for (uint32_t at = 0, count = 0; most > 0 && at < peeked.count; at += count) {
+        count = thole_next(library->client, done, most);
+        if (count == 0 || memcmp(done, &peeked.outcomes[at], count * sizeof done[0]) != 0) {
+            sim_violation(library->sim, "thole_next() and thole_peek() differ");
         }
+    }
+    if (most == 0) {
+        thole_release(library->client, peeked.end);
+    }
+    library->received += peeked.count;
+    peeked.count = 0;
+    if (thole_next(library->client, done, 1) != 0) {
+        sim_violation(library->sim, "the library keeps an outcome that the program has taken");
     }
 }
 
@@ -174,10 +234,14 @@ void appends_collect(struct library *library)
 
 void appends_configure(struct library *library, struct thole_settings *settings)
 {
-    static const uint32_t records[] = {1, 10, 64, 200};
+    static const uint32_t records[] = {1, 10, 64, LIBRARY_RECORDS_MAX};
     struct sim_writing *writing = &library->program->writing;
     uint64_t unit_ns = library->sim->swarm.election_max_ns;
     writing_choose_name(library->sim, library->program);
+    if (library->lock.lease_ns != 0) {
+        writing->name[0] = '\0';
+        writing->name_bytes = 0;
+    }
     writing->records_max = records[library_draw(library, 4)];
     *settings = (struct thole_settings){.session = writing->name_bytes > 0 ? writing->name : NULL,
                                         .memory_bytes = MEMORY_BYTES,
@@ -193,33 +257,36 @@ void appends_configure(struct library *library, struct thole_settings *settings)
 
 void appends_start(struct library *library)
 {
-    struct sim *sim = library->sim;
-    struct sim_program *program = library->program;
-    (void)program_new_id(sim, program);
-    sim->ledger.incarnations[program->incarnation].owner = client_id(program->client);
-    program->writing.sent_session = 0;
-    program->writing.reopen_ns = 0;
-    if (!sim->calm && program->writing.name_bytes > 0 &&
-        sim_happens(&library->prng, sim->swarm.rewind_ppm)) {
-        uint64_t distance = library_draw(library, REWIND_MAX);
-        uint64_t next = program->next_sequence;
-        int result = thole_set_first(library->client, next > distance ? next - distance : 1);
-        ASSERT(result == 0);
+    if (library->first_incarnation == 0) {
+        library->first_incarnation = library->sim->ledger.incarnation_count;
     }
+    opening_note_id(library);
+    library->program->writing.reopen_ns = 0;
+    library->program->writing.inherited_session = 0;
+    repeats_start(library);
 }
 
-static void reopen_if_due(struct library *library)
+void appends_reopen(struct library *library)
 {
-    uint64_t due_ns = library->program->writing.reopen_ns;
-    if (due_ns == 0 || library->sim->now_ns < due_ns) {
+    if (library->program->locking.is_used || !library_is_flushed(library) ||
+        library->received < library->program->writing.reported) {
         return;
     }
     if (thole_reopen(library->client) != 0) {
         sim_violation(library->sim, "%s", thole_error_text(library->client));
     }
     library->program->knowledge.knows_later_voters = 0; /* The call accepts outdated nodes. */
+    library->early.error_may_last = false;
     library->sim->totals->covers.library_reopened++;
     appends_start(library);
+}
+
+static void reopen_if_due(struct library *library)
+{
+    uint64_t due_ns = library->program->writing.reopen_ns;
+    if (due_ns != 0 && library->sim->now_ns >= due_ns) {
+        appends_reopen(library);
+    }
 }
 
 void appends_act(struct library *library)

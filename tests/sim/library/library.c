@@ -2,13 +2,13 @@
 #include "tests/sim/library/library.h"
 
 #include "engine/base/clock.h"
-#include "engine/client/thole_internal.h"
+#include "engine/client/protocol/group_check.h"
+#include "engine/wire/seal_frames.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #define PRNG_STREAM   62u /* Of a seed's 64. */
-#define TURN          0u  /* The `life` of an event that is no poll. */
 #define CROWD_READERS 100u
 #define CROWD_FRAMES  3000u /* More would use up the events of the faults. */
 #define REST_POLLS    20u   /* A crowd is idle for this long before it must make progress. */
@@ -20,54 +20,28 @@
 
 static struct library library;
 
-static void enter(void)
+/* ---- The start. ---- */
+
+/* 0 in half of the seeds, otherwise up to `most`. */
+static uint32_t maybe(struct prng *prng, uint32_t most)
 {
-    library.now_ns = program_now_ns(library.sim, library.program);
-    process_set_running(true);
+    return prng_below(prng, 2) == 0 ? 0 : (uint32_t)prng_below(prng, (uint64_t)most + 1);
 }
 
-/* ---- Start and stop. ---- */
-
-static void stop(struct sim *sim)
+static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
-    bool closes = library.client != NULL && library_draw(&library, 2) == 0;
-    if (closes) {
-        thole_close(library.client);
-    }
-    sim->totals->covers.library_killed += library.client != NULL && !closes;
-    if (process_kill() > 0 && closes) {
-        sim_violation(sim, "thole_close() does not free all memory");
-    }
-    memset((uint8_t *)&library + offsetof(struct library, client), 0,
-           sizeof library - offsetof(struct library, client));
-}
-
-static void start(struct sim *sim)
-{
-    struct sim_program *program = library.program;
-    struct client_config file = {0};
-    struct thole_settings settings;
-    stop(sim);
-    program_open_port(sim, program);
-    program->nic.nic.rx_buffer_bytes = sim->swarm.rx_frames * FRAME_BYTES_USUAL;
-    program_list_members(sim, &file);
-    identity_start(sim, program, &file);
-    appends_configure(&library, &settings);
-    library.group_count =
-        !sim->calm && library_draw(&library, 16) == 0 ? 2 : (uint32_t)library_draw(&library, 2);
-    struct thole_port port = {&program->nic.nic, SIM_CLUSTER, SIM_GROUP, file.node_count};
-    memcpy(port.nodes, file.nodes, sizeof port.nodes);
-    const struct thole_setup setup = {
-        .port = &port, .seed = prng_next(&library.prng) | 1, .by_key.count = library.group_count};
-    struct fault fault;
-    enter();
-    if (thole_open_with(&settings, &setup, &library.client, &fault) != 0) {
-        sim_violation(sim, "%s", fault.text);
-    }
-    program->client = thole_core(library.client);
-    writing_attach(program, library.client->writer);
-    program->writing.goal = library.has_goals ? 0 : SIM_NEVER;
-    appends_start(&library);
+    struct sim_library_mix *mix = &swarm->library;
+    const bool has_contenders = swarm->weights[FAULT_LOCK] > 0;
+    mix->is_prompt = has_contenders && prng_below(prng, 4) > 0;
+    mix->lock_ppm = has_contenders ? 800000 : maybe(prng, 400000);
+    mix->wait_ppm = maybe(prng, 250000);
+    mix->fork_ppm = maybe(prng, 40000);
+    mix->repeat_ppm = maybe(prng, 100000);
+    mix->check_ppm = mix->repeat_ppm > 0 ? 800000 : 300000;
+    mix->trim_ppm = swarm->weights[FAULT_FULL] > 0 ? 0 : maybe(prng, 400000);
+    mix->mistake_ppm = maybe(prng, 100000);
+    mix->loss_ppm = maybe(prng, 200000);
+    mix->refusal_ppm = maybe(prng, 10000);
 }
 
 static void plan_turn(struct sim *sim)
@@ -75,8 +49,9 @@ static void plan_turn(struct sim *sim)
     uint64_t unit_ns = sim->swarm.election_min_ns;
     unit_ns = unit_ns > library.gap_real_ns ? unit_ns : library.gap_real_ns;
     uint64_t gap_ns = 1 + library_draw(&library, 2 * unit_ns >> library_draw(&library, 6));
-    queue_push(&sim->queue, &(struct sim_event){
-                                .at_ns = sim->now_ns + gap_ns, .kind = SIM_LIBRARY, .life = TURN});
+    queue_push(&sim->queue, &(struct sim_event){.at_ns = sim->now_ns + gap_ns,
+                                                .kind = SIM_LIBRARY,
+                                                .life = LIBRARY_TURN});
 }
 
 static void begin(struct sim *sim)
@@ -95,7 +70,8 @@ static void begin(struct sim *sim)
                                        : LIBRARY_READERS_FEW;
     program_begin(sim, SIM_LIBRARY_PROGRAM);
     process_set_clock(&library.now_ns);
-    start(sim);
+    positions_begin_seed();
+    opening_restart(&library);
     process_set_running(false);
     polls_plan(&library, 0);
     plan_turn(sim);
@@ -103,9 +79,9 @@ static void begin(struct sim *sim)
 
 void library_free(void)
 {
-    (void)process_kill();
+    opening_kill(&library);
     process_set_clock(NULL);
-    library.client = NULL;
+    process_set_world(NULL);
 }
 
 /* ---- The port. ---- */
@@ -117,6 +93,31 @@ void library_wake(struct sim *sim)
     }
 }
 
+/* For a while the nodes require a key, which the program lacks. They then ignore its frames. */
+static void begin_refusals(struct sim *sim)
+{
+    const uint64_t duration_ns = NS_PER_SEC / 2 + library_draw(&library, 2 * NS_PER_SEC);
+    library.refused_until_ns = sim->swarm.has_keys ? 0 : library.now_ns + duration_ns;
+}
+
+static void refuse(struct sim *sim, const struct wire_frame *frame)
+{
+    const uint32_t node = frame->header.to - 1u;
+    const struct refused_layout refused = {
+        .prefix = {WIRE_MAGIC, WIRE_VERSION, WIRE_REFUSED, WIRE_PLAIN, frame->header.to,
+                   .frame_bytes = sizeof refused, .cluster = SIM_CLUSTER},
+        .cause = WIRE_REFUSED_PLAIN,
+        .role = NIC_ROLE_WRITER};
+    if (library.now_ns >= library.refused_until_ns || sim->calm || node >= sim->swarm.node_count) {
+        return;
+    }
+    uint64_t *cut_until_ns = &sim->partitioned_until_ns[SIM_LIBRARY_ENDPOINT][node];
+    *cut_until_ns = *cut_until_ns > sim->now_ns ? *cut_until_ns : sim->now_ns + 1;
+    library.first_refusal_ns =
+        library.first_refusal_ns != 0 ? library.first_refusal_ns : library.now_ns;
+    link_inject(sim, node, SIM_LIBRARY_ENDPOINT, (const uint8_t *)&refused, sizeof refused);
+}
+
 void library_sent(struct sim *sim, const struct wire_frame *frame)
 {
     uint8_t kind = frame->header.kind;
@@ -124,7 +125,9 @@ void library_sent(struct sim *sim, const struct wire_frame *frame)
         kind != WIRE_MEMBERS) {
         sim_violation(sim, "the library has a wrong number of groups, and sends kind %u", kind);
     }
+    locks_note_id(&library);
     queries_sent(&library, frame);
+    refuse(sim, frame);
 }
 
 /* ---- Turns. ---- */
@@ -135,16 +138,46 @@ static bool needs_records(void)
                                      readers_waiting(&library, library.sim->offset_end) > 0);
 }
 
+/* Returns whether the program has used its turn. */
+static bool act_rarely(struct sim *sim)
+{
+    const struct sim_library_mix *mix = &sim->swarm.library;
+    if (library_is_misled(&library)) {
+        return false;
+    }
+    if (library_happens(&library, mix->wait_ppm)) {
+        library.wants_to_wait = true;
+    } else if (library_happens(&library, mix->fork_ppm)) {
+        if (library_draw(&library, 3) == 0) {
+            appends_act(&library);
+        }
+        opening_fork(&library);
+    } else if (library_happens(&library, mix->repeat_ppm)) {
+        appends_reopen(&library);
+    } else if (library_happens(&library, mix->mistake_ppm)) {
+        mistakes_act(&library);
+    } else if (library_happens(&library, mix->refusal_ppm)) {
+        begin_refusals(sim);
+    } else if (library.lock.lease_ns != 0 && library_draw(&library, 4) == 0) {
+        locks_act(&library);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 static void act(struct sim *sim)
 {
     uint64_t choice = library_draw(&library, 400);
     if (choice < (library_has_wrong_groups(&library) ? 20 : 2)) {
-        start(sim);
+        opening_restart(&library);
     } else if (choice < 8) {
         program_disturb(sim, &library.prng, SIM_LIBRARY_ENDPOINT,
                         &library.program->frozen_until_ns);
     } else if (choice < 12 && library.crowd_frames < CROWD_FRAMES) {
         readers_open_crowd(&library);
+    } else if (choice < 24) {
+        old_reads_act(&library);
     } else if (choice < 100) {
         readers_act(&library);
     } else if (choice < 180) {
@@ -158,11 +191,16 @@ static void act(struct sim *sim)
 static void take_turn(struct sim *sim)
 {
     if (program_is_stranded(sim, library.program)) {
-        start(sim);
+        opening_restart(&library);
     } else if (!sim->calm && ledger_has_room(sim, library.program->next_payload)) {
-        act(sim);
+        if (!act_rarely(sim)) {
+            act(sim);
+        }
         library_wake(sim);
-    } else if (library.has_goals) {
+    } else {
+        locks_act_calmly(&library, library.has_goals && needs_records());
+    }
+    if (library.has_goals) {
         queries_pursue_goal(&library);
         if (needs_records()) {
             appends_pursue_goal(&library);
@@ -184,8 +222,9 @@ static void poll_once(struct sim *sim)
         }
     }
     polls_run(&library);
+    early_act(&library);
     if (library.program->knowledge.is_misled) {
-        start(sim);
+        opening_restart(&library);
     }
     polls_plan_next(&library);
 }
@@ -195,10 +234,16 @@ void library_handle(struct sim *sim, const struct sim_event *event)
     if (library.client == NULL) {
         return;
     }
-    enter();
+    if (library.call.is_running) {
+        if (event->life == LIBRARY_TURN) {
+            plan_turn(sim);
+        }
+        return;
+    }
+    library_enter(&library);
     if (event->life == library.life) {
         poll_once(sim);
-    } else if (event->life == TURN) {
+    } else if (event->life == LIBRARY_TURN) {
         plan_turn(sim);
         if (sim->now_ns >= library.program->frozen_until_ns) {
             take_turn(sim);
@@ -207,14 +252,31 @@ void library_handle(struct sim *sim, const struct sim_event *event)
     process_set_running(false);
 }
 
+/* A call that sleeps lets the simulator run, so it begins between two steps. */
+static void watch(struct sim *sim)
+{
+    const bool waits = library.wants_to_wait;
+    library.wants_to_wait = false;
+    if (!waits || sim->calm || sim->now_ns < library.program->frozen_until_ns ||
+        library_is_misled(&library)) {
+        return;
+    }
+    library_enter(&library);
+    waits_act(&library);
+    polls_collect(&library);
+    process_set_running(false);
+    library.program->wake_ns = SIM_NEVER;
+    polls_plan(&library, 0);
+}
+
 /* ---- Progress after the faults. ---- */
 
 static void set_goals(struct sim *sim)
 {
     struct sim_program *program = library.program;
-    enter();
+    library_enter(&library);
     if (library_has_wrong_groups(&library) || program->knowledge.uses_test_bed) {
-        start(sim);
+        opening_restart(&library);
     }
     readers_open_crowd(&library);
     process_set_running(false);
@@ -231,9 +293,9 @@ static void set_goals(struct sim *sim)
 /* What has yet to make progress; NULL: nothing. */
 static const char *find_waiting(void)
 {
-    bool has_request = library.needs_answer;
+    bool has_request = library.needs_answer || library.lock.request != NULL;
     for (uint32_t i = 0; i < LIBRARY_QUERIES_MAX; i++) {
-        has_request |= library.queries[i].handle != NULL;
+        has_request |= library.queries[i].is_open;
     }
     if (library.program->writing.goal != SIM_NEVER && !library.met_full_log) {
         return "its writer";
@@ -301,15 +363,23 @@ static const char *const states[] = {
     "library_committed", "library_refused", "library_unknown", "library_withdrawn",
     "library_reopened", "library_killed", "library_read", "library_reads_ended",
     "library_reads_closed", "library_reads_timed_out", "library_answers", "library_cancelled",
-    "library_slow_crowds", "library_seldom_by_key", NULL,
+    "library_slow_crowds", "library_seldom_by_key", "library_sleeps", "library_wakes",
+    "library_flushes", "library_flushes_failed", "library_early_failures",
+    "library_requests_withheld", "library_repeats_equal", "library_repeats_differed",
+    "library_repeats_trimmed", "library_locks", "library_locks_lost", "library_locks_refused",
+    "library_unlocks", "library_rewinds", "library_forgettings", "library_trims",
+    "library_trims_refused", "library_forks", "library_abandoned", "library_sessions_inherited",
+    "library_old_records", "library_cursor_records", "library_mistakes", "library_denied", NULL,
 };
 /* clang-format on */
 
 const struct sim_fault library_fault = {
     .flag = "--library",
-    .help = "a program on the public library has many readers, cancels, and polls seldom",
+    .help = "a program on the public library uses all of its calls, and may poll seldom",
     .percent = 33,
+    .prepare = prepare,
     .begin = begin,
+    .watch = watch,
     .verify = verify,
     .states = states,
 };

@@ -9,7 +9,10 @@
  */
 #include "tests/sim/library/library.h"
 
+#include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
+
+#include <limits.h>
 
 #define AGAIN_NS       1000u /* Until the next poll, if a deadline is over. */
 #define SPINS_MAX      1000u /* Polls in a row that are due at once, and move no frame. */
@@ -20,7 +23,8 @@ void polls_choose_pace(struct library *library)
     const struct sim_swarm *swarm = &library->sim->swarm;
     static const uint64_t gaps_ms[][2] = {{0, 0},    {0, 0},      {0, 0},      {1, 30},
                                           {30, 120}, {120, 1000}, {900, 3000}, {2000, 30000}};
-    const uint64_t *range = gaps_ms[library_draw(library, sizeof gaps_ms / sizeof gaps_ms[0])];
+    const uint64_t choice = library_draw(library, sizeof gaps_ms / sizeof gaps_ms[0]);
+    const uint64_t *range = gaps_ms[swarm->library.is_prompt ? 0 : choice];
     library->gap_ns = prng_between(&library->prng, range[0] * NS_PER_MS, range[1] * NS_PER_MS);
     bool is_real =
         library_draw(library, 4) == 0 && library->gap_ns <= GAP_HEARTBEATS * swarm->heartbeat_ns;
@@ -42,6 +46,43 @@ void polls_plan(struct library *library, uint64_t after_ns)
     }
 }
 
+void polls_prepare(struct library *library)
+{
+    library->may_time_out = writing_before_poll(library->sim, library->program);
+}
+
+void polls_check(struct library *library)
+{
+    const struct writer *writer = library->program->writing.writer;
+    appends_check(library);
+    if (writing_stop_cause(&library->program->writing) == WRITER_DENIED &&
+        writer_pending(writer) > 0) {
+        return; /* A denial comes at the end of a step, and its outcomes in the next one. */
+    }
+    writing_after_poll(library->sim, library->program, library->may_time_out);
+    if (library_is_misled(library)) {
+        return;
+    }
+    const struct log_identity *log = client_log(library->program->client);
+    library->met_log_without_id |= log->number != 0 && log->log.log_id == 0;
+    locks_note_id(library);
+    early_check_reports(library);
+    repeats_check(library);
+    locks_check(library);
+    opening_check(library);
+}
+
+void polls_collect(struct library *library)
+{
+    appends_collect(library);
+    if (!library_is_misled(library)) {
+        readers_collect(library);
+        old_reads_collect(library);
+        queries_collect(library);
+        locks_collect(library);
+    }
+}
+
 void polls_run(struct library *library)
 {
     struct sim *sim = library->sim;
@@ -49,17 +90,12 @@ void polls_run(struct library *library)
     const struct nic_counters *counters = &program->nic.nic.counters;
     uint64_t frame_count = counters->rx_frames + counters->tx_frames;
     SIM_TRACE(sim, "library: polls, with %u frames in its port", program->nic.rx_count);
-    bool may_time_out = writing_before_poll(sim, program);
+    upsets_strike(sim, program->client, library->now_ns);
+    polls_prepare(library);
     int events = thole_poll(library->client, 0);
     ASSERT(events >= 0);
-    appends_collect(library);
-    writing_after_poll(sim, program, may_time_out);
-    if (!identity_is_misled(sim, program)) {
-        const struct log_identity *log = client_log(program->client);
-        library->met_log_without_id |= log->number != 0 && log->log.log_id == 0;
-        readers_collect(library);
-        queries_collect(library);
-    }
+    polls_check(library);
+    polls_collect(library);
     if (events > 0 || counters->rx_frames + counters->tx_frames > frame_count) {
         program->spins = 0;
     }
@@ -74,6 +110,11 @@ void polls_plan_next(struct library *library)
         return;
     }
     int64_t left_ns = thole_timeout_ns(library->client);
+    if (thole_timeout_ms(library->client) !=
+        (left_ns < 0 ? -1
+                     : (int)min_u64(((uint64_t)left_ns + NS_PER_MS - 1) / NS_PER_MS, INT_MAX))) {
+        sim_violation(library->sim, "the library has another timeout in milliseconds");
+    }
     if (left_ns != 0 && program->nic.rx_count > 0) {
         sim_violation(library->sim, "the library lets its loop sleep while frames wait");
     }

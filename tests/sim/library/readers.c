@@ -26,7 +26,7 @@ static uint64_t draw_time(struct library *library)
                : sim->offsets[library_draw(library, sim->offset_end)].time_ns;
 }
 
-static struct thole_range draw_range(struct library *library)
+struct thole_range readers_draw_range(struct library *library)
 {
     const struct sim *sim = library->sim;
     const uint64_t starts[] = {THOLE_START, THOLE_END, sim->offset_end + 1,
@@ -61,7 +61,7 @@ open_reader(struct library *library, struct library_reader *reader, struct thole
 /* Continue behind a record that was read, and name it rightly or wrongly. */
 static void resume_reader(struct library *library, struct library_reader *reader)
 {
-    const struct thole_range drawn = draw_range(library);
+    const struct thole_range drawn = readers_draw_range(library);
     open_reader(library, reader,
                 (struct thole_range){sizeof drawn, library->read_end, .node = drawn.node,
                                      .follow = drawn.follow, .linearizable = drawn.linearizable,
@@ -108,7 +108,7 @@ void readers_act(struct library *library)
     if (reader->handle == NULL && choice < 2 && library->read_end != 0) {
         resume_reader(library, reader);
     } else if (reader->handle == NULL) {
-        open_reader(library, reader, draw_range(library));
+        open_reader(library, reader, readers_draw_range(library));
     } else if (choice < 2) {
         library->sim->totals->covers.library_reads_closed++;
         close_reader(reader);
@@ -147,6 +147,20 @@ static void check_bounds(struct library *library,
     }
 }
 
+/* Some readers choose their offsets anew when they know the bounds. */
+static void narrow(struct library *library, struct library_reader *reader)
+{
+    struct thole_range *range = &reader->range;
+    if (range->count == 0 || !library_happens(library, 250000)) {
+        return;
+    }
+    range->last = draw_or_zero(library, NEAR_RECORDS);
+    range->count = draw_or_zero(library, NEAR_RECORDS);
+    if (thole_reader_narrow(reader->handle, range) != 0) {
+        sim_violation(library->sim, "%s", thole_error_text(library->client));
+    }
+}
+
 /* A trim may move the start of the bounds until the first record. Returns 0, or the error of a
  * reader without bounds. */
 static int find_offsets(struct library *library, struct library_reader *reader)
@@ -159,6 +173,7 @@ static int find_offsets(struct library *library, struct library_reader *reader)
     }
     if (!reader->has_bounds) {
         check_bounds(library, reader, &bounds);
+        narrow(library, reader);
     }
     bool is_offset = range->from < THOLE_END;
     uint64_t from = is_offset ? range->from : range->from == THOLE_END ? bounds.period_end : 0;
@@ -171,8 +186,9 @@ static int find_offsets(struct library *library, struct library_reader *reader)
     return 0;
 }
 
-static void
-check_item(struct library *library, struct library_reader *reader, const struct thole_item *item)
+void readers_check_item(struct library *library,
+                        struct library_reader *reader,
+                        const struct thole_item *item)
 {
     struct sim *sim = library->sim;
     if (item->offset != reader->next || item->offset >= min_u64(reader->end, sim->offset_end) ||
@@ -199,8 +215,9 @@ check_item(struct library *library, struct library_reader *reader, const struct 
     sim->totals->covers.library_read++;
 }
 
-static bool
-has_cause(const struct library *library, const struct library_reader *reader, int result)
+bool readers_have_cause(const struct library *library,
+                        const struct library_reader *reader,
+                        int result)
 {
     const struct thole_range *range = &reader->range;
     bool may_be_beyond_end = range->from < THOLE_END && range->from > reader->floor &&
@@ -220,7 +237,7 @@ has_cause(const struct library *library, const struct library_reader *reader, in
         return !range->large &&
                (library->sim->offsets[reader->next].payload & SIM_PAYLOAD_LARGE) != 0;
     case -EACCES:
-        return library_has_wrong_groups(library);
+        return library_may_be_denied(library);
     case -ESTALE: /* Only its stores identify such a log, and all may have been replaced. */
         return reader->expects_other_record ||
                (library->met_log_without_id && library->sim->swarm.founder_count != 0);
@@ -243,7 +260,7 @@ static int take(struct library *library, struct library_reader *reader)
     int count = reader->copies ? thole_reader_copy(reader->handle, taken, &buffer, THOLE_NO_POLL)
                                : thole_reader_next(reader->handle, &items, THOLE_NO_POLL);
     for (int i = 0; i < count; i++) {
-        check_item(library, reader, &items[i]);
+        readers_check_item(library, reader, &items[i]);
     }
     return count;
 }
@@ -254,7 +271,7 @@ static void collect(struct library *library, struct library_reader *reader)
     for (bool has_more = result == 0; has_more; has_more = result > 0) {
         result = take(library, reader);
     }
-    if (!has_cause(library, reader, result) || (reader->is_in_batch && result != 0)) {
+    if (!readers_have_cause(library, reader, result) || (reader->is_in_batch && result != 0)) {
         sim_violation(library->sim, "a reader of the library returns %d at offset %" PRIu64 "%s",
                       result, reader->next, reader->is_in_batch ? ", within a batch" : "");
     }

@@ -1,0 +1,223 @@
+/* opening.c: the program on the library opens its client, closes it, is killed, and forks. */
+#include "tests/sim/library/library.h"
+
+#include "engine/client/thole_internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- The end. ---- */
+
+void opening_kill(struct library *library)
+{
+    if (library->client != NULL) { /* These two are real. */
+        wakeup_close(&library->client->wakeup);
+        thole_fork_fini(library->client);
+    }
+    (void)process_kill();
+    library->client = NULL;
+}
+
+static void stop(struct library *library)
+{
+    if (library->client != NULL && library_draw(library, 2) == 0) {
+        thole_close(library->client);
+        library->client = NULL;
+        if (process_mapping_count() > 0) {
+            sim_violation(library->sim, "thole_close() does not free all memory");
+        }
+    }
+    library->sim->totals->covers.library_killed += library->client != NULL;
+    opening_kill(library);
+    memset((uint8_t *)library + offsetof(struct library, client), 0,
+           sizeof *library - offsetof(struct library, client));
+}
+
+/* ---- The start. ---- */
+
+static void open_on_port(struct library *library,
+                         const struct thole_settings *settings,
+                         const struct client_config *file)
+{
+    struct thole_port port = {&library->program->nic.nic, SIM_CLUSTER, SIM_GROUP, file->node_count};
+    memcpy(port.nodes, file->nodes, sizeof port.nodes);
+    const struct thole_setup setup = {
+        .port = &port, .seed = prng_next(&library->prng) | 1, .by_key.count = library->group_count};
+    struct fault fault;
+    if (thole_open_with(settings, &setup, &library->client, &fault) != 0) {
+        sim_violation(library->sim, "%s", fault.text);
+    }
+}
+
+/* A program that needs no later setting may be one of 0.7.0, or one from before 0.4.0. */
+static struct thole *
+open_as_released(struct library *library, struct thole_settings settings, struct thole_error *error)
+{
+    const struct thole_options options = {NULL,
+                                          settings.addresses,
+                                          settings.cluster,
+                                          settings.session,
+                                          settings.memory_bytes,
+                                          settings.timeout_ns,
+                                          settings.records_max,
+                                          settings.on_completion,
+                                          settings.context};
+    const bool is_old = settings.repeats == 0 && library_draw(library, 4) == 0;
+    if (is_old && settings.group_count == 0 && settings.ack == THOLE_ACK_DURABLE) {
+        return library_draw(library, 2) == 0 ? thole_open(&options, error)
+                                             : thole_open_group(&options, SIM_GROUP, error);
+    }
+    library->lacks_unconfirmed = is_old;
+    settings.size = is_old ? offsetof(struct thole_settings, reserved) : sizeof settings;
+    return thole_client_open(&settings, error);
+}
+
+static void open_socket(struct library *library,
+                        struct thole_settings settings,
+                        const struct client_config *file)
+{
+    char list[SIM_NODES_MAX * (NIC_ADDRESS_BYTES + 4)];
+    for (uint32_t i = 0, at = 0; i < file->node_count; i++) {
+        char text[NIC_ADDRESS_BYTES];
+        at += (uint32_t)snprintf(list + at, sizeof list - at, "%s%u=%s", i == 0 ? "" : ",",
+                                 file->nodes[i].id, nic_address_text(file->nodes[i].address, text));
+    }
+    settings.size = sizeof settings;
+    settings.addresses = list;
+    settings.cluster = SIM_CLUSTER;
+    settings.group_count = library->group_count;
+    settings.group = thole_group_of_key(list, strlen(list), library->group_count > 0);
+    mistakes_open(library, settings);
+    struct thole_error error;
+    library->client = open_as_released(library, settings, &error);
+    if (library->client == NULL) {
+        sim_violation(library->sim, "%s", error.text);
+    }
+    library->has_socket = true;
+}
+
+void opening_note_id(struct library *library)
+{
+    struct sim *sim = library->sim;
+    struct sim_program *program = library->program;
+    (void)program_new_id(sim, program);
+    sim->ledger.incarnations[program->incarnation].owner = client_id(program->client);
+    sim->ledger.incarnations[program->incarnation].first_relative = library->first_incarnation;
+    program->writing.sent_session = 0;
+}
+
+void opening_restart(struct library *library)
+{
+    struct sim *sim = library->sim;
+    struct sim_program *program = library->program;
+    struct client_config file = {0};
+    struct thole_settings settings;
+    stop(library);
+    program_open_port(sim, program);
+    program->nic.nic.rx_buffer_bytes = sim->swarm.rx_frames * FRAME_BYTES_USUAL;
+    waits_start(library);
+    program_list_members(sim, &file);
+    identity_start(sim, program, &file);
+    locks_configure(library);
+    appends_configure(library, &settings);
+    repeats_configure(library, &settings);
+    library->group_count =
+        !sim->calm && library_draw(library, 16) == 0 ? 2 : (uint32_t)library_draw(library, 2);
+    library->world.large_variable = library_draw(library, 8) == 0 ? "off" : NULL;
+    library_enter(library);
+    if (library_draw(library, 4) == 0) {
+        open_on_port(library, &settings, &file);
+    } else {
+        open_socket(library, settings, &file);
+    }
+    program->client = thole_core(library->client);
+    writing_attach(program, library->client->writer);
+    program->writing.goal = library->has_goals ? 0 : SIM_NEVER;
+    appends_start(library);
+}
+
+/* ---- fork() ---- */
+
+/* Whether thole.h lets the child go on with its session, and whether it stops the child. */
+static bool must_continue(const struct library *library, const struct thole_session *before)
+{
+    return before->stopped == THOLE_NONE && !library->world.lacks_sockets &&
+           library->repeats.first_sequence == 0 && library_is_flushed(library);
+}
+
+static bool must_stop(const struct library *library, const struct thole_session *before)
+{
+    return before->stopped != THOLE_NONE || library->world.lacks_sockets ||
+           (library->program->writing.name_bytes > 0 && !library_is_flushed(library));
+}
+
+void opening_fork(struct library *library)
+{
+    struct sim *sim = library->sim;
+    struct sim_program *program = library->program;
+    struct sim_writing *writing = &program->writing;
+    if (!library->has_socket || library_is_misled(library)) {
+        return;
+    }
+    const uint64_t parent_id = client_id(program->client);
+    struct thole_session before;
+    struct thole_session after;
+    thole_session(library->client, &before);
+    library->world.lacks_sockets = library_draw(library, 16) == 0;
+    const bool continues = must_continue(library, &before);
+    const bool stops = must_stop(library, &before);
+    sim->totals->covers.library_forks++;
+    sim->totals->covers.library_abandoned += writing->accepted - writing->reported;
+    SIM_TRACE(sim, "library: forks");
+    process_fork();
+    (void)thole_fd(library->client);
+    library->world.lacks_sockets = false;
+    thole_session(library->client, &after);
+    if (client_id(program->client) == parent_id || thole_pending(library->client) != 0 ||
+        (after.stopped == THOLE_NONE ? stops || after.id != 0 : continues)) {
+        sim_violation(sim, "a child of fork() has a wrong session, which has stopped with %d",
+                      (int)after.stopped);
+    }
+    locks_check_child(library);
+    writing->is_copied = true;
+    library->may_time_out = false;
+    polls_check(library);
+    writing->is_copied = false;
+    for (uint32_t i = 0; i < LIBRARY_QUERIES_MAX; i++) {
+        library->queries[i].is_of_parent = true;
+    }
+    if (after.stopped == THOLE_NONE && writing->name_bytes > 0 && before.id != 0) {
+        writing->inherited_session = before.id;
+        writing->inherited_epoch = before.epoch;
+    }
+    library->repeats.first_sequence = 0;
+    if (!program->locking.is_used) {
+        opening_note_id(library);
+    }
+    writing->reopen_ns = after.stopped != THOLE_NONE ? sim->now_ns : 0;
+    polls_collect(library);
+}
+
+/* A child takes its named session only from a relative. */
+void opening_check(struct library *library)
+{
+    struct sim *sim = library->sim;
+    struct sim_writing *writing = &library->program->writing;
+    struct thole_session session;
+    thole_session(library->client, &session);
+    if (writing->inherited_session == 0 || session.id == 0) {
+        return;
+    }
+    const struct sim_stream *stream = ledger_session(sim, writing->inherited_session);
+    const struct sim_register *previous = ledger_register(sim, stream, session.epoch - 1);
+    if (session.id != writing->inherited_session || session.epoch <= writing->inherited_epoch ||
+        previous == NULL ||
+        !ledger_is_relative(sim, &sim->ledger.incarnations[library->program->incarnation],
+                            previous->owner)) {
+        sim_violation(sim, "a child of fork() takes session %" PRIu64 " from another program",
+                      session.id);
+    }
+    writing->inherited_session = 0;
+    sim->totals->covers.library_sessions_inherited++;
+}

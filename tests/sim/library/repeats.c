@@ -1,0 +1,205 @@
+/* repeats.c: the program on the library repeats records of its named session, most of them with the
+ * bytes that the log has.
+ *
+ * With THOLE_REPEATS_CHECK the ledger says what must follow. A repeat with other bytes stops the
+ * session, and an equal one never does. Only a trim excuses a missing comparison, and then
+ * thole_uncompared() counts the record.
+ */
+#include "tests/sim/library/library.h"
+
+#include <inttypes.h>
+
+#define NEAR_RECORDS 32u
+#define FAR_RECORDS  200u /* The session has forgotten the offsets of some. */
+
+/* By the number of a payload of this program: the payload whose bytes it has; 0: its own. */
+static uint64_t originals[SIM_PROGRAM_RECORDS + LIBRARY_RECORDS_MAX];
+
+uint64_t library_original_payload(uint64_t payload)
+{
+    const uint64_t number = payload - SIM_LIBRARY_PAYLOAD;
+    return number < sizeof originals / sizeof originals[0] && originals[number] != 0
+               ? originals[number]
+               : payload;
+}
+
+/* ---- Repeating. ---- */
+
+void repeats_configure(struct library *library, struct thole_settings *settings)
+{
+    const bool checks = sim_happens(&library->prng, library->sim->swarm.library.check_ppm);
+    library->repeats.setting = checks                          ? THOLE_REPEATS_CHECK
+                               : library_draw(library, 4) == 0 ? THOLE_REPEATS_ACCEPT
+                                                               : THOLE_REPEATS_CHECK_RECOVERED;
+    library->program->writing.checks_repeats = checks;
+    settings->repeats = library->repeats.setting;
+}
+
+/* NULL: the log has no session with the program's name. */
+static struct sim_stream *own_stream(const struct library *library)
+{
+    struct sim_ledger *ledger = &library->sim->ledger;
+    const struct sim_writing *writing = &library->program->writing;
+    for (uint32_t i = 0; i < ledger->slot_count; i++) {
+        struct sim_stream *stream = &ledger->streams[ledger->slots[i]];
+        if (ledger_name_is(stream, (const uint8_t *)writing->name, writing->name_bytes)) {
+            return stream;
+        }
+    }
+    return NULL;
+}
+
+void repeats_start(struct library *library)
+{
+    const struct sim_swarm *swarm = &library->sim->swarm;
+    const struct sim_writing *writing = &library->program->writing;
+    struct library_repeats *repeats = &library->repeats;
+    repeats->first_sequence = 0;
+    repeats->has_differed = false;
+    if (writing->name_bytes == 0 ||
+        !library_happens(library, swarm->library.repeat_ppm > 0 ? 800000 : swarm->rewind_ppm)) {
+        return;
+    }
+    /* The program's own number may be beyond a session that has ended since. */
+    const struct sim_stream *stream = own_stream(library);
+    const uint64_t next = stream != NULL ? stream->next_sequence : library->program->next_sequence;
+    const uint64_t distance =
+        library_draw(library, library_draw(library, 4) == 0 ? FAR_RECORDS : NEAR_RECORDS);
+    repeats->first_sequence = next > distance ? next - distance : 1;
+    repeats->first_number = writing->accepted;
+    repeats->change_ppm = library_draw(library, 2) == 0 ? 0 : 100000;
+    if (thole_set_first(library->client, repeats->first_sequence) != 0) {
+        sim_violation(library->sim, "%s", thole_error_text(library->client));
+    }
+}
+
+void repeats_prepare(struct library *library, uint32_t count)
+{
+    const struct library_repeats *repeats = &library->repeats;
+    const uint64_t first = library->program->next_payload - SIM_LIBRARY_PAYLOAD;
+    const uint64_t sequence =
+        repeats->first_sequence + (library->program->writing.accepted - repeats->first_number);
+    struct sim_stream *stream = repeats->first_sequence != 0 ? own_stream(library) : NULL;
+    for (uint32_t i = 0; i < count && first + i < sizeof originals / sizeof originals[0]; i++) {
+        const struct sim_record *stored =
+            stream != NULL ? ledger_record(library->sim, stream, sequence + i) : NULL;
+        const bool is_equal = stored != NULL && stored->outcome != SIM_UNDECIDED &&
+                              (stored->payload & SIM_PAYLOAD_LARGE) == 0 &&
+                              !library_happens(library, repeats->change_ppm);
+        originals[first + i] = is_equal ? library_original_payload(stored->payload) : 0;
+    }
+}
+
+/* ---- Checks. ---- */
+
+/* What the log has for the number of this record; NULL: the record is no repeat. */
+static const struct sim_record *stored_for(struct sim *sim, const struct sim_accepted *record)
+{
+    struct sim_stream *stream = record->session != 0 ? ledger_session(sim, record->session) : NULL;
+    return stream != NULL &&
+                   record->sequence < ledger_register(sim, stream, record->epoch)->next_sequence
+               ? ledger_record(sim, stream, record->sequence)
+               : NULL;
+}
+
+static bool
+differs(const struct sim *sim, const struct sim_accepted *record, const struct sim_record *stored)
+{
+    static uint8_t bytes[LARGE_RECORD_BYTES_MAX];
+    const uint32_t count = record_bytes(sim, record->payload);
+    if (stored->outcome != SIM_APPENDED || count != record_bytes(sim, stored->payload)) {
+        return true;
+    }
+    record_fill(sim, record->payload, bytes, count);
+    return !record_is(sim, stored->payload, bytes, count);
+}
+
+/* After a trim, the absence of a refused number proves nothing. */
+static bool may_be_trimmed(const struct sim *sim, const struct sim_record *stored)
+{
+    return stored->outcome == SIM_APPENDED ? stored->offset < sim->clocks.trimmed_offset
+                                           : sim->clocks.trimmed_offset > 0;
+}
+
+/* Whether the next batch has a record that differs from the one at this offset. */
+static bool has_difference(const struct library *library, uint64_t offset)
+{
+    const struct sim_writing *writing = &library->program->writing;
+    const uint64_t last =
+        writing->reported + writing->records[writing->reported % SIM_PENDING_MAX].batch_rest;
+    for (uint64_t number = writing->reported; number <= last; number++) {
+        const struct sim_accepted *record = &writing->records[number % SIM_PENDING_MAX];
+        const struct sim_record *stored = stored_for(library->sim, record);
+        if (stored != NULL && differs(library->sim, record, stored) &&
+            offset == (stored->outcome == SIM_APPENDED ? stored->offset : THOLE_NO_OFFSET)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What contradicts the outcome of a repeat; NULL: nothing. */
+static const char *find_fault(struct library *library,
+                              const struct thole_completion *done,
+                              const struct sim_accepted *record,
+                              const struct sim_record *stored)
+{
+    struct sim *sim = library->sim;
+    struct library_repeats *repeats = &library->repeats;
+    repeats->uncompared_max += may_be_trimmed(sim, stored);
+    if (done->outcome == THOLE_UNKNOWN &&
+        (done->reason == THOLE_TIMED_OUT || done->reason == THOLE_FENCED)) {
+        return done->detail == THOLE_UNCOMPARED ? NULL : "lacks the detail THOLE_UNCOMPARED";
+    }
+    if (done->outcome != THOLE_COMMITTED) {
+        return NULL;
+    }
+    if (repeats->has_differed) {
+        return "follows a difference";
+    }
+    if (done->offset != THOLE_NO_OFFSET && !differs(sim, record, stored)) {
+        sim->totals->covers.library_repeats_equal++;
+        return NULL;
+    }
+    repeats->uncompared_min++;
+    sim->totals->covers.library_repeats_trimmed++;
+    return may_be_trimmed(sim, stored) ? NULL : "was not compared, although the log has it";
+}
+
+void repeats_check_outcome(struct library *library, const struct thole_completion *done)
+{
+    struct sim *sim = library->sim;
+    struct library_repeats *repeats = &library->repeats;
+    const struct sim_writing *writing = &library->program->writing;
+    const struct sim_accepted *record = &writing->records[writing->reported % SIM_PENDING_MAX];
+    const bool checks = repeats->setting == THOLE_REPEATS_CHECK;
+    const struct sim_record *stored = checks ? stored_for(sim, record) : NULL;
+    const char *fault = stored != NULL ? find_fault(library, done, record, stored) : NULL;
+    if (done->reason == THOLE_DIFFERS) {
+        const bool is_true = repeats->has_differed ? done->detail == repeats->differing_offset
+                                                   : has_difference(library, done->detail);
+        fault = checks && is_true && done->outcome == THOLE_REFUSED
+                    ? fault
+                    : "does not differ from the record that its outcome names";
+        sim->totals->covers.library_repeats_differed += !repeats->has_differed;
+        repeats->has_differed = true;
+        repeats->differing_offset = done->detail;
+    }
+    if (fault != NULL) {
+        sim_violation(sim, "the library's repeat of record %" PRIu64 " is %s, but it %s",
+                      done->sequence, thole_outcome_name(done->outcome), fault);
+    }
+}
+
+void repeats_check(struct library *library)
+{
+    const struct library_repeats *repeats = &library->repeats;
+    const uint64_t count = thole_uncompared(library->client);
+    if (repeats->setting == THOLE_REPEATS_CHECK &&
+        (count < repeats->uncompared_min ||
+         count > repeats->uncompared_max + thole_pending(library->client))) {
+        sim_violation(library->sim,
+                      "thole_uncompared() returns %" PRIu64 " instead of %" PRIu64 " to %" PRIu64,
+                      count, repeats->uncompared_min, repeats->uncompared_max);
+    }
+}
