@@ -163,7 +163,7 @@ struct result {
     /* The replicas ran in this process. Otherwise their buffers are unknown. */
     bool in_process;
     const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together; or NULL. */
-    const struct histogram *disk_writes; /* Of all nodes in other processes; or NULL. */
+    const struct histogram *disk_writes; /* quorum_writes() of other processes; or NULL. */
     struct stages_tail tail;             /* Found with the verdict on the latencies. */
     struct result_floors floors;
     char floors_why[RESULT_TEXT_BYTES]; /* Why the run has no floor; empty: it has one. */

@@ -1,6 +1,7 @@
 /* cost_cluster.c: see cost_cluster.h. */
 #include "bench/systems/cost_cluster.h"
 
+#include "bench/result/quorum_writes.h"
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
@@ -14,6 +15,22 @@
 #define BUCKET_PARTS    16u
 
 static const struct cost_count zero = {.known = true};
+
+/* ---- Growth. ---- */
+
+static bool has_run_on(const struct report *before, const struct report *after)
+{
+    return before->is_complete && after->is_complete && before->incarnation == after->incarnation;
+}
+
+static struct cost_count
+growth(const struct report *before, const struct report *after, enum report_item item)
+{
+    uint64_t from = report_number_or(before, item, UINT64_MAX);
+    uint64_t to = report_number_or(after, item, 0);
+    bool known = has_run_on(before, after) && to >= from;
+    return (struct cost_count){.known = known, .value = known ? to - from : 0};
+}
 
 /* ---- Asking. ---- */
 
@@ -74,6 +91,30 @@ static void read_stages(struct cost_cluster *cost,
     }
 }
 
+/* Ask the nodes that have led during the load. Only the one that still leads has the figures. */
+static void read_paths(struct cost_cluster *cost)
+{
+    const struct config *cluster = cost->cluster;
+    const struct report_list *list = &cost->leader.list;
+    struct cluster_view *view = &cost->view;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        if (growth(&cost->before.stats[i], &cost->after.stats[i], REPORT_replica_entries_sealed)
+                .value == 0) {
+            continue;
+        }
+        ask_whole_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), &cost->leader);
+        (void)cluster_await(view);
+        for (uint32_t k = 0; k < list->count && cost->leader.report.is_complete; k++) {
+            uint8_t id = 0;
+            if (report_follower_row(list->items[k].name, &id) ==
+                    &report_follower_rows[FOLLOWER_NETWORK] &&
+                answers_slot_of(cluster, id) < cluster->node_count) {
+                cost->path_ns[answers_slot_of(cluster, id)] = list->items[k].value;
+            }
+        }
+    }
+}
+
 int cost_cluster_open(struct cost_cluster *cost,
                       const struct config *cluster,
                       const struct port_set *client,
@@ -113,22 +154,7 @@ void cost_cluster_stop(struct cost_cluster *cost)
 {
     read_counters(cost, &cost->after);
     read_stages(cost, cost->after.stats, &cost->after);
-}
-
-/* ---- Growth. ---- */
-
-static bool has_run_on(const struct report *before, const struct report *after)
-{
-    return before->is_complete && after->is_complete && before->incarnation == after->incarnation;
-}
-
-static struct cost_count
-growth(const struct report *before, const struct report *after, enum report_item item)
-{
-    uint64_t from = report_number_or(before, item, UINT64_MAX);
-    uint64_t to = report_number_or(after, item, 0);
-    bool known = has_run_on(before, after) && to >= from;
-    return (struct cost_count){.known = known, .value = known ? to - from : 0};
+    read_paths(cost);
 }
 
 uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node)
@@ -281,13 +307,20 @@ static void add_writes(const struct cost_cluster *cost, struct result *result)
     result->writes_in_flight = result->writes > 0 ? (double)in_flight / (double)result->writes : 0;
 }
 
-/* Spread the new counts of each bucket evenly over its times. */
-static void
-add_latency(struct histogram *sum, const struct latency *before, const struct latency *after)
+static struct latency latency_growth(const struct latency *before, const struct latency *after)
+{
+    struct latency grown = {0};
+    for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
+        grown.counts[i] = after->counts[i] - min_u64(before->counts[i], after->counts[i]);
+    }
+    return grown;
+}
+
+/* Spread the count of each bucket evenly over its times. */
+static void add_latency(struct histogram *sum, const struct latency *latency)
 {
     for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
-        uint64_t count =
-            after->counts[i] > before->counts[i] ? after->counts[i] - before->counts[i] : 0;
+        uint64_t count = latency->counts[i];
         uint64_t from_ns = latency_bucket_ns(i);
         uint64_t part_ns = (latency_bucket_ns(i + 1) - from_ns) / BUCKET_PARTS;
         for (uint64_t k = 0, done = 0; k < BUCKET_PARTS; k++) {
@@ -314,7 +347,9 @@ static void add_stages(struct cost_cluster *cost, struct result *result)
             return;
         }
         for (uint32_t k = 0; k < STAGE_COUNT; k++) {
-            add_latency(&cost->stages[k], &cost->before.stages[i][k], &cost->after.stages[i][k]);
+            const struct latency grown =
+                latency_growth(&cost->before.stages[i][k], &cost->after.stages[i][k]);
+            add_latency(&cost->stages[k], &grown);
         }
     }
     result->stages = cost->stages;
@@ -323,21 +358,50 @@ static void add_stages(struct cost_cluster *cost, struct result *result)
     }
 }
 
+/* The longest time for which a node shows that it has lagged: it got more or fewer entries than the
+ * leaders made, it heard no leader, it stood still, or its path is long. */
+static uint64_t lag_ns(const struct cost_cluster *cost, uint32_t place, double load_s)
+{
+    const struct report *before = &cost->before.stats[place];
+    const struct report *after = &cost->after.stats[place];
+    const uint64_t made = growth_of_all(cost, REPORT_replica_entries_sealed).value;
+    const uint64_t got = growth(before, after, REPORT_replica_entries_sealed).value +
+                         growth(before, after, REPORT_replica_entries_taken).value;
+    const uint64_t rounds = growth(before, after, REPORT_raft_pre_votes_started).value;
+    uint64_t longest_ns = cost->path_ns[place];
+    if (made > 0) {
+        double share = (double)(max_u64(made, got) - min_u64(made, got)) / (double)made;
+        longest_ns = max_u64(longest_ns, (uint64_t)(share * load_s * 1e9));
+    }
+    if (rounds > 0) {
+        longest_ns = max_u64(longest_ns, (rounds + 1) * cost->cluster->election_max_ns);
+    }
+    if (growth(before, after, REPORT_replica_time_lost).value > 0) {
+        longest_ns = max_u64(longest_ns, growth(before, after, REPORT_loop_pause_ns).value);
+    }
+    return longest_ns;
+}
+
 static void add_disk_writes(struct cost_cluster *cost, struct result *result)
 {
+    struct voter_writes voters[VOTERS_MAX] = {0};
     for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
         if (set_has(cost->before.has_stages & cost->after.has_stages, cost->cluster->nodes[i].id) &&
             has_run_on(&cost->first.stats[i], &cost->after.stats[i])) {
-            add_latency(&cost->stages[STAGE_COUNT], &cost->before.stages[i][STAGE_COUNT],
-                        &cost->after.stages[i][STAGE_COUNT]);
+            voters[i] = (struct voter_writes){
+                .is_known = true,
+                .writes = latency_growth(&cost->before.stages[i][STAGE_COUNT],
+                                         &cost->after.stages[i][STAGE_COUNT]),
+                .lag_ns = lag_ns(cost, i, result->load_s),
+            };
             result->disk_writes = &cost->stages[STAGE_COUNT];
         }
     }
+    const struct latency writes = quorum_writes(voters, cost->cluster->node_count);
+    add_latency(&cost->stages[STAGE_COUNT], &writes);
 }
 
-void cost_cluster_result(struct cost_cluster *cost,
-
-                         struct result *result)
+void cost_cluster_result(struct cost_cluster *cost, struct result *result)
 {
     result->nodes.count = cost->cluster->node_count;
     for (uint32_t i = 0; i < result->nodes.count; i++) {

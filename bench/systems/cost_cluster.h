@@ -36,6 +36,8 @@ struct cost_cluster {
     struct cost_sample_of_nodes before;
     struct cost_sample_of_nodes after;
     struct report latest[NODES_MAX];
+    struct whole_report leader;
+    uint64_t path_ns[VOTERS_MAX]; /* The leader's round trip to each node, after the load; or 0. */
     struct stats_histogram buckets[NODES_MAX];
     struct histogram stages[COST_HISTOGRAMS];
 };

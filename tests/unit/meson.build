@@ -65,6 +65,7 @@ unit_tests = {
     'bench_pauses': [bench],
     'bench_read_back': [declare_dependency(sources: files('../../bench/speed/read_back.c'))],
     'bench_result': [bench, declare_dependency(sources: output_sources)],
+    'bench_quorum_writes': [bench],
     'bench_stages': [bench, declare_dependency(sources: output_sources)],
     'bench_search': [bench, declare_dependency(sources: output_sources + files('../../engine/tools/common/option.c'))],
     'bench_tally': [bench],

@@ -100,6 +100,24 @@ class Nodes(Light):
         self.assertIn("node 2", found["lacks"][0])
         self.assertIn("node 3", found["lacks"][1])
 
+    def test_a_slow_disk_is_named_if_the_other_follower_lags(self):
+        """The leader and the paused follower have fast disks, but they were no quorum."""
+        made, status = self.healthy(size="128MiB")
+        slow, paused = (node for node in made.nodes if node.number != status["leader"])
+        slow.stop()
+        slow.start("--slow-disk", "400ms,share=1")
+        made.wait_healthy()
+        bench = subprocess.Popen(
+            [harness.THOLE, "bench", "run", "-c", made.path, "--rate", "500", "--duration", "6s",
+             *LOAD[1:]], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        self.addCleanup(bench.kill)
+        for records, step in [(500, paused.pause), (2000, paused.resume)]:
+            made.wait_status(lambda now, records=records: any(
+                (node["log_end_offset"] or 0) >= records for node in now["nodes"]), "the load")
+            step()
+        cause = json.loads(bench.communicate()[0])["p99_set_by"]
+        self.assertIsNotNone(cause["stall"], cause)
+
 
 if __name__ == "__main__":
     harness.main()
