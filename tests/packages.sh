@@ -62,7 +62,7 @@ packages_part_modes=()
 packages_part_mutants=(mount patch util-linux)
 packages_part_packages=("${packages_package[@]}" "${packages_package_test[@]}")
 packages_part_vm=("${packages_vm[@]}")
-packages_part_platforms=(debootstrap gcc-aarch64-linux-gnu git iproute2 qemu-user)
+packages_part_platforms=(debootstrap gcc-aarch64-linux-gnu git iproute2 musl-tools qemu-user)
 
 # Install what is missing of the named packages; return 3 when that cannot be done.
 packages_install() {

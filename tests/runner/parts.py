@@ -66,7 +66,7 @@ PARTS = {
         ("ci", "commands", "faults", "network", "measure", "key_cost", "compat", "tools", "peers",
          "release", "sanitizers", "sim", "modes", "mutants", "shallow_analyzer"), minutes=140),
     "platforms": Part(
-        "not within --all: Debian 13, which needs root, and aarch64 under qemu-user",
+        "not within --all: Debian 13, which needs root, aarch64 under qemu-user, and musl",
         includes=("packages", "vm", "compilers", "analyzer")),
 
     "lint": Part(
