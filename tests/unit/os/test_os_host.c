@@ -42,9 +42,9 @@ static void host_read_finds_a_usable_cpu_of_this_machine(void **state)
     assert_true(host.kernel[0] != '\0');
 }
 
-#define ARM_CPU(part)                                                                              \
+#define ARM_CPU_BEFORE_PART                                                                        \
     "processor\t: 0\nBogoMIPS\t: 2100.00\nFeatures\t: fp asimd aes crc32\n"                        \
-    "CPU implementer\t: 0x41\nCPU architecture: 8\nCPU variant\t: 0x1\nCPU part\t: " part "\n"
+    "CPU implementer\t: 0x41\nCPU architecture: 8\nCPU variant\t: 0x1\nCPU part\t: "
 
 static struct host model(void)
 {
@@ -59,10 +59,10 @@ static void cpu_is_named_on_x86_and_on_arm(void **state)
     root_folder_put("/proc/cpuinfo", "model name\t: AMD EPYC\nflags\t: constant_tsc hypervisor\n");
     assert_string_equal(model().cpu, "AMD EPYC");
     assert_true(!model().is_arm && model().is_guest && model().has_constant_tsc);
-    root_folder_put("/proc/cpuinfo", ARM_CPU("0xd40"));
+    root_folder_put("/proc/cpuinfo", ARM_CPU_BEFORE_PART "0xd40\n");
     assert_string_equal(model().cpu, "Arm Neoverse V1");
     assert_true(model().is_arm && !model().is_guest);
-    root_folder_put("/proc/cpuinfo", ARM_CPU("0xfff"));
+    root_folder_put("/proc/cpuinfo", ARM_CPU_BEFORE_PART "0xfff\n");
     assert_non_null(strstr(model().cpu, "0xfff"));
 }
 
@@ -81,7 +81,7 @@ static void firmware_shows_a_guest_on_arm(void **state)
         {"Amazon EC2\n", "c8g.metal-24xl\n", false},
         {"GIGABYTE\n", "R272-P30\n", false},
     };
-    root_folder_put("/proc/cpuinfo", ARM_CPU("0xd0c"));
+    root_folder_put("/proc/cpuinfo", ARM_CPU_BEFORE_PART "0xd0c\n");
     for (size_t i = 0; i < sizeof machines / sizeof machines[0]; i++) {
         root_folder_put("/sys/class/dmi/id/sys_vendor", machines[i].vendor);
         root_folder_put("/sys/class/dmi/id/product_name", machines[i].product);
