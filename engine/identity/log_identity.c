@@ -57,7 +57,7 @@ static bool may_be_same_log(const struct log_claim *one, const struct log_claim 
 }
 
 /* LOG_CURRENT stands for the log in use, whatever the configuration. */
-static enum log_standing find_log(const struct log_identity *identity, uint8_t node)
+static enum log_relation find_log(const struct log_identity *identity, uint8_t node)
 {
     const struct log_claim *claim = &identity->claims[node];
     if (claim->store == 0 || (claim->has_log && identity->number == 0)) {
@@ -200,7 +200,7 @@ static void use_log(struct log_identity *identity, raft_set group)
     admit(identity, group);
 }
 
-static void update_standings(struct log_identity *identity)
+static void update_relations(struct log_identity *identity)
 {
     struct log_claim *log = &identity->log;
     identity->own = 0;
@@ -221,11 +221,11 @@ static void update_standings(struct log_identity *identity)
 
 static void decide(struct log_identity *identity)
 {
-    update_standings(identity);
+    update_relations(identity);
     raft_set group = identity->number == 0 ? choose_first(identity) : choose_next(identity);
     if (group != 0) {
         use_log(identity, group);
-        update_standings(identity);
+        update_relations(identity);
     }
 }
 
@@ -241,7 +241,7 @@ void log_identity_accept_outdated(struct log_identity *identity)
     identity->log.index = 0;
     identity->list_index = 0;
     identity->highest_index = 0;
-    update_standings(identity);
+    update_relations(identity);
 }
 
 bool log_identity_is_deciding(const struct log_identity *identity)
@@ -336,7 +336,7 @@ static void accept_list(struct log_identity *identity, const struct log_report *
         identity->members |= set_of(report->members[i].id);
         identity->stores[report->members[i].id] = report->members[i].store;
     }
-    update_standings(identity);
+    update_relations(identity);
 }
 
 bool log_identity_report(struct log_identity *identity, const struct log_report *report)
@@ -387,9 +387,9 @@ bool log_report_is_from_home(const struct log_report *report)
     return has_others;
 }
 
-/* ---- Standings. ---- */
+/* ---- Relations. ---- */
 
-enum log_standing log_identity_standing(const struct log_identity *identity, uint8_t node)
+enum log_relation log_identity_relation(const struct log_identity *identity, uint8_t node)
 {
     if (LIKELY(set_has(identity->current, node))) {
         return LOG_CURRENT;
@@ -397,7 +397,7 @@ enum log_standing log_identity_standing(const struct log_identity *identity, uin
     return set_has(identity->own, node) ? LOG_OUTDATED : find_log(identity, node);
 }
 
-enum log_standing log_identity_check(struct log_identity *identity, struct log_sender sender)
+enum log_relation log_identity_check(struct log_identity *identity, struct log_sender sender)
 {
     struct log_claim *claim = &identity->claims[sender.node];
     if (UNLIKELY(claim->store != sender.store || claim->incarnation != sender.incarnation)) {
@@ -407,7 +407,7 @@ enum log_standing log_identity_check(struct log_identity *identity, struct log_s
         identity->own &= ~set_of(sender.node);
         identity->current &= ~set_of(sender.node);
     }
-    return log_identity_standing(identity, sender.node);
+    return log_identity_relation(identity, sender.node);
 }
 
 raft_set log_identity_strays(const struct log_identity *identity)
@@ -421,9 +421,9 @@ raft_set log_identity_strays(const struct log_identity *identity)
     raft_set strays = 0;
     for (raft_set rest = log_identity_answering(identity); rest != 0; rest &= rest - 1) {
         uint8_t node = set_first(rest);
-        enum log_standing standing = log_identity_standing(identity, node);
-        bool leads_in_vain = standing == LOG_OUTDATED && identity->claims[node].leader == node;
-        strays |= standing == LOG_OTHER || leads_in_vain ? set_of(node) : 0;
+        enum log_relation relation = log_identity_relation(identity, node);
+        bool leads_in_vain = relation == LOG_OUTDATED && identity->claims[node].leader == node;
+        strays |= relation == LOG_OTHER || leads_in_vain ? set_of(node) : 0;
     }
     return strays;
 }

@@ -29,7 +29,7 @@
 #include <stdint.h>
 
 /* What a node is for the log in use. */
-enum log_standing {
+enum log_relation {
     LOG_UNKNOWN,  /* It has not answered, or no log is in use yet. */
     LOG_EMPTY,    /* It knows of no committed entry. */
     LOG_OTHER,    /* It serves another log. */
@@ -111,12 +111,12 @@ void log_identity_status(struct log_identity *identity,
  * IDENTITY_WAIT_MAX_NS count, so that each node is asked several times. */
 void log_identity_waited(struct log_identity *identity, uint64_t waited_ns);
 
-/* The standing of a node by its last claim. */
-enum log_standing log_identity_standing(const struct log_identity *identity, uint8_t node);
+/* How a node's log relates to this one, by the node's last claim. */
+enum log_relation log_identity_relation(const struct log_identity *identity, uint8_t node);
 
 /* The same for the sender of any other frame. If the claim is of another store or incarnation, it
  * is dropped, and the caller must ask the node again. */
-enum log_standing log_identity_check(struct log_identity *identity, struct log_sender sender);
+enum log_relation log_identity_check(struct log_identity *identity, struct log_sender sender);
 
 /* Whether the newest list of members has this node with this store. */
 bool log_identity_names(const struct log_identity *identity, uint8_t node, uint64_t store);

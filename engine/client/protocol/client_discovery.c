@@ -326,7 +326,7 @@ void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
         client->claims.leaderless_rounds = 0;
         client_reset_search_backoff(client);
     }
-    if (log_identity_standing(&client->log, node) != LOG_OTHER) {
+    if (log_identity_relation(&client->log, node) != LOG_OTHER) {
         client->claims.silent_rounds = 0;
     } else if (slot == client->leader_slot) {
         client_search(client, now_ns); /* The other nodes may have changed to that log too. */
@@ -340,7 +340,7 @@ static bool is_replaced(const struct client *client, struct log_sender sender)
     return store != sender.store && store != 0;
 }
 
-enum log_standing
+enum log_relation
 client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
 {
     if (!client->config.watches_log) {
@@ -366,15 +366,15 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
         client_request_members(client, client->config.nodes[slot], CLAIM_TOKEN);
         client_flush(client);
     }
-    enum log_standing standing = log_identity_check(&client->log, sender);
-    if (UNLIKELY(is_replaced(client, sender)) && standing != LOG_OTHER) {
+    enum log_relation relation = log_identity_check(&client->log, sender);
+    if (UNLIKELY(is_replaced(client, sender)) && relation != LOG_OTHER) {
         client_search(client, now_ns); /* The member may run at another address. */
         return LOG_UNKNOWN;
     }
-    if (LIKELY(standing == LOG_CURRENT)) {
+    if (LIKELY(relation == LOG_CURRENT)) {
         client->claims.heard_ns[slot] = now_ns;
     } else if (frame->header.kind != WIRE_STATS_REPLY) {
         inquire(client, slot, now_ns);
     }
-    return standing;
+    return relation;
 }

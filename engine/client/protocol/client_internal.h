@@ -145,7 +145,7 @@ void client_queue_at(struct client *client, struct wire_frame *frame, struct cli
 
 void client_reads_receive(struct client *client,
                           const struct wire_frame *frame,
-                          enum log_standing standing,
+                          enum log_relation relation,
                           uint64_t now_ns);
 uint32_t client_reads_poll(struct client *client, uint64_t now_ns);
 
@@ -224,9 +224,9 @@ void client_refresh(struct client *client, uint64_t now_ns);
 /* Update the search after log_identity.h has received the claim of the node at this slot. */
 void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns);
 
-/* Return the standing of a frame's sender, and request the sender's claim unless it is current. Not
- * for a MEMBERS_REPLY. */
-enum log_standing
+/* Return how the log of a frame's sender relates to the client's, and request the sender's claim
+ * unless it is current. Not for a MEMBERS_REPLY. */
+enum log_relation
 client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns);
 
 #endif

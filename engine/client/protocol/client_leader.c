@@ -166,13 +166,13 @@ void client_follow_successor(struct client *client)
     if (news->successor_term == 0 || news->log != client_log_number(client)) {
         return;
     }
-    enum log_standing standing = log_identity_standing(&client->log, news->successor);
-    if (standing == LOG_CURRENT) {
+    enum log_relation relation = log_identity_relation(&client->log, news->successor);
+    if (relation == LOG_CURRENT) {
         news->is_awaited |= client->claims.leaderless_rounds > 0;
         client->counters.successors += news->successor != client_leader(client) || news->is_awaited;
         news->is_awaited = false;
         client_set_leader(client, news->successor);
         news->term = news->successor_term;
     }
-    news->successor_term = standing == LOG_UNKNOWN ? news->successor_term : 0;
+    news->successor_term = relation == LOG_UNKNOWN ? news->successor_term : 0;
 }

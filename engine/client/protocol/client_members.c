@@ -203,7 +203,7 @@ static void accept_report(struct client *client,
     bool was_ready = client_ready_ns(client) == 0;
     bool is_newest = log_identity_report(&client->log, report);
     client->members.heard |= set_of(node);
-    if (log_identity_standing(&client->log, node) != LOG_OTHER &&
+    if (log_identity_relation(&client->log, node) != LOG_OTHER &&
         nic_address_equal(from, client->config.nodes[slot].address)) {
         note_own_address(client, report, slot);
     }

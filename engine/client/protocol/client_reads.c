@@ -89,12 +89,12 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
 
 static struct client_read_result result_of(const struct client *client,
                                            const struct wire_frame *frame,
-                                           enum log_standing standing,
+                                           enum log_relation relation,
                                            uint64_t now_ns)
 {
     /* An outdated follower merely lags. An outdated leader has begun a history of its own. */
-    bool is_of_log = standing == LOG_CURRENT ||
-                     (standing == LOG_OUTDATED && frame->read_reply.leader != frame->header.from);
+    bool is_of_log = relation == LOG_CURRENT ||
+                     (relation == LOG_OUTDATED && frame->read_reply.leader != frame->header.from);
     return (struct client_read_result){
         .outcome = CLIENT_ANSWERED,
         .node = frame->header.from,
@@ -142,10 +142,10 @@ static uint64_t timeout_ns(const struct client *client, const struct open_read *
 static void receive_read_reply(struct client *client,
                                struct read_lane *lane,
                                const struct wire_frame *frame,
-                               enum log_standing standing,
+                               enum log_relation relation,
                                uint64_t now_ns)
 {
-    struct client_read_result result = result_of(client, frame, standing, now_ns);
+    struct client_read_result result = result_of(client, frame, relation, now_ns);
     if (frame->read_reply.streamed) {
         pass_to_stream(client, lane, &result);
         return;
@@ -170,7 +170,7 @@ static void receive_read_reply(struct client *client,
 
 void client_reads_receive(struct client *client,
                           const struct wire_frame *frame,
-                          enum log_standing standing,
+                          enum log_relation relation,
                           uint64_t now_ns)
 {
     uint64_t to = frame->header.to_incarnation;
@@ -183,7 +183,7 @@ void client_reads_receive(struct client *client,
         }
     }
     if (frame->header.kind == WIRE_READ_REPLY) {
-        receive_read_reply(client, lane, frame, standing, now_ns);
+        receive_read_reply(client, lane, frame, relation, now_ns);
     } else {
         receive_proof(client, lane, frame, now_ns);
     }

@@ -98,7 +98,7 @@ static bool count_reports(const struct group_check *check, struct group_tally *t
     for (uint32_t i = 0; i < check->node_count; i++) {
         uint8_t node = check->asks[i].target.node.id;
         is_over = is_over && check->asks[i].state != ASK_PENDING;
-        if (log_identity_standing(&check->client->log, node) != LOG_OTHER) {
+        if (log_identity_relation(&check->client->log, node) != LOG_OTHER) {
             group_tally_add(tally, &check->reports[i]);
         }
     }

@@ -43,11 +43,11 @@ static bool has_claim(const struct client *client, struct log_sender sender)
     return claim->store == sender.store && claim->incarnation == sender.incarnation;
 }
 
-enum log_standing survey_standing(const struct survey *survey, const struct survey_answer *answer)
+enum log_relation survey_relation(const struct survey *survey, const struct survey_answer *answer)
 {
     const struct client *client = survey->config.client;
     return has_claim(client, answer->sender)
-               ? log_identity_standing(&client->log, answer->sender.node)
+               ? log_identity_relation(&client->log, answer->sender.node)
                : LOG_UNKNOWN;
 }
 
@@ -128,7 +128,7 @@ static struct progress find_progress(const struct survey *survey)
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct survey_answer *answer = &survey->answers[i];
         uint8_t node = answer->ask.target.node.id;
-        enum log_standing standing = survey_standing(survey, answer);
+        enum log_relation relation = survey_relation(survey, answer);
         raft_set answered = answer->ask.state == ASK_ANSWERED ? set_of(node) : 0;
         bool is_sought = set_has(client->log.elsewhere, node) &&
                          !log_identity_names(&client->log, node, answer->sender.store);
@@ -137,7 +137,7 @@ static struct progress find_progress(const struct survey *survey)
         progress.is_denied |= answer->ask.state == ASK_DENIED;
         progress.answered |= answered;
         progress.refusing |= answer->ask.is_refused ? set_of(node) : 0;
-        progress.doubtful |= standing == LOG_UNKNOWN || standing == LOG_OUTDATED ? answered : 0;
+        progress.doubtful |= relation == LOG_UNKNOWN || relation == LOG_OUTDATED ? answered : 0;
     }
     return progress;
 }

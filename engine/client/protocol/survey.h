@@ -54,8 +54,8 @@ void survey_cancel(struct survey *survey);
 /* The answer of this node. If the node was not asked, the answer's ask is ASK_IDLE. */
 const struct survey_answer *survey_answer_of(const struct survey *survey, uint8_t node);
 
-/* The standing of the process that gave this answer; LOG_UNKNOWN if the node's claim comes from
- * another process. */
-enum log_standing survey_standing(const struct survey *survey, const struct survey_answer *answer);
+/* How the log of the process that gave this answer relates to the client's; LOG_UNKNOWN if the
+ * node's claim comes from another process. */
+enum log_relation survey_relation(const struct survey *survey, const struct survey_answer *answer);
 
 #endif

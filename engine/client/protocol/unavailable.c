@@ -52,7 +52,7 @@ explain_log(const struct unavailable *unavailable, const char *file, struct faul
                   "no log is confirmed yet: %s, and a client waits a second for the other nodes. "
                   "Allow more time, or see `thole check -c %.100s`",
                   logs, file);
-    } else if (log_identity_standing(log, unavailable->node) == LOG_OTHER) {
+    } else if (log_identity_relation(log, unavailable->node) == LOG_OTHER) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u does not serve the log of the cluster: %s. To read its own log, use a "
                   "file that lists only this node",

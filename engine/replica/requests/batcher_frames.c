@@ -23,25 +23,25 @@ enum order {
     ORDER_DECIDED, /* No record is new, so the head of the request suffices for the reply. */
 };
 
-struct standing {
+struct ordering {
     enum order order;
     uint64_t next_sequence; /* Of the session. */
 };
 
-static struct standing standing_of(const struct replica_context *context,
+static struct ordering ordering_of(const struct replica_context *context,
                                    const struct client_request *request)
 {
     const struct wire_request *head = &request->head;
     if (head->session == 0) {
-        return (struct standing){.order = ORDER_NEXT};
+        return (struct ordering){.order = ORDER_NEXT};
     }
     const struct session *session = sessions_find(context->sessions, head->session);
     if (session == NULL || session->epoch != head->epoch || session->owner != request->client ||
         head->first_sequence + head->record_count <= session->next_sequence) {
-        return (struct standing){.order = ORDER_DECIDED};
+        return (struct ordering){.order = ORDER_DECIDED};
     }
     bool is_ahead = head->first_sequence > session->next_sequence;
-    return (struct standing){is_ahead ? ORDER_AHEAD : ORDER_NEXT, session->next_sequence};
+    return (struct ordering){is_ahead ? ORDER_AHEAD : ORDER_NEXT, session->next_sequence};
 }
 
 static void send_receipt(const struct replica_context *context,
@@ -104,13 +104,13 @@ static void report_upload(const struct batcher *batcher,
                           uint32_t asked_end)
 {
     const struct client_request *request = &staged->request;
-    const struct standing standing = standing_of(context, request);
+    const struct ordering ordering = ordering_of(context, request);
     struct wire_receipt receipt = staging_describe_upload(staged);
     receipt.asked_end = asked_end;
     receipt.received_sequence =
-        standing.order == ORDER_DECIDED
+        ordering.order == ORDER_DECIDED
             ? request->head.first_sequence
-            : staging_received_end(&batcher->staging, request, standing.next_sequence);
+            : staging_received_end(&batcher->staging, request, ordering.next_sequence);
     send_receipt(context, request, receipt);
 }
 
@@ -136,11 +136,11 @@ void batcher_invite(struct batcher *batcher, const struct replica_context *conte
 /* Whether the frame begins a request that can be reassembled in place, in the next entry's slot. */
 static bool is_placeable(const struct batcher *batcher,
                          const struct wire_frame *frame,
-                         struct standing standing)
+                         struct ordering ordering)
 {
     const struct wire_request *head = &frame->request;
     return head->offset == 0 && frame->payload_bytes < head->request_bytes && head->pipelined &&
-           !head->conditional && head->first_sequence == standing.next_sequence &&
+           !head->conditional && head->first_sequence == ordering.next_sequence &&
            batcher->staging.placed == NULL && !batcher_holds_requests(batcher);
 }
 
@@ -156,13 +156,13 @@ static bool is_behind(const struct batcher *batcher, const struct wire_request *
 static struct staging_request *slot_of(struct batcher *batcher,
                                        const struct replica_context *context,
                                        const struct client_request *request,
-                                       struct standing standing)
+                                       struct ordering ordering)
 {
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
     struct staging_request *staged = staging_find(staging, request);
     if (staged == NULL) {
-        staged = staging_begin(staging, request, standing.order == ORDER_AHEAD, context->now_ns);
+        staged = staging_begin(staging, request, ordering.order == ORDER_AHEAD, context->now_ns);
     }
     if (staged == NULL) {
         if (head->pipelined ? head->asks : head->offset == 0) { /* One reply for all frames. */
@@ -183,16 +183,16 @@ static void stage(struct batcher *batcher,
                   const struct replica_context *context,
                   const struct client_request *request,
                   const struct wire_frame *frame,
-                  struct standing standing)
+                  struct ordering ordering)
 {
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
-    struct staging_request *staged = slot_of(batcher, context, request, standing);
+    struct staging_request *staged = slot_of(batcher, context, request, ordering);
     if (staged == NULL) {
         return;
     }
     if (staged->received_bytes == 0 && !batcher_is_open(batcher) &&
-        is_placeable(batcher, frame, standing)) {
+        is_placeable(batcher, frame, ordering)) {
         uint8_t *entry = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
         if (entry != NULL) {
             staging_place(staging, staged, entry);
@@ -212,11 +212,11 @@ static void stage(struct batcher *batcher,
         staging_make_ready(staging, staged);
     }
     if (!head->pipelined ||
-        (head->asks && report_missing(batcher, context, staged, standing.next_sequence))) {
+        (head->asks && report_missing(batcher, context, staged, ordering.next_sequence))) {
         return;
     }
     if (completes && (head->asks ? staging_was_overtaken(staging, request) : staged->has_receipt)) {
-        report_complete(batcher, context, request, standing.next_sequence);
+        report_complete(batcher, context, request, ordering.next_sequence);
     }
 }
 
@@ -226,9 +226,9 @@ __attribute__((noinline)) static void receive_large(struct batcher *batcher,
                                                     const struct replica_context *context,
                                                     const struct client_request *request,
                                                     const struct wire_frame *frame,
-                                                    struct standing standing)
+                                                    struct ordering ordering)
 {
-    struct staging_request *staged = slot_of(batcher, context, request, standing);
+    struct staging_request *staged = slot_of(batcher, context, request, ordering);
     if (staged == NULL) {
         return;
     }
@@ -255,7 +255,7 @@ static void receive_plain(struct batcher *batcher,
         return;
     }
     staging_evict(&batcher->staging); /* The frame may belong to the placed request. */
-    stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
+    stage(batcher, context, request, frame, (struct ordering){.order = ORDER_NEXT});
 }
 
 /* Returns false if the open entry must be sealed first. */
@@ -265,15 +265,15 @@ static bool receive_pipelined(struct batcher *batcher,
                               const struct wire_frame *frame)
 {
     const struct wire_request *head = &request->head;
-    struct standing standing = standing_of(context, request);
-    if (standing.order == ORDER_DECIDED ||
+    struct ordering ordering = ordering_of(context, request);
+    if (ordering.order == ORDER_DECIDED ||
         batcher_may_accept(batcher, context, (struct batcher_need){0}) != WIRE_OK) {
         if (head->asks) {
             batcher_decide(batcher, context, request, NULL);
         }
         return true;
     }
-    if (frame->payload_bytes == head->request_bytes && standing.order == ORDER_NEXT &&
+    if (frame->payload_bytes == head->request_bytes && ordering.order == ORDER_NEXT &&
         batcher_has_room(batcher, batcher_request_need(head))) {
         if (UNLIKELY(batcher->staging.count > 0) &&
             staging_was_overtaken(&batcher->staging, request)) {
@@ -283,15 +283,15 @@ static bool receive_pipelined(struct batcher *batcher,
         return true;
     }
     if (UNLIKELY(head->large)) {
-        receive_large(batcher, context, request, frame, standing);
+        receive_large(batcher, context, request, frame, ordering);
         return true;
     }
-    if (is_placeable(batcher, frame, standing) &&
+    if (is_placeable(batcher, frame, ordering) &&
         !batcher_has_room(batcher, batcher_request_need(head)) &&
         batcher_may_seal(batcher, context)) {
         return false; /* The end of this burst would seal the entry anyway. */
     }
-    stage(batcher, context, request, frame, standing);
+    stage(batcher, context, request, frame, ordering);
     return true;
 }
 
@@ -362,7 +362,7 @@ static const uint8_t *records_of(const struct staging *staging,
     }
     ASSERT(staging->placed_entry == log_slot(context->log, context->log->end_position));
     ASSERT(staged->request.head.first_sequence ==
-           standing_of(context, &staged->request).next_sequence);
+           ordering_of(context, &staged->request).next_sequence);
     return staging->placed_entry;
 }
 
@@ -397,7 +397,7 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             break;
         }
         const struct client_request *request = &staged->request;
-        enum order order = standing_of(context, request).order;
+        enum order order = ordering_of(context, request).order;
         if (order == ORDER_AHEAD && batcher_is_cutting(batcher)) {
             /* The request may be next after the batch that is being cut, however long
              * that takes. */

@@ -20,7 +20,7 @@ static enum answer_stray find_stray(const struct log_identity *log, uint8_t node
     if (log->number == 0) {
         return ANSWER_CONFLICT;
     }
-    return log_identity_standing(log, node) == LOG_OTHER ? ANSWER_OTHER_LOG
+    return log_identity_relation(log, node) == LOG_OTHER ? ANSWER_OTHER_LOG
                                                          : ANSWER_OUTDATED_LEADER;
 }
 
@@ -41,7 +41,7 @@ static struct node_answer answer_of_survey(const struct cluster_view *view, uint
     /* A leader counts only if it has said which log it leads. */
     answer.reachable = answer.status.role != WIRE_LEADER || !answer.status.bootstrapped ||
                        answer.stray != ANSWER_NO_STRAY ||
-                       survey_standing(&view->survey, found) == LOG_CURRENT;
+                       survey_relation(&view->survey, found) == LOG_CURRENT;
     return answer;
 }
 
@@ -66,7 +66,7 @@ static void ask_best_node(struct cluster_view *view)
         const struct survey_answer *found = &view->survey.answers[i];
         const struct node_answer answer = answer_of_survey(view, found->ask.target.node.id);
         if (answer.reachable && answer.stray == ANSWER_NO_STRAY &&
-            survey_standing(&view->survey, found) != LOG_OUTDATED &&
+            survey_relation(&view->survey, found) != LOG_OUTDATED &&
             (best == NULL || knows_more(&found->status, &best->status))) {
             best = found;
         }

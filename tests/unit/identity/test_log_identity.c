@@ -105,7 +105,7 @@ static void nodes_without_a_log_are_not_waited_for_and_do_not_vote(void **state)
     list.empty = false;
     (void)report(1, OURS);
     assert_uses(1, OURS, 0x02);
-    assert_int_equal(log_identity_standing(&identity, 2), LOG_EMPTY);
+    assert_int_equal(log_identity_relation(&identity, 2), LOG_EMPTY);
 }
 
 static void first_choice_waits_for_nodes_that_were_empty_in_an_earlier_round(void **state)
