@@ -33,7 +33,7 @@ tool_sources = view_sources + files(
   'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
   'archive/archive_copy.c', 'archive/archive_release.c', 'archive/archiver.c',
   'archive/archive_position.c', 'archive/archive_progress.c', 'archive/log_watch.c',
-  'common/archive_link.c', 'common/archive_logs.c', 'common/archive_piece.c', 'common/archive_walk.c',
+  'common/archive_link.c', 'common/archive_logs.c', 'common/archive_piece.c', 'common/archive_pass.c',
   'archive/cmd_archive_read.c', 'archive/cmd_archive_write.c',
   'common/archive_folder.c', 'common/archive_reader.c', 'backup/archive_verify.c', 'backup/backup_source.c',
   'common/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c', 'backup/backup_verify.c',

@@ -11,7 +11,7 @@
 _Static_assert(PART_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
 
 /* One call of read_cursor_pack(). */
-struct walk {
+struct pack_call {
     struct read_cursor *cursor;
     struct read_cache *cache;
     const struct replica_context *context;
@@ -38,18 +38,18 @@ void read_cursor_release(struct read_cursor *cursor)
 
 /* ---- Finding the entry ---- */
 
-static bool stop(struct walk *walk, enum read_stop reason)
+static bool stop(struct pack_call *call, enum read_stop reason)
 {
-    walk->stop = reason;
+    call->stop = reason;
     return false;
 }
 
-static bool await(struct walk *walk, struct read_io *io)
+static bool await(struct pack_call *call, struct read_io *io)
 {
-    ASSERT(walk->cursor->awaited == NULL);
-    walk->cursor->awaited = io;
+    ASSERT(call->cursor->awaited == NULL);
+    call->cursor->awaited = io;
     io->waiter_count++;
-    return stop(walk, READ_STOP_DISK);
+    return stop(call, READ_STOP_DISK);
 }
 
 static bool seek_to(struct read_cursor *cursor, struct log_point entry)
@@ -107,37 +107,37 @@ static struct offset_search time_search(const struct read_cursor *cursor,
     return search;
 }
 
-static bool run_search(struct walk *walk, struct offset_search *search)
+static bool run_search(struct pack_call *call, struct offset_search *search)
 {
-    if (search->low.position == walk->cursor->damaged_position) {
+    if (search->low.position == call->cursor->damaged_position) {
         offset_search_skip_low(search);
     }
     if (!offset_search_next(search)) {
-        return seek_to(walk->cursor, search->low);
+        return seek_to(call->cursor, search->low);
     }
-    struct read_search *started = walk->may_load ? read_cache_search(walk->cache, search) : NULL;
-    return started == NULL ? stop(walk, READ_STOP_CACHE) : await(walk, &started->io);
+    struct read_search *started = call->may_load ? read_cache_search(call->cache, search) : NULL;
+    return started == NULL ? stop(call, READ_STOP_CACHE) : await(call, &started->io);
 }
 
 /* Move the cursor near its record. */
-static bool seek(struct walk *walk)
+static bool seek(struct pack_call *call)
 {
-    struct read_cursor *cursor = walk->cursor;
-    const struct log *log = walk->context->log;
+    struct read_cursor *cursor = call->cursor;
+    const struct log *log = call->context->log;
     if (UNLIKELY(cursor->time_ns != 0)) {
-        struct offset_search search = time_search(cursor, walk->context);
-        return run_search(walk, &search);
+        struct offset_search search = time_search(cursor, call->context);
+        return run_search(call, &search);
     }
     uint64_t index = log_index_of_offset(log, cursor->offset);
     if (index != 0) {
         const struct log_entry *entry = log_entry(log, index);
         return seek_to(cursor, (struct log_point){entry->position, entry->first_offset});
     }
-    struct offset_search search = bounded_search(cursor, walk->context);
-    if (read_cache_narrow(walk->cache, log, &search)) {
+    struct offset_search search = bounded_search(cursor, call->context);
+    if (read_cache_narrow(call->cache, log, &search)) {
         return seek_to(cursor, search.low);
     }
-    return run_search(walk, &search);
+    return run_search(call, &search);
 }
 
 /* The last piece of a large batch is read out of order, and again with the rest of the batch. */
@@ -150,39 +150,39 @@ static uint32_t block_bytes(const struct read_cursor *cursor)
 }
 
 /* Get the bytes of the cursor's entry. */
-static bool fetch(struct walk *walk)
+static bool fetch(struct pack_call *call)
 {
-    const struct read_cursor *cursor = walk->cursor;
-    const struct replica_context *context = walk->context;
+    const struct read_cursor *cursor = call->cursor;
+    const struct replica_context *context = call->context;
     uint64_t position = cursor->entry.position;
-    walk->block = NULL;
+    call->block = NULL;
     if (position >= context->log->resident_position) {
         /* Only a wrong entry from the disk can lead beyond the committed ones. */
-        walk->entry = position < context->commit_position ? log_slot(context->log, position) : NULL;
+        call->entry = position < context->commit_position ? log_slot(context->log, position) : NULL;
         return true;
     }
     if (position >= replica_context_settled_position(context)) {
-        walk->entry = NULL;
+        call->entry = NULL;
         return true;
     }
-    struct read_block *block = read_cache_find(walk->cache, position);
-    if (block == NULL && walk->may_load) {
+    struct read_block *block = read_cache_find(call->cache, position);
+    if (block == NULL && call->may_load) {
         const struct read_load load = {
             .begin = cursor->entry,
             .end_offset = cursor->end_offset,
             .bytes_max = block_bytes(cursor),
         };
-        block = read_cache_load(walk->cache, context, &load);
+        block = read_cache_load(call->cache, context, &load);
     }
     if (block == NULL) {
-        return stop(walk, READ_STOP_CACHE);
+        return stop(call, READ_STOP_CACHE);
     }
     if (read_io_is_pending(&block->io)) {
-        return await(walk, &block->io);
+        return await(call, &block->io);
     }
     block->used_ns = context->now_ns;
-    walk->block = block;
-    walk->entry = read_block_entry(block, position);
+    call->block = block;
+    call->entry = read_block_entry(block, position);
     return true;
 }
 
@@ -199,74 +199,74 @@ static bool is_expected(const struct read_cursor *cursor, const uint8_t *entry)
            (cursor->body_offset == 0 || header->crc == cursor->entry_crc);
 }
 
-static void note_damage(struct walk *walk)
+static void note_damage(struct pack_call *call)
 {
-    damaged_ranges_note(walk->context->damaged_ranges, walk->cursor->entry.position);
-    if (walk->block != NULL) {
-        read_block_drop(walk->block);
+    damaged_ranges_note(call->context->damaged_ranges, call->cursor->entry.position);
+    if (call->block != NULL) {
+        read_block_drop(call->block);
     }
 }
 
-static bool stop_at_damage(struct walk *walk)
+static bool stop_at_damage(struct pack_call *call)
 {
-    note_damage(walk);
-    return stop(walk, READ_STOP_DAMAGED);
+    note_damage(call);
+    return stop(call, READ_STOP_DAMAGED);
 }
 
-static bool is_intact(const struct walk *walk)
+static bool is_intact(const struct pack_call *call)
 {
-    return walk->block == NULL || read_block_check(walk->block, walk->cursor->entry.position,
-                                                   walk->context->header.cluster);
+    return call->block == NULL || read_block_check(call->block, call->cursor->entry.position,
+                                                   call->context->header.cluster);
 }
 
-static void pass_entry(struct walk *walk)
+static void pass_entry(struct pack_call *call)
 {
-    struct read_cursor *cursor = walk->cursor;
-    const struct entry_header *header = entry_header_of(walk->entry);
+    struct read_cursor *cursor = call->cursor;
+    const struct entry_header *header = entry_header_of(call->entry);
     cursor->entry.position += (uint64_t)header->pages * PAGE_BYTES;
     cursor->entry.offset += header->record_count;
     cursor->body_offset = 0;
-    if (walk->block != NULL && cursor->entry.position == walk->block->end.position) {
-        walk->block->is_needed = false;
+    if (call->block != NULL && cursor->entry.position == call->block->end.position) {
+        call->block->is_needed = false;
         cursor->has_passed_block = true;
     }
     /* A cursor that has met a large batch may meet more, and their searches leave blocks that
      * overlap. */
     if (UNLIKELY(cursor->batch.last_position != 0)) {
-        read_cache_pass(walk->cache, cursor->entry.position);
+        read_cache_pass(call->cache, cursor->entry.position);
     }
 }
 
 /* Find the intact entry with the cursor's record. Each round passes an entry that is in memory or
  * in the cache, or meets a damaged header for the first time. */
-static bool find_entry(struct walk *walk)
+static bool find_entry(struct pack_call *call)
 {
-    struct read_cursor *cursor = walk->cursor;
-    while ((cursor->is_near || seek(walk)) && fetch(walk)) {
+    struct read_cursor *cursor = call->cursor;
+    while ((cursor->is_near || seek(call)) && fetch(call)) {
         bool by_time = cursor->time_ns != 0;
-        if (by_time && cursor->entry.position >= walk->context->commit_position) {
+        if (by_time && cursor->entry.position >= call->context->commit_position) {
             return true;
         }
-        if (!is_expected(cursor, walk->entry)) {
-            note_damage(walk);
+        if (!is_expected(cursor, call->entry)) {
+            note_damage(call);
             if (cursor->damaged_position == cursor->entry.position) {
-                return stop(walk, READ_STOP_DAMAGED);
+                return stop(call, READ_STOP_DAMAGED);
             }
             cursor->damaged_position = cursor->entry.position;
             cursor->is_near = false; /* The record may be in a later entry. */
             continue;
         }
-        const struct entry_header *header = entry_header_of(walk->entry);
+        const struct entry_header *header = entry_header_of(call->entry);
         if (by_time ? header->time_ns < cursor->time_ns
                     : cursor->offset >= header->first_offset + header->record_count) {
             cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
             cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
             cursor->seeks_last_piece = !cursor->is_near && cursor->offset == header->first_offset;
-            pass_entry(walk);
+            pass_entry(call);
             continue;
         }
-        if (!is_intact(walk)) {
-            return stop_at_damage(walk);
+        if (!is_intact(call)) {
+            return stop_at_damage(call);
         }
         cursor->walked_bytes = 0;
         cursor->seeks_last_piece = false;
@@ -282,27 +282,27 @@ static struct piece_point point_in_batch(const struct read_cursor *cursor)
 
 /* Whether the entry can be trusted to say which slices it has. A seek checks only this page of the
  * entries that it passes, because all their pages would make the iteration long. */
-static bool has_valid_head(const struct walk *walk)
+static bool has_valid_head(const struct pack_call *call)
 {
-    return is_expected(walk->cursor, walk->entry) &&
-           (walk->block == NULL ||
-            read_block_check_head(walk->block, walk->cursor->entry.position));
+    return is_expected(call->cursor, call->entry) &&
+           (call->block == NULL ||
+            read_block_check_head(call->block, call->cursor->entry.position));
 }
 
 /* Find the intact piece with the cursor's place in its batch. */
-static bool find_piece(struct walk *walk)
+static bool find_piece(struct pack_call *call)
 {
-    const struct read_cursor *cursor = walk->cursor;
+    const struct read_cursor *cursor = call->cursor;
     const struct piece_point point = point_in_batch(cursor);
-    for (; fetch(walk); pass_entry(walk)) {
-        if (cursor->entry.position > cursor->batch.last_position || !has_valid_head(walk)) {
-            return stop_at_damage(walk);
+    for (; fetch(call); pass_entry(call)) {
+        if (cursor->entry.position > cursor->batch.last_position || !has_valid_head(call)) {
+            return stop_at_damage(call);
         }
-        const struct piece *piece = piece_of(walk->entry);
+        const struct piece *piece = piece_of(call->entry);
         if (piece != NULL && piece_point_is_before(point, piece->end)) {
             bool belongs = piece->first_position == cursor->batch.first_position &&
                            !piece_point_is_before(point, piece->begin);
-            return (belongs && is_intact(walk)) || stop_at_damage(walk);
+            return (belongs && is_intact(call)) || stop_at_damage(call);
         }
     }
     return false;
@@ -310,18 +310,18 @@ static bool find_piece(struct walk *walk)
 
 /* The entry that was found ends a large batch with the cursor's record. Return to its first piece.
  */
-static bool enter_batch(struct walk *walk, const struct piece *last)
+static bool enter_batch(struct pack_call *call, const struct piece *last)
 {
-    const struct entry_header *header = entry_header_of(walk->entry);
-    if (last->first_position < walk->context->log->start.position) {
-        return stop_at_damage(walk); /* No correct log begins within a batch. */
+    const struct entry_header *header = entry_header_of(call->entry);
+    if (last->first_position < call->context->log->start.position) {
+        return stop_at_damage(call); /* No correct log begins within a batch. */
     }
-    walk->cursor->batch = (struct read_batch){.offset = header->first_offset,
+    call->cursor->batch = (struct read_batch){.offset = header->first_offset,
                                               .time_ns = header->time_ns,
                                               .first_position = last->first_position,
                                               .last_position = header->position,
                                               .count = last->count};
-    return seek_to(walk->cursor, (struct log_point){last->first_position, last->first_offset});
+    return seek_to(call->cursor, (struct log_point){last->first_position, last->first_offset});
 }
 
 /* Take the result of a search, and follow a trim. */
@@ -346,14 +346,15 @@ enum read_stop read_cursor_find_time(struct read_cursor *cursor,
 {
     ASSERT(cursor->time_ns != 0);
     resume(cursor, cache, context->log);
-    struct walk walk = {.cursor = cursor, .cache = cache, .context = context, .may_load = may_load};
+    struct pack_call call = {
+        .cursor = cursor, .cache = cache, .context = context, .may_load = may_load};
     uint64_t end_offset = context->committed_offset;
     if (cursor->time_ns > context->log->last_wall_ns) {
         cursor->offset = end_offset;
-    } else if (find_entry(&walk)) {
+    } else if (find_entry(&call)) {
         cursor->offset = min_u64(cursor->entry.offset, end_offset);
     } else {
-        return walk.stop;
+        return call.stop;
     }
     cursor->time_ns = 0;
     return READ_STOP_FRAME;
@@ -431,15 +432,15 @@ __attribute__((always_inline)) static inline bool pack_record(struct read_cursor
 }
 
 /* Like pack_entry(), for the slices of the piece that was found. */
-static bool pack_piece(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
+static bool pack_piece(struct pack_call *call, uint64_t end_offset, struct read_packing *packing)
 {
-    struct read_cursor *cursor = walk->cursor;
+    struct read_cursor *cursor = call->cursor;
     struct read_batch *batch = &cursor->batch;
-    const struct piece *piece = piece_of(walk->entry);
-    packing->term = entry_header_of(walk->entry)->term;
+    const struct piece *piece = piece_of(call->entry);
+    packing->term = entry_header_of(call->entry)->term;
     if (cursor->body_offset == 0) {
         cursor->body_offset = PIECE_SLICES_OFFSET;
-        enter_body(cursor, walk->entry, batch->offset + piece->begin.number);
+        enter_body(cursor, call->entry, batch->offset + piece->begin.number);
     }
     while (cursor->offset < end_offset &&
            piece_point_is_before(point_in_batch(cursor), piece->end)) {
@@ -451,7 +452,7 @@ static bool pack_piece(struct walk *walk, uint64_t end_offset, struct read_packi
             .earlier_bytes = number == piece->begin.number ? piece->begin.skip : 0,
             .has_later_bytes = number == piece->end.number,
         };
-        if (!pack_record(cursor, walk->entry, around, packing)) {
+        if (!pack_record(cursor, call->entry, around, packing)) {
             return false;
         }
     }
@@ -464,29 +465,29 @@ static bool pack_piece(struct walk *walk, uint64_t end_offset, struct read_packi
 
 /* Pack records of the entry that was found, below `end_offset`. Returns false if the frame is
  * complete. */
-static bool pack_entry(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
+static bool pack_entry(struct pack_call *call, uint64_t end_offset, struct read_packing *packing)
 {
-    ASSERT(walk->entry != NULL); /* Only a search by time ends without an entry. */
-    struct read_cursor *cursor = walk->cursor;
-    const struct entry_header *header = entry_header_of(walk->entry);
+    ASSERT(call->entry != NULL); /* Only a search by time ends without an entry. */
+    struct read_cursor *cursor = call->cursor;
+    const struct entry_header *header = entry_header_of(call->entry);
     if (packing->record_count > 0 && header->term != packing->term) {
         return false;
     }
     if (cursor->body_offset == 0) {
-        const struct piece *piece = piece_of(walk->entry);
+        const struct piece *piece = piece_of(call->entry);
         uint64_t offset = header->first_offset + (piece != NULL ? piece->count : 0);
         if (piece != NULL && cursor->offset < offset) {
-            return packing->takes_large ? enter_batch(walk, piece) : stop(walk, READ_STOP_LARGE);
+            return packing->takes_large ? enter_batch(call, piece) : stop(call, READ_STOP_LARGE);
         }
-        enter_body(cursor, walk->entry, offset);
+        enter_body(cursor, call->entry, offset);
     }
     packing->term = header->term;
     const struct surroundings around = {.time_ns = header->time_ns,
                                         .batch_end = header->first_offset + header->record_count};
-    while (pack_record(cursor, walk->entry, around, packing)) {
+    while (pack_record(cursor, call->entry, around, packing)) {
         bool is_last = cursor->offset == around.batch_end;
         if (is_last) {
-            pass_entry(walk);
+            pass_entry(call);
         }
         if (is_last || cursor->offset == end_offset) {
             return cursor->offset < end_offset;
@@ -506,15 +507,15 @@ enum read_stop read_cursor_pack(struct read_cursor *cursor,
     packing->bytes_max &= ~7u;
     ASSERT(packing->bytes_max >= PART_BYTES_MIN);
     resume(cursor, cache, context->log);
-    struct walk walk = {.cursor = cursor,
-                        .cache = cache,
-                        .context = context,
-                        .may_load = packing->may_load,
-                        .stop = READ_STOP_FRAME};
+    struct pack_call call = {.cursor = cursor,
+                             .cache = cache,
+                             .context = context,
+                             .may_load = packing->may_load,
+                             .stop = READ_STOP_FRAME};
     while (LIKELY(cursor->batch.count == 0)
-               ? find_entry(&walk) && pack_entry(&walk, end_offset, packing)
-               : find_piece(&walk) && pack_piece(&walk, end_offset, packing)) {
-        walk.may_load &= packing->record_count == 0; /* A frame does not wait for more records. */
+               ? find_entry(&call) && pack_entry(&call, end_offset, packing)
+               : find_piece(&call) && pack_piece(&call, end_offset, packing)) {
+        call.may_load &= packing->record_count == 0; /* A frame does not wait for more records. */
     }
     uint32_t room = packing->bytes_max - packing->bytes;
     if (packing->is_streamed && room < PART_BYTES_MIN && cursor->offset < end_offset) {
@@ -522,7 +523,7 @@ enum read_stop read_cursor_pack(struct read_cursor *cursor,
         memset(packing->payload + packing->bytes, 0, room);
         packing->bytes += room;
     }
-    return walk.stop;
+    return call.stop;
 }
 
 /* ---- Reading ahead ---- */

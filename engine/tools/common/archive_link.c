@@ -38,8 +38,8 @@ int archive_source_sample(void *side,
                                     .context = &sampling,
                                     .on_problem = note_problem};
     *sample = (struct archive_sample){0};
-    archive_walk_begin(&reader);
-    if (archive_walk_source(source->name, UINT64_MAX, fault) == 0 && reader.file_count == 0) {
+    archive_pass_begin(&reader);
+    if (archive_pass_source(source->name, UINT64_MAX, fault) == 0 && reader.file_count == 0) {
         fault_set(fault, FAULT_FAILED, "the pieces of %.200s were deleted during the read",
                   source->name);
         *fault = sampling.problem.code != 0 ? sampling.problem : *fault;

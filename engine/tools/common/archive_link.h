@@ -14,7 +14,7 @@
 #ifndef ENGINE_TOOLS_COMMON_ARCHIVE_LINK_H
 #define ENGINE_TOOLS_COMMON_ARCHIVE_LINK_H
 
-#include "engine/tools/common/archive_walk.h"
+#include "engine/tools/common/archive_pass.h"
 
 /* What one side has from some offset on. */
 struct archive_sample {
@@ -46,7 +46,7 @@ struct archive_link {
     uint64_t proven_end; /* The earlier source has the later history before this offset. */
 };
 
-/* Returns 0 or -errno. It ends the current walk. */
+/* Returns 0 or -errno. It ends the current pass. */
 MUST_USE int archive_link_prove(struct archive_link *link, struct fault *fault);
 
 #endif

@@ -60,9 +60,9 @@ int archive_read(struct archive_reader *reader, struct fault *fault)
     } else {
         limits[0] = UINT64_MAX; /* It may be a pipe, which opens only once. */
     }
-    archive_walk_begin(reader);
+    archive_pass_begin(reader);
     for (uint32_t i = 0; i < reader->source_count && !reader->is_done && fault->code == 0; i++) {
-        if (limits[i] != 0 && archive_walk_source(reader->sources[i], limits[i], fault) != 0) {
+        if (limits[i] != 0 && archive_pass_source(reader->sources[i], limits[i], fault) != 0) {
             break;
         }
     }

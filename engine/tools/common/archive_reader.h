@@ -9,7 +9,7 @@
 #ifndef ENGINE_TOOLS_COMMON_ARCHIVE_READER_H
 #define ENGINE_TOOLS_COMMON_ARCHIVE_READER_H
 
-#include "engine/tools/common/archive_walk.h"
+#include "engine/tools/common/archive_pass.h"
 
 /* Returns 0 or -errno. A source that it needs must have a piece of the group. */
 MUST_USE int archive_read(struct archive_reader *reader, struct fault *fault);

@@ -155,32 +155,33 @@ static void serial_disk_keeps_the_width_near_its_minimum(void **state)
     assert_in_range(mean_tenths(false, NS_PER_MS, 0), 19, 21);
 }
 
-/* ---- Single rules. The entries of `walk` are committed at chosen times. ---- */
+/* ---- Single rules. The entries of `script` are committed at chosen times. ---- */
 
 static struct {
     struct gate gate;
     uint64_t now_ns;
     uint64_t sealed;
     uint64_t committed;
-} walk;
+} script;
 
 static void seal(uint32_t pages)
 {
-    const struct gate_request request = entry_of(pages, walk.sealed - walk.committed, walk.now_ns);
-    gate_note_sealed(&walk.gate, &request, walk.sealed++);
+    const struct gate_request request =
+        entry_of(pages, script.sealed - script.committed, script.now_ns);
+    gate_note_sealed(&script.gate, &request, script.sealed++);
 }
 
 static void commit_after(uint64_t wait_ns)
 {
-    walk.now_ns += wait_ns;
-    gate_note_commit(&walk.gate, walk.committed++, walk.now_ns);
+    script.now_ns += wait_ns;
+    gate_note_commit(&script.gate, script.committed++, script.now_ns);
 }
 
 /* The gate has seen one commit without overlap. */
-static void begin_walk(uint64_t commit_ns)
+static void begin_script(uint64_t commit_ns)
 {
-    memset(&walk, 0, sizeof walk);
-    gate_init(&walk.gate, (struct gate_settings){0});
+    memset(&script, 0, sizeof script);
+    gate_init(&script.gate, (struct gate_settings){0});
     seal(1);
     commit_after(commit_ns);
 }
@@ -189,7 +190,7 @@ static void begin_walk(uint64_t commit_ns)
 static void overlap_steadily(uint32_t count, uint64_t commit_ns)
 {
     for (uint32_t i = 0; i < count; i++) {
-        while (walk.sealed - walk.committed <= UNCOMMITTED_MIN) {
+        while (script.sealed - script.committed <= UNCOMMITTED_MIN) {
             seal(1);
         }
         commit_after(commit_ns / (UNCOMMITTED_MIN + 1));
@@ -199,7 +200,7 @@ static void overlap_steadily(uint32_t count, uint64_t commit_ns)
 /* Its width has grown to the maximum of 16 entries. */
 static void begin_wide(uint64_t commit_ns)
 {
-    begin_walk(commit_ns);
+    begin_script(commit_ns);
     overlap_steadily(100, commit_ns);
 }
 
@@ -210,7 +211,7 @@ static uint64_t overlap_due_ns(uint64_t uncommitted_count, uint64_t unanswered_c
     request.unanswered_count = unanswered_count;
     request.has_early = true;
     request.yields = yields;
-    return gate_decide(&walk.gate, &request).paced_ns;
+    return gate_decide(&script.gate, &request).paced_ns;
 }
 
 /* Each would take a request of the disk that the lagging voter needs. */
@@ -227,7 +228,8 @@ static void clients_that_wait_for_four_entries_get_no_further_one(void **state)
 {
     (void)state;
     begin_wide(NS_PER_MS);
-    assert_in_range(overlap_due_ns(4, 3, false), walk.gate.sealed_ns + 1, walk.now_ns + NS_PER_MS);
+    assert_in_range(overlap_due_ns(4, 3, false), script.gate.sealed_ns + 1,
+                    script.now_ns + NS_PER_MS);
     assert_int_equal(overlap_due_ns(4, 4, false), UINT64_MAX);
 }
 
@@ -236,7 +238,7 @@ static void burst_takes_half_of_the_width_and_the_rest_is_spread(void **state)
     (void)state;
     begin_wide(1600 * NS_PER_US);
     assert_int_equal(overlap_due_ns(7, 0, false), 0);
-    assert_in_range(overlap_due_ns(8, 0, false) - walk.gate.sealed_ns, 90 * NS_PER_US,
+    assert_in_range(overlap_due_ns(8, 0, false) - script.gate.sealed_ns, 90 * NS_PER_US,
                     100 * NS_PER_US);
     assert_int_equal(overlap_due_ns(16, 0, false), UINT64_MAX);
 }
@@ -253,20 +255,20 @@ static void commit_bulk(uint32_t count, uint64_t commit_ns)
 static void slow_commits_lower_the_first_depth_only_after_a_period(void **state)
 {
     (void)state;
-    begin_walk(NS_PER_MS);
-    const uint64_t first_bytes = walk.gate.depth_bytes;
+    begin_script(NS_PER_MS);
+    const uint64_t first_bytes = script.gate.depth_bytes;
     commit_bulk(1, NS_PER_MS);
     commit_bulk(10, 3 * NS_PER_MS);
-    assert_int_equal(walk.gate.depth_bytes, first_bytes);
-    walk.gate.is_measured = true;
+    assert_int_equal(script.gate.depth_bytes, first_bytes);
+    script.gate.is_measured = true;
     commit_bulk(10, 3 * NS_PER_MS);
-    assert_true(walk.gate.depth_bytes < first_bytes - ENTRY_BYTES_MAX);
+    assert_true(script.gate.depth_bytes < first_bytes - ENTRY_BYTES_MAX);
 }
 
 static void one_stall_does_not_excuse_the_queues_that_follow(void **state)
 {
     (void)state;
-    begin_walk(NS_PER_MS);
+    begin_script(NS_PER_MS);
     seal(1);
     commit_after(NS_PER_SEC);
     overlap_steadily(12, 3 * NS_PER_MS);
@@ -276,7 +278,7 @@ static void one_stall_does_not_excuse_the_queues_that_follow(void **state)
 static void disks_do_not_count_as_faster_after_one_stall(void **state)
 {
     (void)state;
-    begin_walk(NS_PER_MS);
+    begin_script(NS_PER_MS);
     seal(1);
     commit_after(NS_PER_SEC);
     overlap_steadily(100, NS_PER_MS);

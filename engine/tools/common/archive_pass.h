@@ -1,11 +1,11 @@
-/* archive_walk.h: passes the records of one source after the other to a reader.
+/* archive_pass.h: passes the records of one source after the other to a reader.
  *
  * It returns each offset once and in order, or fails. A piece begins with the last batch of the
  * piece before, their joint, which proves that both have one history. Pieces without a joint must
  * be of the same log. Does not know whether two sources have one history.
  */
-#ifndef ENGINE_TOOLS_COMMON_ARCHIVE_WALK_H
-#define ENGINE_TOOLS_COMMON_ARCHIVE_WALK_H
+#ifndef ENGINE_TOOLS_COMMON_ARCHIVE_PASS_H
+#define ENGINE_TOOLS_COMMON_ARCHIVE_PASS_H
 
 #include "engine/tools/common/archive_folder.h"
 #include "engine/tools/common/record_mark.h"
@@ -38,11 +38,11 @@ struct archive_reader {
     bool is_done;         /* The range has ended before the sources. */
 };
 
-/* Begin a walk, which ends the one before. */
-void archive_walk_begin(struct archive_reader *reader);
+/* Begin a pass, which ends the one before. */
+void archive_pass_begin(struct archive_reader *reader);
 
 /* Continue it with the records of this source before the offset `limit`. Returns 0 or -errno. */
-MUST_USE int archive_walk_source(const char *source, uint64_t limit, struct fault *fault);
+MUST_USE int archive_pass_source(const char *source, uint64_t limit, struct fault *fault);
 
 /* Write the path of the group's file in a set of backups, and return it. */
 const char *archive_set_file(const char *name, uint32_t group, char path[PATH_MAX]);

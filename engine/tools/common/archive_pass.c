@@ -1,5 +1,5 @@
-/* archive_walk.c: see archive_walk.h. */
-#include "engine/tools/common/archive_walk.h"
+/* archive_pass.c: see archive_pass.h. */
+#include "engine/tools/common/archive_pass.h"
 
 #include "engine/tools/common/archive_logs.h"
 
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct walk {
+struct pass {
     struct archive_reader *reader;
     uint64_t limit;     /* Where a later source replaces the current one. */
     bool is_at_limit;   /* The current source has nothing more to add. */
@@ -24,79 +24,79 @@ struct walk {
     struct archive_folder folder;
 };
 
-static struct walk current_walk; /* Large. */
+static struct pass current_pass; /* Large. */
 
 /* ---- One file. ---- */
 
 /* Pass the fault to a caller that wants to see all problems. Returns 0 then, or else -errno. */
-static int report(const struct walk *walk, struct fault *fault)
+static int report(const struct pass *pass, struct fault *fault)
 {
-    if (fault->code != 0 && walk->reader->on_problem != NULL) {
-        walk->reader->on_problem(walk->reader->context, fault);
+    if (fault->code != 0 && pass->reader->on_problem != NULL) {
+        pass->reader->on_problem(pass->reader->context, fault);
         *fault = (struct fault){0};
     }
     return fault_errno(fault);
 }
 
-static int refuse_history(const struct walk *walk, struct fault *fault)
+static int refuse_history(const struct pass *pass, struct fault *fault)
 {
     return fault_set(
         fault, FAULT_FAILED,
         "%.150s has another history than %.150s: they are of different logs. Read each "
         "history by itself",
-        archive_path_tail(walk->path), archive_path_tail(walk->previous));
+        archive_path_tail(pass->path), archive_path_tail(pass->previous));
 }
 
 /* Check that the open file continues the range. `time_ns` is that of its first record. */
-static int check_beginning(const struct walk *walk,
+static int check_beginning(const struct pass *pass,
                            struct record_origin origin,
                            uint64_t time_ns,
                            struct fault *fault)
 {
-    const struct archive_reader *reader = walk->reader;
-    uint64_t first = walk->file.header.first_offset;
+    const struct archive_reader *reader = pass->reader;
+    uint64_t first = pass->file.header.first_offset;
     if (first <= reader->from || time_ns < reader->since_ns) {
         return 0; /* The range needs no earlier record. */
     }
-    if (!walk->has_previous && reader->needs_from) {
+    if (!pass->has_previous && reader->needs_from) {
         return fault_set(
             fault, FAULT_FAILED,
             "the records from offset %" PRIu64 " to before %" PRIu64
             " are missing: the oldest file is %.200s. Continue there with --from %" PRIu64,
-            reader->from, first, archive_path_tail(walk->path), first);
+            reader->from, first, archive_path_tail(pass->path), first);
     }
-    if (walk->has_previous && first > reader->next_offset) {
+    if (pass->has_previous && first > reader->next_offset) {
         return fault_set(fault, FAULT_FAILED,
                          "the records from offset %" PRIu64 " to before %" PRIu64
                          " are missing, between %.150s and %.150s. Get the missing piece, or read "
                          "on with --from %" PRIu64,
-                         reader->next_offset, first, archive_path_tail(walk->previous),
-                         archive_path_tail(walk->path), first);
+                         reader->next_offset, first, archive_path_tail(pass->previous),
+                         archive_path_tail(pass->path), first);
     }
-    bool lacks_joint = walk->has_previous && first == reader->next_offset && !walk->begins_source;
+    bool lacks_joint = pass->has_previous && first == reader->next_offset && !pass->begins_source;
     bool is_proven =
-        walk->folder.survey.has_two_logs || record_origins_match(origin, reader->origin);
-    return lacks_joint && !is_proven ? refuse_history(walk, fault) : 0;
+        pass->folder.survey.has_two_logs || record_origins_match(origin, reader->origin);
+    return lacks_joint && !is_proven ? refuse_history(pass, fault) : 0;
 }
 
 /* Pass the record that was read last to the caller, if it is new and in the range. */
-static void visit(struct walk *walk, struct fault *fault)
+static void visit(struct pass *pass, struct fault *fault)
 {
-    struct archive_reader *reader = walk->reader;
-    const struct thole_item record = record_of_backup(&walk->file);
-    if (record_mark_contradicts(&walk->joint, &record)) {
-        (void)refuse_history(walk, fault);
-        (void)report(walk, fault);
+    struct archive_reader *reader = pass->reader;
+    const struct thole_item record = record_of_backup(&pass->file);
+    if (record_mark_contradicts(&pass->joint, &record)) {
+        (void)refuse_history(pass, fault);
+        (void)report(pass, fault);
     }
     if (record.offset < reader->next_offset || fault->code != 0) {
         return;
     }
-    walk->is_at_limit = record.offset >= walk->limit;
-    if (walk->is_at_limit) {
+    pass->is_at_limit = record.offset >= pass->limit;
+    if (pass->is_at_limit) {
         return;
     }
     if (record.offset + 1 == reader->header.end_offset) {
-        walk->joint = record_mark_of(&record);
+        pass->joint = record_mark_of(&record);
     }
     if (record.offset >= reader->before ||
         (reader->until_ns != 0 && record.time_ns >= reader->until_ns)) {
@@ -110,158 +110,158 @@ static void visit(struct walk *walk, struct fault *fault)
     reader->batch_offset = record.continues ? reader->batch_offset : reader->next_offset;
 }
 
-static void close_outer(struct walk *walk)
+static void close_outer(struct pass *pass)
 {
-    if (walk->has_outer) {
-        backup_close(&walk->outer);
+    if (pass->has_outer) {
+        backup_close(&pass->outer);
     }
-    walk->has_outer = false;
+    pass->has_outer = false;
 }
 
 /* Read the open file, and close it. Returns 0 or -errno. */
-static int read_file(struct walk *walk, uint64_t log, struct fault *fault)
+static int read_file(struct pass *pass, uint64_t log, struct fault *fault)
 {
-    struct archive_reader *reader = walk->reader;
-    struct backup_reader *file = &walk->file;
+    struct archive_reader *reader = pass->reader;
+    struct backup_reader *file = &pass->file;
     const struct record_origin origin = {file->header.cluster, log};
     uint64_t first = file->header.first_offset;
     int result = backup_next(file, fault);
     uint64_t time_ns = result == 1 ? file->time_ns : UINT64_MAX;
-    if (result >= 0 && check_beginning(walk, origin, time_ns, fault) != 0) {
-        (void)report(walk, fault);
+    if (result >= 0 && check_beginning(pass, origin, time_ns, fault) != 0) {
+        (void)report(pass, fault);
     }
     if (reader->file_count++ == 0) {
         reader->first_offset = first;
         reader->first_time_ns = time_ns;
     }
-    if (!walk->has_previous || first > reader->next_offset) {
+    if (!pass->has_previous || first > reader->next_offset) {
         reader->next_offset = first;
         reader->batch_offset = first;
     }
     reader->header = file->header;
     reader->origin = origin;
     while (result == 1 && fault->code == 0) {
-        visit(walk, fault);
-        bool goes_on = !reader->is_done && !walk->is_at_limit && fault->code == 0;
+        visit(pass, fault);
+        bool goes_on = !reader->is_done && !pass->is_at_limit && fault->code == 0;
         result = goes_on ? backup_next(file, fault) : 0;
     }
     backup_close(file);
-    close_outer(walk);
-    memcpy(walk->previous, walk->path, sizeof walk->previous);
-    walk->has_previous = true;
-    walk->begins_source = false;
+    close_outer(pass);
+    memcpy(pass->previous, pass->path, sizeof pass->previous);
+    pass->has_previous = true;
+    pass->begins_source = false;
     return fault_errno(fault);
 }
 
 /* Whether the file that reaches furthest has another record at this offset. It stays open, because
  * thousands of pieces may lie within it. */
-static bool outer_contradicts(struct walk *walk, const struct record_mark *mark)
+static bool outer_contradicts(struct pass *pass, const struct record_mark *mark)
 {
-    struct backup_reader *outer = &walk->outer;
+    struct backup_reader *outer = &pass->outer;
     struct fault ignored = {0}; /* It was whole a moment ago, and may have been deleted. */
-    if (walk->has_outer && outer->next_offset > mark->offset) {
-        close_outer(walk);
+    if (pass->has_outer && outer->next_offset > mark->offset) {
+        close_outer(pass);
     }
-    walk->has_outer = walk->has_outer || backup_open(outer, walk->previous, &ignored) == 0;
-    while (walk->has_outer && outer->next_offset <= mark->offset) {
+    pass->has_outer = pass->has_outer || backup_open(outer, pass->previous, &ignored) == 0;
+    while (pass->has_outer && outer->next_offset <= mark->offset) {
         if (backup_next(outer, &ignored) != 1) {
-            close_outer(walk);
+            close_outer(pass);
         }
     }
     const struct thole_item record = record_of_backup(outer);
-    return walk->has_outer && record_mark_contradicts(mark, &record);
+    return pass->has_outer && record_mark_contradicts(mark, &record);
 }
 
 /* The open file lies within an earlier one: compare its last record, and close it. Its damage
  * matters only to a caller that wants to see all problems. Returns 0 or -errno. */
-static int read_inner_file(struct walk *walk, struct fault *fault)
+static int read_inner_file(struct pass *pass, struct fault *fault)
 {
-    struct backup_reader *file = &walk->file;
+    struct backup_reader *file = &pass->file;
     struct record_mark last = {0};
     while (backup_next(file, fault) == 1) {
         const struct thole_item record = record_of_backup(file);
         last = file->next_offset == file->header.end_offset ? record_mark_of(&record) : last;
     }
     backup_close(file);
-    (void)report(walk, fault);
+    (void)report(pass, fault);
     *fault = (struct fault){0};
-    walk->reader->file_count++;
-    if (last.is_set && outer_contradicts(walk, &last)) {
-        (void)refuse_history(walk, fault);
+    pass->reader->file_count++;
+    if (last.is_set && outer_contradicts(pass, &last)) {
+        (void)refuse_history(pass, fault);
     }
-    return report(walk, fault);
+    return report(pass, fault);
 }
 
 /* ---- One source. ---- */
 
 /* The oldest pieces may be deleted during the read. A needed one then shows as a gap. */
-static int read_piece(struct walk *walk, struct archive_piece piece, struct fault *fault)
+static int read_piece(struct pass *pass, struct archive_piece piece, struct fault *fault)
 {
-    const struct archive_reader *reader = walk->reader;
-    bool continues = walk->has_previous && !walk->begins_source;
+    const struct archive_reader *reader = pass->reader;
+    bool continues = pass->has_previous && !pass->begins_source;
     struct stat status;
-    if (archive_piece_open(&walk->folder, piece, &walk->file, walk->path, fault) == 0) {
-        bool is_inner = continues && walk->file.header.end_offset < reader->next_offset;
-        (void)(is_inner ? read_inner_file(walk, fault) : read_file(walk, piece.log, fault));
-    } else if (lstat(walk->path, &status) != 0 && errno == ENOENT) {
+    if (archive_piece_open(&pass->folder, piece, &pass->file, pass->path, fault) == 0) {
+        bool is_inner = continues && pass->file.header.end_offset < reader->next_offset;
+        (void)(is_inner ? read_inner_file(pass, fault) : read_file(pass, piece.log, fault));
+    } else if (lstat(pass->path, &status) != 0 && errno == ENOENT) {
         *fault = (struct fault){0};
     } else if (continues && !piece.is_short && piece.end_offset <= reader->next_offset) {
-        (void)report(walk, fault); /* It has no new record. */
+        (void)report(pass, fault); /* It has no new record. */
         *fault = (struct fault){0};
     }
-    walk->has_previous &= fault->code == 0;
-    return report(walk, fault);
+    pass->has_previous &= fault->code == 0;
+    return report(pass, fault);
 }
 
-static bool leaves_gap(const struct walk *walk, struct archive_piece piece)
+static bool leaves_gap(const struct pass *pass, struct archive_piece piece)
 {
-    return walk->has_previous && piece.first_offset > walk->reader->next_offset;
+    return pass->has_previous && piece.first_offset > pass->reader->next_offset;
 }
 
 /* Like archive_folder_next(). A listing may miss a piece that is added meanwhile, and yet have a
  * later one, so only a second listing proves a gap. */
-static int next_piece(struct walk *walk, struct archive_piece *piece, struct fault *fault)
+static int next_piece(struct pass *pass, struct archive_piece *piece, struct fault *fault)
 {
     const struct archive_piece current = *piece;
-    int result = archive_folder_next(&walk->folder, piece, fault);
-    if (result == 1 && leaves_gap(walk, *piece)) {
-        archive_folder_forget(&walk->folder);
+    int result = archive_folder_next(&pass->folder, piece, fault);
+    if (result == 1 && leaves_gap(pass, *piece)) {
+        archive_folder_forget(&pass->folder);
         *piece = current;
-        result = archive_folder_next(&walk->folder, piece, fault);
+        result = archive_folder_next(&pass->folder, piece, fault);
     }
     return result;
 }
 
-static bool goes_on(const struct walk *walk, const struct fault *fault)
+static bool goes_on(const struct pass *pass, const struct fault *fault)
 {
-    return fault->code == 0 && !walk->reader->is_done && !walk->is_at_limit;
+    return fault->code == 0 && !pass->reader->is_done && !pass->is_at_limit;
 }
 
 /* Read the piece that has the next record, if the first one of this read lies within it. */
-static int read_outer(struct walk *walk, struct archive_piece first, struct fault *fault)
+static int read_outer(struct pass *pass, struct archive_piece first, struct fault *fault)
 {
     struct archive_piece outer;
-    if (archive_folder_look_back(&walk->folder, first, walk->reader->next_offset, &outer, fault) !=
+    if (archive_folder_look_back(&pass->folder, first, pass->reader->next_offset, &outer, fault) !=
         0) {
         return fault_errno(fault);
     }
-    return outer.exists ? read_piece(walk, outer, fault) : 0;
+    return outer.exists ? read_piece(pass, outer, fault) : 0;
 }
 
 /* Read the pieces from this one on, and replace it by the last one. Returns 0 or -errno. */
-static int read_pieces(struct walk *walk, struct archive_piece *piece, struct fault *fault)
+static int read_pieces(struct pass *pass, struct archive_piece *piece, struct fault *fault)
 {
     const struct archive_piece first = *piece;
-    const struct archive_survey *survey = &walk->folder.survey;
+    const struct archive_survey *survey = &pass->folder.survey;
     bool may_be_inner =
         survey->first_short.exists && archive_piece_precedes(survey->first_short, first);
     for (int result = 1;
-         result == 1 && piece->first_offset <= walk->limit && goes_on(walk, fault);) {
-        (void)read_piece(walk, *piece, fault);
-        result = goes_on(walk, fault) ? next_piece(walk, piece, fault) : 0;
-        if (may_be_inner && goes_on(walk, fault) && (result == 0 || leaves_gap(walk, *piece))) {
+         result == 1 && piece->first_offset <= pass->limit && goes_on(pass, fault);) {
+        (void)read_piece(pass, *piece, fault);
+        result = goes_on(pass, fault) ? next_piece(pass, piece, fault) : 0;
+        if (may_be_inner && goes_on(pass, fault) && (result == 0 || leaves_gap(pass, *piece))) {
             may_be_inner = false;
-            (void)read_outer(walk, first, fault);
+            (void)read_outer(pass, first, fault);
         }
     }
     return fault_errno(fault);
@@ -279,10 +279,10 @@ static int refuse_empty(const struct archive_folder *folder, struct fault *fault
                      folder->path, 0);
 }
 
-static int read_folder(struct walk *walk, const char *path, struct fault *fault)
+static int read_folder(struct pass *pass, const char *path, struct fault *fault)
 {
-    struct archive_reader *reader = walk->reader;
-    struct archive_folder *folder = &walk->folder;
+    struct archive_reader *reader = pass->reader;
+    struct archive_folder *folder = &pass->folder;
     struct archive_piece piece = {0};
     *folder = (struct archive_folder){.path = path, .group = reader->group};
     if (archive_folder_find(folder, reader->from, reader->since_ns, &piece, fault) != 0 ||
@@ -295,7 +295,7 @@ static int read_folder(struct walk *walk, const char *path, struct fault *fault)
     if (!piece.exists && archive_folder_next(folder, &piece, fault) == 0) {
         return refuse_empty(folder, fault);
     }
-    (void)read_pieces(walk, &piece, fault);
+    (void)read_pieces(pass, &piece, fault);
     const struct archive_piece packed = folder->survey.last_packed;
     bool has_more = packed.is_short ? packed.first_offset > piece.first_offset
                                     : packed.end_offset > reader->next_offset;
@@ -310,37 +310,37 @@ const char *archive_set_file(const char *name, uint32_t group, char path[PATH_MA
 }
 
 /* Open a single backup, or the group's file of a set. */
-static int open_backup(struct walk *walk, const char *name, struct fault *fault)
+static int open_backup(struct pass *pass, const char *name, struct fault *fault)
 {
-    uint32_t group = walk->reader->group;
-    if (access(name, F_OK) == 0 || access(archive_set_file(name, group, walk->path), F_OK) != 0) {
-        (void)snprintf(walk->path, PATH_MAX, "%s", strcmp(name, "-") == 0 ? "/dev/stdin" : name);
+    uint32_t group = pass->reader->group;
+    if (access(name, F_OK) == 0 || access(archive_set_file(name, group, pass->path), F_OK) != 0) {
+        (void)snprintf(pass->path, PATH_MAX, "%s", strcmp(name, "-") == 0 ? "/dev/stdin" : name);
     }
-    return backup_open(&walk->file, walk->path, fault);
+    return backup_open(&pass->file, pass->path, fault);
 }
 
-void archive_walk_begin(struct archive_reader *reader)
+void archive_pass_begin(struct archive_reader *reader)
 {
-    memset(&current_walk, 0, offsetof(struct walk, file));
-    current_walk.reader = reader;
+    memset(&current_pass, 0, offsetof(struct pass, file));
+    current_pass.reader = reader;
     reader->file_count = 0;
     reader->next_offset = 0;
     reader->is_done = false;
 }
 
-int archive_walk_source(const char *source, uint64_t limit, struct fault *fault)
+int archive_pass_source(const char *source, uint64_t limit, struct fault *fault)
 {
-    struct walk *walk = &current_walk;
-    walk->limit = limit;
-    walk->is_at_limit = false;
-    walk->begins_source = true;
-    walk->reader->packed = NULL;
+    struct pass *pass = &current_pass;
+    pass->limit = limit;
+    pass->is_at_limit = false;
+    pass->begins_source = true;
+    pass->reader->packed = NULL;
     if (archive_is_folder(source)) {
-        (void)read_folder(walk, source, fault);
-    } else if (open_backup(walk, source, fault) == 0) {
-        (void)read_file(walk, 0, fault);
+        (void)read_folder(pass, source, fault);
+    } else if (open_backup(pass, source, fault) == 0) {
+        (void)read_file(pass, 0, fault);
     }
-    close_outer(walk);
+    close_outer(pass);
     return fault_errno(fault);
 }
 
