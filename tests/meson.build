@@ -84,7 +84,7 @@ sim = executable(
   'sim/latency/of_steady.c', 'sim/latency/of_flushes.c', 'sim/latency/of_timers.c',
   'sim/faults/age.c', 'sim/faults/behind.c', 'sim/faults/corruption.c', 'sim/faults/decay.c', 'sim/faults/faults.c',
   'sim/faults/full.c', 'sim/faults/keys.c', 'sim/faults/machines.c', 'sim/faults/members.c', 'sim/faults/minority.c',
-  'sim/faults/histories.c', 'sim/faults/large.c', 'sim/checks/pieces.c', 'sim/latency/of_large.c',
+  'sim/faults/histories.c', 'sim/faults/large.c', 'sim/checks/portions.c', 'sim/latency/of_large.c',
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c', 'sim/faults/hang.c',
   'sim/faults/evidence.c', 'sim/latency/of_failovers.c',

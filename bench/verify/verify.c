@@ -261,7 +261,7 @@ static void check_entry(struct verify *verify, uint32_t number, const uint8_t *e
     node->entries++;
     node->pages += header->pages;
     /* The scan may have begun within a batch of another writer. */
-    uint32_t unread_count = record_scan_enter(node->records, entry) ? 0 : piece_of(entry)->count;
+    uint32_t unread_count = record_scan_enter(node->records, entry) ? 0 : portion_of(entry)->count;
     for (uint32_t i = 0; i < unread_count; i++) {
         check_record(verify, number, 0, NULL, 0);
     }

@@ -25,7 +25,7 @@
 #include "bench/result/counts.h"
 #include "engine/base/limits.h"
 #include "engine/base/mem.h"
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "storage/disk.h"
 #include "storage/recovery/scan.h"
 

@@ -84,15 +84,15 @@ struct page_mark {
 };
 _Static_assert(sizeof(struct page_mark) == PAGE_MARK_BYTES, "16 bytes on disk and wire");
 
-/* Appended records have an offset, also those within pieces. The other kinds change client sessions
- * (docs/reference/wire.md). */
+/* Appended records have an offset, also those within portions. The other kinds change client
+ * sessions (docs/reference/wire.md). */
 enum record_kind {
     RECORD_APPEND,
     RECORD_REGISTER, /* Opens a session. */
     RECORD_REFUSED,  /* Uses up the sequence numbers of records whose condition did not hold. */
     RECORD_RESTATED, /* The complete state of a session, which replaces its older records. */
     RECORD_ENDED,    /* Ends a session. */
-    RECORD_PIECE,    /* A part of a large batch (piece.h). */
+    RECORD_PORTION,  /* A part of a large batch (portion.h). */
     RECORD_KIND_COUNT
 };
 
@@ -204,7 +204,7 @@ MUST_USE bool entry_record_next(const uint8_t *entry,
                                 struct record_header *record,
                                 uint32_t *payload_offset);
 
-/* The same, but only for appended records. It passes over a piece, whose offsets come first. */
+/* The same, but only for appended records. It passes over a portion, whose offsets come first. */
 MUST_USE bool entry_append_next(const uint8_t *entry,
                                 uint32_t *cursor,
                                 struct record_header *record,

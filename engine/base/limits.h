@@ -28,7 +28,7 @@
 #define ENTRY_RECORDS_MAX   2720u /* The largest entry has no room for more empty records. */
 
 /* A batch is *large* if it exceeds RECORD_BYTES_MAX, REQUEST_RECORDS_MAX or REQUEST_BYTES_MAX. It
- * then takes several entries (engine/base/piece.h). A large record is a batch of one. */
+ * then takes several entries (engine/base/portion.h). A large record is a batch of one. */
 #define LARGE_BATCH_BYTES_MAX   (1536u * 1024u) /* With headers and padding. */
 #define LARGE_BATCH_RECORDS_MAX 16384u
 #define LARGE_RECORD_BYTES_MAX  (LARGE_BATCH_BYTES_MAX - RECORD_HEADER_BYTES)

@@ -1,5 +1,5 @@
 base_sources = files(
-  'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'piece.c', 'prng.c', 'ring.c',
+  'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'portion.c', 'prng.c', 'ring.c',
   'siphash.c',
   'flow/backoff.c', 'flow/round_trip.c', 'flow/window.c',
   'text/ascii.c', 'text/date.c', 'text/units.c', 'thread/preemptions.c',

@@ -8,7 +8,7 @@
  * wire_encode() got, and records, items and entries in the order of their bytes. The same seed
  * gives the same frames.
  */
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "net/ethernet/headers.h"
 #include "tests/cli/wire_client_fields.h"
 #include "tests/cli/wire_fields.h"
@@ -235,33 +235,33 @@ static void put_entry_header(const struct entry_header *header)
     put("entry_header.crc", header->crc);
 }
 
-/* Make the records that follow the slices of a piece. Returns where they begin. */
-static uint32_t write_piece(uint8_t *entry, const struct entry_header *header)
+/* Make the records that follow the slices of a portion. Returns where they begin. */
+static uint32_t write_portion(uint8_t *entry, const struct entry_header *header)
 {
     const struct record_header record = {.bytes = header->body_bytes - RECORD_HEADER_BYTES,
-                                         .kind = RECORD_PIECE};
-    const struct piece piece = {
+                                         .kind = RECORD_PORTION};
+    const struct portion portion = {
         header->position / 2, header->first_offset / 2, {1, 8}, {2, 16}, 3, 0};
     entry_body_write(entry, 0, &record, sizeof record);
-    entry_body_write(entry, sizeof record, &piece, sizeof piece);
-    return PIECE_SLICES_OFFSET;
+    entry_body_write(entry, sizeof record, &portion, sizeof portion);
+    return PORTION_SLICES_OFFSET;
 }
 
-static void put_piece(const uint8_t *entry)
+static void put_portion(const uint8_t *entry)
 {
-    const struct piece *piece = piece_of(entry);
+    const struct portion *portion = portion_of(entry);
     put("record.bytes", entry_header_of(entry)->body_bytes - RECORD_HEADER_BYTES);
-    put("record.kind", RECORD_PIECE);
+    put("record.kind", RECORD_PORTION);
     put("record.continues", 0);
     put("record.session", 0);
     put("record.sequence", 0);
-    put("piece.first_position", piece->first_position);
-    put("piece.first_offset", piece->first_offset);
-    put("piece.number", piece->begin.number);
-    put("piece.skip", piece->begin.skip);
-    put("piece.end_number", piece->end.number);
-    put("piece.end_skip", piece->end.skip);
-    put("piece.count", piece->count);
+    put("piece.first_position", portion->first_position);
+    put("piece.first_offset", portion->first_offset);
+    put("piece.number", portion->begin.number);
+    put("piece.skip", portion->begin.skip);
+    put("piece.end_number", portion->end.number);
+    put("piece.end_skip", portion->end.skip);
+    put("piece.count", portion->count);
 }
 
 /* Build the entry of which `frame` is a fragment, and point the frame to that part. All records but
@@ -287,11 +287,11 @@ static void entry_fill(struct prng *prng, struct wire_frame *frame, uint8_t *ent
         .time_ns = fixed->position + 1,
         .commit_index = fixed->id.index - 1,
         .body_bytes = body_bytes,
-        .is_joined = body_bytes > 2 * PIECE_SLICES_OFFSET && prng_chance(prng, 500000),
+        .is_joined = body_bytes > 2 * PORTION_SLICES_OFFSET && prng_chance(prng, 500000),
     };
     memset(entry, 0, ENTRY_BYTES_MAX);
     uint32_t record_bytes = (uint32_t)prng_between(prng, 0, 20) * 8;
-    uint32_t at = header.is_joined ? write_piece(entry, &header) : 0;
+    uint32_t at = header.is_joined ? write_portion(entry, &header) : 0;
     while (body_bytes - at >= RECORD_HEADER_BYTES) {
         uint32_t rest = body_bytes - at - RECORD_HEADER_BYTES;
         bool is_last = rest < record_bytes + RECORD_HEADER_BYTES;
@@ -327,8 +327,8 @@ static void put_fragment(const struct wire_frame *frame, const uint8_t *entry)
         put_entry_header(header);
         uint32_t at = ENTRY_BODY_OFFSET;
         if (header->is_joined) {
-            put_piece(entry);
-            at += PIECE_SLICES_OFFSET;
+            put_portion(entry);
+            at += PORTION_SLICES_OFFSET;
         }
         uint32_t end = ENTRY_BODY_OFFSET + header->body_bytes;
         end = end < PAGE_BYTES - PAGE_MARK_BYTES ? end : PAGE_BYTES - PAGE_MARK_BYTES;

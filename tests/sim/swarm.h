@@ -146,7 +146,7 @@ struct sim_swarm {
     uint32_t small_max;       /* Longest of the other records. */
     uint32_t large_batch_ppm; /* Of the calls of programs. */
     uint32_t largest_ppm;     /* Of their huge records: nearly the largest size. */
-    uint32_t interrupted_ppm; /* Of their pieces: the leader fails or hands over. */
+    uint32_t interrupted_ppm; /* Of their portions: the leader fails or hands over. */
     uint32_t read_ppm;
     uint32_t operator_ppm; /* An operator's command instead of a request. */
 

@@ -48,7 +48,7 @@ unit_tests = {
     'base_mem': [base],
     'base_prng': [base],
     'base_ring': [base, threads],
-    'base_piece': [base],
+    'base_portion': [base],
     'base_runs': [base],
     'base_siphash': [base],
     'base_units': [base],

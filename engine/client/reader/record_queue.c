@@ -1,7 +1,7 @@
 /* record_queue.c: see record_queue.h. */
 #include "engine/client/reader/record_queue.h"
 
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 
 #include <string.h>
 

@@ -212,7 +212,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need)
 {
     if (UNLIKELY(batcher_is_cutting(batcher)) && !batcher_is_open(batcher)) {
-        return need.bytes == 0; /* The next entry begins with a piece. */
+        return need.bytes == 0; /* The next entry begins with a portion. */
     }
     return batcher->body_bytes + need.bytes <= entry_body_bytes_max(ENTRY_PAGES_MAX) &&
            batcher->session_record_count + need.session_records <= ENTRY_SESSION_RECORDS_MAX;
@@ -356,14 +356,14 @@ static void put_records(struct batcher *batcher, const struct request *request)
     batcher->session_record_count += request->session != 0 ? request->count : 0;
 }
 
-/* Append the remaining records to the open entry, or the next piece of them. */
+/* Append the remaining records to the open entry, or the next portion of them. */
 static void append_records(struct batcher *batcher,
                            const struct replica_context *context,
                            struct request *request)
 {
     if (LIKELY(!request->large)) {
         put_records(batcher, request);
-    } else if (!batcher_put_piece(batcher)) {
+    } else if (!batcher_put_portion(batcher)) {
         request->count = 0;
         return;
     }

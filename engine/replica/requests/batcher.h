@@ -19,7 +19,7 @@
 #define ENGINE_REPLICA_REQUESTS_BATCHER_H
 
 #include "engine/base/level.h"
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "engine/log/log.h"
 #include "engine/log/session_idle.h"
 #include "engine/log/session_restate.h"
@@ -68,11 +68,11 @@ struct batcher_limits {
     uint32_t last_level;
 };
 
-/* The large batch whose pieces enter the log. Its request is staging.cut. */
+/* The large batch whose portions enter the log. Its request is staging.cut. */
 struct batcher_cutting {
-    struct piece_cutter cutter;
-    bool has_cut;     /* This iteration of the loop has made a piece. */
-    bool is_joined;   /* The batch has pieces but no last one, so new entries are joined. */
+    struct portion_cutter cutter;
+    bool has_cut;     /* This iteration of the loop has made a portion. */
+    bool is_joined;   /* The batch has portions but no last one, so new entries are joined. */
     bool ends_joined; /* The last entry of the log is joined. */
 };
 
@@ -110,7 +110,7 @@ MUST_USE bool batcher_request(struct batcher *batcher,
                               const struct wire_frame *frame,
                               struct nic_address from);
 
-/* Allow the next piece of a large batch. One piece per iteration keeps the iterations short. */
+/* Allow the next portion of a large batch. One portion per iteration keeps the iterations short. */
 static inline void batcher_begin_iteration(struct batcher *batcher)
 {
     batcher->cutting.has_cut = false;

@@ -14,8 +14,8 @@
 
 #include <string.h>
 
-/* A request of this size fits beside each piece of a large batch. */
-#define PASSING_BYTES_MAX (REQUEST_BYTES_MAX - PIECE_BODY_BYTES_MAX)
+/* A request of this size fits beside each portion of a large batch. */
+#define PASSING_BYTES_MAX (REQUEST_BYTES_MAX - PORTION_BODY_BYTES_MAX)
 
 enum order {
     ORDER_NEXT,    /* The request has the next record of its session, or has no session. */
@@ -220,8 +220,8 @@ static void stage(struct batcher *batcher,
     }
 }
 
-/* The records of a large request are checked piece by piece, when the request is cut. Checking all
- * of them here would take too long. */
+/* The records of a large request are checked portion by portion, when the request is cut. Checking
+ * all of them here would take too long. */
 __attribute__((noinline)) static void receive_large(struct batcher *batcher,
                                                     const struct replica_context *context,
                                                     const struct client_request *request,

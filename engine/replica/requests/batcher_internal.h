@@ -28,7 +28,7 @@ bool batcher_has_room(const struct batcher *batcher, struct batcher_need need);
 
 /* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
  * if this node accepts no requests now. For a placed request `records` is the entry that holds
- * them. For a large request, only the next piece is appended. */
+ * them. For a large request, only the next portion is appended. */
 void batcher_decide(struct batcher *batcher,
                     const struct replica_context *context,
                     const struct client_request *request,
@@ -104,17 +104,17 @@ void batcher_invite(struct batcher *batcher, const struct replica_context *conte
 
 /* ---- batcher_large.c ---- */
 
-/* Begin to cut the large request whose turn has come into pieces. */
+/* Begin to cut the large request whose turn has come into portions. */
 void batcher_begin_cutting(struct batcher *batcher);
 
-/* Open an entry with the next piece of that request, unless the piece must wait or the request is
- * refused. */
+/* Open an entry with the next portion of that request, unless the portion must wait or the request
+ * is refused. */
 void batcher_cut(struct batcher *batcher, const struct replica_context *context);
 
 /* Whether the log has room for the rest of that request, or trims can make it. */
 bool batcher_fits_batch(const struct batcher *batcher, const struct replica_context *context);
 
-/* Put the next piece into the empty open entry. Returns whether it is the last one. */
-bool batcher_put_piece(struct batcher *batcher);
+/* Put the next portion into the empty open entry. Returns whether it is the last one. */
+bool batcher_put_portion(struct batcher *batcher);
 
 #endif

@@ -1,8 +1,8 @@
-/* batcher_large.c: cuts one large request at a time into pieces. docs/internals/large-batches.md
+/* batcher_large.c: cuts one large request at a time into portions. docs/internals/large-batches.md
  * has the rules.
  *
- * Each piece passes batcher_decide() like a whole request, and only the last one is the append. So
- * a refusal at any piece abandons the batch, and leaves nothing to undo.
+ * Each portion passes batcher_decide() like a whole request, and only the last one is the append.
+ * So a refusal at any portion abandons the batch, and leaves nothing to undo.
  */
 #include "engine/replica/requests/batcher_internal.h"
 
@@ -11,41 +11,41 @@ void batcher_begin_cutting(struct batcher *batcher)
     ASSERT(!batcher->cutting.is_joined);
     const struct staging_request *staged = staging_cut_next(&batcher->staging);
     const struct wire_request *head = &staged->request.head;
-    batcher->cutting.cutter = (struct piece_cutter){.records = staged->upload->bytes,
-                                                    .bytes = head->request_bytes,
-                                                    .count = head->record_count,
-                                                    .session = head->session,
-                                                    .first_sequence = head->first_sequence};
+    batcher->cutting.cutter = (struct portion_cutter){.records = staged->upload->bytes,
+                                                      .bytes = head->request_bytes,
+                                                      .count = head->record_count,
+                                                      .session = head->session,
+                                                      .first_sequence = head->first_sequence};
 }
 
 /* A trim cannot remove a part of the batch, and may have to keep a segment before the batch. */
 bool batcher_fits_batch(const struct batcher *batcher, const struct replica_context *context)
 {
     const struct batcher_limits *limits = &batcher->limits;
-    const struct piece_cutter *cutter = &batcher->cutting.cutter;
-    uint64_t end = context->log->end_position + piece_rest_bytes(cutter) + limits->reserve_bytes;
+    const struct portion_cutter *cutter = &batcher->cutting.cutter;
+    uint64_t end = context->log->end_position + portion_rest_bytes(cutter) + limits->reserve_bytes;
     if (end <= limits->space_position && (!limits->trims || limits->trims_once)) {
         return true;
     }
-    return limits->trims && end - cutter->piece.first_position <= limits->ring_bytes / 2;
+    return limits->trims && end - cutter->portion.first_position <= limits->ring_bytes / 2;
 }
 
-__attribute__((noinline)) bool batcher_put_piece(struct batcher *batcher)
+__attribute__((noinline)) bool batcher_put_portion(struct batcher *batcher)
 {
     struct batcher_cutting *cutting = &batcher->cutting;
     ASSERT(batcher->body_bytes == 0);
     cutting->has_cut = true;
-    batcher->body_bytes = piece_cut(&cutting->cutter, batcher->slot);
+    batcher->body_bytes = portion_cut(&cutting->cutter, batcher->slot);
     if (batcher->body_bytes == 0) { /* An invalid request gets no reply. */
         batcher->slot = NULL;
         return false;
     }
     batcher->session_record_count = 1;
-    cutting->is_joined = cutting->cutter.piece.count == 0;
+    cutting->is_joined = cutting->cutter.portion.count == 0;
     return !cutting->is_joined;
 }
 
-/* Whether the next piece must wait. Refusing it for lack of memory, or during a trim, would make
+/* Whether the next portion must wait. Refusing it for lack of memory, or during a trim, would make
  * the client send the whole batch again. */
 static bool must_wait(struct batcher *batcher, const struct replica_context *context)
 {
@@ -72,13 +72,13 @@ __attribute__((noinline)) void batcher_cut(struct batcher *batcher,
     const struct client_request *request = &batcher->staging.cut->request;
     ASSERT(!batcher_is_open(batcher));
     if (!cutting->is_joined) {
-        cutting->cutter.piece.first_position = context->log->end_position;
-        cutting->cutter.piece.first_offset = context->log->next_offset;
+        cutting->cutter.portion.first_position = context->log->end_position;
+        cutting->cutter.portion.first_offset = context->log->next_offset;
     }
     if (must_wait(batcher, context)) {
         return;
     }
-    /* batcher_put_piece() sets this again unless it adds the last piece. */
+    /* batcher_put_portion() sets this again unless it adds the last portion. */
     cutting->is_joined = false;
     if (batcher->limits.level < LEVEL_LARGE || is_partly_used(context, &request->head)) {
         batcher_refuse_request(context, request, WIRE_BUSY);
@@ -86,7 +86,7 @@ __attribute__((noinline)) void batcher_cut(struct batcher *batcher,
         batcher_decide(batcher, context, request, cutting->cutter.records);
     }
     if (!cutting->is_joined) {
-        context->counters->large_batches += cutting->cutter.piece.count > 0;
+        context->counters->large_batches += cutting->cutter.portion.count > 0;
         staging_end_cut(&batcher->staging);
         batcher_invite(batcher, context);
     }

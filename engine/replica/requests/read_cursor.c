@@ -2,7 +2,7 @@
 #include "engine/replica/requests/read_cursor.h"
 
 #include "engine/base/min_max.h"
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 
 #include <string.h>
 
@@ -140,10 +140,10 @@ static bool seek(struct pack_call *call)
     return run_search(call, &search);
 }
 
-/* The last piece of a large batch is read out of order, and again with the rest of the batch. */
+/* The last portion of a large batch is read out of order, and again with the rest of the batch. */
 static uint32_t block_bytes(const struct read_cursor *cursor)
 {
-    if (cursor->seeks_last_piece) {
+    if (cursor->seeks_last_portion) {
         return ENTRY_BYTES_MAX;
     }
     return cursor->has_passed_block ? READ_BLOCK_BYTES : READ_FIRST_BYTES;
@@ -261,7 +261,7 @@ static bool find_entry(struct pack_call *call)
                     : cursor->offset >= header->first_offset + header->record_count) {
             cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
             cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
-            cursor->seeks_last_piece = !cursor->is_near && cursor->offset == header->first_offset;
+            cursor->seeks_last_portion = !cursor->is_near && cursor->offset == header->first_offset;
             pass_entry(call);
             continue;
         }
@@ -269,15 +269,15 @@ static bool find_entry(struct pack_call *call)
             return stop_at_damage(call);
         }
         cursor->walked_bytes = 0;
-        cursor->seeks_last_piece = false;
+        cursor->seeks_last_portion = false;
         return true;
     }
     return false;
 }
 
-static struct piece_point point_in_batch(const struct read_cursor *cursor)
+static struct portion_point point_in_batch(const struct read_cursor *cursor)
 {
-    return (struct piece_point){(uint32_t)(cursor->offset - cursor->batch.offset), cursor->skip};
+    return (struct portion_point){(uint32_t)(cursor->offset - cursor->batch.offset), cursor->skip};
 }
 
 /* Whether the entry can be trusted to say which slices it has. A seek checks only this page of the
@@ -289,28 +289,29 @@ static bool has_valid_head(const struct pack_call *call)
             read_block_check_head(call->block, call->cursor->entry.position));
 }
 
-/* Find the intact piece with the cursor's place in its batch. */
-static bool find_piece(struct pack_call *call)
+/* Find the intact portion with the cursor's place in its batch. */
+static bool find_portion(struct pack_call *call)
 {
     const struct read_cursor *cursor = call->cursor;
-    const struct piece_point point = point_in_batch(cursor);
+    const struct portion_point point = point_in_batch(cursor);
     for (; fetch(call); pass_entry(call)) {
         if (cursor->entry.position > cursor->batch.last_position || !has_valid_head(call)) {
             return stop_at_damage(call);
         }
-        const struct piece *piece = piece_of(call->entry);
-        if (piece != NULL && piece_point_is_before(point, piece->end)) {
-            bool belongs = piece->first_position == cursor->batch.first_position &&
-                           !piece_point_is_before(point, piece->begin);
+        const struct portion *portion = portion_of(call->entry);
+        if (portion != NULL && portion_point_is_before(point, portion->end)) {
+            bool belongs = portion->first_position == cursor->batch.first_position &&
+                           !portion_point_is_before(point, portion->begin);
             return (belongs && is_intact(call)) || stop_at_damage(call);
         }
     }
     return false;
 }
 
-/* The entry that was found ends a large batch with the cursor's record. Return to its first piece.
+/* The entry that was found ends a large batch with the cursor's record. Return to its first
+ * portion.
  */
-static bool enter_batch(struct pack_call *call, const struct piece *last)
+static bool enter_batch(struct pack_call *call, const struct portion *last)
 {
     const struct entry_header *header = entry_header_of(call->entry);
     if (last->first_position < call->context->log->start.position) {
@@ -375,7 +376,7 @@ struct surroundings {
     uint64_t time_ns;
     uint64_t batch_end;     /* No batch goes on beyond this offset, whatever its client has sent. */
     bool is_large;          /* All records up to there are one batch. */
-    uint32_t earlier_bytes; /* Of this record, in earlier pieces. */
+    uint32_t earlier_bytes; /* Of this record, in earlier portions. */
     bool has_later_bytes;
 };
 
@@ -431,26 +432,26 @@ __attribute__((always_inline)) static inline bool pack_record(struct read_cursor
     return true;
 }
 
-/* Like pack_entry(), for the slices of the piece that was found. */
-static bool pack_piece(struct pack_call *call, uint64_t end_offset, struct read_packing *packing)
+/* Like pack_entry(), for the slices of the portion that was found. */
+static bool pack_portion(struct pack_call *call, uint64_t end_offset, struct read_packing *packing)
 {
     struct read_cursor *cursor = call->cursor;
     struct read_batch *batch = &cursor->batch;
-    const struct piece *piece = piece_of(call->entry);
+    const struct portion *portion = portion_of(call->entry);
     packing->term = entry_header_of(call->entry)->term;
     if (cursor->body_offset == 0) {
-        cursor->body_offset = PIECE_SLICES_OFFSET;
-        enter_body(cursor, call->entry, batch->offset + piece->begin.number);
+        cursor->body_offset = PORTION_SLICES_OFFSET;
+        enter_body(cursor, call->entry, batch->offset + portion->begin.number);
     }
     while (cursor->offset < end_offset &&
-           piece_point_is_before(point_in_batch(cursor), piece->end)) {
+           portion_point_is_before(point_in_batch(cursor), portion->end)) {
         uint32_t number = point_in_batch(cursor).number;
         const struct surroundings around = {
             .time_ns = batch->time_ns,
             .batch_end = batch->offset + batch->count,
             .is_large = true,
-            .earlier_bytes = number == piece->begin.number ? piece->begin.skip : 0,
-            .has_later_bytes = number == piece->end.number,
+            .earlier_bytes = number == portion->begin.number ? portion->begin.skip : 0,
+            .has_later_bytes = number == portion->end.number,
         };
         if (!pack_record(cursor, call->entry, around, packing)) {
             return false;
@@ -474,10 +475,10 @@ static bool pack_entry(struct pack_call *call, uint64_t end_offset, struct read_
         return false;
     }
     if (cursor->body_offset == 0) {
-        const struct piece *piece = piece_of(call->entry);
-        uint64_t offset = header->first_offset + (piece != NULL ? piece->count : 0);
-        if (piece != NULL && cursor->offset < offset) {
-            return packing->takes_large ? enter_batch(call, piece) : stop(call, READ_STOP_LARGE);
+        const struct portion *portion = portion_of(call->entry);
+        uint64_t offset = header->first_offset + (portion != NULL ? portion->count : 0);
+        if (portion != NULL && cursor->offset < offset) {
+            return packing->takes_large ? enter_batch(call, portion) : stop(call, READ_STOP_LARGE);
         }
         enter_body(cursor, call->entry, offset);
     }
@@ -514,7 +515,7 @@ enum read_stop read_cursor_pack(struct read_cursor *cursor,
                              .stop = READ_STOP_FRAME};
     while (LIKELY(cursor->batch.count == 0)
                ? find_entry(&call) && pack_entry(&call, end_offset, packing)
-               : find_piece(&call) && pack_piece(&call, end_offset, packing)) {
+               : find_portion(&call) && pack_portion(&call, end_offset, packing)) {
         call.may_load &= packing->record_count == 0; /* A frame does not wait for more records. */
     }
     uint32_t room = packing->bytes_max - packing->bytes;

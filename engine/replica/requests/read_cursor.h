@@ -13,12 +13,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The large batch through whose pieces a cursor walks. A search finds only its last piece, which
- * names the first one. */
+/* The large batch through whose portions a cursor walks. A search finds only its last portion,
+ * which names the first one. */
 struct read_batch {
     uint64_t offset;
     uint64_t time_ns;
-    uint64_t first_position; /* Of the entries with its first and last piece. */
+    uint64_t first_position; /* Of the entries with its first and last portion. */
     uint64_t last_position;
     uint32_t count; /* 0: the cursor is in no such batch. */
 };
@@ -35,7 +35,7 @@ struct read_cursor {
     uint32_t body_offset;      /* The cursor of entry_append_next() before the record, or 0. */
     uint32_t walked_bytes;     /* Of the entries passed since the last record or search. */
     bool has_passed_block;     /* The read is long, so it gets larger blocks. */
-    bool seeks_last_piece;     /* It has begun a search after a block of pieces. */
+    bool seeks_last_portion;   /* It has begun a search after a block of portions. */
     uint64_t damaged_position; /* Of the last damaged header that it met; UINT64_MAX: none. */
     struct read_io *awaited;   /* The block or search whose waiter it is, or NULL. */
     struct read_batch batch;

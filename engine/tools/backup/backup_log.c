@@ -1,7 +1,7 @@
 /* backup_log.c: see backup_log.h. */
 #include "engine/tools/backup/backup_log.h"
 
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "engine/tools/common/groups.h"
 
 #include <inttypes.h>
@@ -32,7 +32,7 @@ static bool is_at(const struct backup_log *backup, const char *path)
            log.st_dev == other.st_dev && log.st_ino == other.st_ino;
 }
 
-/* Returns false if the entry ends a batch that lacks a piece. */
+/* Returns false if the entry ends a batch that lacks a portion. */
 static bool copy_entry(struct backup_log *backup, const struct walk_item *item)
 {
     static struct record_scan scan; /* Large. */

@@ -4,7 +4,7 @@
 #include "engine/base/keys/protection.h"
 #include "engine/base/level.h"
 #include "engine/base/min_max.h"
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/common/groups.h"
 

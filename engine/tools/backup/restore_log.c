@@ -3,7 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "engine/base/text/units.h"
 #include "engine/config/log_size.h"
 #include "engine/log/replicated_state.h"
@@ -39,7 +39,7 @@ struct packer {
     uint32_t body_bytes; /* Of the open entry. */
     uint32_t record_count;
     uint16_t restated_count;
-    bool has_piece;
+    bool has_portion;
     uint32_t batch_bytes; /* Of the unfinished batch, which is in no entry yet. */
     uint32_t batch_count;
     bool batch_is_large;
@@ -65,8 +65,8 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
         .body_bytes = packer->body_bytes,
         .record_count = packer->record_count,
         .commit_index = packer->index,
-        .session_record_count = packer->has_piece ? 1 : packer->restated_count,
-        .is_joined = packer->has_piece && packer->record_count == 0,
+        .session_record_count = packer->has_portion ? 1 : packer->restated_count,
+        .is_joined = packer->has_portion && packer->record_count == 0,
         .time_ns = packer->time_ns,
         .leader_time_ns = packer->retention_ns,
     };
@@ -81,7 +81,7 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
     packer->body_bytes = 0;
     packer->record_count = 0;
     packer->restated_count = 0;
-    packer->has_piece = false;
+    packer->has_portion = false;
 }
 
 /* Make an entry that has no records of clients. */
@@ -126,20 +126,21 @@ static void packer_cut(struct packer *packer, uint8_t *batch)
         record.sequence = i; /* Slices have consecutive numbers, also without a session. */
         memcpy(batch + at, &record, sizeof record);
     }
-    struct piece_cutter cutter = {
+    struct portion_cutter cutter = {
         .records = batch,
         .bytes = packer->batch_bytes,
         .count = packer->batch_count,
-        .piece = {.first_position = packer->position, .first_offset = packer->next_offset},
+        .portion = {.first_position = packer->position, .first_offset = packer->next_offset},
     };
-    uint64_t bytes = piece_rest_bytes(&cutter);
+    uint64_t bytes = portion_rest_bytes(&cutter);
     packer->largest_bytes = max_u64(bytes, packer->largest_bytes);
-    while (cutter.piece.count == 0) {
-        packer->body_bytes = piece_cut(&cutter, packer->entry != NULL ? packer->entry : unwritten);
+    while (cutter.portion.count == 0) {
+        packer->body_bytes =
+            portion_cut(&cutter, packer->entry != NULL ? packer->entry : unwritten);
         ASSERT(packer->body_bytes > 0);
-        packer->record_count = cutter.piece.count;
-        packer->has_piece = true;
-        if (cutter.piece.count == 0) {
+        packer->record_count = cutter.portion.count;
+        packer->has_portion = true;
+        if (cutter.portion.count == 0) {
             packer_seal(packer, ENTRY_CLIENT);
         }
     }

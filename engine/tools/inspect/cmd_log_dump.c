@@ -5,7 +5,7 @@
 #include "engine/tools/common/payload.h"
 #include "engine/tools/inspect/offline.h"
 
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "engine/log/replicated_state.h"
 #include "engine/log/session.h"
 
@@ -21,7 +21,7 @@ struct dump {
     struct offline offline;
     struct offline_totals totals;
     struct record_scan *scan;
-    bool lacks_batch;       /* The current entry ends a large batch of which a piece is missing. */
+    bool lacks_batch; /* The current entry ends a large batch of which a portion is missing. */
     const uint8_t *payload; /* Of the current record. */
     char *base64;           /* OUTPUT_BASE64_BYTES. */
 };
@@ -52,7 +52,7 @@ static const char *record_kind_name(uint8_t kind)
         return "restated";
     case RECORD_ENDED:
         return "ended";
-    case RECORD_PIECE:
+    case RECORD_PORTION:
         return "piece";
     case RECORD_KIND_COUNT:
         break;
@@ -193,26 +193,26 @@ static json_t *record_json(struct dump *dump, const struct record_header *record
     return object;
 }
 
-static void dump_piece(const struct dump *dump, const struct piece *piece, json_t *list)
+static void dump_portion(const struct dump *dump, const struct portion *portion, json_t *list)
 {
     if (list == NULL) {
         printf("  %-8s of the large batch at position %" PRIu64 ": from byte %u of record %u to "
                "before byte %u of record %u%s\n",
-               record_kind_name(RECORD_PIECE), piece->first_position, piece->begin.skip,
-               piece->begin.number, piece->end.skip, piece->end.number,
-               dump->lacks_batch  ? "; the last one, but AN EARLIER ONE IS MISSING"
-               : piece->count > 0 ? "; the last one"
-                                  : "");
+               record_kind_name(RECORD_PORTION), portion->first_position, portion->begin.skip,
+               portion->begin.number, portion->end.skip, portion->end.number,
+               dump->lacks_batch    ? "; the last one, but AN EARLIER ONE IS MISSING"
+               : portion->count > 0 ? "; the last one"
+                                    : "");
         return;
     }
     json_t *object = output_object((struct output_member[]){
-        {"kind", json_string(record_kind_name(RECORD_PIECE))},
+        {"kind", json_string(record_kind_name(RECORD_PORTION))},
         {"offset", json_null()},
         {"session", json_null()},
         {"sequence", json_null()},
         {"data", json_string("")},
-        {"first_position", output_number(piece->first_position)},
-        {"ends_records", output_number(piece->count)},
+        {"first_position", output_number(portion->first_position)},
+        {"ends_records", output_number(portion->count)},
         {"lacks_piece", json_boolean(dump->lacks_batch)},
         {0},
     });
@@ -230,26 +230,26 @@ dump_record(struct dump *dump, const struct record_header *record, uint64_t offs
 }
 
 /* Print the records of a whole client entry, or append them to `list` when it is not NULL. Those of
- * a large batch follow its last piece. */
+ * a large batch follow its last portion. */
 static void dump_records(struct dump *dump, const struct walk_item *item, json_t *list)
 {
     static uint8_t payload[RECORD_BYTES_MAX];
-    const struct piece *piece = piece_of(item->entry);
+    const struct portion *portion = portion_of(item->entry);
     uint64_t offset = item->header.first_offset;
     struct record_header record;
-    if (piece != NULL) {
-        dump_piece(dump, piece, list);
-        for (uint32_t i = 0; !dump->lacks_batch && i < piece->count; i++) {
+    if (portion != NULL) {
+        dump_portion(dump, portion, list);
+        for (uint32_t i = 0; !dump->lacks_batch && i < portion->count; i++) {
             dump->payload = record_scan_next(dump->scan, &record);
             dump_record(dump, &record, offset + i, list);
         }
-        offset += piece->count;
+        offset += portion->count;
     }
     uint32_t cursor = 0;
     uint32_t payload_offset = 0;
     dump->payload = payload;
     while (entry_record_next(item->entry, &cursor, &record, &payload_offset)) {
-        if (record.kind != RECORD_PIECE) {
+        if (record.kind != RECORD_PORTION) {
             entry_body_read(item->entry, payload_offset, payload, record.bytes);
             dump_record(dump, &record, offset, list);
         }

@@ -8,7 +8,7 @@
 #include "engine/tools/records/append.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 
 #include <ctype.h>
 #include <errno.h>

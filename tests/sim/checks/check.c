@@ -424,7 +424,7 @@ static void install_check(struct sim *sim, struct sim_node *node)
 /* Without a retention in the log, only an operator removes records. */
 static void log_start_check(struct sim *sim, const struct sim_node *node)
 {
-    pieces_check_start(sim, node);
+    portions_check_start(sim, node);
     uint64_t offset = node->disk.superblock.start_offset;
     if (sim->swarm.retention_bytes == 0 && sim->swarm.retention_age_ns == 0 &&
         offset > sim->trim_offset) {

@@ -57,7 +57,7 @@ static uint64_t room_bytes(const struct sim *sim)
     return bytes - min_u64(bytes, LOG_RESERVE_BYTES + sessions_bytes);
 }
 
-/* 0: no large record is sure to fit. One entry is left for the heads of the pieces, and one for
+/* 0: no large record is sure to fit. One entry is left for the heads of the portions, and one for
  * what others append meanwhile. */
 static uint32_t draw_bytes(struct sim *sim)
 {

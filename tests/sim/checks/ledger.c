@@ -608,7 +608,7 @@ void ledger_apply(struct sim *sim, const uint8_t *entry)
         sim_violation(sim, "entry %" PRIu64 " begins at offset %" PRIu64 " instead of %" PRIu64,
                       header->index, header->first_offset, sim->offset_end);
     }
-    pieces_apply(sim, entry);
+    portions_apply(sim, entry);
     static uint8_t payload[RECORD_BYTES_MAX];
     uint32_t cursor = 0;
     struct record_header record;
@@ -620,7 +620,7 @@ void ledger_apply(struct sim *sim, const uint8_t *entry)
             entry_body_read(entry, payload_offset, payload, record.bytes);
             ledger_append(sim, entry, &record, payload);
             break;
-        case RECORD_PIECE:
+        case RECORD_PORTION:
             break;
         case RECORD_REGISTER:
             register_apply(sim, entry, payload_offset);

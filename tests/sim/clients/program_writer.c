@@ -7,7 +7,7 @@
  */
 #include "tests/sim/sim.h"
 
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include "engine/replica/shared/shared.h"
 
-static uint64_t seen_position; /* Where the leader's log ended at its latest piece. */
+static uint64_t seen_position; /* Where the leader's log ended at its latest portion. */
 
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {

@@ -77,7 +77,7 @@ static void watch(struct sim *sim)
     replica_status(replica, &status);
     seen_position = replica->log.end_position;
     uint64_t bytes = seen_position - status.commit_position;
-    /* A piece leaves one page of its entry to small records, and a last piece more. */
+    /* A portion leaves one page of its entry to small records, and a last portion more. */
     bool is_full =
         status.last_index - status.commit_index >= FULL_ENTRIES && bytes > LARGE_BATCH_BYTES_MAX;
     sim->totals->covers.pipelines_deep += bytes > LOG_MEMORY_MIN / 2;

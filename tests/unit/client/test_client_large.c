@@ -57,7 +57,7 @@ static void run(struct client_world *c, uint32_t steps)
     }
 }
 
-/* Offer the next record, and stop when the leader has made its first piece. */
+/* Offer the next record, and stop when the leader has made its first portion. */
 static struct replica *run_into_batch(struct client_world *c)
 {
     struct replica *leader = c->w->replica[world_leader(c->w)];

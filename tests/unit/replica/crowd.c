@@ -1,7 +1,7 @@
 /* crowd.c: see crowd.h. */
 #include "tests/unit/replica/crowd.h"
 
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "storage/disks/disk_memory.h"
 #include "storage/layout/format.h"
 #include "tests/support/cmocka.h"

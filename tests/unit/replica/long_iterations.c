@@ -8,7 +8,7 @@
  *
  * The trap flag of x86-64 counts the instructions. Callgrind would slow down the whole run.
  */
-#include "engine/base/piece.h"
+#include "engine/base/portion.h"
 #include "tests/support/cmocka.h"
 #include "tests/unit/replica/crowd.h"
 
@@ -195,7 +195,7 @@ static void depose_leader(struct crowd *crowd)
     assert_true(sessions.tails_rebuilt > 0);
 }
 
-/* The seeks read the disk, and end at the last slices of a piece. */
+/* The seeks read the disk, and end at the last slices of a portion. */
 static void run_large_phases(struct crowd *crowd)
 {
     phase = LARGE_RECORD;
@@ -210,10 +210,11 @@ static void run_large_phases(struct crowd *crowd)
     phase = SEEKS;
     for (uint32_t i = 0; i < 2; i++) { /* The second ones find all blocks in the cache. */
         crowd_read(crowd, offset, LARGE_RECORD_BYTES_MAX - 20000 - i * RECORD_BYTES_MAX);
-        crowd_read(
-            crowd,
-            offset + (6 - i) * (RECORD_BYTES_MAX - sizeof(struct piece)) / RECORD_HEADER_BYTES - 10,
-            0);
+        crowd_read(crowd,
+                   offset +
+                       (6 - i) * (RECORD_BYTES_MAX - sizeof(struct portion)) / RECORD_HEADER_BYTES -
+                       10,
+                   0);
     }
 }
 

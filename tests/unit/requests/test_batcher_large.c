@@ -8,7 +8,7 @@
 #define CLIENTS        (UPLOADS_MAX + 3u)
 #define FRAGMENT_BYTES 8000u
 #define FRAGMENTS      25u
-#define PIECES         4u
+#define PORTIONS       4u
 
 static struct wire_frame requests[CLIENTS];
 
@@ -101,7 +101,7 @@ assert_reply(struct batcher_fixture *f, uint32_t client, enum wire_status status
     assert_int_equal(reply.first_offset, offset);
 }
 
-static void assert_pieces(struct batcher_fixture *f, uint32_t count)
+static void assert_portions(struct batcher_fixture *f, uint32_t count)
 {
     for (uint32_t i = 1; i <= count; i++) {
         assert_no_frame(f);
@@ -119,7 +119,7 @@ static bool is_in_line(struct batcher_fixture *f, uint32_t client)
     return next_frame(f, client, WIRE_RECEIPT).receipt.is_in_line;
 }
 
-static void pieces_follow_the_whole_upload_and_only_the_last_one_appends(void **state)
+static void portions_follow_the_whole_upload_and_only_the_last_one_appends(void **state)
 {
     struct batcher_fixture *f = *state;
     send_fragments(f, 0, 0, 20);
@@ -132,7 +132,7 @@ static void pieces_follow_the_whole_upload_and_only_the_last_one_appends(void **
     requests[0].request.asks = false;
     send_fragments(f, 0, 20, FRAGMENTS - 1);
     assert_int_equal(next_frame(f, 0, WIRE_RECEIPT).receipt.first_missing, FRAGMENTS - 1);
-    assert_pieces(f, PIECES);
+    assert_portions(f, PORTIONS);
     assert_reply(f, 0, WIRE_OK, 0);
     assert_int_equal(f->log.next_offset, 1);
     requests[0].request.asks = true;
@@ -141,7 +141,7 @@ static void pieces_follow_the_whole_upload_and_only_the_last_one_appends(void **
     assert_null(iterate(f));
 }
 
-static void no_piece_enters_a_log_of_a_lower_level(void **state)
+static void no_portion_enters_a_log_of_a_lower_level(void **state)
 {
     struct batcher_fixture *f = *state;
     f->batcher.limits.level = LEVEL_LARGE - 1;
@@ -157,7 +157,7 @@ static void buffers_go_to_senders_in_order_and_leave_silent_ones(void **state)
         assert_int_equal(is_in_line(f, i), i >= UPLOADS_MAX);
     }
     send_fragments(f, 0, 0, FRAGMENTS);
-    assert_pieces(f, PIECES);
+    assert_portions(f, PORTIONS);
     assert_false(next_frame(f, UPLOADS_MAX, WIRE_RECEIPT).receipt.is_in_line);
     assert_reply(f, 0, WIRE_OK, 0);
 
@@ -170,7 +170,7 @@ static void buffers_go_to_senders_in_order_and_leave_silent_ones(void **state)
     send_fragments(f, UPLOADS_MAX + 2, 0, 1);
     assert_false(next_frame(f, UPLOADS_MAX + 1, WIRE_RECEIPT).receipt.is_in_line);
     assert_false(is_in_line(f, UPLOADS_MAX + 2));
-    assert_pieces(f, PIECES - 1);
+    assert_portions(f, PORTIONS - 1);
     assert_reply(f, UPLOADS_MAX - 1, WIRE_OK, 1);
 }
 
@@ -180,16 +180,16 @@ static void small_requests_pass_a_batch_and_others_wait_for_its_end(void **state
     send_fragments(f, 0, 0, FRAGMENTS);
     assert_non_null(iterate(f));
     assert_true(batcher_release(&f->batcher, &f->context));
-    assert_false(batcher_is_open(&f->batcher)); /* This iteration has had its piece. */
+    assert_false(batcher_is_open(&f->batcher)); /* This iteration has had its portion. */
     send_fragments(f, 1, 0, FRAGMENTS);
     send_small(f, 2, 5104);
     send_small(f, 3, 5096);
     assert_int_equal(iterate(f)->body_bytes, REQUEST_BYTES_MAX);
     assert_reply(f, 3, WIRE_OK, 0);
-    assert_pieces(f, PIECES - 2);
+    assert_portions(f, PORTIONS - 2);
     assert_reply(f, 0, WIRE_OK, 1);
     assert_reply(f, 2, WIRE_OK, 2);
-    assert_pieces(f, PIECES);
+    assert_portions(f, PORTIONS);
     assert_reply(f, 1, WIRE_OK, 3);
 }
 
@@ -222,14 +222,14 @@ static void batch_begins_only_after_an_entry_that_is_not_joined(void **state)
     assert_null(iterate(f));
     assert_true(batcher_has_abandoned(&f->batcher));
     assert_false(entry_header_of(batcher_create(&f->batcher, &f->context, &noop))->is_joined);
-    assert_pieces(f, PIECES);
+    assert_portions(f, PORTIONS);
 }
 
-static void batch_without_room_is_refused_for_good_before_its_first_piece(void **state)
+static void batch_without_room_is_refused_for_good_before_its_first_portion(void **state)
 {
     struct batcher_fixture *f = *state;
     struct batcher_limits *limits = &f->batcher.limits;
-    const uint64_t needed_bytes = PIECES * ENTRY_BYTES_MAX + limits->reserve_bytes;
+    const uint64_t needed_bytes = PORTIONS * ENTRY_BYTES_MAX + limits->reserve_bytes;
     limits->space_position = f->log.end_position + needed_bytes - 1;
     for (uint32_t i = 0; i < 3; i++) {
         send_fragments(f, 0, 0, FRAGMENTS);
@@ -241,7 +241,7 @@ static void batch_without_room_is_refused_for_good_before_its_first_piece(void *
     }
 }
 
-static void pending_trim_only_delays_a_piece(void **state)
+static void pending_trim_only_delays_a_portion(void **state)
 {
     struct batcher_fixture *f = *state;
     send_fragments(f, 0, 0, FRAGMENTS);
@@ -250,7 +250,7 @@ static void pending_trim_only_delays_a_piece(void **state)
     f->batcher.limits.space_position = f->log.end_position;
     assert_null(iterate(f));
     f->batcher.limits.space_position = UINT32_MAX;
-    assert_pieces(f, PIECES - 1);
+    assert_portions(f, PORTIONS - 1);
     assert_reply(f, 0, WIRE_OK, 0);
 }
 
@@ -259,9 +259,9 @@ static void trim_of_an_operator_does_not_refuse_a_batch_that_fits(void **state)
     struct batcher_fixture *f = *state;
     f->batcher.limits.trims = true;
     f->batcher.limits.trims_once = true;
-    f->batcher.limits.ring_bytes = PIECES * ENTRY_BYTES_MAX + f->batcher.limits.reserve_bytes;
+    f->batcher.limits.ring_bytes = PORTIONS * ENTRY_BYTES_MAX + f->batcher.limits.reserve_bytes;
     send_fragments(f, 0, 0, FRAGMENTS);
-    assert_pieces(f, PIECES);
+    assert_portions(f, PORTIONS);
     assert_reply(f, 0, WIRE_OK, 0);
 }
 
@@ -281,8 +281,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
-            pieces_follow_the_whole_upload_and_only_the_last_one_appends, setup, batcher_teardown),
-        cmocka_unit_test_setup_teardown(no_piece_enters_a_log_of_a_lower_level, setup,
+            portions_follow_the_whole_upload_and_only_the_last_one_appends, setup,
+            batcher_teardown),
+        cmocka_unit_test_setup_teardown(no_portion_enters_a_log_of_a_lower_level, setup,
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(buffers_go_to_senders_in_order_and_leave_silent_ones, setup,
                                         batcher_teardown),
@@ -293,8 +294,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(batch_begins_only_after_an_entry_that_is_not_joined, setup,
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(
-            batch_without_room_is_refused_for_good_before_its_first_piece, setup, batcher_teardown),
-        cmocka_unit_test_setup_teardown(pending_trim_only_delays_a_piece, setup, batcher_teardown),
+            batch_without_room_is_refused_for_good_before_its_first_portion, setup,
+            batcher_teardown),
+        cmocka_unit_test_setup_teardown(pending_trim_only_delays_a_portion, setup,
+                                        batcher_teardown),
         cmocka_unit_test_setup_teardown(trim_of_an_operator_does_not_refuse_a_batch_that_fits,
                                         setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(invalid_batch_takes_no_offset_and_frees_its_buffer, setup,

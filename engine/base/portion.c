@@ -1,40 +1,42 @@
-/* piece.c: see piece.h. */
-#include "engine/base/piece.h"
+/* portion.c: see portion.h. */
+#include "engine/base/portion.h"
 
 #include "engine/base/min_max.h"
 
 #include <string.h>
 
-/* A piece but the last takes at least this much of its batch. It may repeat the header of a record,
- * and lack the room for the next one. */
-#define PIECE_TAKEN_BYTES_MIN (PIECE_BODY_BYTES_MAX - PIECE_SLICES_OFFSET - 2 * RECORD_HEADER_BYTES)
+/* A portion but the last takes at least this much of its batch. It may repeat the header of a
+ * record, and lack the room for the next one. */
+#define PORTION_TAKEN_BYTES_MIN                                                                    \
+    (PORTION_BODY_BYTES_MAX - PORTION_SLICES_OFFSET - 2 * RECORD_HEADER_BYTES)
 
-_Static_assert(ENTRY_BODY_OFFSET + PIECE_SLICES_OFFSET <= PAGE_BYTES - PAGE_MARK_BYTES,
-               "the head of a piece lies in the first page");
+_Static_assert(ENTRY_BODY_OFFSET + PORTION_SLICES_OFFSET <= PAGE_BYTES - PAGE_MARK_BYTES,
+               "the head of a portion lies in the first page");
 
 /* ---- Validation ---- */
 
-static bool points_are_valid(const struct piece *piece)
+static bool points_are_valid(const struct portion *portion)
 {
-    const struct piece_point end = piece->end;
-    bool is_whole = end.number == piece->count && end.skip == 0;
-    return piece_point_is_before(piece->begin, end) && (piece->count == 0 || is_whole) &&
+    const struct portion_point end = portion->end;
+    bool is_whole = end.number == portion->count && end.skip == 0;
+    return portion_point_is_before(portion->begin, end) && (portion->count == 0 || is_whole) &&
            end.number <= LARGE_BATCH_RECORDS_MAX && end.skip < LARGE_RECORD_BYTES_MAX &&
-           piece->begin.skip < LARGE_RECORD_BYTES_MAX &&
-           (piece->begin.skip | end.skip) % sizeof(uint64_t) == 0;
+           portion->begin.skip < LARGE_RECORD_BYTES_MAX &&
+           (portion->begin.skip | end.skip) % sizeof(uint64_t) == 0;
 }
 
-static bool fits_header(const struct piece *piece, const struct entry_header *header)
+static bool fits_header(const struct portion *portion, const struct entry_header *header)
 {
-    if (header->is_joined != (piece->count == 0)) {
+    if (header->is_joined != (portion->count == 0)) {
         return false;
     }
-    if (piece_is_first(piece)) {
-        return piece->first_position == header->position &&
-               piece->first_offset == header->first_offset;
+    if (portion_is_first(portion)) {
+        return portion->first_position == header->position &&
+               portion->first_offset == header->first_offset;
     }
-    return piece->first_position < header->position && piece->first_position % PAGE_BYTES == 0 &&
-           piece->first_offset <= header->first_offset;
+    return portion->first_position < header->position &&
+           portion->first_position % PAGE_BYTES == 0 &&
+           portion->first_offset <= header->first_offset;
 }
 
 /* Whether the body from `cursor` to `end` has just the slices of these records of the batch. */
@@ -52,65 +54,67 @@ has_slices(const uint8_t *entry, uint32_t cursor, uint32_t end, struct record_ru
 
 static bool slices_are_valid(const uint8_t *entry, const struct record_header *record)
 {
-    const struct piece *piece = piece_of(entry);
+    const struct portion *portion = portion_of(entry);
     /* The slices that end their records, and the one that does not. */
-    struct record_run ending = {.first = *record, .count = piece->end.number - piece->begin.number};
-    struct record_run open = {.first = *record, .count = piece->end.skip > 0};
-    ending.first.sequence += piece->begin.number;
-    open.first.sequence += piece->end.number;
-    uint32_t payload_bytes = piece->end.skip - (ending.count == 0 ? piece->begin.skip : 0);
+    struct record_run ending = {.first = *record,
+                                .count = portion->end.number - portion->begin.number};
+    struct record_run open = {.first = *record, .count = portion->end.skip > 0};
+    ending.first.sequence += portion->begin.number;
+    open.first.sequence += portion->end.number;
+    uint32_t payload_bytes = portion->end.skip - (ending.count == 0 ? portion->begin.skip : 0);
     uint32_t open_bytes = open.count * record_body_bytes(payload_bytes);
     uint32_t end = RECORD_HEADER_BYTES + record->bytes;
-    if (open_bytes > end - PIECE_SLICES_OFFSET) {
+    if (open_bytes > end - PORTION_SLICES_OFFSET) {
         return false;
     }
     uint32_t stated_bytes = 0;
     entry_body_read(entry, end - open_bytes, &stated_bytes, open.count * sizeof stated_bytes);
     return stated_bytes == payload_bytes &&
-           has_slices(entry, PIECE_SLICES_OFFSET, end - open_bytes, ending) &&
+           has_slices(entry, PORTION_SLICES_OFFSET, end - open_bytes, ending) &&
            has_slices(entry, end - open_bytes, end, open);
 }
 
-__attribute__((noinline)) const char *piece_check(const uint8_t *entry,
-                                                  const struct record_run *record)
+__attribute__((noinline)) const char *portion_check(const uint8_t *entry,
+                                                    const struct record_run *record)
 {
     if (record->payload_offset != RECORD_HEADER_BYTES) {
-        return "piece not first in its entry";
+        return "portion not first in its entry";
     }
-    const struct piece *piece = piece_of(entry);
-    if (record->first.bytes < sizeof *piece || piece->reserved != 0 || !points_are_valid(piece)) {
-        return "piece head invalid";
+    const struct portion *portion = portion_of(entry);
+    if (record->first.bytes < sizeof *portion || portion->reserved != 0 ||
+        !points_are_valid(portion)) {
+        return "portion head invalid";
     }
-    if (!fits_header(piece, entry_header_of(entry))) {
-        return "piece contradicts its entry";
+    if (!fits_header(portion, entry_header_of(entry))) {
+        return "portion contradicts its entry";
     }
-    return slices_are_valid(entry, &record->first) ? NULL : "piece slices invalid";
+    return slices_are_valid(entry, &record->first) ? NULL : "portion slices invalid";
 }
 
 /* ---- Cutting ---- */
 
-static struct record_header next_header(const struct piece_cutter *cutter)
+static struct record_header next_header(const struct portion_cutter *cutter)
 {
     return (struct record_header){.session = cutter->session,
-                                  .sequence = cutter->first_sequence + cutter->piece.end.number};
+                                  .sequence = cutter->first_sequence + cutter->portion.end.number};
 }
 
 /* Copy the whole, valid records that fit to `at` of the body. Returns their length. */
-static uint32_t copy_records(struct piece_cutter *cutter, uint8_t *entry, uint32_t at)
+static uint32_t copy_records(struct portion_cutter *cutter, uint8_t *entry, uint32_t at)
 {
     const uint8_t *from = cutter->records + cutter->done_bytes;
     uint32_t rest_bytes = cutter->bytes - cutter->done_bytes;
-    uint32_t room = PIECE_BODY_BYTES_MAX - at;
+    uint32_t room = PORTION_BODY_BYTES_MAX - at;
     struct record_run run = {.first = next_header(cutter)};
     uint32_t bytes = record_run_extend(&run, from, min_u32(rest_bytes, room));
     entry_body_write(entry, at, from, bytes);
     cutter->done_bytes += bytes;
-    cutter->piece.end.number += run.count;
+    cutter->portion.end.number += run.count;
     return bytes;
 }
 
 /* Read the header of the next record. Returns false if the record is invalid. */
-static bool read_record(const struct piece_cutter *cutter, struct record_header *record)
+static bool read_record(const struct portion_cutter *cutter, struct record_header *record)
 {
     static const uint8_t zeros[sizeof(uint64_t)];
     const uint8_t *from = cutter->records + cutter->done_bytes;
@@ -129,22 +133,22 @@ static bool read_record(const struct piece_cutter *cutter, struct record_header 
 }
 
 /* Copy as much of the next record as fits. Returns the length of the slice; 0: it is invalid. */
-static uint32_t copy_slice(struct piece_cutter *cutter, uint8_t *entry, uint32_t at)
+static uint32_t copy_slice(struct portion_cutter *cutter, uint8_t *entry, uint32_t at)
 {
-    struct piece_point *end = &cutter->piece.end;
+    struct portion_point *end = &cutter->portion.end;
     struct record_header slice;
     if (!read_record(cutter, &slice)) {
         return 0;
     }
     const uint8_t *from = cutter->records + cutter->done_bytes + sizeof slice + end->skip;
-    uint32_t room = PIECE_BODY_BYTES_MAX - at - RECORD_HEADER_BYTES;
+    uint32_t room = PORTION_BODY_BYTES_MAX - at - RECORD_HEADER_BYTES;
     if (slice.bytes - end->skip > room) {
         slice.bytes = room;
         end->skip += room;
     } else {
         cutter->done_bytes += record_body_bytes(slice.bytes);
         slice.bytes -= end->skip;
-        *end = (struct piece_point){.number = end->number + 1};
+        *end = (struct portion_point){.number = end->number + 1};
     }
     uint32_t bytes = record_body_bytes(slice.bytes);
     entry_body_write(entry, at, &slice, sizeof slice);
@@ -152,14 +156,15 @@ static uint32_t copy_slice(struct piece_cutter *cutter, uint8_t *entry, uint32_t
     return bytes;
 }
 
-uint32_t piece_cut(struct piece_cutter *cutter, uint8_t *entry)
+uint32_t portion_cut(struct portion_cutter *cutter, uint8_t *entry)
 {
-    struct piece *piece = &cutter->piece;
+    struct portion *portion = &cutter->portion;
     ASSERT(cutter->done_bytes < cutter->bytes);
-    piece->begin = piece->end;
-    uint32_t at = PIECE_SLICES_OFFSET;
-    while (cutter->done_bytes < cutter->bytes && at + RECORD_HEADER_BYTES < PIECE_BODY_BYTES_MAX) {
-        uint32_t bytes = piece->end.skip == 0 ? copy_records(cutter, entry, at) : 0;
+    portion->begin = portion->end;
+    uint32_t at = PORTION_SLICES_OFFSET;
+    while (cutter->done_bytes < cutter->bytes &&
+           at + RECORD_HEADER_BYTES < PORTION_BODY_BYTES_MAX) {
+        uint32_t bytes = portion->end.skip == 0 ? copy_records(cutter, entry, at) : 0;
         bytes = bytes > 0 ? bytes : copy_slice(cutter, entry, at);
         if (bytes == 0) {
             return 0;
@@ -167,46 +172,46 @@ uint32_t piece_cut(struct piece_cutter *cutter, uint8_t *entry)
         at += bytes;
     }
     bool is_last = cutter->done_bytes == cutter->bytes;
-    if (is_last ? piece->end.number != cutter->count : piece->end.number >= cutter->count) {
+    if (is_last ? portion->end.number != cutter->count : portion->end.number >= cutter->count) {
         return 0;
     }
-    piece->count = is_last ? cutter->count : 0;
+    portion->count = is_last ? cutter->count : 0;
     const struct record_header header = {.bytes = at - RECORD_HEADER_BYTES,
-                                         .kind = RECORD_PIECE,
+                                         .kind = RECORD_PORTION,
                                          .session = cutter->session,
                                          .sequence = cutter->first_sequence};
     entry_body_write(entry, 0, &header, sizeof header);
-    entry_body_write(entry, sizeof header, piece, sizeof *piece);
+    entry_body_write(entry, sizeof header, portion, sizeof *portion);
     return at;
 }
 
-uint64_t piece_rest_bytes(const struct piece_cutter *cutter)
+uint64_t portion_rest_bytes(const struct portion_cutter *cutter)
 {
-    uint64_t bytes = cutter->bytes - cutter->done_bytes - cutter->piece.end.skip;
-    return (bytes + PIECE_TAKEN_BYTES_MIN - 1) / PIECE_TAKEN_BYTES_MIN * ENTRY_BYTES_MAX;
+    uint64_t bytes = cutter->bytes - cutter->done_bytes - cutter->portion.end.skip;
+    return (bytes + PORTION_TAKEN_BYTES_MIN - 1) / PORTION_TAKEN_BYTES_MIN * ENTRY_BYTES_MAX;
 }
 
 /* ---- Joining ---- */
 
-static bool follows(const struct piece *piece, const struct piece *before)
+static bool follows(const struct portion *portion, const struct portion *before)
 {
-    return before->count == 0 && piece->first_position == before->first_position &&
-           piece->begin.number == before->end.number && piece->begin.skip == before->end.skip;
+    return before->count == 0 && portion->first_position == before->first_position &&
+           portion->begin.number == before->end.number && portion->begin.skip == before->end.skip;
 }
 
 /* Add the slices of the entry. Returns false if they do not continue the batch, or exceed it. */
-static bool join(struct record_scan *scan, const struct piece *piece)
+static bool join(struct record_scan *scan, const struct portion *portion)
 {
     uint64_t term = entry_header_of(scan->entry)->term;
-    if (piece_is_first(piece)) {
+    if (portion_is_first(portion)) {
         scan->joined_bytes = 0; /* The batch before may have been abandoned. */
         scan->term = term;
-    } else if (!follows(piece, &scan->piece) || term != scan->term) {
+    } else if (!follows(portion, &scan->portion) || term != scan->term) {
         return false;
     }
-    uint32_t cursor = PIECE_SLICES_OFFSET;
-    for (struct piece_point at = piece->begin; piece_point_is_before(at, piece->end);
-         at = (struct piece_point){.number = at.number + 1}) {
+    uint32_t cursor = PORTION_SLICES_OFFSET;
+    for (struct portion_point at = portion->begin; portion_point_is_before(at, portion->end);
+         at = (struct portion_point){.number = at.number + 1}) {
         struct record_header record;
         uint32_t payload_offset;
         bool is_found = entry_record_next(scan->entry, &cursor, &record, &payload_offset);
@@ -219,26 +224,26 @@ static bool join(struct record_scan *scan, const struct piece *piece)
         entry_body_read(scan->entry, payload_offset, to + sizeof record + at.skip, record.bytes);
         record.bytes += at.skip;
         memcpy(to, &record, sizeof record);
-        scan->joined_bytes += at.number < piece->end.number ? bytes : 0;
+        scan->joined_bytes += at.number < portion->end.number ? bytes : 0;
     }
     return true;
 }
 
 bool record_scan_enter(struct record_scan *scan, const uint8_t *entry)
 {
-    const struct piece *piece = piece_of(entry);
+    const struct portion *portion = portion_of(entry);
     scan->entry = entry;
     scan->cursor = 0;
     scan->left_count = entry_header_of(entry)->record_count;
     scan->joined_count = 0;
     scan->joined_at = 0;
-    if (piece == NULL) {
+    if (portion == NULL) {
         return true;
     }
-    scan->piece = join(scan, piece) ? *piece : (struct piece){0};
-    scan->joined_count = scan->piece.count;
-    scan->left_count -= piece->count - scan->joined_count;
-    return scan->joined_count == piece->count;
+    scan->portion = join(scan, portion) ? *portion : (struct portion){0};
+    scan->joined_count = scan->portion.count;
+    scan->left_count -= portion->count - scan->joined_count;
+    return scan->joined_count == portion->count;
 }
 
 const uint8_t *record_scan_next(struct record_scan *scan, struct record_header *record)

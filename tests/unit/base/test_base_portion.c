@@ -1,21 +1,21 @@
-/* test_base_piece.c: cutting large batches, validating pieces, and joining them again. */
-#include "engine/base/piece.h"
+/* test_base_portion.c: cutting large batches, validating portions, and joining them again. */
+#include "engine/base/portion.h"
 #include "tests/support/cmocka.h"
 
 #include <string.h>
 
-#define CLUSTER    7u
-#define SESSION    9u
-#define PIECES_MAX 28u
+#define CLUSTER      7u
+#define SESSION      9u
+#define PORTIONS_MAX 28u
 
 static uint8_t batch[LARGE_BATCH_BYTES_MAX];
-static _Alignas(8) uint8_t entries[PIECES_MAX][ENTRY_BYTES_MAX];
-static struct piece_cutter cutter;
+static _Alignas(8) uint8_t entries[PORTIONS_MAX][ENTRY_BYTES_MAX];
+static struct portion_cutter cutter;
 static struct record_scan scan;
 
 static void begin_batch(void)
 {
-    cutter = (struct piece_cutter){.records = batch, .session = SESSION, .first_sequence = 1};
+    cutter = (struct portion_cutter){.records = batch, .session = SESSION, .first_sequence = 1};
 }
 
 static void add_record(uint32_t bytes)
@@ -31,14 +31,14 @@ static void add_record(uint32_t bytes)
     cutter.bytes += record_body_bytes(bytes);
 }
 
-/* Returns the number of pieces; 0: the batch is invalid. */
+/* Returns the number of portions; 0: the batch is invalid. */
 static uint32_t cut_all(void)
 {
-    uint64_t most_bytes = piece_rest_bytes(&cutter);
+    uint64_t most_bytes = portion_rest_bytes(&cutter);
     uint32_t count = 0;
-    for (; cutter.piece.count == 0; count++) {
+    for (; cutter.portion.count == 0; count++) {
         assert_true(count * ENTRY_BYTES_MAX < most_bytes);
-        uint32_t body_bytes = piece_cut(&cutter, entries[count]);
+        uint32_t body_bytes = portion_cut(&cutter, entries[count]);
         if (body_bytes == 0) {
             return 0;
         }
@@ -48,9 +48,9 @@ static uint32_t cut_all(void)
                                                           .index = count + 1,
                                                           .position = count * ENTRY_BYTES_MAX,
                                                           .body_bytes = body_bytes,
-                                                          .record_count = cutter.piece.count,
+                                                          .record_count = cutter.portion.count,
                                                           .session_record_count = 1,
-                                                          .is_joined = cutter.piece.count == 0});
+                                                          .is_joined = cutter.portion.count == 0});
         assert_null(entry_check(entries[count], CLUSTER));
     }
     return count;
@@ -90,7 +90,7 @@ static void batches_at_the_limits_come_back_whole(void **state)
     }
 }
 
-static void record_may_end_anywhere_near_the_end_of_a_piece(void **state)
+static void record_may_end_anywhere_near_the_end_of_a_portion(void **state)
 {
     (void)state;
     for (uint32_t bytes = RECORD_BYTES_MAX - 150; bytes <= RECORD_BYTES_MAX + 10; bytes++) {
@@ -121,7 +121,7 @@ static void wrong_header_or_padding_stops_the_cutter(void **state)
     }
 }
 
-static void wrong_byte_in_the_head_of_a_piece_is_refused(void **state)
+static void wrong_byte_in_the_head_of_a_portion_is_refused(void **state)
 {
     (void)state;
     begin_batch();
@@ -129,7 +129,7 @@ static void wrong_byte_in_the_head_of_a_piece_is_refused(void **state)
     add_record(70001);
     assert_int_equal(cut_all(), 2);
     const struct entry_header header = *entry_header_of(entries[0]);
-    for (uint32_t at = 0; at < PIECE_SLICES_OFFSET + RECORD_HEADER_BYTES; at++) {
+    for (uint32_t at = 0; at < PORTION_SLICES_OFFSET + RECORD_HEADER_BYTES; at++) {
         entries[0][ENTRY_BODY_OFFSET + at] ^= 0x10;
         entry_seal(entries[0], &header);
         assert_non_null(entry_check(entries[0], CLUSTER));
@@ -137,7 +137,7 @@ static void wrong_byte_in_the_head_of_a_piece_is_refused(void **state)
     }
 }
 
-static void scan_forgets_an_abandoned_batch_and_reports_a_missing_piece(void **state)
+static void scan_forgets_an_abandoned_batch_and_reports_a_missing_portion(void **state)
 {
     (void)state;
     struct record_header record;
@@ -158,10 +158,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(batches_at_the_limits_come_back_whole),
-        cmocka_unit_test(record_may_end_anywhere_near_the_end_of_a_piece),
+        cmocka_unit_test(record_may_end_anywhere_near_the_end_of_a_portion),
         cmocka_unit_test(wrong_header_or_padding_stops_the_cutter),
-        cmocka_unit_test(wrong_byte_in_the_head_of_a_piece_is_refused),
-        cmocka_unit_test(scan_forgets_an_abandoned_batch_and_reports_a_missing_piece),
+        cmocka_unit_test(wrong_byte_in_the_head_of_a_portion_is_refused),
+        cmocka_unit_test(scan_forgets_an_abandoned_batch_and_reports_a_missing_portion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
