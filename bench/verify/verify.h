@@ -11,7 +11,7 @@
  * A sequence is the number that the load gave a record (bench/load/record_payload.h), whatever
  * session carried it.
  *
- * It reads the logs piece by piece, so they may wrap during a run of any length. Its memory depends
+ * It reads the logs part by part, so they may wrap during a run of any length. Its memory depends
  * on the number of *runs*, that is consecutive acknowledgements, and not of records.
  *
  * In a log that other clients write too (`shared`), their records are only counted, unless one is

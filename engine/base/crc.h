@@ -15,7 +15,7 @@
 #define CRC_INSTRUCTIONS
 #define CRC_SHORT_BYTES 256u
 
-/* crc32c() of fewer than CRC_SHORT_BYTES. Each bit of `count` selects a straight piece of code, so
+/* crc32c() of fewer than CRC_SHORT_BYTES. Each bit of `count` selects a straight run of code, so
  * a constant count needs no branch. */
 __attribute__((always_inline)) static inline uint32_t
 crc32c_short(uint32_t seed, const uint8_t *at, uint64_t count)
@@ -23,12 +23,12 @@ crc32c_short(uint32_t seed, const uint8_t *at, uint64_t count)
     uint64_t state = ~seed;
 #pragma GCC unroll 5
     for (uint32_t shift = 0; shift < 5; shift++) {
-        const uint32_t piece_bytes = CRC_SHORT_BYTES / 2 >> shift;
-        if ((count & piece_bytes) == 0) {
+        const uint32_t part_bytes = CRC_SHORT_BYTES / 2 >> shift;
+        if ((count & part_bytes) == 0) {
             continue;
         }
 #pragma GCC unroll 16
-        for (uint32_t i = 0; i < piece_bytes / sizeof(uint64_t); i++, at += sizeof(uint64_t)) {
+        for (uint32_t i = 0; i < part_bytes / sizeof(uint64_t); i++, at += sizeof(uint64_t)) {
             uint64_t word;
             memcpy(&word, at, sizeof word);
             state = __builtin_ia32_crc32di(state, word);

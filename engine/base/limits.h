@@ -368,8 +368,8 @@
 
 /* ---- Snapshots between nodes ---- */
 
-#define SNAPSHOT_PIECE_BYTES    1024u /* So small that every path carries the frame. */
-#define SNAPSHOT_PIECES_PER_ACK 16u
+#define SNAPSHOT_PART_BYTES    1024u /* So small that every path carries the frame. */
+#define SNAPSHOT_PARTS_PER_ACK 16u
 
 /* ---- Statistics ---- */
 
@@ -562,9 +562,9 @@ _Static_assert(ENTRY_BODY_OFFSET + RECORD_HEADER_BYTES + RECORD_BYTES_MAX +
                        ENTRY_PAGES_MAX * PAGE_MARK_BYTES <=
                    ENTRY_BYTES_MAX,
                "the largest record fits an entry of its own");
-_Static_assert(SNAPSHOT_BYTES_MAX / SNAPSHOT_PIECE_BYTES < 64, "a set of pieces is one word");
-_Static_assert(SNAPSHOT_PIECES_PER_ACK <= STREAM_FRAGMENTS_PER_DRAIN,
-               "a peer gets pieces instead of fragments, and no more of them");
+_Static_assert(SNAPSHOT_BYTES_MAX / SNAPSHOT_PART_BYTES < 64, "a set of parts is one word");
+_Static_assert(SNAPSHOT_PARTS_PER_ACK <= STREAM_FRAGMENTS_PER_DRAIN,
+               "a peer gets parts instead of fragments, and no more of them");
 _Static_assert(FRAGMENTS_MAX *FRAGMENT_BYTES_MIN >= ENTRY_BYTES_MAX,
                "the fragments of an entry fit its bitmap");
 _Static_assert(ENTRY_RECORDS_MAX *RECORD_HEADER_BYTES <= ENTRY_BYTES_MAX, "records fit an entry");

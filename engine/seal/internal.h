@@ -91,7 +91,7 @@ struct destination {
     struct held_frame held[SEAL_HELD_FRAMES];
 };
 
-/* A limit on the rate of some work. Each piece moves `busy_ns` on by its cost. */
+/* A limit on the rate of some work. Each job moves `busy_ns` on by its cost. */
 struct rate {
     uint64_t busy_ns;
 };
@@ -203,7 +203,7 @@ static inline void seal_plan_work(struct seal *seal, uint64_t due_ns)
     }
 }
 
-/* The earliest time for more work, of which one piece costs `cost_ns`. */
+/* The earliest time for more work, of which one job costs `cost_ns`. */
 static inline uint64_t rate_free_ns(const struct rate *rate, uint64_t cost_ns)
 {
     uint64_t burst_ns = (SEAL_RATE_BURST - 1) * cost_ns;

@@ -1,6 +1,6 @@
 /* send.c: seals outgoing frames. See seal.h.
  *
- * libsodium needs associated data in one piece, so each frame is copied to a buffer of the burst.
+ * libsodium needs contiguous associated data, so each frame is copied to a buffer of the burst.
  * It keeps its division into head and body, by which the port decides what it may join.
  */
 #include "engine/seal/internal.h"

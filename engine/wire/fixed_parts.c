@@ -289,7 +289,7 @@ static enum wire_reason probe_decode(const struct head_layout *head, struct wire
     return WIRE_DROP_ok;
 }
 
-static enum wire_reason piece_decode(const struct head_layout *head, struct wire_frame *out)
+static enum wire_reason part_decode(const struct head_layout *head, struct wire_frame *out)
 {
     const struct snapshot_layout *fixed = &head->snapshot;
     out->snapshot = (struct wire_snapshot){
@@ -298,7 +298,7 @@ static enum wire_reason piece_decode(const struct head_layout *head, struct wire
         .start_offset = fixed->start_offset,
         .crc = fixed->crc,
         .bytes = fixed->bytes,
-        .piece = fixed->piece,
+        .part = fixed->part,
         .incomplete = fixed->incomplete == 1,
     };
     /* Every entry takes at least a page, and a superblock must hold the numbers. */
@@ -308,8 +308,8 @@ static enum wire_reason piece_decode(const struct head_layout *head, struct wire
         return WIRE_DROP_bad_field;
     }
     if (fixed->incomplete > 1 || fixed->bytes > SNAPSHOT_BYTES_MAX ||
-        fixed->piece >= wire_snapshot_pieces(&out->snapshot) ||
-        out->payload_bytes != wire_snapshot_piece_bytes(&out->snapshot)) {
+        fixed->part >= wire_snapshot_parts(&out->snapshot) ||
+        out->payload_bytes != wire_snapshot_part_bytes(&out->snapshot)) {
         return WIRE_DROP_bad_field;
     }
     return id_check(out->snapshot.last, head->header.term);
@@ -341,7 +341,7 @@ enum wire_reason wire_fixed_decode(const struct head_layout *head, struct wire_f
     case WIRE_REPAIR_REPLY:
         return repair_reply_decode(head, out);
     case WIRE_SNAPSHOT:
-        return piece_decode(head, out);
+        return part_decode(head, out);
     default:
         return wire_client_decode(head, out);
     }
@@ -411,7 +411,7 @@ static void append_encode(const struct raft_message *message, struct append_layo
     fixed->rolled_back = message->append.rolled_back;
 }
 
-static void piece_encode(const struct wire_snapshot *snapshot, struct snapshot_layout *fixed)
+static void part_encode(const struct wire_snapshot *snapshot, struct snapshot_layout *fixed)
 {
     fixed->last_term = snapshot->last.term;
     fixed->last_index = snapshot->last.index;
@@ -419,7 +419,7 @@ static void piece_encode(const struct wire_snapshot *snapshot, struct snapshot_l
     fixed->start_offset = snapshot->start_offset;
     fixed->crc = snapshot->crc;
     fixed->bytes = snapshot->bytes;
-    fixed->piece = snapshot->piece;
+    fixed->part = snapshot->part;
     fixed->incomplete = snapshot->incomplete ? 1 : 0;
 }
 
@@ -471,7 +471,7 @@ void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
         head->repair_reply.last_index = frame->repair_reply.last.index;
         return;
     case WIRE_SNAPSHOT:
-        piece_encode(&frame->snapshot, &head->snapshot);
+        part_encode(&frame->snapshot, &head->snapshot);
         return;
     default:
         wire_client_encode(frame, head);

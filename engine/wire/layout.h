@@ -160,7 +160,7 @@ struct snapshot_layout {
     uint64_t start_offset;
     uint32_t crc;
     uint16_t bytes;
-    uint8_t piece;
+    uint8_t part;
     uint8_t incomplete;
 };
 

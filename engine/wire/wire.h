@@ -48,7 +48,7 @@ enum wire_kind {
     WIRE_REPAIR_REQUEST, /* Requests an entry for a damaged log. */
     WIRE_REPAIR_ENTRY,   /* One fragment of that entry. */
     WIRE_REPAIR_REPLY,   /* The node cannot send it, and why. */
-    WIRE_SNAPSHOT,       /* One piece of the snapshot at the start of the leader's log. */
+    WIRE_SNAPSHOT,       /* One part of the snapshot at the start of the leader's log. */
     WIRE_REQUEST = 32,   /* Client: append records. */
     WIRE_REPLY,
     WIRE_READ, /* Client: read from an offset. */
@@ -193,29 +193,29 @@ struct wire_repair_reply {
     struct entry_id last;
 };
 
-/* SNAPSHOT: one piece of the snapshot at which the leader's log begins. All pieces but the last
- * have SNAPSHOT_PIECE_BYTES. */
+/* SNAPSHOT: one part of the snapshot at which the leader's log begins. All parts but the last
+ * have SNAPSHOT_PART_BYTES. */
 struct wire_snapshot {
     struct entry_id last;  /* The last entry that the snapshot replaces. */
     uint64_t position;     /* Where that entry ends. */
     uint64_t start_offset; /* Of the first record from there on. */
-    uint32_t crc;          /* CRC-32C of all pieces together. */
-    uint16_t bytes;        /* Of all pieces together. */
-    uint8_t piece;         /* From 0. */
+    uint32_t crc;          /* CRC-32C of all parts together. */
+    uint16_t bytes;        /* Of all parts together. */
+    uint8_t part;          /* From 0. */
     bool incomplete;       /* The log from there on may lack client sessions until its next trim. */
 };
 
-static inline uint32_t wire_snapshot_pieces(const struct wire_snapshot *snapshot)
+static inline uint32_t wire_snapshot_parts(const struct wire_snapshot *snapshot)
 {
-    return (snapshot->bytes + SNAPSHOT_PIECE_BYTES - 1) / SNAPSHOT_PIECE_BYTES;
+    return (snapshot->bytes + SNAPSHOT_PART_BYTES - 1) / SNAPSHOT_PART_BYTES;
 }
 
 /* The size of the payload. */
-static inline uint32_t wire_snapshot_piece_bytes(const struct wire_snapshot *snapshot)
+static inline uint32_t wire_snapshot_part_bytes(const struct wire_snapshot *snapshot)
 {
-    ASSERT(snapshot->piece < wire_snapshot_pieces(snapshot));
-    uint32_t rest_bytes = snapshot->bytes - snapshot->piece * SNAPSHOT_PIECE_BYTES;
-    return min_u32(rest_bytes, SNAPSHOT_PIECE_BYTES);
+    ASSERT(snapshot->part < wire_snapshot_parts(snapshot));
+    uint32_t rest_bytes = snapshot->bytes - snapshot->part * SNAPSHOT_PART_BYTES;
+    return min_u32(rest_bytes, SNAPSHOT_PART_BYTES);
 }
 
 /* REQUEST: append records. The payload of all fragments together is records as in the body of an
@@ -291,7 +291,7 @@ struct wire_reply {
 
 /* READ: read committed records from `offset` on, without the first `skip` bytes of the first
  * payload. The payload of a READ_REPLY is record_count records as in a body, the first one without
- * these bytes. A record that does not fit a frame is sent alone and in pieces, each a record of its
+ * these bytes. A record that does not fit a frame is sent alone and in parts, each a record of its
  * own; `partial` means that more of it follows. All records are of one term. Each READ gets one
  * frame. */
 struct wire_read {

@@ -72,7 +72,7 @@ static void zone_free(struct rte_mempool_memhdr *chunk, void *zone)
     (void)rte_memzone_free(zone);
 }
 
-/* The driver registers the pool with the kernel as one area, so it must be one piece of memory. */
+/* The driver registers the pool with the kernel as one area, so it must be contiguous. */
 static int pages_populate(struct rte_mempool *pool, int socket)
 {
     ASSERT(pool->header_size + pool->elt_size + pool->trailer_size == XDP_OBJECT_BYTES);

@@ -1,7 +1,7 @@
 /* joining.h: decides for which destinations a port joins frames into runs.
  *
  * The kernel splits a run when it reaches a wire or a UDP socket. Over virtual devices it can reach
- * an AF_PACKET or generic XDP receiver in one piece, which drops it, and the sender gets no error.
+ * an AF_PACKET or generic XDP receiver whole, which drops it, and the sender gets no error.
  * Repeats are never joined, so they arrive. If they amount to most of the joined frames, joining
  * pauses for that destination, each time for twice as many frames.
  *

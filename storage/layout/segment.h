@@ -1,9 +1,9 @@
 /* segment.h: the geometry of the ring: file offsets of positions, and segment boundaries.
  *
  * A position is a byte of the endless log; position p is stored at byte p % ring_bytes of the ring.
- * So a range is in one piece, or in two at the ring's end. Entries may cross a segment boundary:
- * the log starts at the first entry at or after a boundary, and the boundary's number is position /
- * segment_bytes.
+ * So a range is contiguous, or has two parts at the ring's end. Entries may cross a segment
+ * boundary: the log starts at the first entry at or after a boundary, and the boundary's number is
+ * position / segment_bytes.
  *
  * Only arithmetic: it reads and writes no disk.
  */

@@ -173,7 +173,7 @@ static void put_snapshot(const struct wire_snapshot *snapshot)
     put("snapshot.start_offset", snapshot->start_offset);
     put("snapshot.crc", snapshot->crc);
     put("snapshot.bytes", snapshot->bytes);
-    put("snapshot.piece", snapshot->piece);
+    put("snapshot.piece", snapshot->part);
     put("snapshot.incomplete", snapshot->incomplete);
 }
 

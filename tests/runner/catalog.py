@@ -20,7 +20,7 @@ CMOCKA_CASE = re.compile(r"(?:cmocka_unit_test\w*|_TEST)\(\s*(\w+)")
 IMPORT = re.compile(r"^(?:import|from) (\w+)", re.M)
 MARK = re.compile(r'^ *@[\w.]*\bpart\("([^"]*)"\)', re.M)
 # A program may compose a name from numbers and from words of its source: Logs_0_4_0_level5.
-PIECE_OF_NAME = re.compile(r"[a-z]+")
+WORD_OF_NAME = re.compile(r"[a-z]+")
 
 
 @dataclasses.dataclass
@@ -56,7 +56,7 @@ class Test:
 
     def may_have_name(self, word):
         without_build = word.rpartition("/")[2]
-        return all(piece in self.source for piece in PIECE_OF_NAME.findall(without_build))
+        return all(word in self.source for word in WORD_OF_NAME.findall(without_build))
 
     def may_have_suite(self, suite):
         return suite in self.suites or f'"{suite}"' in self.source

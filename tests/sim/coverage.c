@@ -24,7 +24,7 @@ static const char *const common_states[] = {
     "levels_begun", "levels_refused", "restated", "tables_partial", "quick_starts",
     "outcomes_committed", "outcomes_rejected", "outcomes_unsent", "outcomes_unknown",
     "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced", "writers_expired",
-    "writers_timed_out", "writers_full", "writers_reopened", "fetched", "fetched_in_pieces",
+    "writers_timed_out", "writers_full", "writers_reopened", "fetched", "fetched_in_parts",
     "fetched_at_tail", "fetched_from_chosen", "fetches_paused", "fetched_in_batch",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_slices", "receipts",
     "deep_entries", "reads_ahead",

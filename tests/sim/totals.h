@@ -51,7 +51,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(outcomes_committed) X(outcomes_rejected) X(outcomes_unsent) X(outcomes_unknown)              \
     X(outcomes_repeated) X(requests_repeated) X(writers_filled) X(writers_fenced)                  \
     X(writers_expired) X(writers_timed_out) X(writers_full) X(writers_reopened) X(fetched)         \
-    X(fetched_in_pieces) \
+    X(fetched_in_parts) \
     X(fetched_in_batch) X(fetched_at_tail) X(fetched_from_chosen) X(fetches_paused)               \
     X(deep_entries) X(nodes_diverged) X(terms_used_twice)                                          \
     X(fetches_completed) X(fetches_trimmed) X(frames_too_new) X(batches) X(batches_unsupported)    \

@@ -108,9 +108,9 @@ static void snapshot_random(struct prng *prng, struct wire_frame *frame)
     snapshot->start_offset = prng_below(prng, WIRE_COMMIT_LIMIT);
     snapshot->crc = (uint32_t)prng_next(prng);
     snapshot->bytes = (uint16_t)prng_between(prng, 1, SNAPSHOT_BYTES_MAX);
-    snapshot->piece = (uint8_t)prng_below(prng, wire_snapshot_pieces(snapshot));
+    snapshot->part = (uint8_t)prng_below(prng, wire_snapshot_parts(snapshot));
     snapshot->incomplete = prng_below(prng, 2) == 0;
-    frame->payload_bytes = wire_snapshot_piece_bytes(snapshot);
+    frame->payload_bytes = wire_snapshot_part_bytes(snapshot);
 }
 
 static void repair_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame)

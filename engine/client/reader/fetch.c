@@ -1,6 +1,6 @@
 /* fetch.c: see fetch.h.
  *
- * Invariant: `pieces` has the first pieces_bytes of the record at `offset`. The next read skips
+ * Invariant: `parts` has the first parts_bytes of the record at `offset`. The next read skips
  * them.
  */
 #include "engine/client/reader/fetch.h"
@@ -36,9 +36,9 @@ void fetch_init(struct fetch *fetch,
     };
     wait_limit_begin(&fetch->limit, config->timeout_ns == 0 ? UINT64_MAX : config->timeout_ns,
                      now_ns);
-    fetch->pieces = config->large_payload != NULL
-                        ? config->large_payload
-                        : mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
+    fetch->parts = config->large_payload != NULL
+                       ? config->large_payload
+                       : mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
     struct read_lane *lane = config->lane != NULL ? config->lane : client_first_lane(client);
     read_stream_init(&fetch->stream, mem, client, lane);
     lane->receive_stream = receive_streamed;
@@ -61,7 +61,7 @@ void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
     if (from != fetch->offset || end > fetch->range_end || fetch->ended != FETCH_ACTIVE) {
         read_stream_close(&fetch->stream);
         fetch->source.node = 0;
-        fetch->pieces_bytes = 0;
+        fetch->parts_bytes = 0;
     }
     fetch->offset = from;
     fetch->range_end = end;
@@ -108,7 +108,7 @@ bool fetch_reads_leader(const struct fetch *fetch)
     return fetch->config.node == 0 || requires_proof(fetch);
 }
 
-/* Deliver the record at `offset`, which is complete. `header` is that of its last piece. */
+/* Deliver the record at `offset`, which is complete. `header` is that of its last part. */
 static void deliver(struct fetch *fetch,
                     uint64_t term,
                     const struct record_header *header,
@@ -128,35 +128,35 @@ static void deliver(struct fetch *fetch,
         .continues = header->continues != 0,
     };
     fetch->offset++;
-    fetch->pieces_bytes = 0;
+    fetch->parts_bytes = 0;
     fetch->config.receive(fetch->config.context, &record);
 }
 
 static struct read_point point_of(const struct fetch *fetch)
 {
-    return (struct read_point){fetch->offset, fetch->pieces_bytes};
+    return (struct read_point){fetch->offset, fetch->parts_bytes};
 }
 
-/* Deliver the record at `offset`, or store a piece of it. The piece begins at byte `skip`, which
+/* Deliver the record at `offset`, or store a part of it. The part begins at byte `skip`, which
  * has been reached. */
-static void deliver_piece(struct fetch *fetch,
-                          const struct read_frame *frame,
-                          const struct record_header *header,
-                          const uint8_t *payload,
-                          uint32_t skip)
+static void deliver_part(struct fetch *fetch,
+                         const struct read_frame *frame,
+                         const struct record_header *header,
+                         const uint8_t *payload,
+                         uint32_t skip)
 {
     bool is_last = fetch->offset < frame->end.offset;
     uint32_t end = skip + header->bytes;
     if (skip == 0 && is_last) {
         deliver(fetch, frame->term, header, payload, end);
-    } else if (end >= fetch->pieces_bytes && end <= LARGE_RECORD_BYTES_MAX) {
+    } else if (end >= fetch->parts_bytes && end <= LARGE_RECORD_BYTES_MAX) {
         bool fits = end <= RECORD_BYTES_MAX || fetch->config.large_payload != NULL;
         if (fits) {
-            memcpy(fetch->pieces + skip, payload, header->bytes);
+            memcpy(fetch->parts + skip, payload, header->bytes);
         }
-        fetch->pieces_bytes = end;
+        fetch->parts_bytes = end;
         if (is_last) {
-            deliver(fetch, frame->term, header, fits ? fetch->pieces : NULL, end);
+            deliver(fetch, frame->term, header, fits ? fetch->parts : NULL, end);
         }
     }
 }
@@ -181,7 +181,7 @@ static bool deliver_frame(struct fetch *fetch, const struct read_frame *frame)
         at += wire_time_bytes(&record) + record_body_bytes(record.bytes);
         ASSERT(at <= frame->records_bytes); /* The codec has validated them. */
         if (frame->begin.offset + i == fetch->offset) {
-            deliver_piece(fetch, frame, &record, payload, i == 0 ? frame->begin.skip : 0);
+            deliver_part(fetch, frame, &record, payload, i == 0 ? frame->begin.skip : 0);
         }
     }
     return read_point_is_before(before, point_of(fetch));
@@ -392,7 +392,7 @@ static void send_read(struct fetch *fetch, bool is_current)
         .lane = fetch->config.lane,
         .node = requires_proof(fetch) ? 0 : fetch->config.node,
         .what = {.offset = fetch->offset,
-                 .skip = fetch->pieces_bytes,
+                 .skip = fetch->parts_bytes,
                  .linearizable = requires_proof(fetch),
                  .waits = !fetch->view_only},
         .done = receive_read,

@@ -4,7 +4,7 @@
  * chooses the records. They come from the leader or from a chosen node, and the fetch repeats a
  * read until it is answered. Committed records are the same on every node, so a restart or a change
  * of leader causes neither gaps nor repeats. They arrive as a stream (read_stream.h), or
- * from an older node as one frame for each READ. A record may arrive in pieces. In place of the
+ * from an older node as one frame for each READ. A record may arrive in parts. In place of the
  * leader a follower may provide old records (read_source.h).
  *
  * A linearizable fetch gets the end of the log by a linearizable read, which only the leader
@@ -101,8 +101,8 @@ struct fetch {
     uint64_t read_sent_ns;
     uint64_t successors;   /* The client's counter when the fetch last looked. */
     uint64_t next_read_ns; /* No read is sent earlier. */
-    uint32_t pieces_bytes; /* Received of the record at `offset`. */
-    uint8_t *pieces;       /* config.large_payload, or else RECORD_BYTES_MAX. */
+    uint32_t parts_bytes;  /* Received of the record at `offset`. */
+    uint8_t *parts;        /* config.large_payload, or else RECORD_BYTES_MAX. */
     struct read_source source;
     struct read_stream stream;
     bool stream_has_failed; /* It is closed when the frames before the failure are delivered. */

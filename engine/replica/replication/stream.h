@@ -149,7 +149,7 @@ struct stream_out {
     struct round_trip trip; /* From the last fragment of an entry until it is acknowledged. */
     uint64_t timed_index;   /* The entry whose round trip is being measured; 0: none. */
     uint64_t timed_ns;
-    uint64_t snapshot_sent_ns; /* When the peer last got pieces of a snapshot; 0: never. */
+    uint64_t snapshot_sent_ns; /* When the peer last got parts of a snapshot; 0: never. */
     struct catch_up_pace pace;
     struct stream_holds holds;
     struct stream_fetch fetch;

@@ -189,7 +189,7 @@ static void begin_saving(struct replica *r, const struct log_entry *last)
                        (struct session_visitor){save_session, r});
 }
 
-/* ---- Further slices. Each function does one piece of a step. False: none was left. ---- */
+/* ---- Further slices. Each function does one part of a step. False: none was left. ---- */
 
 static bool save_next_session(struct replica *r)
 {
@@ -249,7 +249,7 @@ static bool sum_next_page(struct replica *r)
     return true;
 }
 
-static bool save_piece(struct replica *r)
+static bool save_part(struct replica *r)
 {
     switch (r->store->checkpoints.step) {
     case SAVING_SESSIONS:
@@ -275,7 +275,7 @@ static void continue_saving(struct replica *r)
                                                                  : CHECKPOINT_SLICE_BYTES;
     checkpoints->is_in_slice = true;
     while (checkpoints->step != SAVING_DONE && checkpoints->slice_bytes < slice_bytes) {
-        if (!save_piece(r)) {
+        if (!save_part(r)) {
             checkpoints->step++;
             checkpoints->next = 0;
         }

@@ -1,6 +1,6 @@
-/* snapshot_in.c: a follower collects the pieces of a snapshot, and replaces its log with it.
+/* snapshot_in.c: a follower collects the parts of a snapshot, and replaces its log with it.
  *
- * Every node has the same bytes for the snapshot at one position. So the pieces may arrive in any
+ * Every node has the same bytes for the snapshot at one position. So the parts may arrive in any
  * order and from successive leaders (rule K5). The core decides whether the snapshot replaces the
  * log. The disk changes first, and the core and the log in memory follow in one step.
  */
@@ -15,22 +15,22 @@ static bool is_same(const struct wire_snapshot *a, const struct wire_snapshot *b
            a->start_offset == b->start_offset && a->crc == b->crc && a->bytes == b->bytes;
 }
 
-static void begin_collecting(struct snapshot_in *in, const struct wire_snapshot *piece)
+static void begin_collecting(struct snapshot_in *in, const struct wire_snapshot *part)
 {
-    in->first = *piece;
-    in->missing = (1ull << wire_snapshot_pieces(piece)) - 1;
+    in->first = *part;
+    in->missing = (1ull << wire_snapshot_parts(part)) - 1;
     in->snapshot->start = (struct log_start){
-        .position = piece->position, .last = piece->last, .offset = piece->start_offset};
-    in->snapshot->incomplete = piece->incomplete;
-    in->snapshot->byte_count = piece->bytes;
-    in->decoded.last = piece->last;
+        .position = part->position, .last = part->last, .offset = part->start_offset};
+    in->snapshot->incomplete = part->incomplete;
+    in->snapshot->byte_count = part->bytes;
+    in->decoded.last = part->last;
 }
 
 void replica_snapshot_receive(struct replica *r, const struct wire_frame *frame)
 {
     struct snapshot_in *in = &r->store->snapshot_in;
     struct wal_snapshot *snapshot = in->snapshot;
-    const struct wire_snapshot *piece = &frame->snapshot;
+    const struct wire_snapshot *part = &frame->snapshot;
     if (frame->header.from != raft_leader(r->raft) || frame->header.term != raft_term(r->raft)) {
         r->counters.fragments_refused++;
         return;
@@ -39,16 +39,16 @@ void replica_snapshot_receive(struct replica *r, const struct wire_frame *frame)
         r->counters.fragments_known++;
         return;
     }
-    if (in->missing == 0 || !is_same(&in->first, piece)) {
-        begin_collecting(in, piece);
+    if (in->missing == 0 || !is_same(&in->first, part)) {
+        begin_collecting(in, part);
     }
-    memcpy(snapshot->bytes + piece->piece * SNAPSHOT_PIECE_BYTES, frame->payload,
+    memcpy(snapshot->bytes + part->part * SNAPSHOT_PART_BYTES, frame->payload,
            frame->payload_bytes);
-    in->missing &= ~(1ull << piece->piece);
+    in->missing &= ~(1ull << part->part);
     if (in->missing != 0) {
         return;
     }
-    if (crc32c(0, snapshot->bytes, snapshot->byte_count) == piece->crc &&
+    if (crc32c(0, snapshot->bytes, snapshot->byte_count) == part->crc &&
         replicated_check_snapshot(snapshot->bytes, snapshot->byte_count, &in->decoded)) {
         in->state = SNAPSHOT_IN_COMPLETE;
     } else {

@@ -62,7 +62,7 @@ uint32_t replica_scrub(struct replica *r);
 
 /* Leader: an ACK has shown that this peer needs the snapshot. */
 void replica_snapshot_request(struct replica *r, uint8_t peer);
-/* Leader: send pieces of the snapshot to these peers. Returns their number. */
+/* Leader: send parts of the snapshot to these peers. Returns their number. */
 uint32_t replica_snapshot_send(struct replica *r);
 
 /* snapshot_in.c */

@@ -12,11 +12,11 @@
 
 /* The snapshot that a leader sends; see snapshot_out.c. */
 struct snapshot_out {
-    raft_set due;                          /* Peers whose last ACK showed that they need it. */
-    bool is_requested;                     /* Such an ACK has come since the last read began. */
-    uint32_t request_count;                /* Of these ACKs, since pieces were last sent. */
-    uint32_t pieces_sent[NODE_ID_MAX + 1]; /* Selects the next piece for each peer. */
-    struct wal_snapshot *snapshot;         /* As last read from the disk. */
+    raft_set due;                         /* Peers whose last ACK showed that they need it. */
+    bool is_requested;                    /* Such an ACK has come since the last read began. */
+    uint32_t request_count;               /* Of these ACKs, since parts were last sent. */
+    uint32_t parts_sent[NODE_ID_MAX + 1]; /* Selects the next part for each peer. */
+    struct wal_snapshot *snapshot;        /* As last read from the disk. */
 };
 
 enum snapshot_in_state { SNAPSHOT_IN_COLLECTING, SNAPSHOT_IN_COMPLETE, SNAPSHOT_IN_WRITING };
@@ -24,8 +24,8 @@ enum snapshot_in_state { SNAPSHOT_IN_COLLECTING, SNAPSHOT_IN_COMPLETE, SNAPSHOT_
 /* The snapshot that a follower receives; see snapshot_in.c. */
 struct snapshot_in {
     enum snapshot_in_state state;
-    struct wire_snapshot first; /* The first piece that arrived. */
-    uint64_t missing;           /* Bit i: piece i. 0: no snapshot is being collected. */
+    struct wire_snapshot first; /* The first part that arrived. */
+    uint64_t missing;           /* Bit i: part i. 0: no snapshot is being collected. */
     struct wal_snapshot *snapshot;
     struct raft_snapshot decoded; /* From COMPLETE on. */
 };

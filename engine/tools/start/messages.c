@@ -23,7 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LINE_BYTES_MAX   4096u /* PIPE_BUF: a pipe accepts it in one piece. */
+#define LINE_BYTES_MAX   4096u /* PIPE_BUF: a pipe accepts it whole. */
 #define POLL_INTERVAL_NS 1000000u
 
 _Static_assert((MESSAGES_QUEUE_BYTES & (MESSAGES_QUEUE_BYTES - 1)) == 0,

@@ -53,7 +53,7 @@ class Periods(Timed):
         self.log = self.enterContext(thole.Client(self.made.path))
         self.began_ns = time.time_ns()
         for number in range(20):
-            self.log.append(b"x" * 300 * number)  # Most of them arrive in pieces.
+            self.log.append(b"x" * 300 * number)  # Most of them arrive in parts.
 
     def test_read_and_tail_print_the_records_of_a_period(self):
         at = [record["time"] for record in self.printed(self.made, "read")]

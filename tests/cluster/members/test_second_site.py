@@ -165,7 +165,7 @@ class RandomLosses(changing.Light):
         return [f"{name} {number}".encode() for number in range(first, end)]
 
     def feed(self, stream, lines, rng):
-        """Yield after each small piece, so that many entries interleave the writers."""
+        """Yield after each small part, so that many entries interleave the writers."""
         at = 0
         while at < len(lines):
             count = rng.randint(1, 12)

@@ -148,7 +148,7 @@ class Bench(Roomy):
         path = os.path.join(made.folder, "client.ini")
         with open(made.path, encoding="ascii") as config, open(path, "w", encoding="ascii") as out:
             out.writelines(line for line in config if not line.startswith("data"))
-        for size in ["256", "20000"]:  # In one frame, and in pieces.
+        for size in ["256", "20000"]:  # In one frame, and in parts.
             found = self.bench(path, "--rate", "200", "--size", size, *SHORT)
             self.assert_nothing_lost(found)
             self.assertEqual(found["verify"]["by"], "reads")

@@ -117,7 +117,7 @@ static void record_check(void *context, const struct fetch_record *record)
     batch_check(sim, program, record);
     struct sim_cover_counters *covers = &sim->totals->covers;
     covers->fetched++;
-    covers->fetched_in_pieces += record->bytes > program->nic.nic.frame_bytes_max;
+    covers->fetched_in_parts += record->bytes > program->nic.nic.frame_bytes_max;
     covers->fetched_at_tail += record->offset >= fetching->floor;
     covers->fetched_from_chosen += fetching->fetch.config.node != 0;
     covers->fetched_from_spare += fetching->fetch.source.node != 0;

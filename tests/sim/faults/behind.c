@@ -2,7 +2,7 @@
  * lacks, so that it needs a snapshot.
  *
  * A cluster that would keep its old version is upgraded when the first node returns. Snapshots of
- * the first feature level hold the sessions, in several pieces.
+ * the first feature level hold the sessions, in several parts.
  */
 #include "tests/sim/sim.h"
 

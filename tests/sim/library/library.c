@@ -309,7 +309,7 @@ static const char *find_waiting(void)
 /* Returns whether the program has met its goals in time. */
 static bool await_goals(struct sim *sim)
 {
-    /* Many readers take turns, and an older node sends one piece of a record for each turn. */
+    /* Many readers take turns, and an older node sends one part of a record for each turn. */
     uint64_t polls = GOAL_POLLS * (1ull + library.reader_count / CROWD_READERS);
     uint64_t until_ns = sim->now_ns + polls * library.gap_real_ns +
                         GOAL_ELECTIONS * sim->swarm.election_max_ns + GOAL_EXTRA_NS;

@@ -123,7 +123,7 @@ static void body_is_copied_around_the_page_marks(void **state)
         body[i] = (uint8_t)(i % 251 + 1);
     }
     memset(entry, 0, sizeof entry);
-    for (uint32_t at = 0; at < most;) { /* In pieces that end anywhere in a page. */
+    for (uint32_t at = 0; at < most;) { /* In parts that end anywhere in a page. */
         uint32_t count = most - at < 1237 ? most - at : 1237;
         entry_body_write(entry, at, body + at, count);
         at += count;

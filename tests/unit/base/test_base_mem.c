@@ -16,7 +16,7 @@ static void allocations_are_zeroed_aligned_and_disjoint(void **state)
     assert_int_equal(mem_open(&mem, 10 * PAGE_BYTES), 0);
     uint8_t *last_end = mem.base;
     for (uint32_t align = 1; align <= PAGE_BYTES; align *= 2) {
-        uint8_t *bytes = mem_alloc(&mem, "piece", 3, 5, align);
+        uint8_t *bytes = mem_alloc(&mem, "part", 3, 5, align);
         assert_true((uintptr_t)bytes % align == 0);
         assert_true(bytes >= last_end);
         for (unsigned i = 0; i < 15; i++) {

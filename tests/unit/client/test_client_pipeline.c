@@ -274,7 +274,7 @@ static void writer_that_knows_the_versions_learns_the_admission_number_in_time(v
     client_world_close(c);
 }
 
-static void older_leader_gets_large_requests_in_pieces(void **state)
+static void older_leader_gets_large_requests_in_parts(void **state)
 {
     (void)state;
     static const uint32_t levels[WORLD_NODES] = {0, LEVEL_MEMBERS, 0};
@@ -498,7 +498,7 @@ int main(void)
         cmocka_unit_test(window_halves_only_if_a_probe_times_out_too),
         cmocka_unit_test(admission_number_of_a_new_leader_costs_no_pause_and_no_window),
         cmocka_unit_test(writer_that_knows_the_versions_learns_the_admission_number_in_time),
-        cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
+        cmocka_unit_test(older_leader_gets_large_requests_in_parts),
         cmocka_unit_test(batch_beyond_the_window_is_one_request_and_small_ones_share_requests),
         cmocka_unit_test(older_leader_gets_the_records_before_a_batch_and_no_part_of_it),
         cmocka_unit_test(losses_of_one_burst_slow_the_writer_once),

@@ -79,7 +79,7 @@ static void absence_after_replies_does_not_count(void **state)
     }
     assert_int_equal(limit.waited_ns, 0);
     wait_limit_allow_absence(&limit);
-    wait_limit_poll(&limit, now_ns += 1000); /* The caller polls between two pieces of work. */
+    wait_limit_poll(&limit, now_ns += 1000); /* The caller polls between two steps of work. */
     wait_limit_poll(&limit, now_ns += ABSENCE_NS);
     assert_int_equal(limit.waited_ns, 1000);
     wait_limit_poll(&limit, now_ns + ABSENCE_NS); /* There was no reply since the last absence. */

@@ -51,9 +51,9 @@ static void accept_reply(struct stream *stream, const struct wire_frame *frame)
         at += wire_time_bytes(&record);
         assert_int_equal(at[sizeof record], (uint8_t)(range->offset + range->skip));
         at += record_body_bytes(record.bytes);
-        bool is_piece = reply->partial && i + 1 == reply->record_count;
-        range->skip = is_piece ? range->skip + record.bytes : 0;
-        range->offset += !is_piece;
+        bool is_part = reply->partial && i + 1 == reply->record_count;
+        range->skip = is_part ? range->skip + record.bytes : 0;
+        range->offset += !is_part;
     }
 }
 

@@ -6,14 +6,14 @@
 #include <string.h>
 
 #define RETENTION_BYTES (2ull << 20)
-#define SESSIONS        200u /* At feature level 1 their snapshot has 16 pieces. */
+#define SESSIONS        200u /* At feature level 1 their snapshot has 16 parts. */
 
 static uint64_t installed(const struct world *w)
 {
     return replica_counters(w->replica[1])->snapshots_installed;
 }
 
-static uint64_t pieces_sent(const struct world *w)
+static uint64_t parts_sent(const struct world *w)
 {
     return replica_counters(w->replica[0])->snapshot_pieces_sent +
            replica_counters(w->replica[2])->snapshot_pieces_sent;
@@ -56,13 +56,13 @@ static void leader_sends_a_snapshot_until_an_acknowledgement_matches(void **stat
     (void)state;
     struct world *w = world_open(8192, RETENTION_BYTES);
     leave_behind(w);
-    assert_int_equal(pieces_sent(w), 0);
+    assert_int_equal(parts_sent(w), 0);
     isolate(w, WORLD_NODES);
     check_in_step(w);
     assert_int_equal(installed(w), 1);
-    uint64_t sent = pieces_sent(w);
+    uint64_t sent = parts_sent(w);
     world_run_by(w, 1000, WORLD_MS);
-    assert_int_equal(pieces_sent(w), sent);
+    assert_int_equal(parts_sent(w), sent);
     check_caught_up(w);
     world_close(w);
 }
@@ -95,20 +95,20 @@ static void snapshot_fits_a_log_of_another_size_with_other_segments(void **state
 
 static uint32_t lost_parity;
 
-static bool lose_every_other_piece(void *context,
-                                   struct nic_address from,
-                                   struct nic_address to,
-                                   const uint8_t *data)
+static bool lose_every_other_part(void *context,
+                                  struct nic_address from,
+                                  struct nic_address to,
+                                  const uint8_t *data)
 {
     (void)context;
     (void)from;
     (void)to;
     return data[offsetof(struct head_layout, header.kind)] == WIRE_SNAPSHOT &&
-           data[offsetof(struct head_layout, snapshot.piece)] % 2 == lost_parity;
+           data[offsetof(struct head_layout, snapshot.part)] % 2 == lost_parity;
 }
 
 /* K5 */
-static void pieces_of_two_leaders_make_one_snapshot_after_an_upgrade(void **state)
+static void parts_of_two_leaders_make_one_snapshot_after_an_upgrade(void **state)
 {
     (void)state;
     static const uint32_t old[WORLD_NODES] = {LEVEL_FIRST, LEVEL_FIRST, LEVEL_FIRST};
@@ -118,17 +118,17 @@ static void pieces_of_two_leaders_make_one_snapshot_after_an_upgrade(void **stat
     world_restart(w, RETENTION_BYTES);
     leave_behind(w);
     lost_parity = 0;
-    w->net.lose = lose_every_other_piece;
+    w->net.lose = lose_every_other_part;
     world_run_by(w, 1000, WORLD_MS);
     uint32_t leader = world_wait_leader(w);
     assert_int_equal(world_ask_status(w, leader).behind, 1u << 2);
-    assert_int_equal(pieces_sent(w), 0); /* Nodes of version 0.1.0 would not know the frame. */
+    assert_int_equal(parts_sent(w), 0); /* Nodes of version 0.1.0 would not know the frame. */
 
     for (uint32_t i = 0; i < 10; i++) {
         (void)world_ask_upgrade(w, leader, LEVEL_NEWEST);
         world_run_by(w, 50, WORLD_MS);
     }
-    assert_true(pieces_sent(w) > 0);
+    assert_true(parts_sent(w) > 0);
     world_begin_transfer(w, leader, leader == 0 ? 3 : 1);
     (void)world_other_leader(w, leader);
     assert_int_equal(installed(w), 0);
@@ -172,7 +172,7 @@ int main(void)
         cmocka_unit_test(leader_sends_a_snapshot_until_an_acknowledgement_matches),
         cmocka_unit_test(quorum_that_needs_a_node_behind_the_log_start_goes_on),
         cmocka_unit_test(snapshot_fits_a_log_of_another_size_with_other_segments),
-        cmocka_unit_test(pieces_of_two_leaders_make_one_snapshot_after_an_upgrade),
+        cmocka_unit_test(parts_of_two_leaders_make_one_snapshot_after_an_upgrade),
         cmocka_unit_test(damaged_log_is_replaced_when_a_majority_has_trimmed_the_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

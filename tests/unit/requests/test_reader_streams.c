@@ -61,10 +61,10 @@ static void accept_frame(struct fixture *f, struct stream *stream)
         }
         assert_int_equal(difference, 0);
         at += record_body_bytes(record.bytes);
-        bool is_piece = f->reply.partial && i + 1 == f->reply.record_count;
-        assert_true(!is_piece || record.bytes >= 8);
-        range->skip = is_piece ? range->skip + record.bytes : 0;
-        range->offset += !is_piece;
+        bool is_part = f->reply.partial && i + 1 == f->reply.record_count;
+        assert_true(!is_part || record.bytes >= 8);
+        range->skip = is_part ? range->skip + record.bytes : 0;
+        range->offset += !is_part;
     }
     assert_true(range->offset <= range->end);
     stream->short_frames += wire_head_bytes(WIRE_READ_REPLY) + f->payload_bytes < FRAME;

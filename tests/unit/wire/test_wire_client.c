@@ -625,7 +625,7 @@ static enum wire_reason decode_read_reply(struct wire_read_reply reply, uint32_t
     return frame_decode(&self, bytes, frame_write(&frame, bytes));
 }
 
-static void read_reply_has_whole_records_or_one_piece(void **state)
+static void read_reply_has_whole_records_or_one_part(void **state)
 {
     (void)state;
     struct wire_read_reply reply = {
@@ -689,7 +689,7 @@ int main(void)
         cmocka_unit_test(sequences_of_a_session_begin_at_one),
         cmocka_unit_test(condition_is_an_offset_or_none),
         cmocka_unit_test(client_may_send_only_append_records),
-        cmocka_unit_test(read_reply_has_whole_records_or_one_piece),
+        cmocka_unit_test(read_reply_has_whole_records_or_one_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

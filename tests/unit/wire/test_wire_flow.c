@@ -223,7 +223,7 @@ static void only_a_streamed_reply_has_a_number(void **state)
     }
 }
 
-static void only_a_streamed_reply_has_a_piece_behind_other_records(void **state)
+static void only_a_streamed_reply_has_a_part_behind_other_records(void **state)
 {
     (void)state;
     for (uint32_t count = 0; count <= 2; count++) {
@@ -297,7 +297,7 @@ int main(void)
         cmocka_unit_test(asking_request_is_pipelined_and_a_pipelined_one_has_a_session),
         cmocka_unit_test(only_a_pipelined_request_has_several_records_in_fragments),
         cmocka_unit_test(only_a_streamed_reply_has_a_number),
-        cmocka_unit_test(only_a_streamed_reply_has_a_piece_behind_other_records),
+        cmocka_unit_test(only_a_streamed_reply_has_a_part_behind_other_records),
         cmocka_unit_test(only_a_few_zeros_follow_the_records_of_a_streamed_reply),
         cmocka_unit_test(only_a_pipelined_request_has_an_admission_number),
         cmocka_unit_test(only_a_large_request_has_the_higher_limits),

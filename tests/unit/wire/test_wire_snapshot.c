@@ -13,7 +13,7 @@ static void snapshot_has_the_documented_layout(void **state)
                      .start_offset = 10,
                      .crc = 11,
                      .bytes = 5000,
-                     .piece = 3,
+                     .part = 3,
                      .incomplete = true},
     };
     assert_int_equal(wire_encode(&frame, head), 88 + 40);
@@ -44,7 +44,7 @@ static void snapshot_with_a_bad_field_is_dropped(void **state)
         {112, 8, WIRE_COMMIT_LIMIT},
         {124, 2, 0},
         {124, 2, SNAPSHOT_BYTES_MAX + 1},
-        {126, 1, SNAPSHOT_BYTES_MAX / SNAPSHOT_PIECE_BYTES},
+        {126, 1, SNAPSHOT_BYTES_MAX / SNAPSHOT_PART_BYTES},
         {127, 1, 2},
     };
     assert_int_equal(decode_changed_frame(WIRE_SNAPSHOT, 127, 1, 1), WIRE_DROP_ok);
