@@ -1,8 +1,9 @@
 /* log.h: the log in memory: the newest entries, and an index of all entries on disk.
  *
  * The memory is a ring of `ring_bytes`. The entry at position p begins at ring + p % ring_bytes,
- * contiguous: behind the ring there is room for the largest entry. So entries that are adjacent on
- * disk are adjacent in memory too, except at the ring's end, and one write can cover several.
+ * and never wraps: behind the ring there is room for the largest entry. So entries that are
+ * adjacent on disk are adjacent in memory too, except at the ring's end, and one write can cover
+ * several.
  *
  * Invariant: the memory of an entry is reused only after the entry is durable on this node, or
  * truncated. All writers get their memory from log_reserve(). For older entries a sparse index of

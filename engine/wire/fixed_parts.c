@@ -298,7 +298,7 @@ static enum wire_reason part_decode(const struct head_layout *head, struct wire_
         .start_offset = fixed->start_offset,
         .crc = fixed->crc,
         .bytes = fixed->bytes,
-        .part = fixed->part,
+        .part = fixed->piece,
         .incomplete = fixed->incomplete == 1,
     };
     /* Every entry takes at least a page, and a superblock must hold the numbers. */
@@ -308,7 +308,7 @@ static enum wire_reason part_decode(const struct head_layout *head, struct wire_
         return WIRE_DROP_bad_field;
     }
     if (fixed->incomplete > 1 || fixed->bytes > SNAPSHOT_BYTES_MAX ||
-        fixed->part >= wire_snapshot_parts(&out->snapshot) ||
+        fixed->piece >= wire_snapshot_parts(&out->snapshot) ||
         out->payload_bytes != wire_snapshot_part_bytes(&out->snapshot)) {
         return WIRE_DROP_bad_field;
     }
@@ -419,7 +419,7 @@ static void part_encode(const struct wire_snapshot *snapshot, struct snapshot_la
     fixed->start_offset = snapshot->start_offset;
     fixed->crc = snapshot->crc;
     fixed->bytes = snapshot->bytes;
-    fixed->part = snapshot->part;
+    fixed->piece = snapshot->part;
     fixed->incomplete = snapshot->incomplete ? 1 : 0;
 }
 

@@ -160,7 +160,7 @@ struct snapshot_layout {
     uint64_t start_offset;
     uint32_t crc;
     uint16_t bytes;
-    uint8_t part;
+    uint8_t piece; /* The number of the part, under the name that the dissector has for it. */
     uint8_t incomplete;
 };
 

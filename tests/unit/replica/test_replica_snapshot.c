@@ -104,7 +104,7 @@ static bool lose_every_other_part(void *context,
     (void)from;
     (void)to;
     return data[offsetof(struct head_layout, header.kind)] == WIRE_SNAPSHOT &&
-           data[offsetof(struct head_layout, snapshot.part)] % 2 == lost_parity;
+           data[offsetof(struct head_layout, snapshot.piece)] % 2 == lost_parity;
 }
 
 /* K5 */
