@@ -10,7 +10,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
-/* The rules of validity, as in docs/benchmarking/run.md. */
+/* The rules of validity, as in docs/reference/results.md. */
 #define ACKED_MIN        0.99 /* Of the scheduled records. */
 #define DELAY_RATIO_MAX  0.10 /* Delay p99 of the sender to response p99. */
 #define DELAY_P99_MAX_NS 1000000u
