@@ -432,7 +432,7 @@ const struct command command_log_dump = {
     .help =
         "Print the entries of a stopped node's log, each with its status and its records. The "
         "command continues after damage: it reports pages in which it recognises no entry, and "
-        "skips to the next page that begins one. docs/operating/repair.md explains each status. "
+        "skips to the next page that begins one. docs/reference/messages.md explains each status. "
         "The last "
         "entries may be uncommitted. The last line sums up the whole log, not only the range. "
         "With --json each line is an object whose `type` is entry, pages or summary. An entry's "
