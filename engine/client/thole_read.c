@@ -291,6 +291,9 @@ static void continue_view(struct thole_reader *reader)
     } else if (reader->state == READING_SINCE) {
         bounds->period_start = fetch->found_offset;
         bounds->may_lack_records = fetch->found_is_first;
+        if (fetch->found_is_first) { /* A trim since the view must not pass for an earlier time. */
+            bounds->start = max_u64(fetch->found_offset, bounds->start);
+        }
     } else if (reader->state == READING_UNTIL) {
         bounds->period_end = fetch->found_offset;
     }

@@ -23,10 +23,11 @@ static struct fixture {
     struct thole *client;
     uint64_t now_ns;
     uint64_t gap_ns;
-    uint32_t port_frames;         /* Further frames to the client are lost. */
-    uint32_t path_bytes;          /* So are larger ones. */
-    uint32_t leader_bytes;        /* Larger frames to the leader are lost; 0: none is. */
-    bool loses_stats;             /* No further round confirms the number of groups. */
+    uint32_t port_frames;  /* Further frames to the client are lost. */
+    uint32_t path_bytes;   /* So are larger ones. */
+    uint32_t leader_bytes; /* Larger frames to the leader are lost; 0: none is. */
+    bool loses_stats;      /* No further round confirms the number of groups. */
+    bool loses_reads;
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
     uint32_t lost_claims; /* This many further replies to MEMBERS are lost. */
@@ -51,7 +52,8 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
         if (f.leader_bytes != 0 && nic_address_equal(to, leader->nic.self)) {
             return leader->frames[leader->head % LOOP_FRAMES_MAX].bytes > f.leader_bytes;
         }
-        return f.loses_stats && data[KIND_OFFSET] == WIRE_STATS;
+        return (f.loses_stats && data[KIND_OFFSET] == WIRE_STATS) ||
+               (f.loses_reads && data[KIND_OFFSET] == WIRE_READ);
     }
     if (f.lost_claims > 0 && data[KIND_OFFSET] == WIRE_MEMBERS_REPLY) {
         f.lost_claims--;
@@ -481,6 +483,48 @@ static void renewed_limit_passes_only_when_commits_have_ended(void **state)
     assert_int_equal(session.stopped, THOLE_TIMED_OUT);
 }
 
+/* ---- A trim between two steps of a reader. ---- */
+
+static void reader_notices_a_trim_between_its_view_and_its_search(void **state)
+{
+    (void)state;
+    static const uint8_t record[THOLE_RECORD_BYTES_MAX];
+    const uint64_t count = 2 * SEGMENT_BYTES_MIN / sizeof record;
+    open_client(0, 1);
+    for (uint64_t i = 0; i < count; i++) {
+        assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
+        poll_times(POLLS);
+    }
+    struct thole_reader *readers[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct thole_range range = {sizeof range, i == 0 ? 1 : THOLE_START, .since_ns = 1};
+        assert_int_equal(thole_reader_open(f.client, &range, &readers[i]), 0);
+    }
+    do {
+        poll_times(1);
+    } while (!thole_reader_fetch(readers[0])->view.known);
+    f.loses_reads = true;
+    struct thole_answer trimmed = {sizeof trimmed};
+    struct thole_request *trim = begin(THOLE_FORCE_TRIM, count);
+    poll_times(POLLS);
+    assert_int_equal(thole_request_wait(trim, &trimmed, THOLE_NO_POLL), 0);
+    assert_in_range(trimmed.value, 2, count - 1);
+    f.loses_reads = false;
+    f.gap_ns = 100 * WORLD_MS; /* The readers repeat their searches. */
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(next_record(readers[i]), -EINPROGRESS);
+    }
+    poll_times(2 * POLLS);
+    assert_int_equal(next_record(readers[0]), -ERANGE);
+    assert_int_equal(next_record(readers[1]), 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct thole_bounds bounds = {sizeof bounds};
+        assert_int_equal(thole_reader_bounds(readers[i], &bounds, THOLE_NO_POLL), 0);
+        assert_int_equal(bounds.start, trimmed.value);
+        assert_true(bounds.may_lack_records);
+    }
+}
+
 int main(void)
 {
     static uint32_t older[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
@@ -525,6 +569,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(timeout_advises_a_start_only_when_commits_have_ended,
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(renewed_limit_passes_only_when_commits_have_ended,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(reader_notices_a_trim_between_its_view_and_its_search,
                                         open_world, close_world),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
