@@ -43,7 +43,7 @@ static const char *const rare_states[] = {
     "library_flushes_failed", "library_early_failures", "library_requests_withheld",
     "library_repeats_differed", "library_repeats_trimmed", "library_locks", "library_locks_lost",
     "library_locks_refused", "library_unlocks", "library_trims_refused",
-    "library_sessions_inherited", "library_denied", NULL,
+    "library_sessions_inherited", "library_denied", "library_recalls", NULL,
 };
 /* clang-format on */
 

@@ -69,6 +69,7 @@ struct sim_library_mix {
     uint32_t fork_ppm;    /* ... continues as its child, ... */
     uint32_t repeat_ppm;  /* ... reopens its session to repeat records, ... */
     uint32_t mistake_ppm; /* ... makes wrong calls, ... */
+    uint32_t new_log_ppm; /* ... meets a new log, ... */
     uint32_t refusal_ppm; /* ... or lacks a key for a while. */
     uint32_t loss_ppm;    /* Of its polls after an early outcome: it loses the confirmation. */
     uint32_t trim_ppm;    /* Of its requests. */

@@ -68,6 +68,7 @@ struct sim_writing {
     uint32_t name_bytes;
     char name[SESSION_NAME_MAX + 1];
     struct sim_accepted records[SIM_PENDING_MAX];
+    bool has_met_new_log; /* See library/new_log.c. */
     bool checks_repeats;
     bool is_copied; /* By fork(), just now. So it has stopped, but may have begun anew. */
     /* The session that its parent had, until it has opened that itself; 0: none. */

@@ -516,8 +516,9 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         covers->writers_fenced++;
         break;
     case WRITER_EXPIRED:
-        has_reason = writer_log_changed(writer) ? has_lost_track_of_log(sim, writing)
-                                                : stream != NULL && stream->ended;
+        has_reason = writer_log_changed(writer)
+                         ? writing->has_met_new_log || has_lost_track_of_log(sim, writing)
+                         : stream != NULL && stream->ended;
         covers->writers_expired++;
         break;
     case WRITER_TIMED_OUT:

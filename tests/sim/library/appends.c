@@ -238,7 +238,9 @@ void appends_configure(struct library *library, struct thole_settings *settings)
     struct sim_writing *writing = &library->program->writing;
     uint64_t unit_ns = library->sim->swarm.election_max_ns;
     writing_choose_name(library->sim, library->program);
-    if (library->lock.lease_ns != 0) {
+    /* Only a session without a name continues in a new log. */
+    if (library->lock.lease_ns != 0 ||
+        (library->sim->swarm.library.new_log_ppm > 0 && library_draw(library, 4) == 0)) {
         writing->name[0] = '\0';
         writing->name_bytes = 0;
     }

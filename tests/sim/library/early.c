@@ -15,6 +15,7 @@ static void note_durable(struct library *library, struct sim_replicated record, 
     if (record.number >= library->early.durable.number) {
         library->early.durable = record;
         library->early.durable_epoch = epoch;
+        library->early.may_have_none = false;
     }
 }
 
@@ -77,7 +78,8 @@ static bool is_durable_true(const struct library *library, const struct thole_se
         model->durable.number > model->failure.number) {
         return durable < model->failure.sequence;
     }
-    return durable == (has_record ? model->durable.sequence : 0);
+    return durable == (has_record ? model->durable.sequence : 0) ||
+           (durable == 0 && model->may_have_none);
 }
 
 /* The library may name a record that has moved before it counts that record as failed. */

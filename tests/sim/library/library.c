@@ -32,7 +32,9 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
     struct sim_library_mix *mix = &swarm->library;
     const bool has_contenders = swarm->weights[FAULT_LOCK] > 0;
-    mix->is_prompt = has_contenders && prng_below(prng, 4) > 0;
+    const bool is_early = swarm->weights[FAULT_EARLY] > 0;
+    /* A program that polls seldom holds no lease, and meets no early outcome. */
+    mix->is_prompt = (has_contenders || is_early) && prng_below(prng, 2) == 0;
     mix->lock_ppm = has_contenders ? 800000 : maybe(prng, 400000);
     mix->wait_ppm = maybe(prng, 250000);
     mix->fork_ppm = maybe(prng, 40000);
@@ -40,7 +42,8 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
     mix->check_ppm = mix->repeat_ppm > 0 ? 800000 : 300000;
     mix->trim_ppm = swarm->weights[FAULT_FULL] > 0 ? 0 : maybe(prng, 400000);
     mix->mistake_ppm = maybe(prng, 100000);
-    mix->loss_ppm = maybe(prng, 200000);
+    mix->loss_ppm = is_early ? 500000u >> prng_below(prng, 6) : 0;
+    mix->new_log_ppm = maybe(prng, 40000);
     mix->refusal_ppm = maybe(prng, 10000);
 }
 
@@ -127,6 +130,7 @@ void library_sent(struct sim *sim, const struct wire_frame *frame)
     }
     locks_note_id(&library);
     queries_sent(&library, frame);
+    new_log_sent(&library, frame);
     refuse(sim, frame);
 }
 
@@ -156,6 +160,8 @@ static bool act_rarely(struct sim *sim)
         appends_reopen(&library);
     } else if (library_happens(&library, mix->mistake_ppm)) {
         mistakes_act(&library);
+    } else if (library_happens(&library, mix->new_log_ppm)) {
+        new_log_begin(&library);
     } else if (library_happens(&library, mix->refusal_ppm)) {
         begin_refusals(sim);
     } else if (library.lock.lease_ns != 0 && library_draw(&library, 4) == 0) {
@@ -223,6 +229,7 @@ static void poll_once(struct sim *sim)
     }
     polls_run(&library);
     early_act(&library);
+    new_log_reveal(&library);
     if (library.program->knowledge.is_misled) {
         opening_restart(&library);
     }
@@ -369,7 +376,8 @@ static const char *const states[] = {
     "library_repeats_trimmed", "library_locks", "library_locks_lost", "library_locks_refused",
     "library_unlocks", "library_rewinds", "library_forgettings", "library_trims",
     "library_trims_refused", "library_forks", "library_abandoned", "library_sessions_inherited",
-    "library_old_records", "library_cursor_records", "library_mistakes", "library_denied", NULL,
+    "library_old_records", "library_cursor_records", "library_mistakes", "library_denied",
+    "library_recalls", NULL,
 };
 /* clang-format on */
 

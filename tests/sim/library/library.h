@@ -12,6 +12,7 @@
  *     old_reads.c   its reads and cursors of thole_compat.h
  *     queries.c     its requests and their answers
  *     positions.c   the checks of its requests for positions and trims
+ *     new_log.c     the cluster is formatted anew, as far as it can tell
  *     mistakes.c    its calls that thole.h forbids
  *     process.c     the kernel that the library gets
  *
@@ -43,6 +44,7 @@ struct library_reader {
     uint64_t floor; /* End of the committed records when it was opened. */
     uint64_t next;  /* The offsets that it must yet deliver, once it has bounds. */
     uint64_t end;
+    uint64_t log_end; /* Of the log that it has read, if a new one has replaced that; else 0. */
     uint64_t opened_ns;
     bool has_bounds;
     bool expects_other_record; /* It has named a record that the log does not have. */
@@ -110,6 +112,7 @@ struct library_early {
     /* The newest record that the program knows to be committed. */
     struct sim_replicated durable;
     uint32_t durable_epoch;
+    bool may_have_none; /* Its session may have begun anew in another log. */
 };
 
 /* repeats.c */
@@ -122,6 +125,13 @@ struct library_repeats {
     uint64_t differing_offset;
     uint64_t uncompared_min; /* The bounds of thole_uncompared(). */
     uint64_t uncompared_max;
+};
+
+/* new_log.c */
+struct library_new_log {
+    bool is_hidden;       /* The nodes have one, and the client does not know that. */
+    bool needs_session;   /* It knows, and has not asked for a session since. */
+    uint64_t dropped_end; /* The records below this number may have been in dropped requests. */
 };
 
 enum library_lock_plan { LIBRARY_LOCK_UNWANTED, LIBRARY_LOCK_WANTED, LIBRARY_LOCK_LEAVING };
@@ -174,6 +184,7 @@ struct library {
     struct library_call call;
     struct library_early early;
     struct library_repeats repeats;
+    struct library_new_log new_log;
     struct library_lock lock;
     struct library_old_read old_read;
     struct library_old_read cursors[LIBRARY_CURSORS];
@@ -254,8 +265,12 @@ void polls_run(struct library *library);
 void polls_plan_next(struct library *library);
 
 /* waits.c */
-/* Give the program's process and its port what a sleep needs. */
-void waits_start(struct library *library);
+/* The library's ppoll(), and the descriptor of its port. */
+int waits_sleep(struct library *library,
+                struct pollfd *wanted,
+                uint32_t count,
+                uint64_t timeout_ns);
+int waits_descriptor(struct library *library);
 /* Make one call that may sleep. The simulator runs meanwhile, so this must not be within a step. */
 void waits_act(struct library *library);
 /* These enclose such a call. The second one returns whether the caller must check the result. */
@@ -351,6 +366,14 @@ bool positions_allow(const struct library *library,
                      const struct library_query *query,
                      int result,
                      uint64_t value);
+
+/* new_log.c */
+void new_log_begin(struct library *library);
+/* Whether the port drops this burst. */
+bool new_log_drops(struct library *library, const struct nic_send *sends, uint32_t count);
+/* After a poll: perhaps the client learns of the new log. */
+void new_log_reveal(struct library *library);
+void new_log_sent(struct library *library, const struct wire_frame *frame);
 
 /* mistakes.c */
 void mistakes_act(struct library *library);

@@ -12,7 +12,7 @@
 
 /* ---- The model. ---- */
 
-/* The first offset with at least this time, which is that of a committed record. */
+/* The first offset with at least this time, or else the end of the log. */
 static uint64_t offset_of_time(const struct sim *sim, uint64_t time_ns)
 {
     uint64_t low = 0;
@@ -27,6 +27,27 @@ static uint64_t offset_of_time(const struct sim *sim, uint64_t time_ns)
     return low;
 }
 
+/* The log may have reached the ends of the period by now. */
+static void find_offsets(const struct sim *sim, struct library_reader *model)
+{
+    const struct thole_range *range = &model->range;
+    const uint64_t first = max_u64(range->from, offset_of_time(sim, range->since_ns));
+    const uint64_t end = range->until_ns != 0 ? offset_of_time(sim, range->until_ns) : SIM_NEVER;
+    model->next = model->has_delivered ? model->next : first;
+    model->end = min_u64(end < sim->offset_end ? end : SIM_NEVER,
+                         range->count != 0 ? first + range->count : SIM_NEVER);
+}
+
+/* No limit, or a time that the log will soon reach. */
+static uint64_t draw_later_time(struct library *library)
+{
+    const struct sim *sim = library->sim;
+    const uint64_t newest_ns = sim->offset_end > 0 ? sim->offsets[sim->offset_end - 1].time_ns : 0;
+    return newest_ns == 0 || library_draw(library, 2) == 0
+               ? 0
+               : newest_ns + library_draw(library, sim->swarm.election_max_ns);
+}
+
 static void draw(struct library *library, struct library_old_read *read)
 {
     const struct sim *sim = library->sim;
@@ -34,13 +55,14 @@ static void draw(struct library *library, struct library_old_read *read)
     range.from =
         sim->offset_end - library_draw(library, min_u64(NEAR_RECORDS, sim->offset_end) + 1);
     range.large = false;
+    if (range.follow && range.node == 0) {
+        range.since_ns = draw_later_time(library);
+        range.until_ns = draw_later_time(library);
+    }
     *read = (struct library_old_read){.is_open = true};
     struct library_reader *model = &read->model;
     *model = (struct library_reader){
         .range = range, .floor = sim->offset_end, .opened_ns = library->now_ns};
-    model->next = max_u64(range.from, offset_of_time(sim, range.since_ns));
-    model->end = min_u64(range.until_ns != 0 ? offset_of_time(sim, range.until_ns) : SIM_NEVER,
-                         range.count != 0 ? model->next + range.count : SIM_NEVER);
     read->timed.period = (struct thole_period){range.since_ns, range.until_ns};
     read->timed.cursor.read = (struct thole_read){.from = range.from,
                                                   .count = range.count,
@@ -69,6 +91,7 @@ static void check_record(struct library *library,
                                     record->data,
                                     record->bytes,
                                     known->continues};
+    find_offsets(library->sim, &read->model);
     readers_check_item(library, &read->model, &item);
     library->sim->totals->covers.library_old_records++;
 }
@@ -77,6 +100,7 @@ static void check_result(struct library *library, struct library_old_read *read,
 {
     const struct library_reader *model = &read->model;
     const struct thole_range *range = &model->range;
+    find_offsets(library->sim, &read->model);
     const bool may_end = read->was_stopped || model->next >= model->end ||
                          (!range->follow && (!range->linearizable || model->next >= model->floor));
     const bool is_trimmed = result == -ERANGE &&

@@ -34,6 +34,43 @@ static void stop(struct library *library)
            sizeof *library - offsetof(struct library, client));
 }
 
+/* ---- Its port and its process, whose functions have no context. ---- */
+
+static struct library *owner;
+static const struct nic_ops *link_ops;
+
+static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
+{
+    return new_log_drops(owner, sends, count) ? count : link_ops->tx_burst(nic, sends, count);
+}
+
+static int wait_fd(const struct nic *nic)
+{
+    (void)nic;
+    return waits_descriptor(owner);
+}
+
+static int sleep_on(struct pollfd *wanted, uint32_t count, uint64_t timeout_ns)
+{
+    return waits_sleep(owner, wanted, count, timeout_ns);
+}
+
+static void start_process(struct library *library)
+{
+    static struct nic_ops ops;
+    struct nic *port = &library->program->nic.nic;
+    program_open_port(library->sim, library->program);
+    owner = library;
+    link_ops = port->ops;
+    ops = *link_ops;
+    ops.tx_burst = tx_burst;
+    ops.wait_fd = wait_fd;
+    port->ops = &ops;
+    port->rx_buffer_bytes = library->sim->swarm.rx_frames * FRAME_BYTES_USUAL;
+    library->world = (struct process_world){&library->prng, port, .sleep = sleep_on};
+    process_set_world(&library->world);
+}
+
 /* ---- The start. ---- */
 
 static void open_on_port(struct library *library,
@@ -114,9 +151,7 @@ void opening_restart(struct library *library)
     struct client_config file = {0};
     struct thole_settings settings;
     stop(library);
-    program_open_port(sim, program);
-    program->nic.nic.rx_buffer_bytes = sim->swarm.rx_frames * FRAME_BYTES_USUAL;
-    waits_start(library);
+    start_process(library);
     program_list_members(sim, &file);
     identity_start(sim, program, &file);
     locks_configure(library);
@@ -133,6 +168,7 @@ void opening_restart(struct library *library)
     }
     program->client = thole_core(library->client);
     writing_attach(program, library->client->writer);
+    program->writing.has_met_new_log = false;
     program->writing.goal = library->has_goals ? 0 : SIM_NEVER;
     appends_start(library);
 }

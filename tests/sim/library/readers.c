@@ -141,6 +141,10 @@ static void check_bounds(struct library *library,
             fetching_check_search(library->sim, library->program, searches[i]);
         }
     }
+    if (bounds->period_start > bounds->start &&
+        library->sim->offsets[bounds->period_start - 1].time_ns >= range->since_ns) {
+        sim_violation(library->sim, "the bounds of a reader skip records of its period");
+    }
     if (range->until_ns == 0 && (range->linearizable || range->node == 0) &&
         bounds->period_end != bounds->end) {
         sim_violation(library->sim, "a read of the library ends before the log does");
@@ -198,6 +202,9 @@ void readers_check_item(struct library *library,
                       "for those from %" PRIu64 " to before %" PRIu64,
                       item->offset, item->continues, reader->next, reader->end);
     }
+    if (reader->log_end != 0 && item->offset >= reader->log_end) {
+        sim_violation(sim, "a reader of the library continues in another log");
+    }
     const struct fetch_record record = {.offset = item->offset,
                                         .term = item->term,
                                         .session = item->session,
@@ -239,7 +246,7 @@ bool readers_have_cause(const struct library *library,
     case -EACCES:
         return library_may_be_denied(library);
     case -ESTALE: /* Only its stores identify such a log, and all may have been replaced. */
-        return reader->expects_other_record ||
+        return reader->expects_other_record || library->program->writing.has_met_new_log ||
                (library->met_log_without_id && library->sim->swarm.founder_count != 0);
     default:
         return false;

@@ -63,8 +63,8 @@ void repeats_start(struct library *library)
     /* The program's own number may be beyond a session that has ended since. */
     const struct sim_stream *stream = own_stream(library);
     const uint64_t next = stream != NULL ? stream->next_sequence : library->program->next_sequence;
-    const uint64_t distance =
-        library_draw(library, library_draw(library, 4) == 0 ? FAR_RECORDS : NEAR_RECORDS);
+    const uint64_t limits[] = {NEAR_RECORDS, NEAR_RECORDS, FAR_RECORDS, 2 * next};
+    const uint64_t distance = library_draw(library, limits[library_draw(library, 4)]);
     repeats->first_sequence = next > distance ? next - distance : 1;
     repeats->first_number = writing->accepted;
     repeats->change_ppm = library_draw(library, 2) == 0 ? 0 : 100000;

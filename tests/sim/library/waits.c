@@ -13,16 +13,14 @@
 #define SOCKET_FD      1000000          /* No real descriptor. */
 #define SYSCALL_NS     10000u           /* A ppoll() that does not sleep. */
 #define WAKE_LATE_NS   (2u * NS_PER_MS) /* As thole.h allows. */
-#define IDLE_CALLS     3u               /* Of wait_fd() for one sleep, at most. */
+#define IDLE_CALLS     3u               /* Of waits_descriptor() for one sleep, at most. */
 #define IDLE_CALLS_MAX 1000u
-
-static struct library *sleeper;
 
 /* ---- Sleep. ---- */
 
-static bool has_eventfd_fired(struct pollfd *wanted, uint32_t count)
+static bool has_eventfd_fired(const struct library *library, struct pollfd *wanted, uint32_t count)
 {
-    if (count < 2 || !sleeper->call.has_wake || !process_can_read(wanted[count - 1].fd)) {
+    if (count < 2 || !library->call.has_wake || !process_can_read(wanted[count - 1].fd)) {
         return false;
     }
     wanted[count - 1].revents = POLLIN;
@@ -72,9 +70,8 @@ static void resume(struct library *library)
     polls_prepare(library);
 }
 
-static int sleep_in_simulator(struct pollfd *wanted, uint32_t count, uint64_t timeout_ns)
+int waits_sleep(struct library *library, struct pollfd *wanted, uint32_t count, uint64_t timeout_ns)
 {
-    struct library *library = sleeper;
     struct sim *sim = library->sim;
     ASSERT(library->call.is_running && wanted[0].fd == SOCKET_FD);
     library->call.idle_count = 0;
@@ -88,7 +85,7 @@ static int sleep_in_simulator(struct pollfd *wanted, uint32_t count, uint64_t ti
     int ready = 0;
     for (; sim->now_ns < until_ns; sim_step(sim)) {
         const bool has_frame = library->program->nic.rx_count > 0;
-        ready = ring_alarm(library) ? -1 : has_eventfd_fired(wanted, count) + has_frame;
+        ready = ring_alarm(library) ? -1 : has_eventfd_fired(library, wanted, count) + has_frame;
         if (ready != 0) {
             break;
         }
@@ -99,10 +96,8 @@ static int sleep_in_simulator(struct pollfd *wanted, uint32_t count, uint64_t ti
 
 /* The library asks for the descriptor before each wait. If it waits for a deadline that is over,
  * it does not sleep, and only real time would pass. */
-static int wait_fd(const struct nic *nic)
+int waits_descriptor(struct library *library)
 {
-    (void)nic;
-    struct library *library = sleeper;
     if (library->call.is_running && ++library->call.idle_count > IDLE_CALLS) {
         if (library->call.idle_count > IDLE_CALLS_MAX) {
             sim_violation(library->sim, "the library spins in a call that waits");
@@ -113,18 +108,6 @@ static int wait_fd(const struct nic *nic)
         resume(library);
     }
     return SOCKET_FD;
-}
-
-void waits_start(struct library *library)
-{
-    static struct nic_ops ops;
-    struct nic *port = &library->program->nic.nic;
-    ops = *port->ops;
-    ops.wait_fd = wait_fd;
-    port->ops = &ops;
-    sleeper = library;
-    library->world = (struct process_world){&library->prng, port, .sleep = sleep_in_simulator};
-    process_set_world(&library->world);
 }
 
 /* ---- What all calls share. ---- */
