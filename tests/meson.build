@@ -134,6 +134,10 @@ test(
   'sim_flags', python, args: [files('sim/test_flags.py'), thole], depends: sim,
   env: {'PYTHONPATH': meson.current_source_dir()}, suite: ['ci', 'script'], timeout: 300,
 )
+test(
+  'sim_coverage', python, args: files('sim/test_coverage.py'),
+  suite: ['sim', 'every_cpu', 'script'], timeout: 900,
+)
 test('sim_repeats', python, args: [files('sim/repeats.py'), '12', sim], suite: ['default', 'computes', 'script'], timeout: 300)
 # tests/run.sh adds the simulator of the shipped build to the arguments.
 test(
