@@ -16,6 +16,7 @@
 /* The program must make progress within all of these together. */
 #define GOAL_POLLS     200u
 #define GOAL_ELECTIONS 200u
+#define PORT_SHARE     2ull /* A reader must get half of its equal share of the port. */
 #define GOAL_EXTRA_NS  (3ull * NS_PER_SEC)
 
 static struct library library;
@@ -327,6 +328,13 @@ static bool await_goals(struct sim *sim)
             scripted_probe(sim, 0, sim_newest_leader(sim, 0));
             probe_ns = sim->now_ns + sim->swarm.election_max_ns;
         }
+        sim_run_for(sim, sim->swarm.heartbeat_ns);
+    }
+    /* A large batch takes longer: all readers share the port, and one poll empties it once. */
+    polls = PORT_SHARE * library.reader_count * readers_awaited_bytes(&library) /
+            library.world.socket->rx_buffer_bytes;
+    until_ns += polls * library.gap_real_ns;
+    while (find_waiting() != NULL && sim->now_ns < until_ns) {
         sim_run_for(sim, sim->swarm.heartbeat_ns);
     }
     return find_waiting() == NULL;

@@ -337,6 +337,8 @@ bool readers_have_cause(const struct library *library,
 void readers_set_goals(struct library *library);
 /* How many have yet to meet their goal, and need a record from this offset on for that. */
 uint32_t readers_waiting(const struct library *library, uint64_t offset);
+/* The size of the largest batch that such a reader waits for. */
+uint64_t readers_awaited_bytes(const struct library *library);
 
 /* old_reads.c */
 void old_reads_act(struct library *library);

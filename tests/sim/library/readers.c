@@ -328,3 +328,20 @@ uint32_t readers_waiting(const struct library *library, uint64_t offset)
     }
     return count;
 }
+
+uint64_t readers_awaited_bytes(const struct library *library)
+{
+    const struct sim *sim = library->sim;
+    uint64_t largest = 0;
+    for (uint32_t i = 0; i < library->reader_count; i++) {
+        const struct library_reader *reader = &library->readers[i];
+        bool goes_on = reader->handle != NULL && reader->has_goal && reader->has_bounds;
+        uint64_t bytes = 0;
+        for (uint64_t offset = reader->next; goes_on && offset < sim->offset_end; offset++) {
+            bytes += record_body_bytes(record_bytes(sim, sim->offsets[offset].payload));
+            goes_on = sim->offsets[offset].continues;
+        }
+        largest = max_u64(bytes, largest);
+    }
+    return largest;
+}
