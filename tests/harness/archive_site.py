@@ -2,6 +2,7 @@
 
 Each step keeps the true history up to date, and checks the offsets and cuts that commands return.
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import random
 import re
 import shutil
 import subprocess
+from collections.abc import Iterator
 from typing import Any
 
 import harness
@@ -39,6 +41,7 @@ class Site:
         self.transfer = rng.choice(["cp", "cp", "mv"])
         self.node_count = rng.choice([1] * 7 + [3])
         self.serial = 0
+        self.permission = self.root / "new-log"
         self.histories: list[History] = []
         self.imported: dict[int, list[str]] = {}  # The input file of each group's import.
         self.survivor: tuple[pathlib.Path, list[int]] | None = None
@@ -47,13 +50,20 @@ class Site:
         self.is_refused = False  # The service still has the folder of an earlier history.
         made = self.new_cluster(rng.choice([1, 1, 2]))
         made.format()
-        self.begin(made, [[] for _ in made.groups])
+        with self.new_log_permitted():
+            self.begin(made, [[] for _ in made.groups])
 
     # ---- What the steps share. ----
 
     @property
     def now(self) -> History:
         return self.histories[-1]
+
+    @contextlib.contextmanager
+    def new_log_permitted(self) -> Iterator[None]:
+        self.permission.touch()
+        yield
+        self.permission.unlink()
 
     def new_path(self, kind: str) -> pathlib.Path:
         self.serial += 1
@@ -93,6 +103,8 @@ class Site:
     def begin(self, made: cluster.Cluster, records: list[list[Record]]) -> None:
         """Start a history. The operator may keep the old bucket, or forget the new folder."""
         old = self.now if self.histories else None
+        for node in made.nodes:
+            node.flags += ["--new-log-if", str(self.permission)]
         if old is not None:
             old.made.close()
         made.start()
@@ -250,8 +262,9 @@ class Site:
                 node.kill()
             self.set_groups(made, len(made.groups) + 1)
             made.format()
-            made.start()
-            made.wait_healthy()
+            with self.new_log_permitted():
+                made.start()
+                made.wait_healthy()
             self.now.records.append([])
             self.excused.append(set())
             self.survivor = None
@@ -270,6 +283,38 @@ class Site:
             if done.returncode != 0:
                 self.case.fail(f"{done.stderr[-500:]}\n{made.describe()}")
             made.wait_healthy()
+
+    def start_on_empty_volumes(self, nodes: list[cluster.Node]) -> None:
+        """All nodes restart, and these find empty places. Their own volumes come later, in a drawn
+        order. Until a majority has them, no append is acknowledged."""
+        made = self.now.made
+        for node in made.nodes:
+            node.kill()
+        volumes = {node: self.new_path("volume") for node in nodes}
+        for node, volume in volumes.items():
+            os.rename(node.data, volume)
+            node.format()
+        made.start()
+        if len(nodes) == self.node_count:
+            made.wait_status(lambda found: "--new-log-if" in found["notes"], "status says why")
+        for back, (node, volume) in enumerate(volumes.items()):
+            if 2 * (len(nodes) - back) > self.node_count:
+                done = self.run("append", "-c", made.path, "--group", self.any_group(),
+                                "--timeout", "300ms", input="second log\n")
+                self.case.assertEqual((done.returncode, done.stdout), (4, ""), done.stderr)
+            node.kill()
+            shutil.rmtree(node.data)
+            os.rename(volume, node.data)
+            node.start()
+        made.wait_healthy()
+        self.append()
+
+    def empty_volumes(self) -> None:
+        self.start_on_empty_volumes(self.rng.sample(self.now.made.nodes, self.node_count))
+
+    def late_volumes(self) -> None:
+        count = self.rng.randint(1, max(self.node_count - 1, 1))
+        self.start_on_empty_volumes(self.rng.sample(self.now.made.nodes, count))
 
     def leave_survivor(self) -> None:
         """A node's log as it is now, which will lack all later records."""

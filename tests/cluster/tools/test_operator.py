@@ -22,7 +22,7 @@ WEIGHTS = {
     "append": 8, "repeat_import": 3, "archive": 8, "switch_outage": 2, "upload_late": 2,
     "kill_archiver_after_upload": 1, "copy_by_hand": 1, "move_archiver": 2, "lose_folder": 1,
     "trim_archived": 3, "trim_all": 3, "accept_gaps": 1, "add_group": 1, "lose_volume": 1,
-    "recover": 3, "restore": 3,
+    "empty_volumes": 1, "late_volumes": 1, "recover": 3, "restore": 3,
 }
 CAUSES = {"gap": "are missing|not in the archive|has no piece", "link": "another history"}
 
