@@ -43,7 +43,7 @@ packages_part_compat=(
 )
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
-    jq tshark xfsprogs zsh
+    jq openssl tshark xfsprogs zsh
     cmake git patchelf python3-gevent python3-mesonpy python3-venv python3-wheel
     cargo golang-go librust-tokio-dev
 )

@@ -20,7 +20,7 @@ This file has the names that most tests use. The other modules are imported by n
     nat                      nodes that are each behind a NAT
     sites                    two sites with a long link between them
     disks/                   damaged logs; slow and failing disks; loop devices
-    platforms/               files and systems of other Debian releases
+    platforms/               other Debian releases; containers; Kubernetes
 """
 import os
 

@@ -1,163 +1,28 @@
-"""The shipped kustomization lives through ordinary operations, while a writer appends.
+"""The shipped kustomization lives through ordinary operations, an upgrade and the repairs.
 
-    THOLE_KUBECONFIG=FILE THOLE_IMAGE=NAME:TAG ./tests/run.sh -k kubernetes
+    THOLE_KUBECONFIG=FILE THOLE_IMAGE=NAME:TAG THOLE_OLD_IMAGE=NAME:TAG ./tests/run.sh -k kubernetes
 
-The test uses only the cluster of that file, never the default one of kubectl. It works in a new
-namespace, and deletes that at its end. It claims ten volumes of 1 GiB in all. It evicts only its
-own pods, and cordons no machine. It prints the writer's longest wait in each step.
+THOLE_OLD_IMAGE has version 0.8.0. The cases claim 27 volumes of 1 GiB in all, and the largest 12.
+They evict only their own pods, and cordon no machine.
 """
-import concurrent.futures
-import datetime
 import json
 import os
-import pathlib
 import re
-import secrets
-import shutil
-import subprocess
-import threading
-import time
 
 import harness
-from harness import keys
+from compat import released
+from harness.platforms import kubernetes
+from harness.platforms.kubernetes import IMAGE, NODES, WAIT_MAX_S
 
-KUBECONFIG = os.environ.get("THOLE_KUBECONFIG")
-IMAGE = os.environ.get("THOLE_IMAGE")
-PATIENCE_S = 600
-WAIT_MAX_S = 2  # In an operation that keeps a quorum.
-NODES = "app.kubernetes.io/name=thole"
+OLD_IMAGE = os.environ.get("THOLE_OLD_IMAGE")
 
 
-def records_of(output):
-    return [(one["offset"], one["data"]) for one in map(json.loads, output.splitlines())]
-
-
-class Writer:
-    """Appends one line after the other through `thole append` in a pod, and times each."""
-
-    def __init__(self, command):
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        bufsize=0)
-        self.acknowledged = []  # Offset and record.
-        self.waits_s = []
-        self.is_ending = threading.Event()
-        self.result = concurrent.futures.ThreadPoolExecutor(1).submit(self.run)
-
-    def run(self):
-        while not self.is_ending.wait(0.02):
-            record = f"record {len(self.acknowledged)}"
-            begin = time.monotonic()
-            self.process.stdin.write(record.encode() + b"\n")
-            offset = int(self.process.stdout.readline())
-            self.waits_s.append(time.monotonic() - begin)
-            self.acknowledged.append((offset, record))
-            if self.waits_s[-1] > WAIT_MAX_S / 2:  # To compare with `kubectl logs --timestamps`.
-                print(f"a wait of {self.waits_s[-1]:.2f} s ended at {datetime.datetime.now()}",
-                      flush=True)
-
-    def wait_for_more(self):
-        """Until a record is acknowledged that is sent from now on. Returns the count of waits."""
-        count = len(self.waits_s) + 2
-        while len(self.waits_s) < count:
-            if concurrent.futures.wait([self.result], 0.05).done:
-                raise AssertionError(f"the writer has ended: {self.result.exception()}")
-        return count
-
-    def stop(self):
-        self.is_ending.set()
-        self.result.result(PATIENCE_S)
-
-    def close(self):
-        self.is_ending.set()
-        with self.process:
-            self.process.kill()
-
-
-class Kubernetes(harness.Case):
-    def setUp(self):
-        if not KUBECONFIG or not IMAGE:
-            self.skipTest("THOLE_KUBECONFIG names no cluster, or THOLE_IMAGE no image")
-        self.namespace = "thole-test-" + secrets.token_hex(4)
-        self.kubectl_words = ["kubectl", "--kubeconfig", KUBECONFIG, "--namespace", self.namespace]
-        self.files = pathlib.Path(self.path("kubernetes"))
-        shutil.copytree(os.path.join(harness.REPOSITORY, "engine/package/kubernetes"), self.files)
-        name, tag = re.fullmatch(r"(.*?)(?::([^:/]+))?", IMAGE).groups("latest")
-        self.edit("base/kustomization.yaml", "newName: thole", f"newName: {name}")
-        self.edit("base/kustomization.yaml", "newTag: latest", f'newTag: "{tag}"')
-        self.edit("base/kustomization.yaml", "namespace: thole", f"namespace: {self.namespace}")
-        for overlay in ["base", "five-nodes"]:
-            self.edit(f"{overlay}/cluster.ini", ".thole.svc.", f".{self.namespace}.svc.")
-        self.addCleanup(self.kubectl, "delete", "namespace", self.namespace, "--ignore-not-found")
-
-    def edit(self, name, old, new):
-        text = (self.files / name).read_text(encoding="ascii")
-        self.assertIn(old, text)
-        (self.files / name).write_text(text.replace(old, new), encoding="ascii")
-
-    def try_kubectl(self, *words, input=""):
-        return subprocess.run([*self.kubectl_words, *words], input=input, capture_output=True,
-                              text=True, timeout=PATIENCE_S, check=False)
-
-    def kubectl(self, *words, **more):
-        done = self.try_kubectl(*words, **more)
-        self.assert_exit(done, 0)
-        return done.stdout
-
-    def thole(self, *words, pod="client"):
-        return self.kubectl("exec", pod, "--", "thole", *words)
-
-    def wait(self, holds, what):
-        end = time.monotonic() + PATIENCE_S
-        while not holds():
-            if time.monotonic() > end:
-                self.fail(f"never: {what}\n" + self.kubectl("get", "pods") +
-                          self.try_kubectl("logs", "--prefix", "--selector", NODES).stdout)
-            time.sleep(1)
-
-    def pods(self):
-        found = json.loads(self.kubectl("get", "pods", "--selector", NODES, "--output", "json"))
-        return {pod["metadata"]["name"]: pod for pod in found["items"]}
-
-    def wait_ready(self, count):
-        def is_ready(pod):
-            return "deletionTimestamp" not in pod["metadata"] and any(
-                (one["type"], one["status"]) == ("Ready", "True")
-                for one in pod["status"].get("conditions", []))
-        self.wait(lambda: sum(map(is_ready, self.pods().values())) == count, "the pods are ready")
-
-    def assert_healthy(self, count):
-        """All pods are voters, and no container has crashed on the way."""
-        self.wait_ready(count)
-        self.thole("check", "--wait", "60s")
-        members = json.loads(self.thole("member", "list", "--json"))["members"]
-        self.assertEqual([member["role"] for member in members], ["voter"] * count)
-        for name, pod in self.pods().items():
-            self.assertEqual([one["restartCount"] for one in pod["status"]["containerStatuses"]],
-                             [0, 0], name)
-
-    def deploy(self, overlay):
-        """The first steps of the manual, and a pod for clients."""
-        self.kubectl("apply", "--kustomize", self.files / overlay)
-        key_file = keys.write(self.path("cluster.keys"), [f"nodes node {secrets.token_hex(32)}"])
-        self.kubectl("create", "secret", "generic", "thole-keys", "--from-file", key_file)
-        self.kubectl("rollout", "status", "statefulset", "thole", "--timeout", f"{PATIENCE_S}s")
-        found = json.loads(self.kubectl("get", "statefulset", "thole", "--output", "json"))
-        spec = found["spec"]["template"]["spec"]
-        like = spec["containers"][1]
-        spec.update(affinity={}, terminationGracePeriodSeconds=1, containers=[{
-            "name": "client", "command": ["sleep", "infinity"],
-            **{key: like[key] for key in ["image", "imagePullPolicy", "securityContext",
-                                          "volumeMounts"]}}])
-        self.kubectl("create", "--filename", "-", input=json.dumps(
-            {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "client"}, "spec": spec}))
-        self.kubectl("wait", "--for", "condition=Ready", "pod/client", "--timeout", "300s")
-        self.assert_healthy(3)
-
+class Operations(kubernetes.Case):
     # ---- Steps. Each returns the number of nodes. ----
 
     def rollout(self):
         self.kubectl("rollout", "restart", "statefulset", "thole")
-        self.kubectl("rollout", "status", "statefulset", "thole", "--timeout", f"{PATIENCE_S}s")
+        self.wait_rollout()
         return 3
 
     def drain(self):
@@ -185,8 +50,14 @@ class Kubernetes(harness.Case):
                           if old["store"] != new["store"]], [before["leader"]])
         return 3
 
+    def further_sections(self):
+        return "".join(f"[node {node}]\naddress = thole-{node}.thole.{self.namespace}.svc."
+                       "cluster.local:7001\ndata = /var/lib/thole\n" for node in [4, 5])
+
     def growth(self):
-        self.kubectl("apply", "--kustomize", self.files / "five-nodes")
+        self.edit("base/cluster.ini", "[storage]", self.further_sections() + "[storage]")
+        self.edit("base/nodes.yaml", "replicas: 3", "replicas: 5")
+        self.apply()
         return 5
 
     def restart_of_all(self):
@@ -196,18 +67,19 @@ class Kubernetes(harness.Case):
     def shrinking(self):
         for node in ["5", "4"]:
             self.thole("member", "remove", node)
-        self.kubectl("apply", "--kustomize", self.files / "base")
+        self.edit("base/cluster.ini", self.further_sections(), "")
+        self.edit("base/nodes.yaml", "replicas: 5", "replicas: 3")
+        self.apply()
         self.kubectl("delete", "persistentvolumeclaim", "log-thole-4", "log-thole-5")
         return 3
 
     # ---- Cases. ----
 
     def test_every_record_outlives_a_rollout_a_drain_a_lost_volume_growth_and_a_restart(self):
+        """It prints the writer's longest wait in each step."""
         self.edit("base/kustomization.yaml", "# - archiver.yaml", "- archiver.yaml")
-        self.deploy("base")
-        writer = Writer([*self.kubectl_words, "exec", "--stdin", "client", "--",
-                         "thole", "append", "--timeout", f"{PATIENCE_S}s"])
-        self.addCleanup(writer.close)
+        self.deploy()
+        writer = self.start_writer()
         worst_s = {}
         first = writer.wait_for_more()
         for step in [self.rollout, self.drain, self.lost_volume, self.growth, self.restart_of_all,
@@ -219,21 +91,167 @@ class Kubernetes(harness.Case):
                   f"{worst_s[step.__name__]:.2f} s", flush=True)
             first = last
         writer.stop()
-        for node in ["1", "2", "3"]:
-            self.assertEqual(records_of(self.thole("read", "--json", "--node", node,
-                                                   "--linearizable")), writer.acknowledged)
-        self.wait(lambda: writer.acknowledged == records_of(self.try_kubectl(
-            "exec", "deployment/thole-archive", "--", "thole", "archive", "read", "--json",
-            "/var/lib/thole/archive").stdout), "the archive has every record")
+        self.assert_records(writer.acknowledged)
+        self.wait_archived(writer.acknowledged)
         self.assertIn('node="3"', self.kubectl(
             "get", "--raw", f"/api/v1/namespaces/{self.namespace}/pods/thole-3:9701/proxy/metrics"))
         del worst_s["restart_of_all"]
         self.assertLessEqual(max(worst_s.values()), WAIT_MAX_S, worst_s)
 
-    def test_the_overlay_allows_io_uring(self):
-        self.deploy("io-uring")
+    def test_the_overlay_allows_io_uring_and_an_application_appends_with_its_own_key(self):
+        self.deploy("io-uring", level="privileged")
         nodes = json.loads(self.thole("status", "--json"))["nodes"]
         self.assertEqual([node["posix_disk"] for node in nodes], [False] * 3)
+
+        self.kubectl("create", "namespace", f"{self.namespace}-shop")
+        self.follow("shop.keys")
+        shop = ["--namespace", f"{self.namespace}-shop", "exec", "--stdin", "shop", "--", "thole"]
+        self.wait(lambda: self.try_kubectl(*shop, "check").returncode == 0, "its key is known")
+        self.assertEqual(self.kubectl(*shop, "append", input="order\n"), "0\n")
+        self.assert_records([(0, "order")])
+
+        self.kubectl("delete", "--kustomize", self.files / "io-uring")
+        self.assertEqual(self.kubectl("get", "namespace", self.namespace, "--output",
+                                      "jsonpath={.status.phase}"), "Active")
+
+
+class Upgrade(kubernetes.Case):
+    def test_0_8_0_upgrades_with_one_apply_and_nothing_prunes_its_namespace(self):
+        if not OLD_IMAGE:
+            self.skipTest("THOLE_OLD_IMAGE names no image of version 0.8.0")
+        released.V0_8_0.check_out(self.path("old"))
+        self.copy_manifests(self.path("old"), OLD_IMAGE)
+        self.edit("base/kustomization.yaml", "images:",
+                  f"labels: [{{pairs: {{installation: {self.namespace}}}}}]\nimages:")
+        prune = ["--prune", "--selector", f"installation={self.namespace}"]
+        self.apply()
+        self.shell("docker run --rm $IMAGE:1 key new nodes node >cluster.keys\n"
+                   "kubectl -n thole create secret generic thole-keys --from-file cluster.keys")
+        self.wait_rollout()
+        self.start_client()
+        self.assertEqual(self.versions(), {"0.8.0"})
+        writer = self.start_writer()
+
+        own = self.files / "base/kustomization.yaml"
+        kept = own.read_bytes()
+        self.copy_manifests(harness.REPOSITORY, IMAGE)
+        own.write_bytes(kept)
+        self.set_image(IMAGE)
+        self.apply("base", *prune)
+        self.wait_rollout()
+        self.assert_healthy(3)
+        self.assertNotIn("0.8.0", self.versions())
+
+        comment = (self.files / "base/namespace.yaml").read_text("ascii")
+        self.shell("".join(re.findall(r"(?m)^#     (kubectl .*\n)", comment)))
+        self.edit("base/kustomization.yaml", "  - namespace.yaml\n", "")
+        self.apply("five-nodes", *prune)
+        self.assert_healthy(5)
+        writer.wait_for_more()
+        writer.stop()
+        self.assert_records(writer.acknowledged)
+        self.start_client()
+        self.assertEqual(self.findings(), set())
+
+    def versions(self):
+        return {node["version"] for node in json.loads(self.thole("status", "--json"))["nodes"]}
+
+
+class Repairs(kubernetes.Case):
+    """With two groups. A writer appends to group 0, and a named import goes to group 1."""
+
+    def import_lines(self, count):
+        lines = "".join(f"line {number}\n" for number in range(count))
+        self.kubectl("exec", "--stdin", "client", "--", "thole", "append", "--group", "1",
+                     "--session", "import", "--first", "1", input=lines)
+        return list(enumerate(lines.splitlines()))
+
+    def import_more(self, records):
+        """An archive has no sessions, so this is an ordinary append."""
+        self.kubectl("exec", "--stdin", "client", "--", "thole", "append", "--group", "1",
+                     input="more\n")
+        return [*records, (len(records), "more")]
+
+    def rename_claims(self, old, new):
+        self.kubectl("delete", "statefulset", "thole", "--cascade=foreground")
+        self.edit("base/nodes.yaml", f"name: {old}\n", f"name: {new}\n")
+        self.edit("base/nodes.yaml", f"{{name: {old},", f"{{name: {new},")
+        self.apply()
+
+    def wait_without_log(self, *names):
+        """A node says this after twice the time in which it would have begun a log."""
+        for name in names:
+            self.wait(lambda name=name: "waits to join" in self.try_kubectl("logs", name).stdout,
+                      f"{name} waits")
+        self.wait_ready(0)
+
+    def other_claims_begin_no_log(self, writer):
+        self.rename_claims("log", "other")
+        self.wait_without_log("thole-1", "thole-2", "thole-3")
+        self.assertIn("thole-new-log", self.kubectl("logs", "thole-1"))
+        self.wait(lambda: self.findings() == {"new_log_forbidden"}, "status says why")
+        self.rename_claims("other", "log")
+        self.assert_healthy(3)
+        writer.wait_for_more()
+
+    def logs_grow(self, writer):
+        self.edit("base/cluster.ini", "size = 128MiB", "size = 160MiB")
+        self.follow("offline() {", "log resize")
+        self.assert_healthy(3)
+        status = json.loads(self.thole("status", "--json", "--group", "1"))
+        self.assertGreater(min(node["log_room_bytes"] for node in status["nodes"]), 128 << 20)
+        writer.wait_for_more()
+
+    def backup_spares_the_node(self):
+        """It is larger than its buffer, and the node calls its limit tight."""
+        self.assertIn("is tight", self.kubectl("logs", "thole-1"))
+        self.kubectl("exec", "client", "--", "sh", "-c",
+                     "yes $(printf %01000d 0) | head -n 80000 | thole append --group 0 | wc -l")
+        size = self.kubectl("exec", "thole-1", "--", "sh", "-c", "thole backup --group 0 | wc -c")
+        self.assertGreater(int(size), 80000000)
+        self.assert_healthy(3)
+
+    def lose_volumes(self, *nodes):
+        names = [f"thole-{node}" for node in nodes]
+        self.kubectl("delete", "pvc", *(f"log-{name}" for name in names), "--wait=false")
+        self.kubectl("delete", "pods", *names)
+        self.wait_without_log(*names)
+
+    def create_cluster(self, source):
+        self.follow("offline() {", "openssl rand", source, "tar x", "delete pods")
+        self.wait_ready(3)
+        self.start_client()
+        self.assert_healthy(3)
+
+    def test_every_record_outlives_other_claims_a_resize_a_lost_majority_and_a_restore(self):
+        self.edit("base/kustomization.yaml", "# - archiver.yaml", "- archiver.yaml")
+        self.edit("base/cluster.ini", "[cluster]\n", "[cluster]\ngroups = 2\n")
+        self.edit("base/cluster.ini", "size = 256MiB", "size = 128MiB")
+        self.edit("base/nodes.yaml", "{memory: 512Mi}", "{memory: 256Mi}")
+        self.deploy()
+        imported = self.import_lines(100)
+        writer = self.start_writer()
+        self.other_claims_begin_no_log(writer)
+        self.logs_grow(writer)
+        writer.stop()
+        self.assert_records(writer.acknowledged)
+        self.assert_records(imported, group=1)
+
+        self.lose_volumes(1, 2)
+        self.create_cluster("thole recover")
+        imported = self.import_lines(150)  # The session has survived, so no line is doubled.
+        self.assert_records(writer.acknowledged)
+        self.assert_records(imported, group=1)
+
+        self.wait_archived(writer.acknowledged)
+        self.wait_archived(imported, group=1)
+        self.lose_volumes(1, 2, 3)
+        self.create_cluster("archive* -o")
+        self.assert_records(writer.acknowledged)
+        self.assert_records(imported, group=1)
+        self.wait_archived(self.import_more(imported), 1, folders="$(ls -d archive* | tail -1)")
+
+        self.backup_spares_the_node()
 
 
 if __name__ == "__main__":

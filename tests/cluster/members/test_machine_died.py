@@ -170,7 +170,7 @@ kubectl() {
     [ "$3" = exec ] || return 0
     shift 3
     [ "$1" != -i ] || shift
-    (cd "$1" && shift 2 && "$@")
+    (mkdir -p "$1/tmp" && cd "$1" && shift 2 && "$@")
 }
 """
 
@@ -189,10 +189,12 @@ class Kubernetes(cluster.Light):
             node.format()
         os.makedirs(self.path("deploy/base"))
         config = shutil.copy(made.path, self.path("deploy/base"))
-        steps = manual.recipes("operating/kubernetes.md")
-        first = next(at for at, step in enumerate(steps) if "--replicas 0" in step)
+        steps = "".join(manual.recipe("operating/kubernetes.md", words)
+                        for words in ["offline() {", "openssl rand", "thole recover", "tar x"])
+        for in_pod, here in ("data = /var/lib/thole", "&"), ("$old", "."), (" /tmp", " tmp"):
+            steps = steps.replace(in_pod, here)
         self.assert_exit(subprocess.run(
-            ["bash", "-eo", "pipefail", "-c", KUBECTL + "".join(steps[first:first + 3])],
+            ["bash", "-eo", "pipefail", "-c", KUBECTL + steps],
             cwd=self.folder, text=True, capture_output=True, check=False,
             env={**os.environ, "THOLE_CONFIG": config,
                  "PATH": f"{os.path.dirname(harness.THOLE)}:{os.environ['PATH']}"}), 0)

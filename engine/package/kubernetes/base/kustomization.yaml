@@ -3,7 +3,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: thole # The addresses in cluster.ini have it too.
 resources:
-  - namespace.yaml
+  # - namespace.yaml # Keep it if version 0.8.0 has installed it, or a tool may prune it: see there.
   - nodes.yaml
   # - archiver.yaml
 images:

@@ -7,6 +7,7 @@ metadata:
     app.kubernetes.io/name: thole
 spec:
   clusterIP: None
+  ipFamilyPolicy: PreferDualStack # The name then has the same addresses as in the pod's /etc/hosts.
   publishNotReadyAddresses: true # A pod is ready only after the leader has reached it.
   selector:
     app.kubernetes.io/name: thole
@@ -73,7 +74,7 @@ spec:
         - name: node
           image: thole
           imagePullPolicy: IfNotPresent
-          args: [start, --node, auto, --format, --join, --io, auto]
+          args: [start, --node, auto, --format, --join, --io, auto, --new-log-if, /etc/thole/new-log]
           readinessProbe:
             exec:
               command: [thole, check, --node, auto]
@@ -82,7 +83,7 @@ spec:
             failureThreshold: 2 # One probe may fall into an election.
           resources:
             requests: {cpu: 250m, memory: 256Mi}
-            limits: {memory: 256Mi}
+            limits: {memory: 512Mi} # The probe and `kubectl exec` share it with the node.
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -112,6 +113,8 @@ spec:
             sources:
               - configMap: {name: thole}
               - secret: {name: thole-keys}
+              # It exists only during the first start, and while you add groups.
+              - configMap: {name: thole-new-log, optional: true}
   volumeClaimTemplates:
     - metadata:
         name: log

@@ -1,5 +1,6 @@
-# Five nodes, for a new cluster or one of three. To shrink again, first remove the nodes 5 and 4
-# with `thole member remove`.
+# Five nodes, for installations that use this overlay already. Others add nodes in the base, which
+# needs no second cluster.ini. Before you apply the base again, remove the nodes 5 and 4 with
+# `thole member remove`.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
