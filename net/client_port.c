@@ -84,7 +84,7 @@ static bool read_address(const struct parts *parts, uint32_t *ipv4)
         return false;
     }
     *ipv4 = ntohl(address.s_addr);
-    return *ipv4 >> 24 != 0 && *ipv4 >> 24 < 224; /* Multicast and broadcast are above. */
+    return *ipv4 >> 24 != 0 && !nic_ipv4_is_group(*ipv4);
 }
 
 /* Returns what is wrong with the text, or NULL. */

@@ -1,6 +1,6 @@
 # The nic seam and its ports. DPDK's headers need GNU extensions; the pure code stays strict.
 net_pure_sources = files(
-  'client_port.c', 'spec.c',
+  'address.c', 'client_port.c', 'spec.c',
   'ethernet/arp.c', 'ethernet/endpoint.c', 'ethernet/headers.c', 'ethernet/icmp.c', 'ethernet/neighbours.c',
   'udp/joining.c',
 )
@@ -12,9 +12,9 @@ net_pure = declare_dependency(link_with: net_pure_lib, include_directories: root
 # Without DPDK, for a client that needs a kernel socket alone.
 net_socket_lib = static_library(
   'net_socket',
-  'kernel/arp_table.c', 'kernel/filter.c', 'kernel/route.c',
+  'kernel/address.c', 'kernel/filter.c', 'kernel/neighbour_table.c', 'kernel/route.c',
   'udp/nic_socket.c', 'udp/nic_socket_receive.c', 'udp/nic_socket_send.c', 'udp/nic_socket_sender.c',
-  'udp/nic_socket_clients.c', 'udp/sources.c',
+  'udp/nic_socket_clients.c', 'udp/nic_socket_mtu.c', 'udp/sources.c',
   include_directories: root, dependencies: base, override_options: gnu11,
 )
 net_socket = declare_dependency(

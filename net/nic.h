@@ -9,6 +9,7 @@
 #define NET_NIC_H
 
 #include "engine/base/assert.h"
+#include "engine/base/ipv6.h"
 #include "engine/base/limits.h"
 #include "engine/base/report/table.h"
 
@@ -19,10 +20,10 @@
 
 /* In host byte order. */
 struct nic_address {
-    uint32_t ipv4;
+    uint32_t ipv4; /* Or the alias of an IPv6 address: see ipv6.h. */
     uint16_t port;
 };
-#define NIC_ADDRESS_BYTES 24u /* For the text of an address. */
+#define NIC_ADDRESS_BYTES 56u /* For the text of an address. */
 
 /* What the holder of a key may send. Each role includes the ones before it. */
 enum nic_role { NIC_ROLE_NONE, NIC_ROLE_READER, NIC_ROLE_WRITER, NIC_ROLE_ADMIN, NIC_ROLE_NODE };
@@ -229,7 +230,30 @@ static inline bool nic_accepts(const struct nic_accept *accept, const uint8_t *d
 
 static inline bool nic_is_loopback(uint32_t ipv4)
 {
-    return ipv4 >> 24 == 127;
+    return ipv4 >> 24 == 127 || ipv4 == IPV6_LOOPBACK;
+}
+
+/* Whether it stands for all addresses of the machine. */
+static inline bool nic_is_any(uint32_t host)
+{
+    return host == 0 || host == IPV6_ANY;
+}
+
+/* Whether an IPv4 address from outside the process is one of multicast or broadcast. No node has
+ * such an address, and it must not be taken for an alias. */
+static inline bool nic_ipv4_is_group(uint32_t ipv4)
+{
+    return ipv6_is_alias(ipv4) || ipv4 == UINT32_MAX;
+}
+
+static inline bool nic_same_family(uint32_t a, uint32_t b)
+{
+    return ipv6_is_alias(a) == ipv6_is_alias(b);
+}
+
+static inline const char *nic_family_name(uint32_t host)
+{
+    return ipv6_is_alias(host) ? "IPv6" : "IPv4";
 }
 
 static inline bool nic_address_equal(struct nic_address a, struct nic_address b)
@@ -237,12 +261,23 @@ static inline bool nic_address_equal(struct nic_address a, struct nic_address b)
     return a.ipv4 == b.ipv4 && a.port == b.port;
 }
 
-/* Print the address into `text`, as in "127.0.0.1:7001", and return it. */
+/* Print an address without a port into `text`, as in "127.0.0.1" or "::1", and return it. */
+static inline const char *nic_host_text(uint32_t host, char text[IPV6_TEXT_BYTES])
+{
+    if (ipv6_is_alias(host)) {
+        return ipv6_text(host, text);
+    }
+    (void)snprintf(text, IPV6_TEXT_BYTES, "%u.%u.%u.%u", host >> 24, host >> 16 & 255u,
+                   host >> 8 & 255u, host & 255u);
+    return text;
+}
+
+/* The same with the port, as in "127.0.0.1:7001" or "[::1]:7001". */
 static inline const char *nic_address_text(struct nic_address address, char text[NIC_ADDRESS_BYTES])
 {
-    (void)snprintf(text, NIC_ADDRESS_BYTES, "%u.%u.%u.%u:%u", address.ipv4 >> 24,
-                   address.ipv4 >> 16 & 255u, address.ipv4 >> 8 & 255u, address.ipv4 & 255u,
-                   address.port);
+    char host[IPV6_TEXT_BYTES];
+    (void)snprintf(text, NIC_ADDRESS_BYTES, ipv6_is_alias(address.ipv4) ? "[%s]:%u" : "%s:%u",
+                   nic_host_text(address.ipv4, host), address.port);
     return text;
 }
 

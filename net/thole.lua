@@ -46,7 +46,7 @@ local CHANGE_KINDS = {[0] = "add", "promote", "remove", "replace", "move"}
 local CHANGE_OUTCOMES = {
     [0] = "ok", "not leader", "too early", "under way", "is member", "no member", "is voter",
     "no voter", "last voter", "too many voters", "too many members", "lags", "no quorum", "stale",
-    "address taken", "old level", "full",
+    "address taken", "old level", "full", "other family",
 }
 local POSITION_ACTIONS = {[0] = "list", "set", "remove", "rewind"}
 local POSITION_OUTCOMES = {
@@ -242,17 +242,20 @@ local KINDS = {
     [50] = {"TRIM_REPLY", "trim_reply", {
         {"outcome", 1, {names = TRIMS}}, zero(7), {"start_offset", 8}, {"end_offset", 8},
     }, summary = {"outcome", "start_offset"}},
-    [51] = {"MEMBERS", "members", {{"address_of", 1}, {"joiner", 1}, zero(6)}, summary = {}},
+    [51] = {"MEMBERS", "members", {
+        {"address_of", 1}, {"joiner", 1}, {"wants_ipv6", 1}, zero(5),
+    }, summary = {}},
     [52] = {"MEMBERS_REPLY", "members_reply", {
         {"index", 8}, {"log_id", 8, {hex = true}}, {"voters", 8, {set = true}},
         {"outgoing", 8, {set = true}}, {"learners", 8, {set = true}}, {"level", 4}, {"count", 1},
         {"leader", 1},
-        {"flags", 1, {flags = {{"bootstrapped", 1}, {"committed", 2}, {"empty", 4}}}}, zero(1),
+        {"flags", 1, {flags = {{"bootstrapped", 1}, {"committed", 2}, {"empty", 4}, {"has_ipv6", 8}}}},
+        zero(1),
     }, payload = "members", summary = {"index", "count", "leader"}},
     [53] = {"CHANGE", "change", {
         {"base_index", 8}, {"store", 8, {hex = true}}, {"ipv4", 4, {ipv4 = true}}, {"port", 2},
         {"kind", 1, {names = CHANGE_KINDS}}, {"node", 1}, {"old", 1}, zero(7),
-    }, payload = "address", summary = {"kind", "node"}},
+    }, payload = "change", summary = {"kind", "node"}},
     [54] = {"CHANGE_REPLY", "change_reply", {
         {"outcome", 1, {names = CHANGE_OUTCOMES}}, zero(7), {"nodes", 8, {set = true}},
     }, summary = {"outcome"}},
@@ -377,6 +380,9 @@ declare_struct("thole.item", ITEM)
 declare_struct("thole.session", SESSION)
 declare_struct("thole.member", MEMBER)
 declare_struct("thole.reader", READER)
+for _, name in ipairs({"thole.member.ipv6", "thole.change.ipv6"}) do
+    declare(name, function(full) return ProtoField.ipv6(full, "ipv6") end)
+end
 declare("thole.address", function(full) return ProtoField.string(full, "address as typed") end)
 declare("thole.record.payload", function(full) return ProtoField.bytes(full, "payload") end)
 declare("thole.item.name", function(full) return ProtoField.string(full, "name") end)
@@ -678,15 +684,34 @@ function payloads.address(tree, tvb, at, last)
     end
 end
 
+-- An address with a port and without IPv4 has its 16 bytes before its text.
+function payloads.change(tree, tvb, at, last)
+    local has_ipv6 = tvb(HEADER_BYTES + 16, 4):uint() == 0 and tvb(HEADER_BYTES + 20, 2):uint() ~= 0
+    if has_ipv6 and at + 16 > last then
+        report_error(tree, "the IPv6 address exceeds the payload")
+    elseif has_ipv6 then
+        tree:add(fields["thole.change.ipv6"], tvb(at, 16))
+        payloads.address(tree, tvb, at + 16, last)
+    else
+        payloads.address(tree, tvb, at, last)
+    end
+end
+
 function payloads.members(tree, tvb, at, last)
-    local behind = at + 32 * tvb(HEADER_BYTES + 44, 1):uint()
+    local count = tvb(HEADER_BYTES + 44, 1):uint()
+    local has_ipv6 = tvb(HEADER_BYTES + 46, 1):bitfield(4) == 1
+    local ipv6_at = at + 32 * count
+    local behind = ipv6_at + (has_ipv6 and 16 * count or 0)
     if behind > last then
         report_error(tree, "the members exceed the payload")
         return
     end
-    for begin = at, behind - 1, 32 do
+    for begin = at, ipv6_at - 1, 32 do
         local member = tree:add(tvb(begin, 32), "member " .. tvb(begin + 14, 1):uint())
         add_struct(member, "thole.member", MEMBER, tvb, begin)
+        if has_ipv6 then
+            member:add(fields["thole.member.ipv6"], tvb(ipv6_at + math.floor((begin - at) / 2), 16))
+        end
     end
     payloads.address(tree, tvb, behind, last)
 end

@@ -75,7 +75,7 @@ FOLDER_USES = {
     'engine/identity': ['engine/config', 'engine/raft/quorum.h', 'engine/wire'],
     'engine/client': ['engine/config', 'engine/raft/quorum.h', 'engine/wire', 'engine/identity',
                       'engine/seal', 'engine/keys', 'net/nic.h', 'net/udp/nic_socket.h',
-                      'net/client_port.h'],
+                      'net/client_port.h', 'net/address.h'],
     'engine/examples': [],
     'engine/replica/context': ['engine/raft', 'engine/log', 'engine/wire'],
     'engine/replica/replication': REPLICA_PARTS_USE,

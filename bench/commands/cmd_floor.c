@@ -6,6 +6,7 @@
 #include "bench/floor/floor_frame.h"
 #include "engine/base/time/units.h"
 #include "engine/config/config.h"
+#include "net/address.h"
 
 #define FLOOR_DEFAULTS .folder = ".", .idle = IDLE_YIELD, .spec = "udp"
 
@@ -13,8 +14,12 @@ static int
 read_address(const struct option_row *row, const char *text, void *address, struct fault *fault)
 {
     (void)row;
-    bool is_valid = config_parse_address(text, address);
-    return is_valid ? 0 : option_refuse(fault, "is no address such as 10.0.0.1:7000");
+    if (config_parse_address(text, address)) {
+        return 0;
+    }
+    const char *objection = nic_address_objection(text, true);
+    return objection != NULL ? option_refuse(fault, "is unusable: %s", objection)
+                             : option_refuse(fault, "is no address such as 10.0.0.1:7000");
 }
 
 static const struct option_row common_options[] = {

@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* pidfd_getfd, SO_GET_FILTER */
 #include "bench/failover/partition.h"
 
+#include "net/kernel/address.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/sock_diag.h>
@@ -27,13 +29,13 @@ static int fail(const char *call, int error, struct fault *fault)
 
 static bool is_bound_to(int descriptor, uint16_t port)
 {
-    struct sockaddr_in address = {0};
+    union kernel_address address = {.v6 = {0}};
     socklen_t bytes = sizeof address;
     int type = 0; /* The sockets of the lifelines have the same number. */
     return getsockopt(descriptor, SOL_SOCKET, SO_TYPE, &type, &(socklen_t){sizeof type}) == 0 &&
-           type == SOCK_DGRAM &&
-           getsockname(descriptor, (struct sockaddr *)&address, &bytes) == 0 &&
-           address.sin_family == AF_INET && ntohs(address.sin_port) == port;
+           type == SOCK_DGRAM && getsockname(descriptor, &address.any, &bytes) == 0 &&
+           (address.any.sa_family == AF_INET || address.any.sa_family == AF_INET6) &&
+           kernel_address_get(&address).port == port;
 }
 
 /* Return a copy of the process's socket with this port, or -errno. */

@@ -161,7 +161,7 @@ static void check_servers(struct floor_run *floor, struct driver *driver)
         const char *wrong = examine_server(floor, driver, number);
         if (wrong != NULL) {
             char address[NIC_ADDRESS_BYTES];
-            char why[RESULT_TEXT_BYTES];
+            char why[RESULT_TEXT_BYTES + NIC_ADDRESS_BYTES];
             (void)snprintf(why, sizeof(why), "the floor server of node %u at %s %s",
                            servers->ids[number],
                            nic_address_text(servers->addresses[number], address), wrong);

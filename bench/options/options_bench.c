@@ -5,6 +5,7 @@
 #include "bench/options/generator.h"
 #include "bench/workloads/workload.h"
 #include "engine/config/config.h"
+#include "net/address.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -56,11 +57,12 @@ static int
 read_ipv4(const struct option_row *row, const char *text, void *ipv4, struct fault *fault)
 {
     struct nic_address address;
-    char with_port[32];
     (void)row;
-    (void)snprintf(with_port, sizeof(with_port), "%.20s:1", text);
-    if (!config_parse_address(with_port, &address)) {
+    if (!nic_address_parse(text, &address) || address.ipv4 == 0 || address.port != 0) {
         return option_refuse(fault, "is no address such as 10.0.0.201");
+    }
+    if (ipv6_is_alias(address.ipv4)) {
+        return option_refuse(fault, "is an IPv6 address, but a DPDK port has only IPv4");
     }
     *(uint32_t *)ipv4 = address.ipv4;
     return 0;

@@ -150,6 +150,15 @@ static int open_next(struct ports *ports,
 {
     ASSERT(ports->spec.kind != NIC_RING);
     bool udp = ports->spec.kind == NIC_UDP;
+    bool has_ipv6 = ipv6_is_alias(config->self.ipv4);
+    for (uint32_t i = 0; i < config->peer_count; i++) {
+        has_ipv6 = has_ipv6 || ipv6_is_alias(config->peers[i].ipv4);
+    }
+    if (!udp && has_ipv6) {
+        return fault_set(fault, FAULT_USAGE,
+                         "the port `%s` has only IPv4. Use the port `udp` for IPv6 addresses",
+                         nic_kind_name(ports->spec.kind));
+    }
     if (udp && ports->open_count == 0) {
         ports->bytes = ports->count * nic_socket_memory_bytes(NIC_RUN_BUFFERS);
         if (mem_open(&ports->mem, ports->bytes) != 0) {

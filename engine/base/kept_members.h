@@ -3,6 +3,7 @@
 #ifndef ENGINE_BASE_KEPT_MEMBERS_H
 #define ENGINE_BASE_KEPT_MEMBERS_H
 
+#include "engine/base/ipv6.h"
 #include "engine/base/limits.h"
 
 #include <stdint.h>
@@ -28,5 +29,13 @@ struct kept_members {
     struct kept_member members[NODES_MAX];
 };
 _Static_assert(sizeof(struct kept_members) == 328, "no padding");
+
+/* The addresses of the members that have IPv6, by their slot in kept_members.members. Such a member
+ * has neither address nor port there. Versions before 0.9.0 write zeros. */
+struct kept_ipv6 {
+    struct ipv6 addresses[NODES_MAX];
+    uint16_t ports[NODES_MAX];
+};
+_Static_assert(sizeof(struct kept_ipv6) == 288, "no padding");
 
 #endif

@@ -751,7 +751,7 @@ enum thole_role { THOLE_FOLLOWER, THOLE_CANDIDATE, THOLE_LEADER, THOLE_LEARNER }
 
 /* A member of the cluster. Unless it is `reachable`, only `address` and `id` are valid. */
 struct thole_node {
-    char address[THOLE_ADDRESS_BYTES];
+    char address[THOLE_ADDRESS_BYTES]; /* "" if it does not fit: see thole_node_address(). */
     uint64_t term;
     uint64_t commit_index;
     uint64_t durable_index;
@@ -771,6 +771,15 @@ struct thole_status {
     bool available; /* The leader accepts appends. */
     struct thole_node nodes[THOLE_NODES_MAX];
 };
+
+#define THOLE_NODE_ADDRESS_BYTES 64u
+
+/* Write the address at which the client now reaches the node `id`, as "10.0.0.1:7001" or
+ * "[fd00::1]:7001". Most IPv6 addresses are too long for thole_node.address. It never waits.
+ *
+ * Returns 0, or -ENOENT with an empty text if the client knows no such node. It knows every node of
+ * a status that it has returned. */
+int thole_node_address(const struct thole *client, uint8_t id, char text[THOLE_NODE_ADDRESS_BYTES]);
 
 /* ---- Requests ---- */
 

@@ -7,6 +7,9 @@
 #include "engine/base/clock.h"
 #include "engine/config/host_names.h"
 
+/* The words of a row of thole_lookup.addresses. */
+enum { ADDRESS, FAMILY };
+
 bool thole_lookup_is_due(const struct thole *client)
 {
     if (LIKELY(!client_is_unanswered(client->core)) || clock_now_ns() < client->lookup_ns) {
@@ -28,7 +31,10 @@ static bool begin(struct thole *client, struct thole_lookup *lookup)
     *lookup = (struct thole_lookup){0};
     for (uint32_t i = 0; i < client->config.node_count; i++) {
         memcpy(lookup->hosts[i], client->config.nodes[i].host, CONFIG_HOST_BYTES);
-        lookup->addresses[i][0] = client->config.nodes[i].address.ipv4;
+        lookup->addresses[i][ADDRESS] = client->config.nodes[i].address.ipv4;
+        lookup->addresses[i][FAMILY] = ipv6_is_alias(client->nic->self.ipv4)
+                                           ? config_host_family(&client->config)
+                                           : HOST_ANY_IPV4;
     }
     return true;
 }
@@ -42,10 +48,12 @@ bool thole_lookup_begin(struct thole *client, struct thole_lookup *lookup)
 void thole_lookup_run(struct thole_lookup *lookup)
 {
     for (uint32_t i = 0; i < THOLE_NODES_MAX; i++) {
+        uint32_t *row = lookup->addresses[i];
         uint32_t ipv4 = 0;
         if (lookup->hosts[i][0] != '\0' &&
-            config_host_resolve(lookup->hosts[i], lookup->addresses[i][0], &ipv4) == 0) {
-            lookup->addresses[i][0] = ipv4;
+            config_host_resolve(lookup->hosts[i], row[row[ADDRESS] != 0 ? ADDRESS : FAMILY],
+                                &ipv4) == 0) {
+            row[ADDRESS] = ipv4;
         }
     }
 }
@@ -54,8 +62,8 @@ void thole_lookup_end(struct thole *client, const struct thole_lookup *lookup)
 {
     for (uint32_t i = 0; i < client->config.node_count; i++) {
         struct config_node *node = &client->config.nodes[i];
-        if (lookup->addresses[i][0] != node->address.ipv4) {
-            node->address = (struct nic_address){lookup->addresses[i][0], node->port};
+        if (lookup->addresses[i][ADDRESS] != node->address.ipv4) {
+            node->address = (struct nic_address){lookup->addresses[i][ADDRESS], node->port};
             client_set_address(client->core, node->id, node->address);
         }
     }

@@ -6,6 +6,7 @@
 #define _GNU_SOURCE /* dladdr(), RTLD_DEFAULT */
 #include "engine/client/thole_internal.h"
 
+#include "engine/config/host_names.h"
 #include "net/udp/nic_socket.h"
 
 #include <dlfcn.h>
@@ -121,11 +122,24 @@ int thole_net_open(struct thole *client,
     for (port.peer_count = 0; port.peer_count < client->config.node_count; port.peer_count++) {
         port.peers[port.peer_count] = client->config.nodes[port.peer_count].address;
     }
+    for (uint32_t i = 0; i < port.peer_count && port.spec.kind != NIC_UDP; i++) {
+        if (ipv6_is_alias(port.peers[i].ipv4)) {
+            char text[NIC_ADDRESS_BYTES];
+            fault_set(fault, FAULT_USAGE,
+                      "a node has the IPv6 address %s, but the port `%s` has only IPv4. Use the "
+                      "port `udp`",
+                      nic_address_text(port.peers[i], text), nic_kind_name(port.spec.kind));
+            return -EINVAL;
+        }
+    }
     if (port.spec.kind != NIC_UDP) {
         client_port_opener open = setup->open_dpdk != NULL ? setup->open_dpdk : open_with_library;
         return open(&client->nic, &port, fault);
     }
+    /* While no host is found, the nodes may have either family. */
+    bool takes_both = config_host_family(&client->config) == 0 && nic_socket_has_ipv6();
     const struct nic_socket_config socket = {
+        .bind.ipv4 = takes_both ? IPV6_ANY : 0,
         .peers = port.peers,
         .peer_count = port.peer_count,
         .frame_bytes_min = setup->only_asks ? WIRE_HEAD_BYTES_MAX : port.frame_bytes_min,

@@ -6,6 +6,7 @@
 #include "engine/client/reader/record_queue.h"
 #include "engine/config/group.h"
 #include "engine/config/host_names.h"
+#include "net/address.h"
 #include "net/udp/nic_socket.h"
 
 #include <errno.h>
@@ -80,15 +81,19 @@ static int add_node(struct config *config, const char *text, struct fault *fault
     }
     struct config_node *node = &config->nodes[config->node_count];
     *node = (struct config_node){.id = (uint8_t)id};
-    char plain[NODE_TEXT_BYTES];
+    char plain[NODE_TEXT_BYTES] = "";
     if (!ascii_text(address, plain, sizeof plain) ||
         (!config_parse_address(plain, &node->address) &&
          !config_host_parse(plain, node->host, &node->port))) {
-        fault_set(
-            fault, FAULT_USAGE,
-            "settings.addresses: `%s` is not IPV4:PORT, NODE=IPV4:PORT or the same with a host "
-            "name, e.g. 127.0.0.1:7001,db2.example:7001",
-            text);
+        const char *objection = nic_address_objection(plain, true);
+        if (objection != NULL) {
+            fault_set(fault, FAULT_USAGE, "settings.addresses: `%s`: %s", text, objection);
+            return -EINVAL;
+        }
+        fault_set(fault, FAULT_USAGE,
+                  "settings.addresses: `%s` is not IPV4:PORT, NODE=IPV4:PORT or the same with "
+                  "[IPV6] or a host name, e.g. 127.0.0.1:7001,db2.example:7001",
+                  text);
         return -EINVAL;
     }
     bool is_found = config_resolve_address(plain, &node->address); /* Or else by a later lookup. */
@@ -487,6 +492,7 @@ void thole_close(struct thole *client)
         if (client->owns_nic) {
             nic_close(client->nic);
         }
+        client_fini(client->core);
         thole_fork_fini(client);
         struct mem mem = client->mem; /* `client` is in this memory. */
         mem_close(&mem);

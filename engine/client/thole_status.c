@@ -25,8 +25,21 @@ static struct thole_node make_node(const struct client_node *node,
         .start_offset = status->start_offset,
         .end_offset = status->end_offset,
     };
-    nic_address_text(node->address, found.address);
+    char text[NIC_ADDRESS_BYTES];
+    size_t bytes = strlen(nic_address_text(node->address, text));
+    memcpy(found.address, text, bytes < sizeof found.address ? bytes : 0);
     return found;
+}
+
+int thole_node_address(const struct thole *client, uint8_t id, char text[THOLE_NODE_ADDRESS_BYTES])
+{
+    _Static_assert(THOLE_NODE_ADDRESS_BYTES >= NIC_ADDRESS_BYTES, "it holds any address");
+    text[0] = '\0';
+    if (!client_has_node(client->core, id)) {
+        return -ENOENT;
+    }
+    (void)nic_address_text(client_address(client->core, id), text);
+    return 0;
 }
 
 int request_status(struct thole_request *request)

@@ -7,12 +7,14 @@
 #include "engine/config/config.h"
 
 #include "engine/base/min_max.h"
+#include "engine/base/text/ascii.h"
 #include "engine/base/text/units.h"
 #include "engine/config/group.h"
 #include "engine/config/host_names.h"
 #include "engine/config/log_size.h"
 #include "engine/config/schema.h"
 #include "engine/config/text.h"
+#include "net/address.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -276,6 +278,29 @@ static void set_key_file(struct parse *parse, const struct config_line *line)
     }
 }
 
+static void refuse_value(struct parse *parse, enum config_key key, const char *value)
+{
+    bool is_own = key == CONFIG_KEY_ADDRESS;
+    bool is_address = is_own || key == CONFIG_KEY_LISTEN || key == CONFIG_KEY_NODE_LIFELINE;
+    char plain[CONFIG_VALUE_BYTES];
+    if (!is_address || !ascii_text(value, plain, sizeof plain)) {
+        plain[0] = '\0';
+    }
+    struct nic_address address;
+    const char *objection = nic_address_objection(plain, is_own);
+    if (objection != NULL) {
+        refuse(parse, parse->line, "`%s = %.60s`: %s", config_key_name(key), value, objection);
+    } else if (is_own && nic_address_parse(plain, &address) && address.port != 0) {
+        refuse(parse, parse->line,
+               "`address = %.60s`: must be IPV4:PORT, [IPV6]:PORT or HOST:PORT at which others "
+               "reach the node. To receive on all addresses, add `listen = 0.0.0.0`",
+               value);
+    } else {
+        refuse(parse, parse->line, "`%s = %.60s`: must be %s", config_key_name(key), value,
+               config_key_form(key));
+    }
+}
+
 static void set_value(struct parse *parse, enum config_key key, const struct config_line *line)
 {
     char value[CONFIG_VALUE_BYTES];
@@ -285,14 +310,8 @@ static void set_value(struct parse *parse, enum config_key key, const struct con
     }
     if (line->error != NULL) {
         refuse(parse, parse->line, "`%s = %.60s`: %s", config_key_name(key), value, line->error);
-    } else if (key == CONFIG_KEY_ADDRESS && strstr(value, "0.0.0.0:") == value) {
-        refuse(parse, parse->line,
-               "`address = %.60s`: must be IPV4:PORT or HOST:PORT at which others reach the node. "
-               "To receive on all addresses, add `listen = 0.0.0.0`",
-               value);
     } else if (!config_key_set(parse->config, parse->node, key, value)) {
-        refuse(parse, parse->line, "`%s = %.60s`: must be %s", config_key_name(key), value,
-               config_key_form(key));
+        refuse_value(parse, key, value);
     }
 }
 
@@ -372,7 +391,8 @@ static void choose_listen_ports(struct config *config)
     }
 }
 
-/* Refuse two nodes with the same address, or with the same folder on one machine. */
+/* Refuse two nodes with the same address, with addresses of different families, or with the same
+ * folder on one machine. */
 static void check_pair(struct parse *parse, uint32_t slot, uint32_t earlier)
 {
     const struct config_node *node = &parse->config->nodes[slot];
@@ -381,6 +401,14 @@ static void check_pair(struct parse *parse, uint32_t slot, uint32_t earlier)
         node->port == other->port) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_ADDRESS],
                "[node %u] has the same address as [node %u]", node->id, other->id);
+    }
+    if (node->address.port != 0 && other->address.port != 0 &&
+        !nic_same_family(node->address.ipv4, other->address.ipv4)) {
+        refuse(parse, parse->key_lines[slot][CONFIG_KEY_ADDRESS],
+               "[node %u] has an %s address, and [node %u] one of %s: all nodes need the same "
+               "family to reach each other",
+               node->id, nic_family_name(node->address.ipv4), other->id,
+               nic_family_name(other->address.ipv4));
     }
     if (node->lifeline.ipv4 != 0 &&
         nic_address_equal(config_lifeline_address(node), config_lifeline_address(other))) {
@@ -681,8 +709,11 @@ struct nic_address config_listen_address(const struct config_node *node, enum ni
     if (node->listen.port == 0 || node->address.port == 0) {
         return node->address;
     }
-    if (node->listen.ipv4 == 0 && kind != NIC_UDP) {
+    if (nic_is_any(node->listen.ipv4) && kind != NIC_UDP) {
         return (struct nic_address){node->address.ipv4, node->listen.port};
+    }
+    if (node->listen.ipv4 == 0 && ipv6_is_alias(node->address.ipv4)) {
+        return (struct nic_address){IPV6_ANY, node->listen.port};
     }
     return node->listen;
 }

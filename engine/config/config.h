@@ -76,6 +76,7 @@ struct config {
     uint64_t cluster;
     uint32_t group_count;         /* 1 to GROUPS_MAX. */
     char keys[CONFIG_PATH_BYTES]; /* The path of the key file, like that of `data`; "": none. */
+    bool family_is_open;          /* The only host that is found has both families. */
     uint32_t node_count;
     struct config_node nodes[NODES_MAX]; /* Ascending by id. */
     char spec[CONFIG_SPEC_BYTES];
@@ -110,8 +111,8 @@ MUST_USE int config_parse(struct config *config,
                           uint32_t text_bytes,
                           struct fault *fault);
 
-/* Parse an address such as "127.0.0.1:7001". Returns false, and leaves `address` unchanged, if the
- * text is of another form. */
+/* Parse an address such as "127.0.0.1:7001" or "[::1]:7001". Returns false, and leaves `address`
+ * unchanged, if the text is of another form. */
 MUST_USE bool config_parse_address(const char *text, struct nic_address *address);
 
 /* The same, but a host name may replace the address: "db1.example:7001". Resolving it may block for

@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/text/ascii.h"
+#include "net/kernel/address.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -44,35 +45,81 @@ bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t 
     return true;
 }
 
-/* Whether to prefer the address `a` of a host to `b`, which may be 0. */
-static bool is_better(uint32_t a, uint32_t b)
+uint32_t config_host_family(const struct config *config)
 {
-    bool a_local = nic_is_loopback(a);
-    bool b_local = nic_is_loopback(b);
-    return b == 0 || (a_local != b_local ? b_local : a < b);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (config->nodes[i].address.port != 0) {
+            return ipv6_is_alias(config->nodes[i].address.ipv4) ? IPV6_ANY : HOST_ANY_IPV4;
+        }
+    }
+    return 0;
 }
 
-int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4)
+/* An address of a host, in a form in which the lower bytes are the better choice. */
+struct candidate {
+    uint8_t is_new; /* It is not the known address. */
+    uint8_t is_loopback;
+    uint8_t bytes[sizeof(struct ipv6)]; /* In the order of the network. */
+};
+
+/* False: no node can have the address. */
+static bool read_candidate(const struct addrinfo *one, uint32_t known, struct candidate *candidate)
 {
-    const struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_DGRAM};
+    union kernel_address address;
+    ASSERT(one->ai_addrlen <= sizeof address);
+    memcpy(&address, one->ai_addr, one->ai_addrlen);
+    if (one->ai_family == AF_INET) {
+        uint32_t ipv4 = ntohl(address.v4.sin_addr.s_addr);
+        *candidate = (struct candidate){ipv4 != known, nic_is_loopback(ipv4)};
+        memcpy(candidate->bytes, &address.v4.sin_addr, sizeof ipv4);
+        return ipv4 != 0 && !nic_ipv4_is_group(ipv4);
+    }
+    struct ipv6 ipv6;
+    memcpy(candidate->bytes, &address.v6.sin6_addr, sizeof ipv6);
+    candidate->is_new =
+        !ipv6_find(known, &ipv6) || memcmp(&ipv6, candidate->bytes, sizeof ipv6) != 0;
+    candidate->is_loopback = IN6_IS_ADDR_LOOPBACK(&address.v6.sin6_addr) != 0;
+    memcpy(&ipv6, candidate->bytes, sizeof ipv6);
+    return ipv6_is_unicast(ipv6);
+}
+
+static int resolve_in_family(const char *host, uint32_t known, uint32_t *ipv4)
+{
+    const struct addrinfo hints = {.ai_family = kernel_family(known), .ai_socktype = SOCK_DGRAM};
     struct addrinfo *list = NULL;
     int result = getaddrinfo(host, NULL, &hints, &list);
     if (result != 0) {
         return result;
     }
-    bool kept = false;
-    uint32_t best = 0;
+    struct candidate best = {.is_new = UINT8_MAX};
     for (const struct addrinfo *one = list; one != NULL; one = one->ai_next) {
-        struct sockaddr_in address;
-        ASSERT(one->ai_addrlen == sizeof address);
-        memcpy(&address, one->ai_addr, sizeof address);
-        uint32_t found = ntohl(address.sin_addr.s_addr);
-        kept = kept || (found != 0 && found == known);
-        best = found != 0 && is_better(found, best) ? found : best;
+        struct candidate next;
+        if (read_candidate(one, known, &next) && memcmp(&next, &best, sizeof best) < 0) {
+            best = next;
+        }
     }
     freeaddrinfo(list);
-    *ipv4 = kept ? known : best;
-    return best != 0 ? 0 : EAI_NONAME;
+    if (best.is_new == UINT8_MAX) {
+        return EAI_NONAME;
+    }
+    struct ipv6 ipv6;
+    memcpy(&ipv6, best.bytes, sizeof ipv6);
+    memcpy(ipv4, best.bytes, sizeof *ipv4);
+    *ipv4 = ipv6_is_alias(known) ? ipv6_name(ipv6) : ntohl(*ipv4);
+    return *ipv4 != 0 ? 0 : EAI_MEMORY;
+}
+
+/* Whether the system has answered that a host has no address of a family. */
+static bool is_denial(int error)
+{
+    return error != 0 && error != EAI_AGAIN;
+}
+
+int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4)
+{
+    int result = resolve_in_family(host, known, ipv4);
+    bool has_ipv6 = known == 0 && is_denial(result) && resolve_in_family(host, IPV6_ANY, ipv4) == 0;
+    return has_ipv6 ? 0 : result;
 }
 
 /* Whether a host name such as "db1.example" is that of this machine, "db1". */
@@ -95,12 +142,11 @@ static int check_addresses(const struct config *config, const char *path, struct
             const struct config_node *other = &config->nodes[k];
             if (nic_address_equal(node->address, other->address)) {
                 const struct config_node *named = node->host[0] != '\0' ? node : other;
+                char text[IPV6_TEXT_BYTES];
                 fault_set(fault, FAULT_USAGE,
-                          "%.200s:%u: [node %u] has the same address as [node %u]: `%.60s` is "
-                          "%u.%u.%u.%u",
+                          "%.200s:%u: [node %u] has the same address as [node %u]: `%.60s` is %s",
                           path, named->address_line, node->id, other->id, named->host,
-                          node->address.ipv4 >> 24, node->address.ipv4 >> 16 & 255u,
-                          node->address.ipv4 >> 8 & 255u, node->address.ipv4 & 255u);
+                          nic_host_text(node->address.ipv4, text));
                 return -EINVAL;
             }
         }
@@ -130,7 +176,7 @@ void config_host_look_up(const struct host_lookup *lookup)
     struct config_node *node = lookup->node;
     uint64_t until_ns = is_own_name(node->host) ? clock_now_ns() + OWN_HOST_PATIENCE_NS : 0;
     uint32_t ipv4 = 0;
-    while ((node->host_error = lookup->resolve(node->host, 0, &ipv4)) == EAI_AGAIN &&
+    while ((node->host_error = lookup->resolve(node->host, lookup->family, &ipv4)) == EAI_AGAIN &&
            clock_now_ns() < until_ns) {
         (void)nanosleep(&pause, NULL);
     }
@@ -146,6 +192,40 @@ void config_hosts_in_turn(struct host_lookup *lookups, uint32_t count)
     }
 }
 
+/* After lookups in IPv4, change to IPv6 if the rule in host_names.h says so. Returns whether the
+ * only host that is found has both families. */
+static bool consider_ipv6(struct host_lookup *lookups, uint32_t count, struct host_search search)
+{
+    struct nic_address addresses[NODES_MAX];
+    int errors[NODES_MAX];
+    uint32_t with_ipv4 = 0;
+    bool is_denied = false;
+    for (uint32_t i = 0; i < count; i++) {
+        addresses[i] = lookups[i].node->address;
+        errors[i] = lookups[i].node->host_error;
+        with_ipv4 |= (uint32_t)(addresses[i].port != 0) << i;
+        is_denied = is_denied || is_denial(errors[i]);
+    }
+    if (!is_denied || __builtin_popcount(with_ipv4) > 1) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        lookups[i].node->address = (struct nic_address){0};
+        lookups[i].family = IPV6_ANY;
+    }
+    search.run(lookups, count);
+    uint32_t with_ipv6 = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        with_ipv6 |= (uint32_t)(lookups[i].node->address.port != 0) << i;
+    }
+    bool keeps_ipv4 = __builtin_popcount(with_ipv6) <= __builtin_popcount(with_ipv4);
+    for (uint32_t i = 0; i < count && keeps_ipv4; i++) {
+        lookups[i].node->address = addresses[i];
+        lookups[i].node->host_error = errors[i];
+    }
+    return with_ipv4 != 0 && with_ipv4 == with_ipv6;
+}
+
 int config_host_resolve_all(struct config *config,
                             const char *path,
                             struct host_search search,
@@ -153,24 +233,39 @@ int config_host_resolve_all(struct config *config,
 {
     struct host_lookup lookups[NODES_MAX];
     uint32_t count = 0;
+    uint32_t family = config_host_family(config);
     for (struct config_node *node = config->nodes; node < config->nodes + config->node_count;
          node++) {
         if (node->host[0] != '\0' && node->address.port == 0) {
-            lookups[count++] = (struct host_lookup){node, search.resolve};
+            lookups[count++] =
+                (struct host_lookup){node, search.resolve, family != 0 ? family : HOST_ANY_IPV4};
         }
     }
     search.run(lookups, count);
+    config->family_is_open = family == 0 && consider_ipv6(lookups, count, search);
     return check_addresses(config, path, fault);
 }
 
-void config_host_fault(const struct config_node *node, struct fault *fault)
+void config_host_fault(const struct config *config,
+                       const struct config_node *node,
+                       struct fault *fault)
 {
     ASSERT(node->host_error != 0);
+    uint32_t family = config_host_family(config);
+    char among[sizeof " in IPv4, which the other nodes use"] = "";
+    if (family != 0) {
+        (void)snprintf(among, sizeof among, " in %s, which the other nodes use",
+                       nic_family_name(family));
+    }
     fault_set(
         fault, node->host_error == EAI_AGAIN ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT,
-        "the host %.100s of [node %u], line %u of the configuration, is not found: %s. Check it "
-        "with `getent ahostsv4 %.100s`; a host in /etc/hosts needs no name server",
-        node->host, node->id, node->address_line, gai_strerror(node->host_error), node->host);
+        "the host %.100s of [node %u], line %u of the configuration, is not found%s: %s. Check "
+        "it with `getent ahosts%s %.100s`; a host in /etc/hosts needs no name server",
+        node->host, node->id, node->address_line, among, gai_strerror(node->host_error),
+        family == 0             ? ""
+        : ipv6_is_alias(family) ? "v6"
+                                : "v4",
+        node->host);
 }
 
 int config_host_check_self(const struct config *config,
@@ -178,7 +273,7 @@ int config_host_check_self(const struct config *config,
                            struct fault *fault)
 {
     if (self->address.port == 0) {
-        config_host_fault(self, fault);
+        config_host_fault(config, self, fault);
         return -EDESTADDRREQ;
     }
     if (self->host[0] == '\0' || !nic_is_loopback(self->address.ipv4)) {
@@ -187,18 +282,42 @@ int config_host_check_self(const struct config *config,
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct nic_address other = config->nodes[i].address;
         if (other.port != 0 && !nic_is_loopback(other.ipv4)) {
+            char text[IPV6_TEXT_BYTES];
             fault_set(
                 fault, FAULT_ENVIRONMENT,
                 "this machine's host name %.100s, line %u of the configuration, has the address "
-                "%u.%u.%u.%u here, which node %u cannot reach: write the machine's address on the "
+                "%s here, which node %u cannot reach: write the machine's address on the "
                 "network in /etc/hosts",
-                self->host, self->address_line, self->address.ipv4 >> 24,
-                self->address.ipv4 >> 16 & 255u, self->address.ipv4 >> 8 & 255u,
-                self->address.ipv4 & 255u, config->nodes[i].id);
+                self->host, self->address_line, nic_host_text(self->address.ipv4, text),
+                config->nodes[i].id);
             return -EHOSTUNREACH;
         }
     }
     return 0;
+}
+
+int config_host_check_family(const struct config_node *self,
+                             enum nic_kind kind,
+                             struct fault *fault)
+{
+    char text[NIC_ADDRESS_BYTES];
+    const struct nic_address own = config_listen_address(self, kind);
+    if (kind != NIC_UDP && (ipv6_is_alias(own.ipv4) || ipv6_is_alias(self->address.ipv4))) {
+        fault_set(
+            fault, FAULT_USAGE,
+            "[node %u] has the IPv6 address %s, but the port `%s` has only IPv4. Use the port "
+            "`udp`, or IPv4 addresses",
+            self->id, nic_address_text(ipv6_is_alias(own.ipv4) ? own : self->address, text),
+            nic_kind_name(kind));
+    } else if (!nic_is_any(own.ipv4) && !nic_same_family(own.ipv4, self->address.ipv4)) {
+        fault_set(fault, FAULT_USAGE,
+                  "[node %u] has an %s address, so it cannot reach the other nodes from `listen = "
+                  "%s`. Use an address of that family, or 0.0.0.0 for all",
+                  self->id, nic_family_name(self->address.ipv4), nic_address_text(own, text));
+    } else {
+        return 0;
+    }
+    return -EAFNOSUPPORT;
 }
 
 bool config_resolve_address(const char *text, struct nic_address *address)

@@ -1,13 +1,23 @@
-/* host_names.h: resolves the host names in a configuration to IPv4 addresses. Parsing does not do
- * that; config_load() calls config_host_resolve_all() after it. */
+/* host_names.h: resolves the host names in a configuration to addresses. Parsing does not do that;
+ * config_load() calls config_host_resolve_all() after it.
+ *
+ * All nodes have addresses of one family. An IP address in the file decides which. Otherwise it is
+ * IPv4, unless at most one host has IPv4 and more have IPv6. That one may be the machine's own
+ * name, for which /etc/hosts has addresses that the other machines do not find.
+ */
 #ifndef ENGINE_CONFIG_HOST_NAMES_H
 #define ENGINE_CONFIG_HOST_NAMES_H
 
 #include "engine/config/config.h"
 
+#define HOST_ANY_IPV4 UINT32_MAX /* Like IPV6_ANY, it only names a family. */
+
+/* One of these two, for the nodes of a configuration; 0: no node has an address. */
+uint32_t config_host_family(const struct config *config);
+
 /* Resolves a host name. Returns 0 and sets the address, or returns an error of getaddrinfo().
- * `known` is the last known address, or 0. If the host has several addresses, that one is kept
- * while it is among them. */
+ * `known` is the last known address, which is kept while the host has it. Only addresses of its
+ * family count. 0: those of IPv4 count, or those of IPv6 if the host has no others. */
 typedef int (*config_host_resolver)(const char *host, uint32_t known, uint32_t *ipv4);
 
 /* The same through getaddrinfo(), which uses /etc/hosts, DNS or what else the system is configured
@@ -18,6 +28,7 @@ MUST_USE int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv
 struct host_lookup {
     struct config_node *node;
     config_host_resolver resolve;
+    uint32_t family; /* As `known`. */
 };
 
 /* Set the node's address or its host_error. */
@@ -59,7 +70,9 @@ bool config_host_may_be_stale(const struct config *config);
 
 /* Set a fault that says why the host of a node was not found, and in which line it is. The code is
  * FAULT_UNAVAILABLE if another attempt may succeed. */
-void config_host_fault(const struct config_node *node, struct fault *fault);
+void config_host_fault(const struct config *config,
+                       const struct config_node *node,
+                       struct fault *fault);
 
 /* Check that a node can serve at its own address: its host was found, and does not have a loopback
  * address, which peers on other machines cannot reach. Returns 0, or sets the fault and returns
@@ -67,6 +80,11 @@ void config_host_fault(const struct config_node *node, struct fault *fault);
 MUST_USE int config_host_check_self(const struct config *config,
                                     const struct config_node *self,
                                     struct fault *fault);
+
+/* Check that a port of this kind can serve the family of the node's address, at the node's
+ * `listen`. Returns 0, or -EAFNOSUPPORT with the fault set. */
+MUST_USE int
+config_host_check_family(const struct config_node *self, enum nic_kind kind, struct fault *fault);
 
 /* Parse HOST:PORT. Returns false if the text is of another form. */
 MUST_USE bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t *port);

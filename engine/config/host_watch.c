@@ -46,6 +46,7 @@ struct member_host {
 /* It is never freed, because its thread may still resolve a name when the node stops. */
 struct host_watch {
     struct watched_host hosts[NODES_MAX];
+    uint32_t family;      /* See config_host_family(). */
     bool active;          /* The thread runs. */
     sem_t wake;           /* A rate has risen, or a member has a new host. */
     uint64_t hurry_count; /* Only the poll loop uses it. */
@@ -76,14 +77,15 @@ static void note_lookup(struct schedule *schedule)
 }
 
 /* Look the host up if that is due. Returns when to call this again, like the next function. */
-static uint64_t resolve_listed(struct watched_host *host)
+static uint64_t resolve_listed(const struct host_watch *watch, struct watched_host *host)
 {
     uint64_t due_ns = find_due_ns(&host->schedule, HOST_WATCH_NEVER);
     if (due_ns > clock_now_ns()) {
         return due_ns;
     }
     uint32_t ipv4 = 0;
-    if (config_host_resolve(host->name, host->known, &ipv4) == 0 && ipv4 != host->known) {
+    uint32_t known = host->known != 0 ? host->known : watch->family;
+    if (config_host_resolve(host->name, known, &ipv4) == 0 && ipv4 != host->known) {
         host->known = ipv4;
         atomic_store_explicit(&host->found, ipv4, memory_order_release);
     }
@@ -107,7 +109,7 @@ static uint64_t resolve_member(struct host_watch *watch, struct member_host *hos
         return due_ns;
     }
     uint32_t ipv4 = 0;
-    int error = config_host_resolve(name, known, &ipv4);
+    int error = config_host_resolve(name, known != 0 ? known : watch->family, &ipv4);
     (void)pthread_mutex_lock(&watch->members_lock);
     if (error != EAI_AGAIN && strcmp(host->name, name) == 0) {
         host->ipv4 = error == 0 ? ipv4 : host->ipv4;
@@ -127,7 +129,7 @@ static void *watch_run(void *argument)
             next_ns = min_u64(next_ns, resolve_member(watch, &watch->members[node]));
         }
         for (uint32_t i = 0; i < NODES_MAX; i++) {
-            next_ns = min_u64(next_ns, resolve_listed(&watch->hosts[i]));
+            next_ns = min_u64(next_ns, resolve_listed(watch, &watch->hosts[i]));
         }
         const struct timespec until = {(time_t)(next_ns / NS_PER_SEC),
                                        (long)(next_ns % NS_PER_SEC)};
@@ -208,11 +210,12 @@ int host_watch_start(struct host_watch **started,
     result = pthread_mutex_init(&watch->members_lock, NULL);
     ASSERT(result == 0);
     *started = watch;
+    watch->family = config_host_family(config);
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *peer = &config->nodes[i];
         if (peer != self && add_host(peer, &watch->hosts[i]) && peer->address.port == 0) {
             struct fault missing;
-            config_host_fault(peer, &missing);
+            config_host_fault(config, peer, &missing);
             fprintf(out, "%s. It is looked up again\n", missing.text);
         }
     }
@@ -225,6 +228,7 @@ int host_watch_follow(const struct config *config, struct fault *fault)
     if (watch->active) {
         return 0; /* A command may connect more than once. */
     }
+    watch->family = config_host_family(config);
     bool has_hosts = false;
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (add_host(&config->nodes[i], &watch->hosts[i])) {

@@ -4,6 +4,7 @@
 #include "engine/base/text/ascii.h"
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
+#include "net/address.h"
 #include "net/spec.h"
 
 #include <stddef.h>
@@ -59,14 +60,15 @@ static const struct {
     [CONFIG_KEY_KEYS] = {"keys", CONFIG_SECTION_CLUSTER, VALUE_KEYS,
                          "a path shorter than 512 bytes", .omits_default = true},
     [CONFIG_KEY_ADDRESS] = {"address", CONFIG_SECTION_NODE, VALUE_ADDRESS,
-                            "IPV4:PORT or HOST:PORT, e.g. 127.0.0.1:7001"},
+                            "IPV4:PORT, [IPV6]:PORT or HOST:PORT, e.g. 127.0.0.1:7001"},
     [CONFIG_KEY_LISTEN] = {"listen", CONFIG_SECTION_NODE, VALUE_LISTEN,
-                           "IPV4 or IPV4:PORT, e.g. 0.0.0.0 or 10.0.0.5:7001",
+                           "IPV4, IPV4:PORT, IPV6 or [IPV6]:PORT, e.g. 0.0.0.0 or 10.0.0.5:7001",
                            .omits_default = true},
-    [CONFIG_KEY_NODE_LIFELINE] = {"lifeline", CONFIG_SECTION_NODE, VALUE_NODE_LIFELINE,
-                                  "IPV4 or IPV4:PORT at which the other nodes reach this node's "
-                                  "kernel, e.g. 192.168.0.5; `on` and `off` belong in [raft]",
-                                  .omits_default = true},
+    [CONFIG_KEY_NODE_LIFELINE] =
+        {"lifeline", CONFIG_SECTION_NODE, VALUE_NODE_LIFELINE,
+         "IPV4, IPV4:PORT, IPV6 or [IPV6]:PORT at which the other nodes reach this node's kernel, "
+         "e.g. 192.168.0.5; `on` and `off` belong in [raft]",
+         .omits_default = true},
     [CONFIG_KEY_DATA] = {"data", CONFIG_SECTION_NODE, VALUE_DATA, "a path shorter than 512 bytes"},
     [CONFIG_KEY_NODE_SPEC] = {"spec", CONFIG_SECTION_NODE, VALUE_SPEC, NIC_SPEC_FORM},
     [CONFIG_KEY_NET_SPEC] = {"spec", CONFIG_SECTION_NET, VALUE_SPEC, NIC_SPEC_FORM,
@@ -208,48 +210,10 @@ static bool read_groups(const char *value, uint32_t *count)
     return true;
 }
 
-/* Parse a decimal number up to `max`, without leading zeros, and advance *text behind it. */
-static bool parse_number(const char **text, uint32_t max, uint32_t *number)
-{
-    const char *c = *text;
-    uint32_t value = 0;
-    if (*c < '0' || *c > '9' || (*c == '0' && c[1] >= '0' && c[1] <= '9')) {
-        return false;
-    }
-    for (; *c >= '0' && *c <= '9'; c++) {
-        value = value * 10 + (uint32_t)(*c - '0');
-        if (value > max) {
-            return false;
-        }
-    }
-    *text = c;
-    *number = value;
-    return true;
-}
-
-/* Parse IPV4:PORT, or IPV4, which gives port 0. */
-static bool parse_ipv4_and_port(const char *text, struct nic_address *address)
-{
-    uint32_t ipv4 = 0;
-    for (uint32_t i = 0; i < 4; i++) {
-        uint32_t byte = 0;
-        if ((i > 0 && *text++ != '.') || !parse_number(&text, 255, &byte)) {
-            return false;
-        }
-        ipv4 = ipv4 << 8 | byte;
-    }
-    uint32_t port = 0;
-    if (*text != '\0' && (*text++ != ':' || !parse_number(&text, 65535, &port) || port == 0)) {
-        return false;
-    }
-    *address = (struct nic_address){.ipv4 = ipv4, .port = (uint16_t)port};
-    return *text == '\0';
-}
-
 bool config_parse_address(const char *text, struct nic_address *address)
 {
     struct nic_address read;
-    if (!parse_ipv4_and_port(text, &read) || read.ipv4 == 0 || read.port == 0) {
+    if (!nic_address_parse(text, &read) || nic_is_any(read.ipv4) || read.port == 0) {
         return false;
     }
     *address = read;
@@ -260,15 +224,15 @@ static bool read_listen(const char *value, struct config_node *node)
 {
     char plain[CONFIG_HOST_BYTES];
     ASSERT(node != NULL);
-    return ascii_text(value, plain, sizeof plain) && parse_ipv4_and_port(plain, &node->listen);
+    return ascii_text(value, plain, sizeof plain) && nic_address_parse(plain, &node->listen);
 }
 
 static bool read_lifeline(const char *value, struct config_node *node)
 {
     char plain[CONFIG_HOST_BYTES];
     ASSERT(node != NULL);
-    return ascii_text(value, plain, sizeof plain) && parse_ipv4_and_port(plain, &node->lifeline) &&
-           node->lifeline.ipv4 != 0;
+    return ascii_text(value, plain, sizeof plain) && nic_address_parse(plain, &node->lifeline) &&
+           !nic_is_any(node->lifeline.ipv4);
 }
 
 static bool read_address(const char *value, struct config_node *node)

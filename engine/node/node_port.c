@@ -2,6 +2,7 @@
 #define _DEFAULT_SOURCE /* syscall() */
 #include "engine/node/internal.h"
 
+#include "engine/config/host_names.h"
 #include "engine/identity/node_mark.h"
 #include "engine/os/host.h"
 #include "engine/wire/layout.h"
@@ -63,7 +64,7 @@ static int open_socket(struct node *node, struct fault *fault)
     }
     struct nic_socket_config config = {
         .bind = listen_address(node),
-        .source_ipv4 = listen_address(node).ipv4 == 0 ? node->config.self->address.ipv4 : 0,
+        .source_ipv4 = nic_is_any(listen_address(node).ipv4) ? node->config.self->address.ipv4 : 0,
         .accept = cluster_accept(cluster),
         .clients = &clients,
         .peers = peers,
@@ -179,7 +180,13 @@ static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
 
 int node_device_open(struct node *nodes, uint32_t count, struct fault *fault)
 {
-    return is_socket(nodes) ? 0 : open_device(nodes, count, fault);
+    const struct config *cluster = nodes->config.cluster;
+    for (uint32_t i = 0; i < cluster->node_count; i++) { /* Until the process ends. */
+        ipv6_hold(cluster->nodes[i].address.ipv4);
+        ipv6_hold(cluster->nodes[i].lifeline.ipv4);
+    }
+    int result = config_host_check_family(nodes->config.self, nodes->config.spec->kind, fault);
+    return result != 0 || is_socket(nodes) ? result : open_device(nodes, count, fault);
 }
 
 int node_port_open(struct node *node, struct fault *fault)

@@ -84,10 +84,13 @@ struct wire_path_reply {
 struct wire_members {
     uint8_t address_of; /* Also report the address of this member as typed; 0: of none. */
     uint8_t joiner;     /* The sender is this node, and its log is empty; 0: it is not. */
+    /* Also report IPv6 addresses. Versions before 0.9.0 drop such a request and such a reply. They
+     * have no IPv6 address, so only a request to one sets this. */
+    bool wants_ipv6;
 };
 
-/* MEMBERS_REPLY: the payload is `count` times struct wire_member, ascending by id, and then the
- * requested address. */
+/* MEMBERS_REPLY: the payload is `count` times struct wire_member, ascending by id, then with
+ * `has_ipv6` as many times struct ipv6, and then the requested address. */
 struct wire_members_reply {
     uint64_t index;  /* Of the configuration's entry; 0: not known, below LEVEL_MEMBERS. */
     uint64_t log_id; /* See struct configuration. */
@@ -100,9 +103,11 @@ struct wire_members_reply {
     bool bootstrapped; /* The log's first entry is known to be committed. */
     bool committed;    /* This configuration is. */
     bool empty;        /* The node's own log is empty, so it repeats what another node reported. */
+    bool has_ipv6;
 };
 
-/* A member in the payload, in this layout. Only a leader sets the last three. */
+/* A member in the payload, in this layout. Only a leader sets the last three. In a frame, a member
+ * with IPv6 has `ipv4` 0 and a port; wire_member_at() gives it its alias. */
 struct wire_member {
     uint64_t store;
     uint32_t ipv4; /* Where the node expects this member; 0: it does not know. */
@@ -120,9 +125,11 @@ static inline struct nic_address wire_member_address(const struct wire_member *m
 }
 
 #define WIRE_MEMBERS_BYTES_MAX                                                                     \
-    (NODES_MAX * (uint32_t)sizeof(struct wire_member) + MEMBER_ADDRESS_BYTES)
+    (NODES_MAX * (uint32_t)(sizeof(struct wire_member) + sizeof(struct ipv6)) +                    \
+     MEMBER_ADDRESS_BYTES)
 
-/* CHANGE: change the members. With RAFT_ADD and RAFT_MOVE the payload is the address as typed. */
+/* CHANGE: change the members. With RAFT_ADD and RAFT_MOVE the payload is the address as typed.
+ * The 16 bytes of an IPv6 address come before it. */
 struct wire_change {
     struct raft_change what;
     /* The index of the configuration to change. So a late or repeated frame changes nothing. */
@@ -130,12 +137,15 @@ struct wire_change {
     struct nic_address address; /* That of the payload, as the sender resolved it. */
 };
 
+#define WIRE_ADDRESS_BYTES_MAX ((uint32_t)sizeof(struct ipv6) + MEMBER_ADDRESS_BYTES)
+
 /* These continue enum raft_change_outcome. */
 enum wire_change_outcome {
     WIRE_CHANGE_STALE = RAFT_CHANGE_OUTCOME_COUNT, /* base_index is not the configuration's. */
     WIRE_CHANGE_ADDRESS_TAKEN,                     /* `nodes` has the address. */
     WIRE_CHANGE_OLD_LEVEL,
-    WIRE_CHANGE_FULL, /* The log has no room for the entry. */
+    WIRE_CHANGE_FULL,         /* The log has no room for the entry. */
+    WIRE_CHANGE_OTHER_FAMILY, /* The leader has IPv4 and the address IPv6, or the reverse. */
     WIRE_CHANGE_OUTCOME_COUNT
 };
 

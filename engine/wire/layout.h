@@ -47,6 +47,7 @@
 #define MEMBERS_BOOTSTRAPPED 1u
 #define MEMBERS_COMMITTED    2u
 #define MEMBERS_EMPTY        4u
+#define MEMBERS_HAS_IPV6     8u
 #define RECORD_ALIGN         8u
 #define ANY_OFFSET           UINT64_MAX /* In a request without a condition. */
 
@@ -294,7 +295,8 @@ struct end_layout {
 struct members_layout {
     uint8_t address_of;
     uint8_t joiner;
-    uint8_t reserved[6];
+    uint8_t wants_ipv6;
+    uint8_t reserved[5];
 };
 
 struct members_reply_layout {

@@ -12,12 +12,97 @@ _Static_assert(WIRE_HEADER_BYTES + sizeof(struct members_reply_layout) + WIRE_ME
                    ENTRY_FRAME_BYTES_MIN,
                "every port accepts a list of members");
 
-struct wire_member wire_member_at(const struct wire_frame *reply, uint32_t at)
+/* Decoding names no address, because the receiver may not accept the frame. */
+static struct wire_member member_as_sent(const struct wire_frame *reply, uint32_t at)
 {
     struct wire_member member;
     ASSERT(at < reply->members_reply.count);
     memcpy(&member, reply->payload + at * sizeof member, sizeof member);
     return member;
+}
+
+static struct ipv6 ipv6_at(const struct wire_frame *frame, size_t offset)
+{
+    struct ipv6 address;
+    memcpy(&address, frame->payload + offset, sizeof address);
+    return address;
+}
+
+static struct ipv6 member_ipv6(const struct wire_frame *reply, uint32_t at)
+{
+    size_t first = reply->members_reply.count * sizeof(struct wire_member);
+    return reply->members_reply.has_ipv6 ? ipv6_at(reply, first + at * sizeof(struct ipv6))
+                                         : (struct ipv6){{0}};
+}
+
+struct wire_member wire_member_at(const struct wire_frame *reply, uint32_t at)
+{
+    struct wire_member member = member_as_sent(reply, at);
+    const struct ipv6 ipv6 = member_ipv6(reply, at);
+    member.ipv4 = nic_ipv4_is_group(member.ipv4) ? 0 : member.ipv4;
+    member.ipv4 = ipv6_is_zero(ipv6) ? member.ipv4 : ipv6_name(ipv6);
+    member.port = member.ipv4 == 0 ? 0 : member.port;
+    return member;
+}
+
+static void set_payload(struct wire_frame *frame, uint8_t *payload, size_t at, const char *text)
+{
+    size_t bytes = strlen(text);
+    ASSERT(bytes < MEMBER_ADDRESS_BYTES);
+    memcpy(payload + at, text, bytes + 1);
+    frame->payload = payload;
+    frame->payload_bytes = (uint32_t)(at + bytes);
+}
+
+void wire_members_write(struct wire_frame *reply,
+                        const struct wire_member *members,
+                        const char *text,
+                        bool wants_ipv6,
+                        uint8_t payload[WIRE_MEMBERS_BYTES_MAX])
+{
+    struct ipv6 addresses[NODES_MAX] = {0};
+    size_t count = reply->members_reply.count;
+    bool has_ipv6 = false;
+    ASSERT(count <= NODES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        struct wire_member member = members[i];
+        if (ipv6_is_alias(member.ipv4)) {
+            bool is_sent = wants_ipv6 && ipv6_find(member.ipv4, &addresses[i]);
+            member.ipv4 = 0;
+            member.port = is_sent ? member.port : 0;
+            has_ipv6 = has_ipv6 || is_sent;
+        }
+        memcpy(payload + i * sizeof member, &member, sizeof member);
+    }
+    size_t ipv6_bytes = has_ipv6 ? count * sizeof *addresses : 0;
+    memcpy(payload + count * sizeof *members, addresses, ipv6_bytes);
+    reply->members_reply.has_ipv6 = has_ipv6;
+    set_payload(reply, payload, count * sizeof *members + ipv6_bytes, text);
+}
+
+void wire_change_write(struct wire_frame *frame,
+                       const char *text,
+                       uint8_t payload[WIRE_ADDRESS_BYTES_MAX])
+{
+    struct nic_address *address = &frame->change.address;
+    struct ipv6 ipv6 = {{0}};
+    bool is_ipv6 = ipv6_is_alias(address->ipv4);
+    (void)ipv6_find(address->ipv4, &ipv6);
+    memcpy(payload, &ipv6, sizeof ipv6);
+    address->ipv4 = is_ipv6 ? 0 : address->ipv4;
+    set_payload(frame, payload, is_ipv6 ? sizeof ipv6 : 0, address->port != 0 ? text : "");
+}
+
+static bool change_has_ipv6(const struct wire_frame *frame)
+{
+    return frame->change.address.ipv4 == 0 && frame->change.address.port != 0;
+}
+
+struct nic_address wire_change_address(const struct wire_frame *frame)
+{
+    struct nic_address address = frame->change.address;
+    address.ipv4 = change_has_ipv6(frame) ? ipv6_name(ipv6_at(frame, 0)) : address.ipv4;
+    return address;
 }
 
 void wire_members_configuration(const struct wire_frame *reply,
@@ -34,7 +119,7 @@ void wire_members_configuration(const struct wire_frame *reply,
         .member_count = members->count,
     };
     for (uint32_t i = 0; i < members->count; i++) {
-        const struct wire_member member = wire_member_at(reply, i);
+        const struct wire_member member = member_as_sent(reply, i);
         configuration->members[i] = (struct raft_member){member.id, member.store};
     }
 }
@@ -42,8 +127,12 @@ void wire_members_configuration(const struct wire_frame *reply,
 /* Where the address as typed begins in the payload. */
 static uint32_t text_offset(const struct wire_frame *frame)
 {
-    uint32_t count = frame->header.kind == WIRE_CHANGE ? 0 : frame->members_reply.count;
-    return count * (uint32_t)sizeof(struct wire_member);
+    const uint32_t ipv6_bytes = sizeof(struct ipv6);
+    if (frame->header.kind == WIRE_CHANGE) {
+        return change_has_ipv6(frame) ? ipv6_bytes : 0;
+    }
+    return frame->members_reply.count * ((uint32_t)sizeof(struct wire_member) +
+                                         (frame->members_reply.has_ipv6 ? ipv6_bytes : 0));
 }
 
 void wire_address_text(const struct wire_frame *frame, char text[MEMBER_ADDRESS_BYTES])
@@ -64,8 +153,10 @@ static bool text_is_valid(const struct wire_frame *frame)
 static enum wire_reason members_decode(const struct head_layout *head, struct wire_frame *out)
 {
     const struct members_layout *fixed = &head->members;
-    out->members = (struct wire_members){.address_of = fixed->address_of, .joiner = fixed->joiner};
-    return (fixed->address_of | fixed->joiner) <= NODE_ID_MAX &&
+    out->members = (struct wire_members){.address_of = fixed->address_of,
+                                         .joiner = fixed->joiner,
+                                         .wants_ipv6 = fixed->wants_ipv6 != 0};
+    return (fixed->address_of | fixed->joiner) <= NODE_ID_MAX && fixed->wants_ipv6 <= 1 &&
                    wire_all_zero(fixed->reserved, sizeof fixed->reserved)
                ? WIRE_DROP_ok
                : WIRE_DROP_bad_field;
@@ -75,8 +166,12 @@ static bool members_are_valid(const struct wire_frame *reply)
 {
     struct raft_configuration configuration;
     for (uint32_t i = 0; i < reply->members_reply.count; i++) {
-        const struct wire_member member = wire_member_at(reply, i);
-        if (member.is_working > 1 || (member.ipv4 == 0) != (member.port == 0) ||
+        const struct wire_member member = member_as_sent(reply, i);
+        const struct ipv6 ipv6 = member_ipv6(reply, i);
+        bool is_addressed = ipv6_is_zero(ipv6)
+                                ? (member.ipv4 == 0) == (member.port == 0)
+                                : ipv6_is_unicast(ipv6) && member.ipv4 == 0 && member.port != 0;
+        if (member.is_working > 1 || !is_addressed ||
             (member.missing_entries | member.missing_bytes) >= NUMBER_LIMIT) {
             return false;
         }
@@ -90,7 +185,8 @@ static enum wire_reason members_reply_decode(const struct head_layout *head, str
 {
     const struct members_reply_layout *fixed = &head->members_reply;
     if (fixed->count > NODES_MAX || fixed->leader > NODE_ID_MAX || fixed->reserved != 0 ||
-        fixed->flags > (MEMBERS_BOOTSTRAPPED | MEMBERS_COMMITTED | MEMBERS_EMPTY) ||
+        fixed->flags >
+            (MEMBERS_BOOTSTRAPPED | MEMBERS_COMMITTED | MEMBERS_EMPTY | MEMBERS_HAS_IPV6) ||
         fixed->index >= NUMBER_LIMIT) {
         return WIRE_DROP_bad_field;
     }
@@ -106,6 +202,7 @@ static enum wire_reason members_reply_decode(const struct head_layout *head, str
         .bootstrapped = (fixed->flags & MEMBERS_BOOTSTRAPPED) != 0,
         .committed = (fixed->flags & MEMBERS_COMMITTED) != 0,
         .empty = (fixed->flags & MEMBERS_EMPTY) != 0,
+        .has_ipv6 = (fixed->flags & MEMBERS_HAS_IPV6) != 0,
     };
     return text_is_valid(out) && members_are_valid(out) ? WIRE_DROP_ok : WIRE_DROP_bad_field;
 }
@@ -120,8 +217,9 @@ static enum wire_reason change_decode(const struct head_layout *head, struct wir
         return WIRE_DROP_bad_field;
     }
     if ((fixed->old != 0) != (fixed->kind == RAFT_REPLACE) ||
-        (fixed->store != 0 && fixed->kind != RAFT_ADD) || (fixed->ipv4 != 0) != has_address ||
-        (fixed->port != 0) != has_address || (out->payload_bytes != 0) != has_address) {
+        (fixed->store != 0 && fixed->kind != RAFT_ADD) || (fixed->ipv4 != 0 && !has_address) ||
+        nic_ipv4_is_group(fixed->ipv4) || (fixed->port != 0) != has_address ||
+        (out->payload_bytes != 0) != has_address) {
         return WIRE_DROP_bad_field;
     }
     out->change = (struct wire_change){
@@ -132,7 +230,10 @@ static enum wire_reason change_decode(const struct head_layout *head, struct wir
         .base_index = fixed->base_index,
         .address = {fixed->ipv4, fixed->port},
     };
-    return text_is_valid(out) ? WIRE_DROP_ok : WIRE_DROP_bad_field;
+    bool is_valid = text_is_valid(out) &&
+                    (!change_has_ipv6(out) ||
+                     (out->payload_bytes > text_offset(out) && ipv6_is_unicast(ipv6_at(out, 0))));
+    return is_valid ? WIRE_DROP_ok : WIRE_DROP_bad_field;
 }
 
 static enum wire_reason change_reply_decode(const struct head_layout *head, struct wire_frame *out)
@@ -174,13 +275,15 @@ static void members_reply_encode(const struct wire_members_reply *reply,
     fixed->leader = reply->leader;
     fixed->flags =
         (uint8_t)((reply->bootstrapped ? MEMBERS_BOOTSTRAPPED : 0) |
-                  (reply->committed ? MEMBERS_COMMITTED : 0) | (reply->empty ? MEMBERS_EMPTY : 0));
+                  (reply->committed ? MEMBERS_COMMITTED : 0) | (reply->empty ? MEMBERS_EMPTY : 0) |
+                  (reply->has_ipv6 ? MEMBERS_HAS_IPV6 : 0));
 }
 
 static void change_encode(const struct wire_change *change, struct change_layout *fixed)
 {
     fixed->base_index = change->base_index;
     fixed->store = change->what.store;
+    ASSERT(!ipv6_is_alias(change->address.ipv4)); /* See wire_change_write(). */
     fixed->ipv4 = change->address.ipv4;
     fixed->port = change->address.port;
     fixed->kind = (uint8_t)change->what.kind;
@@ -194,6 +297,7 @@ void wire_member_encode(const struct wire_frame *frame, struct head_layout *head
     case WIRE_MEMBERS:
         head->members.address_of = frame->members.address_of;
         head->members.joiner = frame->members.joiner;
+        head->members.wants_ipv6 = frame->members.wants_ipv6;
         return;
     case WIRE_MEMBERS_REPLY:
         members_reply_encode(&frame->members_reply, &head->members_reply);

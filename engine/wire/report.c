@@ -1,6 +1,8 @@
 /* report.c: see report.h. A text from a node may be any printable one. */
 #include "engine/wire/report.h"
 
+#include "net/address.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -59,19 +61,12 @@ static raft_set parse_nodes(const char *text)
     return take_number(&text, NODE_ID_MAX, '\0', &id) ? (nodes | 1ull << id) & ~1ull : 0;
 }
 
-/* "127.0.0.1:7001". Any other text gives port 0. */
+/* "127.0.0.1:7001" or "[::1]:7001". Any other text gives port 0. */
 static struct nic_address parse_address(const char *text)
 {
-    uint32_t ipv4 = 0;
-    uint64_t number;
-    for (const char *end = "...:"; *end != '\0'; end++) {
-        if (!take_number(&text, UINT8_MAX, *end, &number)) {
-            return (struct nic_address){0};
-        }
-        ipv4 = ipv4 << 8 | (uint32_t)number;
-    }
-    bool has_port = take_number(&text, UINT16_MAX, '\0', &number);
-    return has_port ? (struct nic_address){ipv4, (uint16_t)number} : (struct nic_address){0};
+    struct nic_address address;
+    return nic_address_parse(text, &address) && address.port != 0 ? address
+                                                                  : (struct nic_address){0};
 }
 
 /* Consume a word of up to `bytes_max` characters, and the space after it. */

@@ -630,6 +630,22 @@ void wire_members_configuration(const struct wire_frame *reply,
 /* Copy the address as typed out of a MEMBERS_REPLY or a CHANGE; "": the frame has none. */
 void wire_address_text(const struct wire_frame *frame, char text[MEMBER_ADDRESS_BYTES]);
 
+/* Write the payload of a MEMBERS_REPLY whose count is set, and let the frame refer to it. Unless
+ * the request `wants_ipv6`, a member with IPv6 gets no address. */
+void wire_members_write(struct wire_frame *reply,
+                        const struct wire_member *members,
+                        const char *text,
+                        bool wants_ipv6,
+                        uint8_t payload[WIRE_MEMBERS_BYTES_MAX]);
+
+/* The same for a CHANGE whose address is set, if it has one. */
+void wire_change_write(struct wire_frame *frame,
+                       const char *text,
+                       uint8_t payload[WIRE_ADDRESS_BYTES_MAX]);
+
+/* The address of a received CHANGE, with the alias for IPv6. Port 0: it has none. */
+struct nic_address wire_change_address(const struct wire_frame *frame);
+
 /* Reader number `at` of a POSITION_REPLY. */
 struct reader_position wire_reader_at(const struct wire_frame *reply, uint32_t at);
 

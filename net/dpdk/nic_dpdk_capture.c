@@ -193,6 +193,13 @@ struct frame_view {
     uint32_t body_bytes;
 };
 
+/* A socket on all addresses has the address 0 in either family. */
+static struct headers_end end_of(struct nic_address address)
+{
+    address.ipv4 = nic_is_any(address.ipv4) ? 0 : address.ipv4;
+    return (struct headers_end){mac_from_ipv4(address.ipv4), address};
+}
+
 /* Queue a frame of a socket, after headers such as the kernel may have sent. */
 static void frame_queue(struct nic_capture *capture,
                         const struct frame_view *frame,
@@ -200,15 +207,17 @@ static void frame_queue(struct nic_capture *capture,
                         enum pcapng_direction direction)
 {
     uint32_t frame_bytes = frame->head_bytes + frame->body_bytes;
-    struct rte_mbuf *buffer = buffer_alloc(capture, HEADERS_BYTES + frame_bytes);
+    bool is_ipv6 = ipv6_is_alias(frame->from.ipv4) && ipv6_is_alias(frame->to.ipv4);
+    uint32_t headers_bytes = is_ipv6 ? HEADERS_IPV6_BYTES : HEADERS_BYTES;
+    struct rte_mbuf *buffer = buffer_alloc(capture, headers_bytes + frame_bytes);
     if (buffer == NULL) {
         return;
     }
-    uint8_t headers[HEADERS_BYTES];
-    const struct headers_end from = {mac_from_ipv4(frame->from.ipv4), frame->from};
-    const struct headers_end to = {mac_from_ipv4(frame->to.ipv4), frame->to};
-    headers_build(headers, &from, &to, frame_bytes);
-    uint32_t at = part_append(buffer, 0, headers, HEADERS_BYTES);
+    uint8_t headers[HEADERS_IPV6_BYTES];
+    const struct headers_end from = end_of(frame->from);
+    const struct headers_end to = end_of(frame->to);
+    (is_ipv6 ? headers_build_ipv6 : headers_build)(headers, &from, &to, frame_bytes);
+    uint32_t at = part_append(buffer, 0, headers, headers_bytes);
     at = part_append(buffer, at, frame->head, frame->head_bytes);
     at = part_append(buffer, at, frame->body, frame->body_bytes);
     ASSERT(at == buffer->data_len);
@@ -410,8 +419,9 @@ static int port_choose(struct nic_capture *capture, struct nic *nic)
  * route. */
 static uint32_t packet_bytes_max(const struct nic *nic)
 {
+    uint32_t headers_bytes = ipv6_is_alias(nic->self.ipv4) ? HEADERS_IPV6_BYTES : HEADERS_BYTES;
     return nic->ops == &nic_port_ops ? nic_dpdk_port_facts(nic).mtu + ETHERNET_BYTES
-                                     : HEADERS_BYTES + FRAME_BYTES_MAX;
+                                     : headers_bytes + FRAME_BYTES_MAX;
 }
 
 static int pools_open(struct nic_capture *capture)

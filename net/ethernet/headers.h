@@ -13,12 +13,13 @@
 
 #include <string.h>
 
-#define HEADERS_BYTES  42u
-#define ETHERNET_BYTES 14u
-#define IPV4_BYTES     20u
-#define UDP_BYTES      8u
-#define MAC_BYTES      6u
-#define VLAN_TAG_BYTES 4u /* Between the MAC addresses and the ethertype, if there is one. */
+#define HEADERS_BYTES      42u
+#define HEADERS_IPV6_BYTES 62u
+#define ETHERNET_BYTES     14u
+#define IPV4_BYTES         20u
+#define UDP_BYTES          8u
+#define MAC_BYTES          6u
+#define VLAN_TAG_BYTES     4u /* Between the MAC addresses and the ethertype, if there is one. */
 
 /* Offsets within a packet. */
 #define OFFSET_ETHERTYPE     12u
@@ -99,6 +100,12 @@ void headers_build(uint8_t *out,
                    const struct headers_end *from,
                    const struct headers_end *to,
                    uint32_t payload_bytes);
+
+/* Like headers_build(), with an IPv6 header and no UDP checksum. That suits only a capture. */
+void headers_build_ipv6(uint8_t out[HEADERS_IPV6_BYTES],
+                        const struct headers_end *from,
+                        const struct headers_end *to,
+                        uint32_t payload_bytes);
 
 /* Write the checksum of the IPv4 header in `packet`. */
 void headers_checksum_write(uint8_t *packet);

@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* struct ifreq */
 #include "net/kernel/route.h"
 
+#include "net/kernel/address.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/rtnetlink.h>
@@ -15,10 +17,7 @@
 struct route_request {
     struct nlmsghdr header;
     struct rtmsg route;
-    struct {
-        struct rtattr attribute;
-        uint32_t value;
-    } from, to, interface;
+    uint8_t attributes[3 * RTA_SPACE(sizeof(struct ipv6))];
 };
 
 struct route_reply {
@@ -33,24 +32,46 @@ struct slice {
     size_t bytes;
 };
 
+static void add(struct route_request *request, uint16_t type, const void *value, size_t bytes)
+{
+    const struct rtattr head = {(uint16_t)RTA_LENGTH(bytes), type};
+    size_t at = request->header.nlmsg_len - NLMSG_LENGTH(sizeof request->route);
+    memcpy(request->attributes + at, &head, sizeof head);
+    memcpy(request->attributes + at + sizeof head, value, bytes);
+    request->header.nlmsg_len += (uint32_t)RTA_SPACE(bytes);
+}
+
+/* Returns the length of the address in bits. */
+static uint8_t add_host(struct route_request *request, uint16_t type, uint32_t host)
+{
+    union kernel_address address;
+    (void)kernel_address_set(&address, request->route.rtm_family, (struct nic_address){host});
+    bool is_ipv4 = request->route.rtm_family == AF_INET;
+    size_t bytes = is_ipv4 ? sizeof address.v4.sin_addr : sizeof address.v6.sin6_addr;
+    add(request, type, is_ipv4 ? (void *)&address.v4.sin_addr : &address.v6.sin6_addr, bytes);
+    return (uint8_t)(8 * bytes);
+}
+
 static struct route_request request_of(const struct routes *routes, uint32_t to_ipv4)
 {
     struct route_request request = {
-        .header = {.nlmsg_len = sizeof request,
+        .header = {.nlmsg_len = NLMSG_LENGTH(sizeof request.route),
                    .nlmsg_type = RTM_GETROUTE,
                    .nlmsg_flags = NLM_F_REQUEST},
-        .route = {.rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_src_len = 32},
-        .from = {{sizeof request.from, RTA_SRC}, htonl(routes->from_ipv4)},
-        .to = {{sizeof request.to, RTA_DST}, htonl(to_ipv4)},
-        .interface = {{sizeof request.interface, RTA_OIF}, routes->interface_index}, /* 0: any. */
+        .route.rtm_family = (uint8_t)kernel_family(to_ipv4),
     };
+    if (!nic_is_any(routes->from_ipv4)) {
+        request.route.rtm_src_len = add_host(&request, RTA_SRC, routes->from_ipv4);
+    }
+    request.route.rtm_dst_len = add_host(&request, RTA_DST, to_ipv4);
+    add(&request, RTA_OIF, &routes->interface_index, sizeof routes->interface_index); /* 0: any. */
     return request;
 }
 
 /* The kernel has queued its reply when send() returns. */
 static struct slice ask(int fd, const struct route_request *request, struct route_reply *reply)
 {
-    bool is_sent = send(fd, request, sizeof *request, 0) > 0;
+    bool is_sent = send(fd, request, request->header.nlmsg_len, 0) > 0;
     ssize_t bytes = is_sent ? recv(fd, reply, sizeof *reply, MSG_DONTWAIT) : 0;
     bytes -= (ssize_t)NLMSG_LENGTH(sizeof reply->route);
     bool is_route = bytes > 0 && reply->header.nlmsg_type == RTM_NEWROUTE;

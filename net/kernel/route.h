@@ -7,7 +7,7 @@
 
 /* For some minutes after an ICMP message, IP_MTU reports the size in that message. If that is so
  * for this destination, return the MTU of its route or interface. Otherwise return 0, also where a
- * sandbox forbids netlink. Addresses are in host byte order; `from_ipv4` may be 0. */
+ * sandbox forbids netlink. Addresses are as in struct nic_address; `from_ipv4` may be 0. */
 uint32_t route_mtu_before_icmp(uint32_t from_ipv4, uint32_t to_ipv4);
 
 /* The routes from one address through one interface. No call blocks or allocates. */

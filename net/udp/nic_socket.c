@@ -2,23 +2,16 @@
 #define _GNU_SOURCE /* struct mmsghdr, SO_RCVBUFFORCE */
 #include "engine/base/min_max.h"
 #include "net/kernel/filter.h"
-#include "net/kernel/route.h"
 #include "net/udp/nic_socket_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#define MTU_UNKNOWN_BYTES 1500u
-#define MULTICAST_FIRST   0xe0000000u
-#define INTERFACES_MAX    64u
 
 static const struct nic_socket *to_const_nic_socket(const struct nic *nic)
 {
@@ -39,6 +32,7 @@ static void socket_close(struct nic *nic)
     ASSERT(udp->open);
     ASSERT(udp->rx.held_count == 0);
     udp->open = false;
+    ipv6_release(nic->self.ipv4);
     nic_socket_sender_close(udp);
     if (udp->facts.clients_fd >= 0) {
         (void)close(udp->facts.clients_fd);
@@ -54,88 +48,13 @@ static const struct nic_ops socket_ops = {
     .close = socket_close,
 };
 
-/* ---- MTU ---- */
-
-/* The MTU of the route to `peer`, or 0 if there is none. This sends nothing. */
-static uint32_t route_mtu(struct nic_address local, struct nic_address peer)
-{
-    if (peer.ipv4 == INADDR_ANY) {
-        return 0; /* Its name was not found. The kernel would route this address to loopback. */
-    }
-    int probe = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (probe < 0) {
-        return 0;
-    }
-    local.port = 0;
-    struct sockaddr_in from = to_kernel(local);
-    struct sockaddr_in to = to_kernel(peer);
-    int mtu = 0;
-    socklen_t bytes = sizeof(mtu);
-    if (bind(probe, (const struct sockaddr *)&from, sizeof(from)) != 0 ||
-        connect(probe, (const struct sockaddr *)&to, sizeof(to)) != 0 ||
-        getsockopt(probe, IPPROTO_IP, IP_MTU, &mtu, &bytes) != 0) {
-        mtu = 0;
-    }
-    (void)close(probe);
-    if (mtu <= 0) {
-        return 0;
-    }
-    /* The port keeps its limit for good, so a path that is narrow just now must not set it. */
-    bool limits = (uint32_t)mtu < PACKET_HEAD_BYTES + FRAME_BYTES_MAX;
-    uint32_t configured = limits ? route_mtu_before_icmp(local.ipv4, peer.ipv4) : 0;
-    return configured != 0 ? configured : (uint32_t)mtu;
-}
-
-static bool interface_matches(uint32_t interface_ipv4, uint32_t bound_ipv4)
-{
-    bool both_loopback = nic_is_loopback(interface_ipv4) && nic_is_loopback(bound_ipv4);
-    return bound_ipv4 == INADDR_ANY || interface_ipv4 == bound_ipv4 || both_loopback;
-}
-
-/* The smallest MTU of the interfaces with the bound address, or 0 if there is none. */
-static uint32_t interface_mtu(int fd, uint32_t bound_ipv4)
-{
-    struct ifreq entries[INTERFACES_MAX];
-    struct ifconf list = {.ifc_len = (int)sizeof(entries), .ifc_req = entries};
-    if (ioctl(fd, SIOCGIFCONF, &list) != 0) {
-        return 0;
-    }
-    uint32_t count = (uint32_t)list.ifc_len / (uint32_t)sizeof(entries[0]);
-    ASSERT(count <= INTERFACES_MAX);
-    uint32_t smallest = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        struct sockaddr_in address;
-        memcpy(&address, &entries[i].ifr_addr, sizeof(address));
-        bool matches = interface_matches(ntohl(address.sin_addr.s_addr), bound_ipv4);
-        /* ifr_addr and ifr_mtu are members of one union. */
-        if (!matches || ioctl(fd, SIOCGIFMTU, &entries[i]) != 0 || entries[i].ifr_mtu <= 0) {
-            continue;
-        }
-        uint32_t mtu = (uint32_t)entries[i].ifr_mtu;
-        smallest = smallest == 0 || mtu < smallest ? mtu : smallest;
-    }
-    return smallest;
-}
-
-static uint32_t mtu_find(int fd, const struct nic_socket_config *config)
-{
-    uint32_t smallest = 0;
-    for (uint32_t i = 0; i < config->peer_count; i++) {
-        uint32_t mtu = route_mtu(config->bind, config->peers[i]);
-        smallest = smallest == 0 || (mtu > 0 && mtu < smallest) ? mtu : smallest;
-    }
-    if (smallest == 0) {
-        smallest = interface_mtu(fd, config->bind.ipv4);
-    }
-    return smallest == 0 ? MTU_UNKNOWN_BYTES : smallest;
-}
-
 /* ---- Open ---- */
 
 static void bind_fault(struct fault *fault, struct nic_address address, int error)
 {
     char text[NIC_ADDRESS_BYTES];
     nic_address_text(address, text);
+    int version = ipv6_is_alias(address.ipv4) ? 6 : 4;
     if (error == EADDRINUSE) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: another process has this port. See which with "
@@ -144,9 +63,9 @@ static void bind_fault(struct fault *fault, struct nic_address address, int erro
     } else if (error == EADDRNOTAVAIL) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: no interface of this machine has this address. See "
-                  "those it has with `ip -4 -brief address`, and correct the address. A node "
+                  "those it has with `ip -%d -brief address`, and correct the address. A node "
                   "behind a NAT needs one of them as `listen`",
-                  text);
+                  text, version);
     } else if (error == EACCES || error == EPERM) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: a port this low needs CAP_NET_BIND_SERVICE, which "
@@ -156,8 +75,8 @@ static void bind_fault(struct fault *fault, struct nic_address address, int erro
     } else {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: bind: %s. See the machine's addresses with "
-                  "`ip -4 -brief address`, and choose one of them",
-                  text, strerror(error));
+                  "`ip -%d -brief address`, and choose one of them",
+                  text, strerror(error), version);
     }
 }
 
@@ -196,13 +115,13 @@ static int socket_filter(int fd, const struct nic_accept *accept, struct fault *
 
 static int socket_set_up(int fd, const struct nic_socket_config *config, struct fault *fault)
 {
-    /* Never fragment, and ignore what ICMP has reported: probes must find a path that has grown. */
-    int whole = IP_PMTUDISC_PROBE;
+    int family = kernel_family(config->bind.ipv4);
     int on = 1;
-    if (setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof(whole)) != 0 ||
+    if (!nic_socket_forbid_fragments(fd, family) ||
         setsockopt(fd, SOL_SOCKET, SO_RXQ_OVFL, &on, sizeof(on)) != 0 ||
         (config->source_ipv4 != 0 &&
-         setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof(on)) != 0)) {
+         setsockopt(fd, family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6,
+                    family == AF_INET ? IP_PKTINFO : IPV6_RECVPKTINFO, &on, sizeof(on)) != 0)) {
         int error = errno;
         fault_set(
             fault, FAULT_ENVIRONMENT,
@@ -216,7 +135,7 @@ static int socket_set_up(int fd, const struct nic_socket_config *config, struct 
 
 static int socket_bind(int fd, const struct nic_socket_config *config, struct fault *fault)
 {
-    if (config->bind.ipv4 >= MULTICAST_FIRST) { /* bind() would accept it. */
+    if (config->bind.ipv4 == INADDR_BROADCAST) { /* bind() would accept it. */
         bind_fault(fault, config->bind, EADDRNOTAVAIL);
         return -EADDRNOTAVAIL;
     }
@@ -224,8 +143,7 @@ static int socket_bind(int fd, const struct nic_socket_config *config, struct fa
     if (result != 0) {
         return result;
     }
-    struct sockaddr_in address = to_kernel(config->bind);
-    if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0) {
+    if (kernel_bind(fd, config->bind) != 0) {
         int error = errno;
         bind_fault(fault, config->bind, error);
         return -error;
@@ -235,11 +153,11 @@ static int socket_bind(int fd, const struct nic_socket_config *config, struct fa
 
 static struct nic_address bound_address(int fd)
 {
-    struct sockaddr_in bound = {0};
+    union kernel_address bound = {.v6 = {0}};
     socklen_t bound_bytes = sizeof(bound);
-    int named = getsockname(fd, (struct sockaddr *)&bound, &bound_bytes);
+    int named = getsockname(fd, &bound.any, &bound_bytes);
     ASSERT(named == 0);
-    return from_kernel(&bound);
+    return kernel_address_get(&bound);
 }
 
 /* Open the clients' socket. It joins before any that only sends, so it stays the group's second. */
@@ -279,7 +197,10 @@ static struct nic_socket_config config_with_defaults(const struct nic_socket_con
         config.tx_buffer_bytes = NIC_SOCKET_BYTES;
     }
     ASSERT(config.peers != NULL || config.peer_count == 0);
-    ASSERT(config.source_ipv4 == 0 || config.bind.ipv4 == INADDR_ANY);
+    for (uint32_t i = 0; i < config.peer_count && config.bind.ipv4 == INADDR_ANY; i++) {
+        config.bind.ipv4 = ipv6_is_alias(config.peers[i].ipv4) ? IPV6_ANY : INADDR_ANY;
+    }
+    ASSERT(config.source_ipv4 == 0 || nic_is_any(config.bind.ipv4));
     ASSERT(config.frame_bytes_max <= FRAME_BYTES_MAX);
     ASSERT(config.frame_bytes_min >= FRAME_BYTES_MIN);
     ASSERT(config.frame_bytes_min <= config.frame_bytes_max);
@@ -293,31 +214,32 @@ static int frame_limit(const struct nic_socket_config *config,
                        uint32_t *out,
                        struct fault *fault)
 {
-    if (mtu < PACKET_HEAD_BYTES + config->frame_bytes_min) {
+    uint32_t head_bytes = packet_head_bytes(config->bind.ipv4);
+    if (mtu < head_bytes + config->frame_bytes_min) {
         char text[NIC_ADDRESS_BYTES];
         nic_address_text(config->bind, text);
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot send from UDP %s: the MTU is %u bytes, and a frame of at least %u needs "
                   "%u. See `ip link`, and raise it with `ip link set dev INTERFACE mtu %u`",
-                  text, mtu, config->frame_bytes_min, PACKET_HEAD_BYTES + config->frame_bytes_min,
-                  PACKET_HEAD_BYTES + config->frame_bytes_min);
+                  text, mtu, config->frame_bytes_min, head_bytes + config->frame_bytes_min,
+                  head_bytes + config->frame_bytes_min);
         return -EMSGSIZE;
     }
-    uint32_t fits = mtu - PACKET_HEAD_BYTES;
+    uint32_t fits = mtu - head_bytes;
     *out = min_u32(fits, config->frame_bytes_max);
     return 0;
 }
 
 /* Returns the descriptor, or -errno with `fault` set. */
-static int socket_create(struct fault *fault)
+static int socket_create(uint32_t own, struct fault *fault)
 {
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = kernel_socket(kernel_family(own), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         int error = errno;
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot open a UDP socket: %s. See the limit of open files with `ulimit -n`, and "
-                  "whether a sandbox forbids IPv4 sockets",
-                  strerror(error));
+                  "whether the kernel or a sandbox forbids %s sockets",
+                  strerror(error), nic_family_name(own));
         return -error;
     }
     return fd;
@@ -329,7 +251,7 @@ int nic_socket_open(struct nic **out,
                     struct fault *fault)
 {
     struct nic_socket_config config = config_with_defaults(given);
-    int fd = socket_create(fault);
+    int fd = socket_create(config.bind.ipv4, fault);
     if (fd < 0) {
         return fd;
     }
@@ -338,7 +260,7 @@ int nic_socket_open(struct nic **out,
     bool is_replaceable = nic_socket_sender_prepare(fd);
     int result = socket_bind(fd, &config, fault);
     if (result == 0) {
-        mtu = mtu_find(fd, &config);
+        mtu = nic_socket_mtu(fd, &config);
         result = frame_limit(&config, mtu, &frame_bytes_max, fault);
     }
     int clients_fd = -1;
@@ -361,6 +283,8 @@ int nic_socket_open(struct nic **out,
         nic_socket_buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, config.tx_buffer_bytes);
     udp->nic.rx_buffer_bytes = udp->facts.rx_buffer_bytes;
     udp->fd = fd;
+    udp->family = kernel_family(config.bind.ipv4);
+    ipv6_hold(udp->nic.self.ipv4);
     udp->sender = (struct socket_sender){.fd = fd, .is_replaceable = is_replaceable};
     udp->open = true;
     if (config.clients != NULL) {
@@ -381,7 +305,7 @@ int nic_socket_renew(struct nic *nic, struct fault *fault)
     ASSERT(nic->ops == &socket_ops);
     struct nic_socket *udp = to_nic_socket(nic);
     ASSERT(udp->facts.clients_fd < 0);
-    int fd = socket_create(fault);
+    int fd = socket_create(nic->self.ipv4, fault);
     if (fd < 0) {
         return fd;
     }
@@ -404,6 +328,15 @@ int nic_socket_renew(struct nic *nic, struct fault *fault)
     }
     (void)close(fd);
     return result;
+}
+
+bool nic_socket_has_ipv6(void)
+{
+    int fd = kernel_socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return fd >= 0;
 }
 
 uint64_t nic_socket_memory_bytes(uint32_t run_buffers)

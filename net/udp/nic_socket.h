@@ -18,7 +18,8 @@
  * Counters: rx_long and rx_short count datagrams of an invalid size. rx_no_buffer counts datagrams
  * that the kernel dropped because the buffer was full; the kernel reports them with the next frame.
  * With `accept` it reports one sum of these and the unwanted ones, which counts as rx_kernel_drops.
- * The kernel may count a dropped run as one datagram.
+ * The kernel may count a dropped run as one datagram. rx_unwanted includes the frames of a sender
+ * that gets no alias, such as one with a link-local address.
  * tx_no_buffer counts frames for which the kernel had no buffer, and tx_unknown frames without a
  * route or that were refused. tx_dropped counts all frames that were not sent, also those that
  * exceed the MTU of their interface.
@@ -33,7 +34,9 @@
 struct filter_clients;
 
 struct nic_socket_config {
-    struct nic_address bind; /* Address 0: all of this machine. Port 0: the kernel chooses. */
+    /* IPV6_ANY: all addresses of this machine. Address 0: the same, but only those of IPv4 if no
+     * peer has IPv6. Port 0: the kernel chooses. */
+    struct nic_address bind;
     /* For a server on all addresses. Each frame then leaves from the address to which its receiver
      * last sent, or else from this one, if the machine has it. 0: the kernel chooses. */
     uint32_t source_ipv4;
@@ -60,7 +63,7 @@ struct nic_socket_config {
 struct nic_socket_facts {
     uint32_t rx_buffer_bytes; /* Without privilege at most net.core.rmem_max. */
     uint32_t tx_buffer_bytes;
-    uint32_t mtu_bytes; /* 28 bytes of it are headers. */
+    uint32_t mtu_bytes; /* Headers take 28 bytes of it, or 48 with IPv6. */
     int clients_fd; /* A caller that sleeps waits for it beside nic_wait_fd(). -1: there is none. */
 };
 
@@ -79,6 +82,9 @@ MUST_USE int nic_socket_open(struct nic **out,
  * port, and the same descriptor. Returns 0, or -errno with `fault` set and the old socket in use.
  */
 MUST_USE int nic_socket_renew(struct nic *nic, struct fault *fault);
+
+/* Whether this process can open a socket for IPv6. */
+bool nic_socket_has_ipv6(void);
 
 uint64_t nic_socket_memory_bytes(uint32_t run_buffers);
 

@@ -63,8 +63,8 @@ static bool has_several_clients(const struct socket_rx *rx)
 {
     for (uint32_t i = 1; i < rx->filled_count; i++) {
         if ((rx->diverted_slots >> (i - 1) & 3) == 3 &&
-            !nic_address_equal(from_kernel(rx->messages[i - 1].msg_hdr.msg_name),
-                               from_kernel(rx->messages[i].msg_hdr.msg_name))) {
+            !nic_address_equal(kernel_address_get(rx->messages[i - 1].msg_hdr.msg_name),
+                               kernel_address_get(rx->messages[i].msg_hdr.msg_name))) {
             return true;
         }
     }

@@ -2,6 +2,7 @@
 #ifndef NET_UDP_NIC_SOCKET_INTERNAL_H
 #define NET_UDP_NIC_SOCKET_INTERNAL_H
 
+#include "net/kernel/address.h"
 #include "net/kernel/filter.h"
 #include "net/udp/joining.h"
 #include "net/udp/nic_socket.h"
@@ -12,8 +13,9 @@
 
 #define CACHE_LINE            64u
 #define PACKET_HEAD_BYTES     28u                          /* IPv4 without options, and UDP. */
+#define IPV6_HEAD_BYTES       48u                          /* IPv6 without extensions, and UDP. */
 #define SEGMENT_CONTROL_BYTES CMSG_SPACE(sizeof(uint16_t)) /* UDP_SEGMENT */
-#define SOURCE_CONTROL_BYTES  CMSG_SPACE(sizeof(struct in_pktinfo)) /* IP_PKTINFO */
+#define SOURCE_CONTROL_BYTES  CMSG_SPACE(sizeof(struct in6_pktinfo)) /* Or IP_PKTINFO. */
 
 struct socket_slot;
 
@@ -25,6 +27,7 @@ struct socket_rx {
     uint32_t filled_count;
     uint32_t next_slot; /* With `next_offset`: where the next frame begins. */
     uint32_t next_offset;
+    struct nic_address from;  /* The sender of that slot. */
     uint32_t held_count;      /* Frames that the caller has not released. */
     uint32_t kernel_drops[2]; /* The latest counts of the two sockets, which may wrap. */
     uint64_t diverted_slots;  /* Bit N: slot N was filled from the clients' socket. */
@@ -32,16 +35,10 @@ struct socket_rx {
     struct socket_slot *slots;
 };
 
-/* What one message of a sendmmsg() points to. */
-struct socket_envelope {
-    _Alignas(size_t) uint8_t control[SEGMENT_CONTROL_BYTES];
-    struct sockaddr_in to;
-};
-
 /* What only a port that chooses its source addresses needs. */
 struct socket_sources {
     struct sources table;
-    /* These replace the controls of the envelopes. */
+    /* These replace those of struct socket_tx. */
     _Alignas(size_t) uint8_t controls[TX_BURST_MAX][SEGMENT_CONTROL_BYTES + SOURCE_CONTROL_BYTES];
 };
 
@@ -49,7 +46,9 @@ struct socket_tx {
     bool can_join; /* The kernel has UDP_SEGMENT. */
     struct joining joining;
     struct mmsghdr messages[TX_BURST_MAX];
-    struct socket_envelope envelopes[TX_BURST_MAX];
+    /* What the messages point to. */
+    union kernel_address names[TX_BURST_MAX];
+    _Alignas(size_t) uint8_t controls[TX_BURST_MAX][SEGMENT_CONTROL_BYTES];
     struct iovec parts[2 * TX_BURST_MAX]; /* Head and body of each frame. */
 };
 
@@ -79,6 +78,7 @@ struct nic_socket {
     struct nic nic; /* First, for to_nic_socket(). */
     struct nic_socket_facts facts;
     int fd;
+    int family;
     bool open;
     struct socket_sources *sources; /* NULL without `source_ipv4`. */
     struct socket_sender sender;
@@ -92,19 +92,13 @@ static inline struct nic_socket *to_nic_socket(struct nic *nic)
     return (struct nic_socket *)(void *)nic;
 }
 
-static inline struct sockaddr_in to_kernel(struct nic_address address)
+static inline uint32_t packet_head_bytes(uint32_t host)
 {
-    return (struct sockaddr_in){
-        .sin_family = AF_INET,
-        .sin_port = htons(address.port),
-        .sin_addr.s_addr = htonl(address.ipv4),
-    };
+    return ipv6_is_alias(host) ? IPV6_HEAD_BYTES : PACKET_HEAD_BYTES;
 }
 
-static inline struct nic_address from_kernel(const struct sockaddr_in *address)
-{
-    return (struct nic_address){ntohl(address->sin_addr.s_addr), ntohs(address->sin_port)};
-}
+/* nic_socket_mtu.c: see `peers` of the configuration. */
+uint32_t nic_socket_mtu(int fd, const struct nic_socket_config *config);
 
 /* nic_socket.c: request a buffer size, and return what the kernel granted. */
 uint32_t nic_socket_buffer_set(int fd, int forced_option, int option, uint32_t bytes);
@@ -135,6 +129,10 @@ bool nic_socket_sender_prepare(int fd);
 
 /* Let that group's program select its first socket. Returns whether the kernel accepted it. */
 bool nic_socket_select_first(int fd);
+
+/* Also ignore what ICMP has reported, because probes must find a path that has grown. Returns
+ * whether the kernel accepted it. */
+bool nic_socket_forbid_fragments(int fd, int family);
 
 /* Add a socket to the group of `first_fd`, which has the address `self`. Returns it, or -1. */
 int nic_socket_join(int first_fd, struct nic_address self, bool takes_runs);

@@ -21,7 +21,7 @@ struct socket_slot {
     _Alignas(size_t) uint8_t
         control[CMSG_SPACE(sizeof(uint32_t)) + CMSG_SPACE(sizeof(int)) + SOURCE_CONTROL_BYTES];
     struct iovec buffer;
-    struct sockaddr_in from;
+    union kernel_address name;
     uint32_t frame_bytes; /* Of all frames but the last. */
 };
 
@@ -39,21 +39,14 @@ static uint32_t buffer_bytes(uint32_t run_buffers)
 uint64_t nic_socket_rx_memory_bytes(uint32_t run_buffers)
 {
     uint64_t each = sizeof(struct mmsghdr) + sizeof(struct socket_slot) + buffer_bytes(run_buffers);
-    return slot_count(run_buffers) * each + 3 * CACHE_LINE; /* For alignment. */
+    return slot_count(run_buffers) * each + 2 * CACHE_LINE; /* For alignment. */
 }
 
-/* Prepare a slot for the next recvmmsg(), which overwrites lengths and flags. */
+/* Prepare a slot for the next recvmmsg(), which overwrites these lengths. */
 static void slot_reset(struct socket_rx *rx, uint32_t number)
 {
-    struct socket_slot *slot = &rx->slots[number];
-    rx->messages[number].msg_hdr = (struct msghdr){
-        .msg_name = &slot->from,
-        .msg_namelen = sizeof(slot->from),
-        .msg_iov = &slot->buffer,
-        .msg_iovlen = 1,
-        .msg_control = slot->control,
-        .msg_controllen = sizeof(slot->control),
-    };
+    rx->messages[number].msg_hdr.msg_namelen = sizeof(rx->slots->name);
+    rx->messages[number].msg_hdr.msg_controllen = sizeof(rx->slots->control);
 }
 
 void nic_socket_rx_init(struct nic_socket *udp,
@@ -65,10 +58,17 @@ void nic_socket_rx_init(struct nic_socket *udp,
     struct socket_rx *rx = &udp->rx;
     *rx = (struct socket_rx){.accept = config->accept, .slot_count = count};
     rx->messages = mem_alloc(mem, "socket messages", count, sizeof(*rx->messages), CACHE_LINE);
-    rx->slots = mem_alloc(mem, "socket slots", count, sizeof(*rx->slots), CACHE_LINE);
+    rx->slots = mem_alloc(mem, "socket slots", count, sizeof(*rx->slots), _Alignof(size_t));
     uint8_t *buffers = mem_alloc(mem, "socket receive buffers", count, bytes, CACHE_LINE);
     for (uint32_t i = 0; i < count; i++) {
-        rx->slots[i].buffer = (struct iovec){buffers + (size_t)i * bytes, bytes};
+        struct socket_slot *slot = &rx->slots[i];
+        slot->buffer = (struct iovec){buffers + (size_t)i * bytes, bytes};
+        rx->messages[i].msg_hdr = (struct msghdr){
+            .msg_name = &slot->name,
+            .msg_iov = &slot->buffer,
+            .msg_iovlen = 1,
+            .msg_control = slot->control,
+        };
         slot_reset(rx, i);
     }
     rx->takes_runs = config->run_buffers > 0;
@@ -88,11 +88,14 @@ static void drops_count(struct nic_socket *udp, bool is_diverted, uint32_t drops
     udp->rx.kernel_drops[is_diverted] = drops;
 }
 
-/* Read the control messages of a filled slot, and set its frame_bytes. */
-static void slot_inspect(struct nic_socket *udp, uint32_t number)
+/* Read the sender and the control messages of a filled slot, and set its frame_bytes. False: the
+ * sender has no alias. */
+static bool slot_inspect(struct nic_socket *udp, uint32_t number)
 {
     struct msghdr *message = &udp->rx.messages[number].msg_hdr;
-    uint32_t frame_bytes = udp->rx.messages[number].msg_len;
+    struct socket_slot *slot = &udp->rx.slots[number];
+    slot->frame_bytes = udp->rx.messages[number].msg_len;
+    udp->rx.from = kernel_address_get(&slot->name);
     for (struct cmsghdr *control = CMSG_FIRSTHDR(message); control != NULL;
          control = CMSG_NXTHDR(message, control)) {
         uint32_t value;
@@ -101,15 +104,18 @@ static void slot_inspect(struct nic_socket *udp, uint32_t number)
             drops_count(udp, (udp->rx.diverted_slots >> number & 1) != 0, value);
         } else if (control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO) {
             memcpy(&value, CMSG_DATA(control), sizeof(value));
-            frame_bytes = value > 0 ? value : frame_bytes;
+            slot->frame_bytes = value > 0 ? value : slot->frame_bytes;
         } else if (control->cmsg_level == IPPROTO_IP && control->cmsg_type == IP_PKTINFO) {
             struct in_pktinfo arrival;
             memcpy(&arrival, CMSG_DATA(control), sizeof(arrival));
-            sources_set(&udp->sources->table, from_kernel(message->msg_name),
-                        ntohl(arrival.ipi_spec_dst.s_addr));
+            sources_set(&udp->sources->table, udp->rx.from, ntohl(arrival.ipi_spec_dst.s_addr));
+        } else if (control->cmsg_level == IPPROTO_IPV6 && control->cmsg_type == IPV6_PKTINFO) {
+            struct in6_pktinfo arrival;
+            memcpy(&arrival, CMSG_DATA(control), sizeof(arrival));
+            sources_set(&udp->sources->table, udp->rx.from, kernel_ipv6_host(&arrival.ipi6_addr));
         }
     }
-    udp->rx.slots[number].frame_bytes = frame_bytes;
+    return udp->rx.from.ipv4 != 0;
 }
 
 void nic_socket_rx_fill(struct nic_socket *udp, int fd, uint32_t wanted)
@@ -143,15 +149,17 @@ static bool frame_take(struct nic_socket *udp, struct nic_frame *frame)
     struct socket_slot *slot = &rx->slots[rx->next_slot];
     const struct mmsghdr *message = &rx->messages[rx->next_slot];
     uint32_t offset = rx->next_offset;
-    if (offset == 0) {
-        slot_inspect(udp, rx->next_slot);
+    if (offset == 0 && UNLIKELY(!slot_inspect(udp, rx->next_slot))) {
+        counters->rx_unwanted++;
+        slot_reset(rx, rx->next_slot++);
+        return false;
     }
     ASSERT(message->msg_len <= slot->buffer.iov_len);
     uint32_t left = message->msg_len - offset;
     *frame = (struct nic_frame){
         .data = (const uint8_t *)slot->buffer.iov_base + offset,
         .bytes = min_u32(left, slot->frame_bytes),
-        .from = from_kernel(&slot->from),
+        .from = rx->from,
         .owner = slot,
     };
     bool is_last = frame->bytes == left;

@@ -33,6 +33,14 @@ void nic_socket_tx_init(struct nic_socket *udp)
     int no_default_size = 0;
     udp->tx.can_join =
         setsockopt(udp->fd, SOL_UDP, UDP_SEGMENT, &no_default_size, sizeof(no_default_size)) == 0;
+    for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
+        udp->tx.names[i].any.sa_family = (sa_family_t)udp->family;
+        udp->tx.messages[i].msg_hdr = (struct msghdr){
+            .msg_name = &udp->tx.names[i],
+            .msg_namelen = kernel_address_bytes(udp->family),
+            .msg_control = udp->tx.controls[i],
+        };
+    }
 }
 
 /* ---- From frames to messages ---- */
@@ -82,17 +90,23 @@ static void parts_write(struct nic_socket *udp, const struct nic_send *sends, ui
     }
 }
 
-/* Make message `number` the single frame sends[first]. */
-static void
-message_write(struct socket_tx *tx, uint32_t number, const struct nic_send *sends, size_t first)
+/* Make message `number` the single frame sends[first]. The kernel refuses the message if the socket
+ * cannot reach its destination. */
+static inline void
+message_write(struct nic_socket *udp, uint32_t number, const struct nic_send *sends, size_t first)
 {
-    tx->envelopes[number].to = to_kernel(sends[first].to);
-    tx->messages[number].msg_hdr = (struct msghdr){
-        .msg_name = &tx->envelopes[number].to,
-        .msg_namelen = sizeof(tx->envelopes[number].to),
-        .msg_iov = &tx->parts[2 * first],
-        .msg_iovlen = 2,
-    };
+    union kernel_address *name = &udp->tx.names[number];
+    struct msghdr *message = &udp->tx.messages[number].msg_hdr;
+    message->msg_iov = &udp->tx.parts[2 * first];
+    message->msg_iovlen = 2;
+    message->msg_controllen = 0;
+    const struct nic_address to = sends[first].to;
+    if (LIKELY(udp->family == AF_INET && !ipv6_is_alias(to.ipv4))) {
+        name->v4.sin_port = htons(to.port);
+        name->v4.sin_addr.s_addr = htonl(to.ipv4);
+    } else {
+        (void)kernel_address_set(name, udp->family, to);
+    }
 }
 
 /* Extend message `number` to a run of `length` frames. */
@@ -101,9 +115,8 @@ static void message_join(struct socket_tx *tx, uint32_t number, uint32_t length)
     struct msghdr *message = &tx->messages[number].msg_hdr;
     uint16_t each_bytes = (uint16_t)(message->msg_iov[0].iov_len + message->msg_iov[1].iov_len);
     message->msg_iovlen = 2 * (size_t)length;
-    message->msg_control = tx->envelopes[number].control;
     message->msg_controllen = SEGMENT_CONTROL_BYTES;
-    struct cmsghdr *control = message->msg_control;
+    struct cmsghdr *control = (void *)tx->controls[number];
     control->cmsg_len = CMSG_LEN(sizeof(each_bytes));
     control->cmsg_level = SOL_UDP;
     control->cmsg_type = UDP_SEGMENT;
@@ -115,20 +128,33 @@ static uint32_t message_frames(const struct mmsghdr *message)
     return (uint32_t)message->msg_hdr.msg_iovlen / 2;
 }
 
-/* Set or replace the source address of a message. 0: the kernel chooses. */
-static void message_set_source(struct nic_socket *udp, struct mmsghdr *message, uint32_t ipv4)
+/* Set or replace the source address of a message. The kernel chooses one for 0, and for an address
+ * of another family than the destination's. */
+static void message_set_source(struct nic_socket *udp, struct mmsghdr *message, uint32_t host)
 {
-    const struct in_pktinfo source = {.ipi_spec_dst.s_addr = htonl(ipv4)};
     size_t number = (size_t)(message - udp->tx.messages);
+    const union kernel_address *name = &udp->tx.names[number];
     uint8_t *controls = udp->sources->controls[number];
     size_t offset = message_frames(message) > 1 ? SEGMENT_CONTROL_BYTES : 0;
-    memcpy(controls, udp->tx.envelopes[number].control, offset);
+    memcpy(controls, udp->tx.controls[number], offset);
     message->msg_hdr.msg_control = controls;
-    message->msg_hdr.msg_controllen = offset + SOURCE_CONTROL_BYTES;
     struct cmsghdr *control = (void *)(controls + offset);
-    control->cmsg_len = CMSG_LEN(sizeof(source));
-    control->cmsg_level = IPPROTO_IP;
-    control->cmsg_type = IP_PKTINFO;
+    if (UNLIKELY(udp->family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(&name->v6.sin6_addr))) {
+        struct ipv6 own = {{0}};
+        struct in6_pktinfo source = {0};
+        (void)ipv6_find(host, &own);
+        memcpy(&source.ipi6_addr, &own, sizeof(own));
+        message->msg_hdr.msg_controllen = offset + CMSG_SPACE(sizeof(source));
+        *control = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(source)),
+                                    .cmsg_level = IPPROTO_IPV6,
+                                    .cmsg_type = IPV6_PKTINFO};
+        memcpy(CMSG_DATA(control), &source, sizeof(source));
+        return;
+    }
+    const struct in_pktinfo source = {.ipi_spec_dst.s_addr = ipv6_is_alias(host) ? 0 : htonl(host)};
+    message->msg_hdr.msg_controllen = offset + CMSG_SPACE(sizeof(source));
+    *control = (struct cmsghdr){
+        .cmsg_len = CMSG_LEN(sizeof(source)), .cmsg_level = IPPROTO_IP, .cmsg_type = IP_PKTINFO};
     memcpy(CMSG_DATA(control), &source, sizeof(source));
 }
 
@@ -143,11 +169,11 @@ static uint32_t messages_write(struct nic_socket *udp, const struct nic_send *se
         }
         uint32_t length = tx->can_join ? run_length(sends + at, count - at) : 1;
         if (length > 1 && joining_allows(&tx->joining, sends[at].to, length)) {
-            message_write(tx, messages, sends, at);
+            message_write(udp, messages, sends, at);
             message_join(tx, messages++, length);
         } else {
             for (uint32_t i = 0; i < length; i++) {
-                message_write(tx, messages++, sends, at + i);
+                message_write(udp, messages++, sends, at + i);
             }
         }
         at += length;
@@ -197,7 +223,7 @@ static void note_dropped(struct nic *nic, struct burst *burst, uint32_t length, 
 static int send_with_sources(struct nic_socket *udp, struct mmsghdr *messages, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        struct nic_address to = from_kernel(messages[i].msg_hdr.msg_name);
+        struct nic_address to = kernel_address_get(messages[i].msg_hdr.msg_name);
         message_set_source(udp, &messages[i], sources_get(&udp->sources->table, to));
     }
     int accepted = sendmmsg(udp->sender.fd, messages, count, SEND_FLAGS);
@@ -207,7 +233,8 @@ static int send_with_sources(struct nic_socket *udp, struct mmsghdr *messages, u
     message_set_source(udp, messages, INADDR_ANY);
     accepted = sendmmsg(udp->sender.fd, messages, 1, SEND_FLAGS);
     if (accepted == 1) {
-        sources_set(&udp->sources->table, from_kernel(messages->msg_hdr.msg_name), INADDR_ANY);
+        sources_set(&udp->sources->table, kernel_address_get(messages->msg_hdr.msg_name),
+                    INADDR_ANY);
     }
     return accepted;
 }
@@ -258,7 +285,7 @@ static void send_singly(struct nic_socket *udp, struct burst *burst, uint32_t nu
     uint32_t length = message_frames(&tx->messages[number]);
     struct burst before = *burst;
     while (burst->done < before.done + length) {
-        message_write(tx, number, burst->sends, burst->done);
+        message_write(udp, number, burst->sends, burst->done);
         if (messages_send(udp, &tx->messages[number], 1) == 1) {
             note_sent(&udp->nic, burst, 1);
         } else {

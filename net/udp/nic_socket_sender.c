@@ -1,6 +1,6 @@
 /* nic_socket_sender.c: the socket through which the UDP port sends. See nic_socket.h.
  *
- * Linux keeps packets for an address that does not answer ARP for 3 s, and charges them to the
+ * Linux keeps packets for an address that does not answer for 3 s, and charges them to the
  * socket that sent them. With the default sysctls two such addresses fill a send buffer, and the
  * socket then refuses frames to all destinations. No call takes those packets back. So the port
  * leaves a full socket behind, and sends through a new one with the same address. The kernel
@@ -11,7 +11,7 @@
  */
 #define _GNU_SOURCE /* struct mmsghdr, SO_REUSEPORT */
 #include "engine/base/clock.h"
-#include "net/kernel/arp_table.h"
+#include "net/kernel/neighbour_table.h"
 #include "net/udp/nic_socket_internal.h"
 
 #include <asm/socket.h> /* SO_NETNS_COOKIE, which musl does not define. */
@@ -58,21 +58,27 @@ static uint64_t namespace_of(int fd)
     return cookie;
 }
 
+bool nic_socket_forbid_fragments(int fd, int family)
+{
+    return option_set(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE) &&
+           (family == AF_INET ||
+            (option_set(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE) &&
+             option_set(fd, IPPROTO_IPV6, IPV6_DONTFRAG, 1)));
+}
+
 int nic_socket_join(int first_fd, struct nic_address self, bool takes_runs)
 {
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = kernel_socket(kernel_family(self.ipv4), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         return -1;
     }
     if (takes_runs) { /* The kernel asks any socket of the group whether to join frames. */
         (void)option_set(fd, SOL_UDP, UDP_GRO, 1);
     }
-    const struct sockaddr_in address = to_kernel(self);
     bool is_bound = namespace_of(fd) == namespace_of(first_fd) && /* The thread may have moved. */
-                    option_set(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE) &&
+                    nic_socket_forbid_fragments(fd, kernel_family(self.ipv4)) &&
                     option_set(fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
-                    option_set(first_fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
-                    bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
+                    option_set(first_fd, SOL_SOCKET, SO_REUSEPORT, 1) && kernel_bind(fd, self) == 0;
     if (!is_bound) {
         (void)close(fd);
         return -1;
@@ -101,7 +107,7 @@ bool nic_socket_sender_replace(struct nic_socket *udp)
     (void)ioctl(sender->fd, SIOCOUTQ, &queued_bytes);
     bool drains = udp->nic.counters.tx_bytes != sender->examined_tx_bytes ||
                   queued_bytes < sender->examined_queued_bytes;
-    if (!drains || !arp_table_is_resolved()) {
+    if (!drains || !neighbour_table_is_resolved(udp->family)) {
         nic_socket_sender_close(udp); /* First, for a process that has no descriptor to spare. */
         int fd = nic_socket_join(udp->fd, udp->nic.self, udp->rx.takes_runs);
         if (fd >= 0) {

@@ -87,8 +87,9 @@ struct superblock {
     /* LEVEL_NEWEST of the program that formatted the log; 0: before 0.5.0. */
     uint64_t format_level;
     uint64_t diverged_index; /* A leader lacked this entry (rule M8); 0: none did. */
+    struct kept_ipv6 members_ipv6;
 };
-_Static_assert(sizeof(struct superblock) == 528, "no padding in the superblock");
+_Static_assert(sizeof(struct superblock) == 816, "no padding in the superblock");
 
 /* Says that everything below `position` was durable. */
 struct watermark {

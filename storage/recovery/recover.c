@@ -67,6 +67,7 @@ static void recovery_init(struct recovery *found, const struct superblock *super
     found->last = found->start.last;
     found->next_offset = found->start.offset;
     found->members = superblock->members;
+    found->members_ipv6 = superblock->members_ipv6;
     found->version = superblock->version;
     found->protection = (uint32_t)superblock->protection;
     found->diverged_index = superblock->diverged_index;

@@ -48,6 +48,7 @@ struct recovery {
     uint64_t incarnation;
     struct hard_state hard; /* With the vote threshold of an earlier loss, if there was one. */
     struct kept_members members;
+    struct kept_ipv6 members_ipv6;
     uint16_t version;
     uint32_t protection;     /* PROTECTION_* */
     uint64_t diverged_index; /* As in the superblock. */

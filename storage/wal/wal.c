@@ -237,6 +237,7 @@ int wal_open(struct wal *wal,
     wal->recorded_position = found->end_position;
     wal->want_version = wal->current.version;
     wal->members = wal->current.members;
+    wal->members_ipv6 = wal->current.members_ipv6;
     wal->diverged_index = wal->current.diverged_index;
     wal->checkpoint.next_area = checkpoint_other_area(found->checkpoint_area);
     wal->open = true;
@@ -389,6 +390,13 @@ void wal_set_members(struct wal *wal, const struct kept_members *members)
     ASSERT(wal->open);
     wal->want_members = wal->want_members || memcmp(&wal->members, members, sizeof *members) != 0;
     wal->members = *members;
+}
+
+void wal_set_members_ipv6(struct wal *wal, const struct kept_ipv6 *ipv6)
+{
+    ASSERT(wal->open);
+    wal->want_members = wal->want_members || memcmp(&wal->members_ipv6, ipv6, sizeof *ipv6) != 0;
+    wal->members_ipv6 = *ipv6;
 }
 
 void wal_set_diverged(struct wal *wal, uint64_t index)

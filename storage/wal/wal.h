@@ -144,6 +144,7 @@ void wal_set_hard_state(struct wal *wal, const struct hard_state *hard);
 /* Store these members in the superblock. If their index or their voters have changed, writes of
  * entries wait until the superblock is durable. */
 void wal_set_members(struct wal *wal, const struct kept_members *members);
+void wal_set_members_ipv6(struct wal *wal, const struct kept_ipv6 *ipv6);
 
 /* Keep this `diverged_index` in the superblock. */
 void wal_set_diverged(struct wal *wal, uint64_t index);

@@ -115,6 +115,7 @@ struct wal {
     uint16_t want_version; /* At least the durable one. */
     struct hard_state hard;
     struct kept_members members;
+    struct kept_ipv6 members_ipv6;
     uint64_t diverged_index;
     uint32_t protection;
     struct entry_id truncate_keep;

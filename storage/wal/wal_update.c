@@ -51,6 +51,7 @@ void wal_update_begin(struct wal *wal)
         wal->want_hard_state = false;
     }
     wal->next.members = wal->members;
+    wal->next.members_ipv6 = wal->members_ipv6;
     wal->next.diverged_index = wal->diverged_index;
     wal->next.protection |= wal->protection;
     wal->want_members = false;

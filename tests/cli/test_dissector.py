@@ -123,7 +123,7 @@ def as_shown(name, value):
 def as_number(name, value):
     if value in ("True", "False"):
         return int(value == "True")
-    if name in ("thole.item.name", "thole.item.text", "thole.address"):
+    if name in ("thole.item.name", "thole.item.text", "thole.address") or name.endswith(".ipv6"):
         return value
     if re.fullmatch(r"0x[0-9a-f]+|\d+", value) and not name.endswith((".payload", ".tag", ".name")):
         return int(value, 0)

@@ -5,12 +5,10 @@
 
 #include <string.h>
 
-static void put_ipv4(const char *name, uint32_t ipv4)
+static void put_host(const char *name, uint32_t host)
 {
-    char text[NIC_ADDRESS_BYTES];
-    int count = snprintf(text, sizeof text, "%u.%u.%u.%u", ipv4 >> 24, ipv4 >> 16 & 0xff,
-                         ipv4 >> 8 & 0xff, ipv4 & 0xff);
-    put_text(name, text, (uint32_t)count);
+    char text[IPV6_TEXT_BYTES];
+    put_text(name, text, (uint32_t)strlen(nic_host_text(host, text)));
 }
 
 static void put_address(const struct wire_frame *frame)
@@ -33,20 +31,24 @@ static void put_members_reply(const struct wire_frame *frame)
     put("members_reply.level", reply->level);
     put("members_reply.count", reply->count);
     put("members_reply.leader", reply->leader);
-    put("members_reply.flags",
-        (reply->bootstrapped ? 1u : 0) | (reply->committed ? 2u : 0) | (reply->empty ? 4u : 0));
+    put("members_reply.flags", (reply->bootstrapped ? 1u : 0) | (reply->committed ? 2u : 0) |
+                                   (reply->empty ? 4u : 0) | (reply->has_ipv6 ? 8u : 0));
     put("members_reply.flags.bootstrapped", reply->bootstrapped);
     put("members_reply.flags.committed", reply->committed);
     put("members_reply.flags.empty", reply->empty);
+    put("members_reply.flags.has_ipv6", reply->has_ipv6);
     for (uint32_t i = 0; i < reply->count; i++) {
         const struct wire_member member = wire_member_at(frame, i);
         put("member.store", member.store);
-        put_ipv4("member.ipv4", member.ipv4);
+        put_host("member.ipv4", ipv6_is_alias(member.ipv4) ? 0 : member.ipv4);
         put("member.port", member.port);
         put("member.id", member.id);
         put("member.is_working", member.is_working);
         put("member.missing_entries", member.missing_entries);
         put("member.missing_bytes", member.missing_bytes);
+        if (reply->has_ipv6) {
+            put_host("member.ipv6", ipv6_is_alias(member.ipv4) ? member.ipv4 : IPV6_ANY);
+        }
     }
     put_address(frame);
 }
@@ -56,11 +58,14 @@ static void put_change(const struct wire_frame *frame)
     const struct wire_change *change = &frame->change;
     put("change.base_index", change->base_index);
     put("change.store", change->what.store);
-    put_ipv4("change.ipv4", change->address.ipv4);
+    put_host("change.ipv4", change->address.ipv4);
     put("change.port", change->address.port);
     put("change.kind", change->what.kind);
     put("change.node", change->what.node);
     put("change.old", change->what.old);
+    if (ipv6_is_alias(wire_change_address(frame).ipv4)) {
+        put_host("change.ipv6", wire_change_address(frame).ipv4);
+    }
     put_address(frame);
 }
 
@@ -87,6 +92,7 @@ void put_member_frame(const struct wire_frame *frame)
     case WIRE_MEMBERS:
         put("members.address_of", frame->members.address_of);
         put("members.joiner", frame->members.joiner);
+        put("members.wants_ipv6", frame->members.wants_ipv6);
         return;
     case WIRE_MEMBERS_REPLY:
         put_members_reply(frame);

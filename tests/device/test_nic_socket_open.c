@@ -106,11 +106,16 @@ static void address_in_use_is_refused_with_a_remedy(void **state)
 static void address_of_another_machine_is_refused_with_a_remedy(void **state)
 {
     (void)state;
-    static const uint32_t addresses[] = {0xcb007107, 0xe0000001, 0xffffffff};
+    static const uint32_t addresses[] = {0xcb007107, 0xffffffff};
     for (uint32_t i = 0; i < sizeof(addresses) / sizeof(addresses[0]); i++) {
         struct nic_socket_config config = {.bind = {addresses[i], 7001}};
         expect_refusal(&config, "no interface of this machine");
         expect_refusal(&config, "ip -4 -brief address");
+    }
+    if (nic_socket_has_ipv6()) {
+        const struct ipv6 of_documents = {{0xb80d0120, 1}}; /* In 2001:db8::/32. */
+        struct nic_socket_config config = {.bind = {ipv6_name(of_documents), 7001}};
+        expect_refusal(&config, "ip -6 -brief address");
     }
 }
 

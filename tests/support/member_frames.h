@@ -30,6 +30,31 @@ static inline void member_frames_text(struct prng *prng, struct wire_frame *fram
     }
 }
 
+/* Append an IPv6 address to the payload. */
+static inline void member_frames_ipv6(struct prng *prng, struct wire_frame *frame, uint8_t *payload)
+{
+    const struct ipv6 address = {{prng_next(prng) << 8 | 0xfd, prng_next(prng)}};
+    memcpy(payload + frame->payload_bytes, &address, sizeof address);
+    frame->payload_bytes += (uint32_t)sizeof address;
+}
+
+/* Give IPv6 addresses to the members in the payload that have a port. */
+static inline void
+member_frames_use_ipv6(struct prng *prng, struct wire_frame *frame, uint8_t *payload)
+{
+    frame->members_reply.has_ipv6 = true;
+    for (uint32_t i = 0; i < frame->members_reply.count; i++) {
+        struct wire_member member;
+        memcpy(&member, payload + i * sizeof member, sizeof member);
+        member.ipv4 = 0;
+        memcpy(payload + i * sizeof member, &member, sizeof member);
+        member_frames_ipv6(prng, frame, payload);
+        if (member.port == 0) {
+            memset(payload + frame->payload_bytes - sizeof(struct ipv6), 0, sizeof(struct ipv6));
+        }
+    }
+}
+
 static inline struct wire_member member_frames_member(struct prng *prng, uint8_t id)
 {
     struct wire_member member = {.store = prng_next(prng), .id = id};
@@ -68,6 +93,9 @@ static inline void member_frames_list(struct prng *prng, struct wire_frame *fram
         memcpy(payload + frame->payload_bytes, &member, sizeof member);
         frame->payload_bytes += (uint32_t)sizeof member;
     }
+    if (prng_chance(prng, 300000)) {
+        member_frames_use_ipv6(prng, frame, payload);
+    }
     if (prng_chance(prng, 500000)) {
         member_frames_text(prng, frame, payload);
     }
@@ -85,6 +113,10 @@ member_frames_change(struct prng *prng, struct wire_frame *frame, uint8_t *paylo
     frame->change.base_index = member_frames_number(prng) | 1ull << 40;
     if (what->kind == RAFT_ADD || what->kind == RAFT_MOVE) {
         frame->change.address = member_frames_address(prng);
+        if (prng_chance(prng, 300000)) {
+            frame->change.address.ipv4 = 0;
+            member_frames_ipv6(prng, frame, payload);
+        }
         member_frames_text(prng, frame, payload);
     }
 }
@@ -134,6 +166,7 @@ member_frames_random(struct prng *prng, struct wire_frame *frame, uint8_t *paylo
     case WIRE_MEMBERS:
         frame->members.address_of = (uint8_t)prng_below(prng, NODE_ID_MAX + 1);
         frame->members.joiner = (uint8_t)prng_below(prng, NODE_ID_MAX + 1);
+        frame->members.wants_ipv6 = prng_chance(prng, 300000);
         return;
     case WIRE_MEMBERS_REPLY:
         member_frames_list(prng, frame, payload);

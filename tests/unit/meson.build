@@ -45,6 +45,7 @@ unit_tests = {
     'base_entry_check': [base, entry_fixture],
     'base_fault': [base],
     'base_histogram': [base],
+    'base_ipv6': [base, threads],
     'base_mem': [base],
     'base_prng': [base],
     'base_ring': [base, threads],
@@ -102,6 +103,7 @@ unit_tests = {
   },
   'config': {
     'config': [engine, config_fixture],
+    'config_families': [engine],
     'config_nodes': [engine, config_fixture],
     'config_group': [engine],
     'config_manual': [engine, declare_dependency(compile_args: '-DDOCS="@0@"'.format(meson.project_source_root() / 'docs'))],
@@ -263,7 +265,7 @@ unit_tests = {
 }
 
 # These also run under ThreadSanitizer.
-unit_with_threads = ['base_ring', 'client_wake', 'host_watch', 'messages', 'poll_loop']
+unit_with_threads = ['base_ipv6', 'base_ring', 'client_wake', 'host_watch', 'messages', 'poll_loop']
 
 unit_names = []
 foreach folder, programs : unit_tests

@@ -29,6 +29,7 @@ struct known_members {
      * the address that the client uses. */
     struct nic_address reported[NODE_ID_MAX];
     struct nic_address own[NODE_ID_MAX];
+    uint32_t held[NODE_ID_MAX][3]; /* See client_hold_addresses(). */
 };
 
 /* Offsets from claim_requests.token. PROBE_TOKEN marks a request to a node's reported address,
@@ -187,6 +188,9 @@ void client_request_members(struct client *client, struct client_node node, enum
 
 /* Send MEMBERS to the reported address of each member that does not answer at its known one. */
 void client_members_probe(struct client *client);
+
+/* Call this after an address has changed, so that the process does not forget it (ipv6.h). */
+void client_hold_addresses(struct client *client);
 void client_members_receive(struct client *client,
                             const struct wire_frame *reply,
                             struct nic_address from,

@@ -23,6 +23,34 @@ uint32_t client_members(const struct client *client, struct client_node members[
     return count;
 }
 
+bool client_uses_ipv6(const struct client *client)
+{
+    bool uses = false;
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        uses = uses || ipv6_is_alias(client->config.nodes[slot].address.ipv4);
+    }
+    return uses;
+}
+
+void client_hold_addresses(struct client *client)
+{
+    struct known_members *members = &client->members;
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        ipv6_hold_instead(&members->held[slot][0], client->config.nodes[slot].address.ipv4);
+        ipv6_hold_instead(&members->held[slot][1], members->reported[slot].ipv4);
+        ipv6_hold_instead(&members->held[slot][2], members->own[slot].ipv4);
+    }
+}
+
+void client_fini(struct client *client)
+{
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        for (uint32_t i = 0; i < sizeof client->members.held[0] / sizeof(uint32_t); i++) {
+            ipv6_hold_instead(&client->members.held[slot][i], 0);
+        }
+    }
+}
+
 uint8_t client_spare_node(const struct client *client, raft_set avoided)
 {
     const struct log_identity *log = &client->log;
@@ -63,7 +91,7 @@ void client_request_members(struct client *client, struct client_node node, enum
 {
     struct wire_frame frame = {
         .header = {.kind = WIRE_MEMBERS, .token = client->claims.token + token},
-        .members = {.address_of = node.id}};
+        .members = {.address_of = node.id, .wants_ipv6 = ipv6_is_alias(node.address.ipv4)}};
     client_queue_at(client, &frame, node);
 }
 
@@ -243,4 +271,5 @@ void client_members_receive(struct client *client,
         client->config.nodes[slot].address = from;
     }
     accept_report(client, &report, from, now_ns);
+    client_hold_addresses(client);
 }

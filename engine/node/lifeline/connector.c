@@ -30,9 +30,9 @@ void connector_follow(struct lifeline_connector *connector,
 /* Whether a program has accepted the attempt that ends with this errno. */
 static bool was_accepted(const struct lifeline_connector *connector, int error)
 {
-    struct sockaddr_in peer;
+    union kernel_address peer;
     return error == 0 || error == EPROTO || error == ECONNRESET ||
-           getpeername(connector->fd, (struct sockaddr *)&peer, &(socklen_t){sizeof peer}) == 0;
+           getpeername(connector->fd, &peer.any, &(socklen_t){sizeof peer}) == 0;
 }
 
 /* The connection or the attempt has ended with this errno, or in order with 0. Returns whether that
@@ -67,13 +67,15 @@ static bool attempt(struct lifeline_connector *connector, uint64_t now_ns)
     connector->due_ns =
         now_ns + (connector->is_closed ? connector->patience_ns : CONNECTOR_RETRY_NS);
     connector->patience_ns = min_u64(2 * connector->patience_ns, CONNECTOR_RETRY_NS);
-    connector->fd = tcp_open((struct nic_address){.ipv4 = connector->own_ipv4});
+    uint32_t own = connector->own_ipv4;
+    if (!nic_same_family(own, connector->to.ipv4)) {
+        own = ipv6_is_alias(connector->to.ipv4) ? IPV6_ANY : 0;
+    }
+    connector->fd = tcp_open((struct nic_address){.ipv4 = own});
     if (connector->fd < 0) {
         return end(connector, -connector->fd, now_ns);
     }
-    const struct sockaddr_in to = tcp_address(connector->to);
-    if (connect(connector->fd, (const struct sockaddr *)&to, sizeof to) != 0 &&
-        errno != EINPROGRESS) {
+    if (kernel_connect(connector->fd, connector->to) != 0 && errno != EINPROGRESS) {
         return end(connector, errno, now_ns);
     }
     return false;

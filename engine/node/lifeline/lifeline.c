@@ -57,13 +57,13 @@ static void report(struct lifeline *line, int error)
                                                : LIFELINE_WORKS;
     const struct nic_address own = line->listener.address;
     bool is_ceded = line->listener.is_ceded;
-    char text[NIC_ADDRESS_BYTES];
-    text[strcspn(nic_address_text(own, text), ":")] = '\0';
+    char text[IPV6_TEXT_BYTES];
     if (error != 0 && (error != line->printed_error || is_ceded != line->printed_ceded)) {
         fprintf(line->config.out,
                 "node %u does not listen on TCP port %u of %s: %s. If it crashes as the leader, "
                 "the others wait for the election timeout\n",
-                line->config.self->id, own.port, text, cause_of(line, error));
+                line->config.self->id, own.port, nic_host_text(own.ipv4, text),
+                cause_of(line, error));
     } else if (error != line->printed_error && line->listener.fd >= 0) {
         fprintf(line->config.out, "node %u now listens on TCP port %u\n", line->config.self->id,
                 own.port);

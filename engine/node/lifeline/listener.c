@@ -55,14 +55,22 @@ static int listen_at(struct nic_address address)
 }
 
 /* Whether a table of /proc/net has a listener that keeps others from this address. A row shows the
- * address as words in memory order, of which the last is zero or that of IPv4. */
+ * address as words in memory order, of which the last is zero, or that of IPv4 or IPv6. */
 static bool table_has_listener(const char *table, struct nic_address address)
 {
-    char own[16];
+    char own[48];
     char any[16];
-    (void)snprintf(own, sizeof own, "%08X:%04X ", htonl(address.ipv4), address.port);
+    struct ipv6 ipv6;
+    if (ipv6_find(address.ipv4, &ipv6)) {
+        uint32_t words[4];
+        memcpy(words, &ipv6, sizeof words);
+        (void)snprintf(own, sizeof own, "%08X%08X%08X%08X:%04X ", words[0], words[1], words[2],
+                       words[3], address.port);
+    } else {
+        (void)snprintf(own, sizeof own, "%08X:%04X ", htonl(address.ipv4), address.port);
+    }
     (void)snprintf(any, sizeof any, "00000000:%04X ", address.port);
-    const char *wanted = address.ipv4 != 0 ? own : strchr(own, ':');
+    const char *wanted = !nic_is_any(address.ipv4) ? own : strchr(own, ':');
     struct file_lines lines;
     bool found = false;
     file_lines_open(&lines, "/proc/self/net/%s", table);
@@ -165,9 +173,9 @@ static struct listener_connection *choose_slot(struct lifeline_listener *listene
 
 static void accept_one(struct lifeline_listener *listener)
 {
-    struct sockaddr_in from = {0};
+    union kernel_address from = {.v6 = {0}};
     socklen_t bytes = sizeof from;
-    int fd = accept4(listener->fd, (struct sockaddr *)&from, &bytes, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = accept4(listener->fd, &from.any, &bytes, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         listener->rests = errno != EAGAIN && errno != ECONNABORTED;
         return;
@@ -175,7 +183,7 @@ static void accept_one(struct lifeline_listener *listener)
     fd = move_up(listener, fd);
     struct listener_connection *slot = choose_slot(listener);
     tcp_close(atomic_exchange(&slot->fd, fd));
-    slot->ipv4 = ntohl(from.sin_addr.s_addr);
+    slot->ipv4 = kernel_address_get(&from).ipv4;
     slot->number = ++listener->accepted_count;
     /* If this fails, the follower connects again. */
     (void)send(fd, &listener->greeting, sizeof listener->greeting, MSG_NOSIGNAL);

@@ -2,7 +2,7 @@
 #ifndef ENGINE_NODE_LIFELINE_TCP_H
 #define ENGINE_NODE_LIFELINE_TCP_H
 
-#include "net/nic.h"
+#include "net/kernel/address.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -14,12 +14,6 @@
 #define TCP_KEEPALIVE_S      10
 #define TCP_KEEPALIVE_PROBES 3
 
-static inline struct sockaddr_in tcp_address(struct nic_address address)
-{
-    return (struct sockaddr_in){
-        .sin_family = AF_INET, .sin_port = htons(address.port), .sin_addr = {htonl(address.ipv4)}};
-}
-
 static inline void tcp_set(int fd, int level, int option, int value)
 {
     (void)setsockopt(fd, level, option, &value, sizeof value);
@@ -29,7 +23,7 @@ static inline void tcp_set(int fd, int level, int option, int value)
  * its options. */
 static inline int tcp_open(struct nic_address own)
 {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = kernel_socket(kernel_family(own.ipv4), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         return -errno;
     }
@@ -39,8 +33,7 @@ static inline int tcp_open(struct nic_address own)
     tcp_set(fd, IPPROTO_TCP, TCP_KEEPIDLE, TCP_KEEPALIVE_S);
     tcp_set(fd, IPPROTO_TCP, TCP_KEEPINTVL, TCP_KEEPALIVE_S);
     tcp_set(fd, IPPROTO_TCP, TCP_KEEPCNT, TCP_KEEPALIVE_PROBES);
-    const struct sockaddr_in address = tcp_address(own);
-    if (bind(fd, (const struct sockaddr *)&address, sizeof address) != 0) {
+    if (kernel_bind(fd, own) != 0) {
         int error = errno;
         (void)close(fd);
         return -error;

@@ -25,6 +25,7 @@ class Options(ctypes.Structure):
 
 
 GROUPS_OF_FILE = 0xffffffff
+NODE_ADDRESS_BYTES = 64
 NO_POLL = -2
 REPLICATED = 3
 (GET_STATUS, GET_GROUP_COUNT, GET_POSITION, SET_POSITION, REWIND_POSITION, FORGET_POSITION, CONNECT,
@@ -202,6 +203,7 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_lookup_begin": (ctypes.c_bool, [Handle, ctypes.POINTER(Lookup)]),
     "thole_lookup_run": (None, [ctypes.POINTER(Lookup)]),
     "thole_lookup_end": (None, [Handle, ctypes.POINTER(Lookup)]),
+    "thole_node_address": (ctypes.c_int, [Handle, ctypes.c_uint8, ctypes.c_char_p]),
     "thole_connect": (ctypes.c_int, [Handle, ctypes.c_int]),
     "thole_session": (None, [Handle, ctypes.POINTER(Session)]),
     "thole_set_first": (ctypes.c_int, [Handle, ctypes.c_uint64]),

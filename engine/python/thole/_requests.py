@@ -4,7 +4,7 @@ from __future__ import annotations
 import ctypes
 import errno
 import warnings
-from typing import Optional
+from typing import Dict, Optional
 
 from . import _native
 from ._arguments import Limit, flag_of, name_of
@@ -38,6 +38,7 @@ class Request:
                                     0 if timeout is None else Limit(timeout).whole_ns(), verb)
         self._answer = _native.Answer(ctypes.sizeof(_native.Answer))
         self._part = _native.Part()
+        self._addresses: Dict[int, str] = {}  # Of the nodes of a status.
 
     def has_ended(self) -> bool:
         """The first call begins the request. Raises its error. Call it within exclusive()."""
@@ -50,7 +51,16 @@ class Request:
         self.has_found = result != -errno.ENOENT
         if self.has_found and result != -errno.EINPROGRESS:
             connection.check(result)
+            if self._query.verb == _native.GET_STATUS:
+                found = self._answer.status
+                self._addresses = {node.id: self._address_of(node.id)
+                                   for node in found.nodes[:found.node_count]}
         return result != -errno.EINPROGRESS
+
+    def _address_of(self, node_id: int) -> str:
+        text = ctypes.create_string_buffer(_native.NODE_ADDRESS_BYTES)
+        self._connection.call_checked(library.thole_node_address, node_id, text)
+        return text.value.decode()
 
     def close(self) -> None:
         with self._connection.exclusive():
@@ -71,7 +81,8 @@ class Request:
 
     def status(self) -> Status:
         found = self._answer.status
-        nodes = [Node(node.id, node.address.decode(), node.reachable, ROLES[node.role], node.term,
-                      node.commit_index, node.durable_index, node.start_offset, node.end_offset,
-                      node.durable, node.degraded) for node in found.nodes[:found.node_count]]
+        nodes = [Node(node.id, self._addresses[node.id], node.reachable, ROLES[node.role],
+                      node.term, node.commit_index, node.durable_index, node.start_offset,
+                      node.end_offset, node.durable, node.degraded)
+                 for node in found.nodes[:found.node_count]]
         return Status(found.leader or None, found.available, nodes)

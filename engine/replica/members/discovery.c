@@ -33,7 +33,9 @@ static void ask(struct replica *r, uint8_t node, struct nic_address address)
 {
     struct wire_frame request = {
         .header = {.kind = WIRE_MEMBERS, .to = node},
-        .members = {.address_of = node, .joiner = has_empty_log(r) ? r->config.self : 0},
+        .members = {.address_of = node,
+                    .joiner = has_empty_log(r) ? r->config.self : 0,
+                    .wants_ipv6 = ipv6_is_alias(address.ipv4)},
     };
     replica_query_at(r, &request, address);
 }
@@ -167,6 +169,7 @@ uint32_t replica_discovery_poll(struct replica *r)
     discovery->led_ns = r->context.leader != RAFT_NO_NODE ? r->context.now_ns : discovery->led_ns;
     discovery->was_led |= r->context.leader != RAFT_NO_NODE;
     expire_report(r);
+    replica_hold_addresses(r);
     if (r->opened) {
         replica_keep_members(r); /* A host may have been resolved since the last round. */
     }

@@ -262,6 +262,28 @@ static void update_addresses(struct replica *r)
     }
 }
 
+void replica_hold_addresses(struct replica *r)
+{
+    if (LIKELY(!ipv6_is_alias(r->members->addresses[r->config.self].listed.ipv4))) {
+        for (uint32_t i = 0; i < r->context.peer_count; i++) { /* Only a lifeline may have IPv6. */
+            uint8_t node = r->context.peers[i].id;
+            ipv6_hold_instead(r->members->addresses[node].held,
+                              r->members->reports[node].lifeline.ipv4);
+        }
+        return;
+    }
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        struct node_addresses *known = &r->members->addresses[node];
+        const struct nic_address all[] = {r->members->reports[node].lifeline, known->current,
+                                          known->listed, known->member, known->reported};
+        _Static_assert(sizeof all / sizeof *all == sizeof known->held / sizeof *known->held,
+                       "each address has a hold");
+        for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+            ipv6_hold_instead(&known->held[i], all[i].ipv4);
+        }
+    }
+}
+
 /* ---- Peers. ---- */
 
 static void add_peer(struct replica *r, uint8_t node)
@@ -306,6 +328,18 @@ void replica_set_peers(struct replica *r, raft_set members, raft_set learners)
     }
 }
 
+static struct nic_address kept_address(const struct replica *r, uint32_t slot)
+{
+    const struct kept_member *member = &r->members->kept.members[slot];
+    const struct kept_ipv6 *kept = &r->found.members_ipv6;
+    if (ipv6_is_unicast(kept->addresses[slot])) {
+        uint32_t alias = ipv6_name(kept->addresses[slot]);
+        return (struct nic_address){alias, alias != 0 ? kept->ports[slot] : 0};
+    }
+    return nic_ipv4_is_group(member->ipv4) ? (struct nic_address){0}
+                                           : (struct nic_address){member->ipv4, member->port};
+}
+
 /* Damage may hide the entries that have added or moved these nodes. */
 static raft_set use_kept_members(struct replica *r)
 {
@@ -314,7 +348,7 @@ static raft_set use_kept_members(struct replica *r)
         const struct kept_member *member = &r->members->kept.members[i];
         struct node_addresses *addresses = &r->members->addresses[member->id];
         if (addresses->reported.port == 0) {
-            addresses->reported = (struct nic_address){member->ipv4, member->port};
+            addresses->reported = kept_address(r, i);
         }
         if (addresses->current.port == 0) {
             use_address(r, (uint8_t)member->id, addresses->reported);

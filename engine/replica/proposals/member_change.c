@@ -36,12 +36,16 @@ static struct wire_change_reply propose_change(struct replica *r,
                                                const struct raft_configuration *members)
 {
     const struct wire_change *change = &frame->change;
+    const struct nic_address address = wire_change_address(frame);
     char text[MEMBER_ADDRESS_BYTES];
     struct configuration next;
     wire_address_text(frame, text);
     derive(r, members, &next);
     if (text[0] != '\0') {
-        raft_set others = replica_members_at(r, change->address, text) & ~set_of(change->what.node);
+        if (!nic_same_family(address.ipv4, replica_peer_address(r, r->config.self).ipv4)) {
+            return (struct wire_change_reply){WIRE_CHANGE_OTHER_FAMILY};
+        }
+        raft_set others = replica_members_at(r, address, text) & ~set_of(change->what.node);
         if (others != 0) {
             return (struct wire_change_reply){WIRE_CHANGE_ADDRESS_TAKEN, others};
         }
@@ -51,7 +55,7 @@ static struct wire_change_reply propose_change(struct replica *r,
         return (struct wire_change_reply){WIRE_CHANGE_FULL};
     }
     if (text[0] != '\0') { /* This node resolves a host name itself only later. */
-        replica_resolve_member(r, change->what.node, change->address);
+        replica_resolve_member(r, change->what.node, address);
     }
     return (struct wire_change_reply){RAFT_CHANGE_OK};
 }

@@ -40,6 +40,7 @@ void replica_note_seeker(struct replica *r, const struct wire_frame *frame, stru
         .from = from,
         .kind = header->kind,
         .address_of = header->kind == WIRE_MEMBERS ? frame->members.address_of : 0,
+        .wants_ipv6 = header->kind == WIRE_MEMBERS && frame->members.wants_ipv6,
     };
     r->status->seeker_end = max_u32(slot + 1, r->status->seeker_end);
 }
@@ -50,7 +51,7 @@ static void answer(struct replica *r, const struct seeker *seeker)
         .header = {.kind = seeker->kind,
                    .from_incarnation = seeker->incarnation,
                    .token = seeker->token},
-        .members = {.address_of = seeker->address_of},
+        .members = {.address_of = seeker->address_of, .wants_ipv6 = seeker->wants_ipv6},
     };
     if (seeker->kind == WIRE_STATUS) {
         replica_answer_status(r, &request, seeker->from);

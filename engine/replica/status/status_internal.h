@@ -36,6 +36,7 @@ struct seeker {
     uint64_t token;
     struct nic_address from;
     uint8_t kind;
+    bool wants_ipv6;
     uint8_t address_of;
 };
 

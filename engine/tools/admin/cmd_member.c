@@ -10,6 +10,7 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
+#include "net/address.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,12 +59,16 @@ read_node(const struct option_row *row, const char *text, void *member, struct f
     bool is_plain = ascii_text(equals + 1, steps->text, sizeof steps->text);
     if (is_plain && config_parse_address(steps->text, &steps->address)) {
         (void)nic_address_text(steps->address, steps->text);
+    } else if (is_plain && nic_address_objection(steps->text, true) != NULL) {
+        return option_refuse(fault, "has an unusable address: %s",
+                             nic_address_objection(steps->text, true));
     } else if (!is_plain || !config_host_parse(steps->text, host, &port)) {
         return option_refuse(
-            fault, "has an address that is not IPV4:PORT or HOST:PORT, e.g. 10.0.0.4:7001");
+            fault,
+            "has an address that is not IPV4:PORT, [IPV6]:PORT or HOST:PORT, e.g. 10.0.0.4:7001");
     } else if (!config_resolve_address(steps->text, &steps->address)) {
         return option_refuse(
-            fault, "has a host that is not found: check it with `getent ahostsv4 %s`", host);
+            fault, "has a host that is not found: check it with `getent ahosts %s`", host);
     }
     return 0;
 }
@@ -176,13 +181,18 @@ static void print_table(struct cluster_view *cluster)
 {
     const struct member_list *view = &cluster->members;
     bool leads = view->reply.leader == view->from;
-    puts("node  role     address                state");
+    char addresses[NODES_MAX][MEMBER_ADDRESS_BYTES];
+    int columns = sizeof "255.255.255.255:65535" - 1;
+    for (uint32_t i = 0; i < view->reply.count; i++) {
+        find_address(cluster, &view->list[i], addresses[i]);
+        columns = (int)strlen(addresses[i]) > columns ? (int)strlen(addresses[i]) : columns;
+    }
+    printf("node  role     %-*s  state\n", columns, "address");
     for (uint32_t i = 0; i < view->reply.count; i++) {
         const struct wire_member *member = &view->list[i];
-        char address[MEMBER_ADDRESS_BYTES];
         char size[UNITS_TEXT_BYTES];
-        find_address(cluster, member, address);
-        printf("%4u  %-7s  %-21s  ", member->id, role_of(&view->reply, member->id), address);
+        printf("%4u  %-7s  %-*s  ", member->id, role_of(&view->reply, member->id), columns,
+               addresses[i]);
         if (!leads || member->id == view->from) {
             puts(leads ? "leads" : "unknown");
         } else if (member->is_working && !answers_here(cluster, member)) {
@@ -310,12 +320,28 @@ static bool check_advertised(struct member_steps *steps)
     return true;
 }
 
+/* Give a host the family of the other nodes, and refuse an address of the other family. A leader of
+ * a version before 0.9.0 would not answer a request with IPv6. */
+static bool match_family(struct member_steps *steps)
+{
+    uint32_t family = config_host_family(groups_file());
+    char host[CONFIG_HOST_BYTES];
+    if (steps->text[0] == '\0' || family == 0 || nic_same_family(family, steps->address.ipv4) ||
+        (config_host_parse(steps->text, host, &(uint16_t){0}) &&
+         config_host_resolve(host, family, &steps->address.ipv4) == 0)) {
+        return true;
+    }
+    member_fault_refused(steps, &(struct raft_change){.node = steps->node},
+                         &(struct wire_change_reply){WIRE_CHANGE_OTHER_FAMILY});
+    return false;
+}
+
 /* False: the fault is set. */
 static bool begin(struct cluster_view *cluster, struct member_steps *steps)
 {
     steps->cluster = cluster;
     cluster->status_timeout_ns = ASK_RESEND_NS; /* The node to remove is often dead. */
-    return check_advertised(steps) && derive_address(steps);
+    return match_family(steps) && check_advertised(steps) && derive_address(steps);
 }
 
 /* What is checked in every group before any changes. A replacement finds its own next step. */

@@ -180,7 +180,7 @@ static void attempt(const struct join *join, struct group_join *group)
     };
     standing_address_text(self, steps.text);
     if (self->address.port == 0) {
-        config_host_fault(self, &cluster->fault);
+        config_host_fault(groups_file(), self, &cluster->fault);
     } else {
         group->is_done = advance(group, &steps) && cluster->denied.code == 0;
     }

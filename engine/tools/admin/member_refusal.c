@@ -220,6 +220,12 @@ void member_fault_refused(struct member_steps *steps,
                "%s is the address of %s. Choose another one, or use `thole member replace`",
                steps->text, health_name_nodes(reply->nodes, names));
         return;
+    case WIRE_CHANGE_OTHER_FAMILY:
+        refuse(
+            steps, FAULT_USAGE,
+            "%s has %s, and the members do not. All nodes need the same family to reach each other",
+            steps->text, nic_family_name(steps->address.ipv4));
+        return;
     case WIRE_CHANGE_OLD_LEVEL:
         member_fault_old_level(steps);
         return;

@@ -191,12 +191,9 @@ static struct wire_change_reply send_change(struct member_steps *steps,
                                             const struct wire_change *request)
 {
     struct cluster_view *cluster = steps->cluster;
-    struct wire_frame frame = {
-        .header.kind = WIRE_CHANGE,
-        .change = *request,
-        .payload = (const uint8_t *)steps->text,
-        .payload_bytes = request->address.port != 0 ? (uint32_t)strlen(steps->text) : 0,
-    };
+    uint8_t payload[WIRE_ADDRESS_BYTES_MAX];
+    struct wire_frame frame = {.header.kind = WIRE_CHANGE, .change = *request};
+    wire_change_write(&frame, steps->text, payload);
     bool replied = cluster_exchange(cluster, cluster->members.from, ASK_TIMEOUT_NS, &frame);
     return replied ? frame.change_reply : (struct wire_change_reply){WIRE_CHANGE_STALE};
 }

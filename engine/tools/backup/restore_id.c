@@ -28,7 +28,11 @@ configuration_crc(const struct config *config, const struct backup_header *heade
         const struct config_node *node = &config->nodes[i];
         bool is_typed = node->host[0] != '\0' && !is_resolved;
         const struct nic_address address = is_typed ? (struct nic_address){0} : node->address;
-        crc = add(add(add(crc, node->id), address.ipv4), address.port);
+        struct ipv6 ipv6; /* Its alias differs from process to process. */
+        crc = add(crc, node->id);
+        crc = ipv6_find(address.ipv4, &ipv6) ? crc32c(crc, &ipv6, sizeof ipv6)
+                                             : add(crc, address.ipv4);
+        crc = add(crc, address.port);
         if (is_typed || header->version >= BACKUP_VERSION_TIMES) {
             crc = add(crc32c(crc, node->host, (uint32_t)strlen(node->host)), node->port);
         }

@@ -5,6 +5,7 @@
 #include "engine/identity/node_mark.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command_net.h"
+#include "net/kernel/address.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -19,14 +20,8 @@
  * -1. */
 static int send_probe(struct nic_address address)
 {
-    struct sockaddr_in to = {
-        .sin_family = AF_INET,
-        .sin_port = htons(address.port),
-        .sin_addr = {.s_addr = htonl(address.ipv4)},
-    };
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd >= 0 && (connect(fd, (const struct sockaddr *)&to, sizeof to) != 0 ||
-                    send(fd, "", 1, MSG_NOSIGNAL) != 1)) {
+    int fd = kernel_socket(kernel_family(address.ipv4), SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd >= 0 && (kernel_connect(fd, address) != 0 || send(fd, "", 1, MSG_NOSIGNAL) != 1)) {
         (void)close(fd);
         fd = -1;
     }

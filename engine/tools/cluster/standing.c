@@ -164,7 +164,7 @@ const char *standing_explain(const struct standing *standing, char text[STANDING
         [STANDING_NO_QUORUM] = "the leader hears no quorum. See `thole status`",
         [STANDING_NO_COMMITS] = "the leader does not commit its entries. See `thole status`",
     };
-    char detail[64];
+    char detail[32 + NIC_ADDRESS_BYTES];
     char part[UNITS_TEXT_BYTES > NIC_ADDRESS_BYTES ? UNITS_TEXT_BYTES : NIC_ADDRESS_BYTES];
     const char *reason = detail;
     if (standing->kind == STANDING_COUNTS) {

@@ -1,12 +1,14 @@
 /* status_print.c: see status_print.h. */
 #include "engine/tools/cluster/status_print.h"
 
+#include "engine/base/min_max.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 
 #include <inttypes.h>
 
-#define STATUS_COLUMNS 119u /* Of the full table; a narrower terminal gets a shorter one. */
+#define ADDRESS_COLUMNS 21u  /* For any address of IPv4. */
+#define STATUS_COLUMNS  119u /* Of the full table; a narrower terminal gets a shorter one. */
 
 static const char *address_text(struct nic_address address, char text[NIC_ADDRESS_BYTES])
 {
@@ -27,21 +29,31 @@ static uint32_t sort_nodes(const struct config *config, uint32_t slots[NODES_MAX
     return count;
 }
 
+static uint32_t address_columns(const struct config *config)
+{
+    uint32_t columns = ADDRESS_COLUMNS;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        char text[NIC_ADDRESS_BYTES];
+        columns = max_u32(columns, (uint32_t)strlen(address_text(config->nodes[i].address, text)));
+    }
+    return columns;
+}
+
 static void print_node(const struct config_node *node,
                        const struct node_answer *answer,
                        const struct health *health,
+                       int columns,
                        bool narrow)
 {
     bool behind = set_has(health->behind, node->id);
     char text[NIC_ADDRESS_BYTES];
-    const char *address = address_text(node->address, text);
+    printf("%4u  %-*s  ", node->id, columns, address_text(node->address, text));
     if (!answer->reachable || answer->member == ANSWER_OUTSIDER) {
-        printf("%4u  %-21s  %s\n", node->id, address,
-               answer->member == ANSWER_OUTSIDER ? "not a member" : "no answer");
+        puts(answer->member == ANSWER_OUTSIDER ? "not a member" : "no answer");
         return;
     }
     if (answer->stray == ANSWER_OTHER_LOG) {
-        printf("%4u  %-21s  serves another log\n", node->id, address);
+        puts("serves another log");
         return;
     }
     const struct wire_status_reply *status = &answer->status;
@@ -50,8 +62,7 @@ static void print_node(const struct config_node *node,
         (void)snprintf(used, sizeof used, "%u %%", answer_full_percent(answer));
     }
     const char *role = status->faulty ? "faulty" : wire_role_name((enum wire_role)status->role);
-    printf("%4u  %-21s  %-9s %6" PRIu64 " %10" PRIu64, node->id, address, role, status->term,
-           status->commit_index);
+    printf("%-9s %6" PRIu64 " %10" PRIu64, role, status->term, status->commit_index);
     if (narrow) {
         printf(" %10" PRIu64 " %8s%s", status->end_offset, used,
                status->durable ? "" : "  in memory");
@@ -135,14 +146,15 @@ void status_print_table(const struct config *config,
         printf(", feature level %u", health->level);
     }
     putchar('\n');
-    bool narrow = command_columns(stdout) < STATUS_COLUMNS;
-    printf("node  address                role        term     commit%s\n",
+    uint32_t columns = address_columns(config);
+    bool narrow = command_columns(stdout) < STATUS_COLUMNS + columns - ADDRESS_COLUMNS;
+    printf("node  %-*s  role        term     commit%s\n", (int)columns, "address",
            narrow ? "    log end log used"
                   : "    durable  log start    log end  dropped  durability log used");
     uint32_t slots[NODES_MAX];
     uint32_t count = sort_nodes(config, slots);
     for (uint32_t i = 0; i < count; i++) {
-        print_node(&config->nodes[slots[i]], &answers[slots[i]], health, narrow);
+        print_node(&config->nodes[slots[i]], &answers[slots[i]], health, (int)columns, narrow);
     }
     print_versions(config, answers);
     uint32_t level = common_level(config, answers);

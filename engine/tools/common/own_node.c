@@ -1,7 +1,8 @@
 /* own_node.c: see own_node.h. */
 #include "engine/tools/common/own_node.h"
 
-#include <arpa/inet.h>
+#include "net/kernel/address.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,13 +90,11 @@ int own_node_resolve(const struct config *file, uint8_t *node, struct fault *fau
 
 bool own_node_lacks_address(struct nic_address address)
 {
-    const struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr = {htonl(address.ipv4)}};
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int fd = kernel_socket(kernel_family(address.ipv4), SOCK_DGRAM | SOCK_CLOEXEC);
     if (fd < 0) {
         return false;
     }
-    bool lacks =
-        bind(fd, (const struct sockaddr *)&name, sizeof name) != 0 && errno == EADDRNOTAVAIL;
+    bool lacks = kernel_bind(fd, (struct nic_address){address.ipv4}) != 0 && errno == EADDRNOTAVAIL;
     (void)close(fd);
     return lacks;
 }

@@ -134,6 +134,9 @@ static int plan_node(struct doctor_plan *plan, struct fault *fault)
     plan->host = self->host[0] != '\0' ? self->host : NULL;
     int refused = config_host_check_self(&cluster, self, &plan->host_fault);
     ASSERT(refused == 0 || plan->host_fault.code != 0);
+    refused =
+        refused != 0 ? 0 : config_host_check_family(self, plan->spec.kind, &plan->family_fault);
+    ASSERT(refused == 0 || plan->family_fault.code != 0);
     return 0;
 }
 

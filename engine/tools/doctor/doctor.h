@@ -71,6 +71,7 @@ struct doctor_plan {
     struct nic_address self; /* Port 0: not known. */
     const char *host;        /* The node's host name; NULL: the file has an address, or the demo. */
     struct fault host_fault; /* Why a start refuses that name. */
+    struct fault family_fault; /* Why the port cannot serve the family of the address. */
     uint32_t frame_bytes_min;
     const char *keys; /* The node's key file; NULL: it has none. */
     bool is_exposed;  /* It has none, and listens beyond loopback. */

@@ -119,7 +119,7 @@ static void collect_net(struct doctor_facts *facts)
         break;
     }
     ASSERT(result == 0 || facts->device.code != 0);
-    if (facts->plan.self.ipv4 != 0) {
+    if (facts->plan.self.ipv4 != 0 && !ipv6_is_alias(facts->plan.self.ipv4)) {
         result = interface_address_check(&facts->plan.spec, facts->plan.self.ipv4, &facts->address);
         ASSERT(result == 0 || facts->address.code != 0);
     }

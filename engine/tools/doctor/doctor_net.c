@@ -24,6 +24,10 @@ static bool lacks_address(const struct doctor_facts *facts,
 static void judge_host(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct doctor_plan *plan = &facts->plan;
+    if (plan->family_fault.code != 0) {
+        (void)doctor_add_fault(rows, "address family", "one that the port and `listen` have",
+                               &plan->family_fault, "");
+    }
     if (plan->host == NULL) {
         return;
     }
@@ -31,7 +35,7 @@ static void judge_host(const struct doctor_facts *facts, struct doctor_rows *row
         doctor_add_fault(rows, "node's host", "a name that resolves, but not to a loopback address",
                          &plan->host_fault, plan->host);
     if (row->severity == DOCTOR_ERROR) {
-        doctor_remedy(row, "getent ahostsv4 %s", plan->host);
+        doctor_remedy(row, "getent ahosts %s", plan->host);
     }
 }
 

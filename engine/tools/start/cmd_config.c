@@ -79,13 +79,6 @@ static bool quote_path(const char *path, char *text, uint32_t text_bytes)
     return false;
 }
 
-/* The node's address without its port. */
-static const char *ipv4_text(const struct config_node *node, char text[NIC_ADDRESS_BYTES])
-{
-    text[strcspn(nic_address_text(node->address, text), ":")] = '\0';
-    return text;
-}
-
 /* Released programs refuse the keys that came later. So the output has those only if the file has
  * them, and these programs can read the output for a file that they can read. */
 static bool
@@ -119,9 +112,9 @@ print_remark(const struct config *config, const struct config_node *node, enum c
         return;
     }
     ASSERT(node != NULL); /* Only a [node] section has an address. */
-    char ipv4[NIC_ADDRESS_BYTES];
+    char host[IPV6_TEXT_BYTES];
     if (node->host[0] != '\0' && node->address.port != 0) {
-        printf(" ; is %s now", ipv4_text(node, ipv4));
+        printf(" ; is %s now", nic_host_text(node->address.ipv4, host));
     } else if (node->host[0] != '\0') {
         printf(" ; not found: %s", gai_strerror(node->host_error));
     }
@@ -238,9 +231,12 @@ static json_t *section_json(const struct config *config,
             return NULL;
         }
         if (node != NULL && key == CONFIG_KEY_ADDRESS) {
-            char text[NIC_ADDRESS_BYTES];
-            const char *ipv4 = node->address.port != 0 ? ipv4_text(node, text) : NULL;
-            json_object_set_new(object, "ipv4", output_string(ipv4));
+            char text[IPV6_TEXT_BYTES];
+            const char *host =
+                node->address.port != 0 ? nic_host_text(node->address.ipv4, text) : NULL;
+            bool is_ipv6 = ipv6_is_alias(node->address.ipv4);
+            json_object_set_new(object, "ipv4", output_string(is_ipv6 ? NULL : host));
+            json_object_set_new(object, "ipv6", output_string(is_ipv6 ? host : NULL));
         }
     }
     return object;

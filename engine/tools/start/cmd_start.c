@@ -129,7 +129,7 @@ static const struct option_row start_options[] = {
      OPTION_WITHIN(struct start, cpus, read_list, 0, CPU_SETSIZE - 1)},
     {"group", "LIST", "Run only these groups, such as 1 or 0,2-3 (all)",
      OPTION_WITHIN(struct start, groups, read_list, 0, GROUPS_MAX - 1)},
-    {"lifeline", "off|IPV4[:PORT]",
+    {"lifeline", "off|IP[:PORT]",
      "Use no TCP port for lifelines, or this address of the kernel. It does what `lifeline` does "
      "in the configuration, which older programs refuse",
      OPTION_TEXT(struct start, lifeline)},
@@ -215,7 +215,8 @@ static int choose_lifeline(const struct start *start, struct fault *fault)
         file->has_lifeline = true;
     } else if (!config_key_set(file, NULL, CONFIG_KEY_LIFELINE, start->lifeline)) {
         return fault_set(fault, FAULT_USAGE,
-                         "--lifeline: `%.64s` is not on, off, IPV4 or IPV4:PORT, e.g. 192.168.0.5",
+                         "--lifeline: `%.64s` is not on, off, or an IP address with or without a "
+                         "port, e.g. 192.168.0.5",
                          start->lifeline);
     }
     return config_check_group_count(file, fault);

@@ -439,7 +439,7 @@ static void malformed_ids_and_addresses_are_refused_with_the_accepted_form(void 
         "10.0.0.1:7000x",
         "0.0.0.0:1",
         "10.0.0.1.2:1",
-        "[::1]:7000",
+        "[::1]7000",
         "10.0.0.1:99999999999",
     };
     for (uint32_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {

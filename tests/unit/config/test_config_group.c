@@ -160,9 +160,10 @@ static void each_group_listens_on_its_own_port(void **state)
 static void a_listen_that_cannot_work_is_refused(void **state)
 {
     (void)state;
-    static const char *const values[] = {"",          "7001",          "0.0.0",         "0.0.0.0:",
-                                         "0.0.0.0:0", "0.0.0.0:65536", "0.0.0.0:65500", "0.0.0.0/0",
-                                         "[::]:7001", "db1:7001"};
+    static const char *const values[] = {
+        "",           "7001",          "0.0.0",         "0.0.0.0:",
+        "0.0.0.0:0",  "0.0.0.0:65536", "0.0.0.0:65500", "0.0.0.0/0",
+        "[::]:65500", "db1:7001"};
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         struct config config;
         struct fault fault = {0};

@@ -14,7 +14,7 @@
 static uint32_t resolve_count;
 static int resolve_some(const char *host, uint32_t known, uint32_t *ipv4)
 {
-    assert_int_equal(known, 0);
+    assert_true(known == HOST_ANY_IPV4);
     resolve_count++;
     *ipv4 = strcmp(host, "db1.example") == 0 ? 0x0a000001
             : strcmp(host, "db2") == 0       ? 0x0a000002

@@ -26,7 +26,9 @@ int getaddrinfo(const char *host,
     static struct sockaddr_in address;
     static struct addrinfo found;
     (void)service;
-    (void)hints;
+    if (hints->ai_family != AF_INET) {
+        return EAI_NONAME;
+    }
     atomic_fetch_add(&gone_count, strcmp(host, "listed.test") == 0);
     if (strcmp(host, "late.test") != 0) {
         return EAI_NONAME;
@@ -36,7 +38,8 @@ int getaddrinfo(const char *host,
         return EAI_AGAIN;
     }
     address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(FOUND_IPV4)}};
-    found = (struct addrinfo){.ai_addr = (struct sockaddr *)&address, .ai_addrlen = sizeof address};
+    found = (struct addrinfo){
+        .ai_family = AF_INET, .ai_addr = (struct sockaddr *)&address, .ai_addrlen = sizeof address};
     *list = &found;
     return 0;
 }

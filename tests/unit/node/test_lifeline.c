@@ -263,16 +263,15 @@ static void listener_takes_a_port_that_was_only_the_source_of_a_connection(void 
 {
     (void)state;
     struct nic_address address = listener.address;
-    const struct sockaddr_in from = tcp_address(address);
+    const struct nic_address from = address;
     listener_close(&listener);
     address.ipv4++;
     int neighbour = serve(address); /* The same port, at another address. */
-    const struct sockaddr_in to = tcp_address(address);
     int source = socket(AF_INET, SOCK_STREAM, 0);
     tcp_set(source, SOL_SOCKET, SO_REUSEADDR, 1);
-    assert_int_equal(bind(source, (const struct sockaddr *)&from, sizeof from), 0);
+    assert_int_equal(kernel_bind(source, from), 0);
     tcp_set(source, SOL_SOCKET, SO_REUSEADDR, 0);
-    assert_int_equal(connect(source, (const struct sockaddr *)&to, sizeof to), 0);
+    assert_int_equal(kernel_connect(source, address), 0);
     listener_open(&listener, listener.address, GREETING);
     listener_renew(&listener, true);
     assert_int_equal(listener.fd, -EADDRINUSE);

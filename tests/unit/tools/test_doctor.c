@@ -531,7 +531,7 @@ static void unresolved_host_leaves_only_rows_about_its_address_unchecked(void **
         uint32_t count = rows.count;
         facts.plan.self = (struct nic_address){0};
         fault_set(&facts.plan.host_fault, FAULT_ENVIRONMENT, "the host db1 is not found");
-        expect("node's host", DOCTOR_ERROR, "getent ahostsv4 db1");
+        expect("node's host", DOCTOR_ERROR, "getent ahosts db1");
         expect(ports[i][1], DOCTOR_NOTE, "");
         assert_int_equal(rows.counts[DOCTOR_ERROR], 1);
         assert_int_equal(rows.count, count);

@@ -69,7 +69,7 @@ static void members_has_its_layout_and_checks(void **state)
 {
     (void)state;
     static const struct field layout[] = {{0, 1, 5}, {1, 1, 63}, {2, 6, 0}};
-    static const struct field bad[] = {{0, 1, 64}, {1, 1, 64}, {2, 1, 1}, {7, 1, 1}};
+    static const struct field bad[] = {{0, 1, 64}, {1, 1, 64}, {2, 1, 2}, {3, 1, 1}, {7, 1, 1}};
     begin(WIRE_MEMBERS, NULL, 0);
     frame.members = (struct wire_members){.address_of = 5, .joiner = 63};
     assert_layout(8, layout, sizeof layout / sizeof layout[0]);
@@ -275,11 +275,60 @@ static void position_reply_has_its_layout_and_checks(void **state)
     assert_int_equal(decode_with((struct field){2, 2, 0}), WIRE_DROP_ok);
 }
 
+static uint32_t alias_of(uint8_t last_byte)
+{
+    return ipv6_name((struct ipv6){{0xfd, (uint64_t)last_byte << 56}});
+}
+
+static void members_reply_has_ipv6_addresses_only_on_request(void **state)
+{
+    (void)state;
+    static uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
+    const struct wire_member members[] = {
+        {101, alias_of(1), 7000, 1}, {102, alias_of(2), 7001, 2}, {.id = 5}};
+    static const struct field layout[] = {{46, 1, 13}, {56, 4, 0},  {60, 2, 7000}, {144, 8, 0xfd},
+                                          {159, 1, 1}, {175, 1, 2}, {176, 8, 0},   {192, 1, 'a'}};
+    /* IPv4 too, no port, multicast, link-local, and a port without an address. */
+    static const struct field bad[] = {
+        {56, 4, 1}, {60, 2, 0}, {144, 1, 0xff}, {144, 2, 0x80fe}, {124, 2, 7000}};
+    begin_members_reply();
+    wire_members_write(&frame, members, "a", true, payload);
+    assert_layout(48, layout, sizeof layout / sizeof layout[0]);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct wire_member member = wire_member_at(&decoded, i);
+        assert_memory_equal(&member, &members[i], sizeof member);
+    }
+    assert_dropped(bad, sizeof bad / sizeof bad[0]);
+    static const struct field released[] = {{46, 1, 5}, {56, 6, 0}, {88, 6, 0}, {144, 1, 'a'}};
+    wire_members_write(&frame, members, "a", false, payload);
+    assert_layout(48, released, sizeof released / sizeof released[0]);
+}
+
+static void no_frame_can_pass_an_alias(void **state)
+{
+    (void)state;
+    static uint8_t payload[WIRE_ADDRESS_BYTES_MAX];
+    begin_members_reply();
+    assert_int_equal(decode_with((struct field){56, 4, alias_of(1)}), WIRE_DROP_ok);
+    assert_int_equal(wire_member_at(&decoded, 0).ipv4, 0);
+    assert_int_equal(wire_member_at(&decoded, 0).port, 0);
+    begin(WIRE_CHANGE, NULL, 0);
+    frame.change = (struct wire_change){{RAFT_MOVE, 2}, .address = {alias_of(2), 7000}};
+    wire_change_write(&frame, "b:7000", payload);
+    static const struct field layout[] = {
+        {16, 4, 0}, {20, 2, 7000}, {32, 8, 0xfd}, {47, 1, 2}, {48, 1, 'b'}};
+    assert_layout(32, layout, sizeof layout / sizeof layout[0]);
+    assert_int_equal(wire_change_address(&decoded).ipv4, alias_of(2));
+    assert_dropped((struct field[]){{16, 4, alias_of(2)}, {32, 1, 0xff}}, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_has_its_layout_and_checks),
         cmocka_unit_test(members_reply_has_its_layout),
+        cmocka_unit_test(members_reply_has_ipv6_addresses_only_on_request),
+        cmocka_unit_test(no_frame_can_pass_an_alias),
         cmocka_unit_test(members_reply_with_a_bad_field_is_dropped),
         cmocka_unit_test(change_with_an_address_has_its_layout_and_checks),
         cmocka_unit_test(change_without_an_address_has_its_layout_and_checks),
