@@ -65,7 +65,7 @@ endforeach
 sim = executable(
   'sim',
   'sim/coverage.c', 'sim/disk.c', 'sim/link.c', 'sim/main.c', 'sim/node.c', 'sim/queue.c', 'sim/run.c', 'sim/swarm.c',
-  'sim/upgrade.c',
+  'sim/addresses.c', 'sim/upgrade.c',
   'sim/checks/answer.c', 'sim/checks/check.c', 'sim/checks/checkpoint.c', 'sim/checks/ledger.c',
   'sim/checks/final_disks.c', 'sim/checks/liveness.c', 'sim/checks/members_check.c', 'sim/checks/large_goal.c',
   'sim/checks/positions_check.c', 'sim/checks/superblock_check.c',

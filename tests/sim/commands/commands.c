@@ -131,9 +131,8 @@ void commands_sent(struct sim *sim, const struct nic_send *send)
     if (send->body_bytes > 0) {
         memcpy(bytes + send->head_bytes, send->body, send->body_bytes);
     }
-    const struct wire_self self = {.cluster = SIM_CLUSTER,
-                                   .group = SIM_GROUP,
-                                   .node = (uint8_t)(send->to.ipv4 - link_address(0).ipv4 + 1)};
+    const struct wire_self self = {
+        .cluster = SIM_CLUSTER, .group = SIM_GROUP, .node = (uint8_t)(link_endpoint(send->to) + 1)};
     struct wire_counters counters = {0};
     struct wire_frame frame;
     enum wire_reason reason =

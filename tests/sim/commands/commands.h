@@ -26,6 +26,7 @@ struct sim_request {
     uint64_t floor;      /* What was true at its beginning, so that the answer must have it. */
     uint32_t answer_crc; /* At its end; 0: it has never begun. */
     char address[NIC_ADDRESS_BYTES];
+    uint8_t payload[WIRE_ADDRESS_BYTES_MAX];
     union {
         struct wire_frame frame;
         struct position_list positions;
