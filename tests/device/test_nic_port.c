@@ -14,8 +14,8 @@
 #include "tests/support/cmocka.h"
 
 #include <rte_ethdev.h>
-#include <rte_version.h>
 #include <rte_mbuf.h>
+#include <rte_version.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>

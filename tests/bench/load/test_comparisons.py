@@ -101,7 +101,8 @@ class Figures(harness.Case):
                          [name for name in catalog.ON_PAGE for _ in range(2)])
         self.assertLessEqual(set(catalog.ON_PAGE), set(names))
         self.assertNotRegex(page, r"goal|MISSED|seed")
-        quotes = page + (PAGE.parent / "internals" / "benchmark.md").read_text("utf-8")
+        quotes = page + "".join((PAGE.parent / name).read_text("utf-8")
+                                for name in ["internals/benchmark.md", "reference/measurements.md"])
         for name in set(names) - set(catalog.ON_PAGE):
             self.assertTrue(re.search(f"`(bench/figures )?{name}`", quotes), name)
 
