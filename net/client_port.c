@@ -28,14 +28,14 @@ bool client_port_is_blank(const char *text)
     return text == NULL || text[strspn(text, BLANKS)] == '\0';
 }
 
-/* Add a piece of the text, which followed `separator`. The kind and the options may have any case,
+/* Add a field of the text, which followed `separator`. The kind and the options may have any case,
  * but a device and the arguments of a driver keep theirs. */
-static bool add_piece(struct parts *parts, const char *separator, const char *piece, size_t bytes)
+static bool add_field(struct parts *parts, const char *separator, const char *field, size_t bytes)
 {
     size_t name_bytes = strlen(ADDRESS_OPTION);
-    if (*separator == ',' && strncasecmp(piece, ADDRESS_OPTION, name_bytes) == 0) {
+    if (*separator == ',' && strncasecmp(field, ADDRESS_OPTION, name_bytes) == 0) {
         bool is_first = parts->address == NULL;
-        parts->address = piece + name_bytes;
+        parts->address = field + name_bytes;
         parts->address_bytes = bytes - name_bytes;
         return is_first;
     }
@@ -44,7 +44,7 @@ static bool add_piece(struct parts *parts, const char *separator, const char *pi
         return false;
     }
     bool keeps_case = *separator == ':' || strncmp(parts->spec, "vdev:", strlen("vdev:")) == 0;
-    char *copy = memcpy(stpcpy(parts->spec + used, separator), piece, bytes);
+    char *copy = memcpy(stpcpy(parts->spec + used, separator), field, bytes);
     for (char *c = copy; !keeps_case && *c != '\0' && *c != '='; c++) {
         *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
     }
@@ -61,7 +61,7 @@ static bool divide(const char *text, struct parts *parts)
         while (bytes > 0 && strchr(BLANKS, text[bytes - 1]) != NULL) {
             bytes--;
         }
-        if (!add_piece(parts, separator, text, bytes)) {
+        if (!add_field(parts, separator, text, bytes)) {
             return false;
         }
         if (*end == '\0') {
