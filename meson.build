@@ -80,6 +80,9 @@ endif
 subdir('net')
 subdir('storage')
 subdir('engine/client')
+if not get_option('wheel') and not meson.is_subproject()
+  subdir('engine/java')
+endif
 
 # Without any test, `meson test` would report success.
 if not meson.is_subproject() and (client_only or not get_option('tests'))

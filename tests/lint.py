@@ -5,7 +5,8 @@
     python        flake8; outside tests/ also mypy, which requires type annotations
     javascript    eslint on the scripts of the report's page, and tsc on their JSDoc types
     rust          rustfmt and clippy on the crate
-    go            gofmt; the test of the example runs `go vet`, which needs the library
+    go            gofmt and go vet
+    java          javac with all warnings, also those about the Javadoc of public names
     clang-format  the layout of every C and C++ file
     clang-tidy    every C file that --build compiles, without the static analyzer
     analyzer      the static analyzer on those files
@@ -24,6 +25,7 @@ import tempfile
 
 COLUMNS_MAX = 100
 CRATE = os.path.join("engine", "rust")
+GO_MODULE = os.path.join("engine", "go")
 EXEMPT = os.path.join("tests", "lint_exempt.txt")
 # The scripts of a page share their names. tsc sees them together, so it finds the unknown ones.
 ESLINT_RULES = {"no-undef": "off", "no-unused-vars": ["error", {"vars": "local"}],
@@ -102,10 +104,32 @@ def lint_rust():
         return int(any([subprocess.run(one, check=False).returncode for one in commands]))
 
 
+def files_ending(ending):
+    return sorted(os.path.abspath(path) for path in find_files(".") if path.endswith(ending))
+
+
 def lint_go():
-    differences = subprocess.check_output(["gofmt", "-d", "engine/examples"], text=True)
+    files = files_ending(".go")
+    differences = subprocess.check_output(["gofmt", "-d", *files], text=True)
     print(differences, end="")
-    return int(differences != "")
+    with tempfile.TemporaryDirectory() as folder:
+        with open(os.path.join(folder, "libthole.pc"), "w", encoding="utf-8") as file:
+            file.write("Name: libthole\nDescription: go vet needs only the header\nVersion: 0\n"
+                       f"Cflags: '-I{os.path.abspath('engine/client')}'\n")
+        # Go's cache does not notice a change of thole.h.
+        os.environ.update(PKG_CONFIG_PATH=folder, GOCACHE=folder, CGO_CFLAGS="-O0",
+                          PATH="/usr/bin:" + os.environ["PATH"])
+        os.chdir(GO_MODULE)
+        programs = [path for path in files if os.path.dirname(path) != os.getcwd()]
+        return run((["go", "vet"], [one]) for one in [".", *programs]) | (differences != "")
+
+
+def lint_java():
+    with tempfile.TemporaryDirectory() as folder:
+        javac = ["javac", "-J-XX:TieredStopAtLevel=1", "--release", "17", "-d", folder,
+                 "-Xlint:all", "-Xdoclint:all/protected", "-Xdoclint/package:thole", "-Werror"]
+        return run([(javac, [path for path in files_ending(".java")
+                             if not path.endswith("module-info.java")])])
 
 
 def lint_c(files, build, options):
@@ -143,14 +167,15 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=["shell", "python", "javascript", "clang-format",
-                                         "clang-tidy", "analyzer", "rust", "go"])
+                                         "clang-tidy", "analyzer", "rust", "go", "java"])
     parser.add_argument("--root", default=os.path.join(os.path.dirname(__file__), ".."))
     parser.add_argument("--build", default="build-clang", help="a folder configured for clang")
     parser.add_argument("--shallow", action="store_true", help="the analyzer follows fewer calls")
     arguments = parser.parse_args()
     os.chdir(arguments.root)
-    if arguments.what in ("rust", "go"):
-        return lint_rust() if arguments.what == "rust" else lint_go()
+    whole = {"rust": lint_rust, "go": lint_go, "java": lint_java}
+    if arguments.what in whole:
+        return whole[arguments.what]()
     with open(EXEMPT, encoding="utf-8") as file:
         exempt = {line.strip() for line in file if not line.startswith("#")}
     found = {"c": [], "python": [], "shell": [], "javascript": []}

@@ -46,7 +46,7 @@ endforeach
 # Static checks.
 test('tidy', python, args: files('tidy.py'), suite: ['default', 'computes', 'script'], timeout: 120)
 test('tidy_self_test', python, args: files('tidy_self_test.py'), suite: ['default', 'computes', 'script'])
-foreach name : ['clang-format', 'shell', 'python', 'javascript', 'rust', 'go']
+foreach name : ['clang-format', 'shell', 'python', 'javascript', 'rust', 'go', 'java']
   test(
     'lint_' + name.underscorify(), python, args: [files('lint.py'), name],
     suite: ['lint', 'computes', 'script'], timeout: 300,
@@ -55,7 +55,7 @@ endforeach
 foreach part, words : {'lint': ['clang-tidy'], 'analyzer': ['analyzer'], 'shallow_analyzer': ['analyzer', '--shallow']}
   test(
     part == 'lint' ? 'lint_clang_tidy' : 'lint_' + part, python,
-    args: [files('lint.py'), words, '--build', meson.project_build_root()],
+    args: [files('lint.py'), words, '--build', meson.project_build_root()], depends: java_header,
     suite: [part, 'every_cpu', 'script'], timeout: part == 'analyzer' ? 5400 : 1800, priority: 10,
   )
 endforeach

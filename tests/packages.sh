@@ -20,7 +20,7 @@ packages_vm=(qemu-system-x86 iproute2 nftables python3 util-linux)
 # them starts a service: bench/peers unpacks their packages instead.
 packages_libraft=(libraft-dev libuv1-dev)
 # To build Debian packages, beside the first group; and to test them.
-packages_package=(build-essential debhelper dh-python git)
+packages_package=(build-essential debhelper default-jdk-headless dh-python git)
 packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
 
 # What each part of tests/run.sh needs beside the first two groups.
@@ -30,7 +30,7 @@ packages_part_default=("${packages_processes[@]}" patch python3-dissononce)
 packages_part_ci=("${packages_clang[@]}" "${packages_part_default[@]}" cargo git valgrind)
 packages_part_lint=(
     "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
-    cargo golang-go rust-clippy rustfmt
+    cargo default-jdk-headless golang-go rust-clippy rustfmt
 )
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}" xfsprogs)
@@ -45,7 +45,7 @@ packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
     jq openssl tshark xfsprogs zsh
     cmake git patchelf python3-gevent python3-mesonpy python3-venv python3-wheel
-    cargo golang-go librust-tokio-dev
+    cargo default-jdk-headless golang-go librust-tokio-dev
 )
 packages_part_peers=(
     jq rclone zstd

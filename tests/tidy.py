@@ -77,6 +77,7 @@ FOLDER_USES = {
                       'engine/seal', 'engine/keys', 'net/nic.h', 'net/udp/nic_socket.h',
                       'net/client_port.h', 'net/address.h'],
     'engine/examples': [],
+    'engine/java': ['engine/client/thole.h'],
     'engine/replica/context': ['engine/raft', 'engine/log', 'engine/wire'],
     'engine/replica/replication': REPLICA_PARTS_USE,
     'engine/replica/requests': REPLICA_PARTS_USE,

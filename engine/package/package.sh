@@ -4,8 +4,8 @@
 #     engine/package/package.sh DIR
 #
 # Installs what the build lacks, through apt. DIR gets thole, libthole0, libthole-dpdk0,
-# libthole-dev and python3-thole. Their version ends with the time and the id of the commit. With
-# DEB_BUILD_OPTIONS empty in the environment there are packages of debug symbols too.
+# libthole-dev, libthole-java and python3-thole. Their version ends with the time and the id of the
+# commit. With DEB_BUILD_OPTIONS empty in the environment there are packages of debug symbols too.
 set -eu -o pipefail
 if [ $# -ne 1 ] || [ "${1#-}" != "$1" ]; then
     sed -n '2,/^set -/s/^# \{0,1\}//p' "$0" | head -n -1 >&2

@@ -343,7 +343,7 @@ class Source(CommandCase):
         return path
 
     def test_client_only_needs_the_libraries_of_a_client(self):
-        self.meson("build", harness.REPOSITORY, "-Dclient_only=true")
+        self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "-Djava=disabled")
         self.assertEqual({found["name"] for found in self.introspect("build", "dependencies")},
                          {"libisal"})
         installed = {os.path.basename(path)
@@ -358,7 +358,7 @@ class Source(CommandCase):
 
     def test_a_client_without_libsodium_refuses_keys(self):
         self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "-Dlibsodium=disabled",
-                   "--buildtype=plain")
+                   "-Djava=disabled", "--buildtype=plain")
         subprocess.run(["ninja", "-C", self.path("build")], check=True, capture_output=True,
                        timeout=200)
         program = ("import thole\n"

@@ -10,6 +10,7 @@ import unittest
 
 import harness
 from harness import REPOSITORY, metrics
+from harness.languages import first_program
 from harness.platforms import containers, debian_packages, debian_root
 from harness.commands import is_optimized_at_link_time
 from harness.platforms.debian_root import APART, run
@@ -154,7 +155,8 @@ class Packages(unittest.TestCase):
     def make_root(cls):
         shutil.copytree(os.path.join(cls.folder, "packages"), os.path.join(cls.root, "packages"))
         cls.enter("apt-get update && apt-get install -y "
-                  "/packages/*.deb cmake curl gcc libc6-dev make pkg-config", network="machine")
+                  "/packages/*.deb cmake curl gcc libc6-dev make pkg-config "
+                  "default-jdk-headless golang-go", network="machine")
         cls.enter("useradd --create-home user")
 
     @classmethod
@@ -222,9 +224,9 @@ class Packages(unittest.TestCase):
     def test_program_is_optimized_at_link_time(self):
         self.assertTrue(is_optimized_at_link_time(os.path.join(self.root, "usr/bin/thole")))
 
-    def test_there_are_five_of_which_lintian_says_nothing(self):
+    def test_there_are_six_of_which_lintian_says_nothing(self):
         names = [os.path.basename(path).split("_")[0] for path in self.packages]
-        self.assertEqual(names, ["libthole-dev", "libthole-dpdk0", "libthole0",
+        self.assertEqual(names, ["libthole-dev", "libthole-dpdk0", "libthole-java", "libthole0",
                                  "python3-thole", "thole"])
         self.assertEqual(run("lintian", "--allow-root", "--fail-on", "error,warning",
                              *self.packages), "")
@@ -258,6 +260,20 @@ class Packages(unittest.TestCase):
         self.assertIn("\n".join(map(str, [*range(10), *range(1001, 1011)])), said)
         self.assertIn("100 committed now, 0 not; 100 found in the log", said)
         self.assertEqual(said.splitlines()[-1], "1")
+
+    def test_the_first_programs_in_go_and_java_run_with_the_packages(self) -> None:
+        home = os.path.join(self.root, "home/user")
+        shutil.copytree(f"{self.folder}/clone/engine/go", f"{home}/module")
+        for language, name in ("go", "main.go"), ("java", "Hello.java"):
+            with open(os.path.join(home, name), "w", encoding="utf-8") as out:
+                out.write(first_program(language))
+        said = self.boot(CLUSTER + """
+            cp $THOLE_CONFIG .
+            runuser -u user -- sh -ec '
+                go mod init user; go mod edit -replace thole=./module; go get thole; go run main.go
+                java -cp /usr/share/java/thole.jar Hello.java
+                java -Djava.library.path=/nowhere -cp /usr/share/java/thole.jar Hello.java'""")
+        self.assertEqual(said.splitlines()[-3:], [f"durable at {offset}" for offset in range(3)])
 
     def test_only_the_package_for_dpdk_ports_gives_the_library_dpdk(self):
         for name, needs_dpdk in ("libthole0", False), ("libthole-dpdk0", True):

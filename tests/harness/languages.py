@@ -9,6 +9,7 @@ from . import keys
 from .library import CLIENT, thole
 
 ENGINE = Path(harness.REPOSITORY, "engine")
+JAR = Path(harness.BUILD, "engine/java/thole.jar")
 TOKIO_PACKAGE = f"""
 [package]
 name = "service"
@@ -27,6 +28,12 @@ source.debian.directory = "/usr/share/cargo/registry"
 """
 
 
+def first_program(language):
+    """That of the language's page in the manual."""
+    page = Path(harness.REPOSITORY, f"docs/coding/{language}.md").read_text()
+    return re.search(f"(?s)```{language}\n(.*?)```", page)[1]
+
+
 class Language(keys.Case):
     def setUp(self):
         """As with an installed library, and with Debian's compilers."""
@@ -34,9 +41,14 @@ class Language(keys.Case):
         Path(self.path("libthole.pc")).write_text(
             f"libdir={folder}\nName: libthole\nDescription: built\nVersion: {thole.version()}\n"
             f"Libs: '-L{folder}' -lthole\nCflags: '-I{CLIENT}'\n")
-        self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "LD_LIBRARY_PATH": folder,
+        os.mkdir(self.path("tmp"))  # Go ignores a go.mod in the temporary folder itself.
+        self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "SOURCE": harness.REPOSITORY,
+                    "LD_LIBRARY_PATH": f"{folder}:{JAR.parent}", "JAR": str(JAR),
+                    "GOPATH": self.path("go"), "GOFLAGS": "-modcacherw -buildvcs=false",
+                    "GOPROXY": "off", "GOTOOLCHAIN": "local",
                     "PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
-                    "THOLE_LIBRARY": "", "TMPDIR": self.folder, "GOCACHE": self.path("cache"),
+                    "THOLE_LIBRARY": "", "TMPDIR": self.path("tmp"),
+                    "GOCACHE": self.path("cache"),
                     "CARGO_HOME": self.path("cargo"), "CARGO_TARGET_DIR": self.path("target")}
 
     def shell(self, command, code=0, cwd="."):
@@ -50,9 +62,3 @@ class Language(keys.Case):
                            ("src/main.rs", main)]:
             os.makedirs(os.path.dirname(self.path(name)), exist_ok=True)
             Path(self.path(name)).write_text(text)
-
-    def need_java(self):
-        version = re.search(r"javac (\d+)", subprocess.getoutput("javac -version"))
-        if not version or int(version[1]) < 22:
-            self.skipTest("needs JDK 22 or later in PATH")
-        self.env["PATH"] = os.environ["PATH"]

@@ -37,7 +37,8 @@ class Debian13(unittest.TestCase):
         self.assertRegex(said.splitlines()[-1], r"\d+\.\d+")
         files = os.listdir(os.path.join(self.root, "packages"))
         self.assertCountEqual([name.split("_")[0] for name in files], [
-            "libthole-dev", "libthole-dpdk0", "libthole0", "python3-thole", "thole"])
+            "libthole-dev", "libthole-dpdk0", "libthole-java", "libthole0", "python3-thole",
+            "thole"])
 
     def test_a_guest_drives_a_card(self):
         os.makedirs(os.path.join(self.root, "dev/net"), exist_ok=True)

@@ -6,7 +6,9 @@ import shlex
 from . import CPUS, ROOT
 
 CONFIGURED = ["build.ninja", "meson-info/intro-tests.json"]
-DRIVERS = [("thole-libraft", "libraft", "raft >= 0.15 raft < 0.16 libuv")]
+# Each optional target, its option, and a command that succeeds if what it needs is there.
+OPTIONAL = [("thole-libraft", "libraft", "pkg-config --exists 'raft >= 0.15 raft < 0.16 libuv'"),
+            ("thole-jni", "java", "javac --release 17 -version >/dev/null 2>&1")]
 
 
 def introspect(build, what):
@@ -24,11 +26,11 @@ def configure_command(build):
         return (f"test -f {folder}/{CONFIGURED[0]} -a -f {folder}/{CONFIGURED[1]} || "
                 f"{{ rm -f {folder}/meson-private/coredata.dat && CC={build.compiler}{linker} "
                 f"meson setup {folder} {shlex.quote(ROOT)} {options}; }}")
-    # bench/quickstart.sh configures without both options. And a driver's library may have come.
+    # bench/quickstart.sh configures without both options. And an optional package may have come.
     values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
     targets = {one["name"] for one in introspect(build, "targets")}
-    tests = [f"pkg-config --exists '{needs}'" for driver, option, needs in DRIVERS
-             if driver not in targets and values.get(option) != "disabled"]
+    tests = [test for target, option, test in OPTIONAL
+             if target not in targets and values.get(option) != "disabled"]
     if not values["tests"] or not values["werror"]:
         return f"meson setup --reconfigure {folder} {shlex.quote(ROOT)} {options}"
     if tests:

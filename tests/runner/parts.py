@@ -70,7 +70,8 @@ PARTS = {
         includes=("packages", "vm", "compilers", "analyzer")),
 
     "lint": Part(
-        "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint, tsc, rustfmt, clippy, gofmt",
+        "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint, tsc, rustfmt, clippy, gofmt, "
+        "go vet, javac",
         {CLANG: ["lint"]}),
     "commands": Part("slow cases of the commands and of the benchmark, and the quick start"),
     "faults": Part("long runs of clusters with faults, and 40,000 images of power cuts"),

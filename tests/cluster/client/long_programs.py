@@ -34,6 +34,30 @@ async fn main() -> std::io::Result<()> {
     %s
 }
 """
+GO_TAIL = """
+package main
+import ("context"; "fmt"; "log"; "os"; "strconv"; "thole")
+func main() {
+    client, err := thole.Open(thole.Settings{Config: "cluster.ini"})
+    if from, _ := strconv.ParseUint(os.Args[1], 10, 64); err == nil {
+        err = follow(context.Background(), client, from,
+            func(record thole.Record) { fmt.Println(record.Offset) })
+    }
+    log.Fatal(err)
+}
+"""
+JAVA_TAIL = """
+import java.time.temporal.ChronoUnit;
+import java.util.function.Consumer;
+import thole.*;
+class Tail {
+    %s
+    public static void main(String[] words) throws TholeException {
+        follow(Client.open(Settings.file(java.nio.file.Path.of("cluster.ini"))),
+               Long.parseLong(words[0]), record -> System.out.println(record.offset()));
+    }
+}
+"""
 
 
 def block(page, word):
@@ -80,6 +104,7 @@ class Program:
 
     trims = False
     appends = True  # Without a lock, so it can get early acknowledgements.
+    gives_up = True  # Its client has a time limit, after which it loses early records.
 
     def __init__(self, case, command):
         self.case, self.command, self.job_count = case, command, 0
@@ -142,6 +167,10 @@ class Threads(Program):
             self.case.assertEqual(len(failed), 2)
             for line in set(stored) - set(self.lines()):
                 self.case.assertEqual(failed[line.split()[1]], "unknown")
+
+
+class PatientThreads(Threads):
+    gives_up = False
 
 
 class Writer(Program):
@@ -295,15 +324,25 @@ def threads_in_cpp(case):
 
 
 def threads_in_go(case):
-    return Threads, compiled(case, "threads.go", {
-        "config_path:": f"timeout_ns: {TIMEOUT_NS}, ack: C.{ack_of(case)}, ", '"unsafe"': '"time";',
+    return PatientThreads, compiled(case, "threads.go", {
+        "Config:": f"Ack: thole.Ack{case.ack.title()}, ", '"strconv"': '"time";',
         "record :=": "time.Sleep(200 * time.Millisecond);"})
 
 
 def threads_in_java(case):
-    case.need_java()
-    return Threads, compiled(case, "Threads.java", {
-        "var error =": f"settings.set(JAVA_LONG, 48, {TIMEOUT_NS}L);",  # timeout_ns
-        "104, SETTINGS_CONFIG_PATH": "8 + ",  # The settings then include `ack`.
-        "client = (": f"settings.set(JAVA_LONG, 104, {int(case.ack == 'early')});",
+    return PatientThreads, compiled(case, "Threads.java", {
+        ")) {\n            var results": f".ack(Settings.Ack.{case.ack.upper()})",
         "String record =": "java.util.concurrent.locks.LockSupport.parkNanos(200_000_000);"})
+
+
+def tail_in_go(case):
+    Path(case.path("tail.go")).write_text(GO_TAIL + block("go.md", "func follow"))
+    case.shell('go mod init tail && go mod edit -replace thole="$SOURCE/engine/go" && '
+               "go get thole && go build tail.go")
+    return Tail, "./tail"
+
+
+def tail_in_java(case):
+    Path(case.path("Tail.java")).write_text(JAVA_TAIL % block("java.md", "void follow"))
+    case.shell('javac -cp "$JAR" Tail.java')
+    return Tail, 'java -cp "$JAR:." Tail'

@@ -41,9 +41,11 @@ TABLE = {
     programs.append_command:    [START, WORKS, ROOM, WORKS, WORKS, START],
     programs.tail_in_python:    [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
     programs.tail_in_rust:      [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
+    programs.tail_in_go:        [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
+    programs.tail_in_java:      [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
     programs.threads_in_cpp:    [START, WORKS, ROOM, WORKS, WORKS, START],
-    programs.threads_in_go:     [START, WORKS, ROOM, WORKS, WORKS, START],
-    programs.threads_in_java:   [START, WORKS, ROOM, WORKS, WORKS, START],
+    programs.threads_in_go:     [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
+    programs.threads_in_java:   [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
 }
 FILLER = b"x" * 50000
 
@@ -67,7 +69,7 @@ class BadDays(Language):
                 disk.set(HOLD_S)
         self.program.give_work()
         if self.ack == "early" and self.program.appends:
-            self.remedy = LOST
+            self.remedy = LOST if self.program.gives_up else self.remedy
             self.wait(lambda: self.count_early_replies() > reply_count, "it gets an early reply")
         for node in self.made.nodes:
             node.kill()
@@ -223,6 +225,12 @@ class BadDays(Language):
 
     def test_tail_in_rust_meets_each_bad_day(self):
         self.check_row(programs.tail_in_rust)
+
+    def test_tail_in_go_meets_each_bad_day(self):
+        self.check_row(programs.tail_in_go)
+
+    def test_tail_in_java_meets_each_bad_day(self):
+        self.check_row(programs.tail_in_java)
 
     def test_threads_in_cpp_meets_each_bad_day(self):
         self.check_row(programs.threads_in_cpp)

@@ -103,12 +103,11 @@ class Examples(Language):
         self.check("threads.cpp", "-Wall -Wextra -Werror", count=7, groups=2,
                    storage="retention_age = 1h\n")
 
-    def test_go(self):
-        self.check("threads.go", "&& go vet threads.go")
+    def test_go_with_keys_groups_an_age_and_seven_nodes(self):
+        self.check("threads.go", "", count=7, groups=2, storage="retention_age = 1h\n")
 
-    def test_java(self):
-        self.need_java()
-        self.check("Threads.java", "--release 22 -Xlint:all -Werror")
+    def test_java_with_keys_groups_an_age_and_seven_nodes(self):
+        self.check("Threads.java", "", count=7, groups=2, storage="retention_age = 1h\n")
 
     def test_the_abort_after_an_exception_names_the_mistake(self):
         shutil.copy(self.cluster(1).path, self.folder)

@@ -1,0 +1,3 @@
+module thole
+
+go 1.19

@@ -1,0 +1,4 @@
+/** The client of thole, a durable replicated log. */
+module thole {
+    exports thole;
+}

@@ -1,0 +1,151 @@
+package thole;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/** The functions of native.c. A negative result is an errno, and a handle is positive. */
+final class Native {
+    static final int EPERM = 1;
+    static final int ENOENT = 2;
+    static final int EIO = 5;
+    static final int EAGAIN = 11;
+    static final int EACCES = 13;
+    static final int EBUSY = 16;
+    static final int EINVAL = 22;
+    static final int ENOSPC = 28;
+    static final int ERANGE = 34;
+    static final int ENOLCK = 37;
+    static final int EMSGSIZE = 90;
+    static final int ENOTSUP = 95;
+    static final int ESHUTDOWN = 108;
+    static final int ETIMEDOUT = 110;
+    static final int EINPROGRESS = 115;
+    static final int ESTALE = 116;
+
+    static final int ERROR_BYTES = 512;
+    static final int OUTCOMES_MAX = 256;
+    static final int OUTCOME_VALUES = 5;
+
+    static {
+        load();
+    }
+
+    private Native() {}
+
+    @SuppressWarnings("restricted")
+    private static void load() {
+        try {
+            System.loadLibrary("thole-jni");
+        } catch (UnsatisfiedLinkError missing) {
+            // Only Debian's own JDK searches Debian's folder for such libraries.
+            try (InputStream name = Native.class.getResourceAsStream("installed-library")) {
+                if (name == null) {
+                    throw missing;
+                }
+                Path library = Path.of(new String(name.readAllBytes(), StandardCharsets.UTF_8));
+                if (!Files.exists(library)) {
+                    throw missing;
+                }
+                System.load(library.toString());
+            } catch (IOException unreadable) {
+                missing.addSuppressed(unreadable);
+                throw missing;
+            }
+        }
+    }
+
+    static native byte[] version();
+
+    static native byte[] reasonName(int reason);
+
+    static native int groupOfKey(byte[] key, int groupCount);
+
+    static native long fingerprint(long timeNs, byte[] data);
+
+    /**
+     * The texts are configuration, addresses, session, key and port, and the call wipes them. The
+     * numbers are cluster, memory, group, group count, ack and repeats. A failure fills why.
+     */
+    static native long open(byte[] texts, long[] numbers, byte[] why);
+
+    static native void close(long client);
+
+    static native int setFirst(long client, long sequence);
+
+    static native int setKey(long client, byte[] key);
+
+    static native int reopen(long client);
+
+    /** It gets id, epoch and the reason of a stop. */
+    static native void session(long client, long[] out);
+
+    /** It gets the members of struct thole_early after its size, and the unconfirmed offset. */
+    static native void early(long client, long[] out);
+
+    static native long uncompared(long client);
+
+    static native int lockLeftMs(long client);
+
+    static native byte[] errorText(long client);
+
+    static native byte[] explainWait(long client, long waitedNs);
+
+    static native int poll(long client);
+
+    static native long timeoutNs(long client);
+
+    static native int openWake();
+
+    static native void wake(int wake);
+
+    static native void closeWake(int wake);
+
+    /** It waits for a frame or a wake. A negative time means no limit. */
+    static native void sleep(long client, int wake, long waitNs);
+
+    /** It returns null if no lookup is due. */
+    static native byte[] beginLookup(long client);
+
+    static native void runLookup(byte[] lookup);
+
+    static native void endLookup(long client, byte[] lookup);
+
+    /** The offset -1 means no condition. */
+    static native int append(long client, byte[] data, int bytes, long offset);
+
+    /** The layout has two values for each record: scratch space, and its length. */
+    static native int appendBatch(long client, byte[] joined, long[] layout, long offset);
+
+    /**
+     * It gets outcome, offset, reason, sequence and detail of some records, and returns how many.
+     * It stops after a failure, so that errorText() explains that one.
+     */
+    static native int nextOutcomes(long client, long[] out);
+
+    static native int unsent(long client);
+
+    static native int withdraw(long client, int count);
+
+    /** The numbers are the members of struct thole_range up to linearizable, and a fingerprint. */
+    static native long openReader(long client, long[] numbers);
+
+    /**
+     * It gets offset, term, session, sequence, time and continues. Without a record it returns
+     * null, and gets the result of thole_reader_next().
+     */
+    static native byte[] nextRecord(long reader, long[] out);
+
+    /** It gets the members of struct thole_bounds after its size. */
+    static native int bounds(long reader, long[] out);
+
+    static native void closeReader(long reader);
+
+    static native long beginRequest(long client, int verb, byte[] name, long value, long limitNs);
+
+    static native long checkRequest(long request);
+
+    static native void closeRequest(long request);
+}

@@ -1,0 +1,307 @@
+package thole;
+
+import java.lang.ref.Cleaner;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.LongSupplier;
+import thole.Task.Trait;
+
+/**
+ * The platform thread that makes all calls on the client of libthole. It sleeps only between them
+ * and runs no code of the program, so it answers every caller that gives up at once.
+ */
+final class Owner {
+    /** It closes the clients and readers that the program has dropped. */
+    static final Cleaner CLEANER = Cleaner.create();
+
+    private static final long NS_PER_MS = 1_000_000;
+
+    // Other threads use these.
+    final Inbox inbox;
+    final Callbacks callbacks = new Callbacks();
+    final CompletableFuture<Outcome> ended = new CompletableFuture<>();
+    volatile boolean mustEnd; // A close has given up.
+    volatile long uncompared;
+    private volatile byte[] endedLookup;
+
+    final long client;
+    final long[] values = new long[6]; // For the results of Native.
+    final Writer writer;
+    final Losses losses = new Losses(this);
+    final List<Runnable> dueCallbacks = new ArrayList<>();
+    FencedLock lock; // The client holds it, or contends for it.
+    long leaseNs; // That of the last lock; 0: there was none.
+    long nowNs;
+    private final List<Task> tasks = new ArrayList<>();
+    private final Request release = new Request(this, Request.UNLOCK, "", 0);
+    private Inbox.News news = new Inbox.News();
+    private boolean isLookingUp;
+    private String explanation; // Why the nodes do not answer. It is valid for one turn.
+
+    private Owner(long client, int wake, Settings settings) {
+        this.client = client;
+        inbox = new Inbox(settings.queueLimit(), wake);
+        writer = new Writer(this, settings.firstSequence() != 0);
+    }
+
+    static Owner start(Settings settings) throws TholeException {
+        long client = settings.open();
+        int wake = Native.openWake();
+        boolean hasStarted = false;
+        try {
+            if (wake < 0) {
+                String text = "cannot open an eventfd (errno " + -wake + "). See `ulimit -n`";
+                throw new Failure(Reason.OTHER, text).toException();
+            }
+            var owner = new Owner(client, wake, settings);
+            if (settings.firstSequence() != 0) {
+                owner.check(Native.setFirst(client, settings.firstSequence())).get();
+            }
+            var thread = new Thread(null, owner::run, "thole", 0, false);
+            thread.setDaemon(true);
+            thread.start();
+            hasStarted = true;
+            return owner;
+        } finally {
+            if (!hasStarted) {
+                Native.closeWake(wake);
+                Native.close(client);
+            }
+        }
+    }
+
+    // ---- For other threads ----
+
+    /** Carries out a task, and waits for its end. It takes a step even if there is no time. */
+    Outcome call(Task task, long timeoutNs) {
+        if (!inbox.add(task)) {
+            return Outcome.of(Failure.CLOSED);
+        }
+        if ((task.givenUp = Outcome.await(task.answer, timeoutNs)) != null) {
+            inbox.wake();
+        }
+        return task.answer.join(); // Only the owner knows whether the task has succeeded meanwhile.
+    }
+
+    /** Gets a value from the owner, or 0 if the client is closed. */
+    long ask(LongSupplier question) {
+        return call(new Task(task -> Outcome.of(question.getAsLong())), Values.ENDLESS_NS).value();
+    }
+
+    /** Runs an action on the owner unless the client is closed, and does not wait for that. */
+    void post(Runnable action) {
+        inbox.add(new Task(task -> {
+            action.run();
+            return Outcome.DONE;
+        }));
+    }
+
+    // ---- The loop ----
+
+    private void run() {
+        Failure why = Failure.CLOSED;
+        try {
+            for (long waitNs = turn(); !(news.isClosing && advanceClose()); waitNs = turn()) {
+                waitNs = shorter(waitNs, Native.timeoutNs(client));
+                if (waitNs != 0) {
+                    inbox.sleep(client, waitNs);
+                }
+            }
+        } catch (RuntimeException | Error crash) { // Such as a full heap. No caller may wait on.
+            why = new Failure(Reason.CLOSED, "the client's thread has failed: " + crash);
+            throw crash;
+        } finally {
+            shutDown(why);
+        }
+    }
+
+    /** A negative wait has no limit. */
+    private static long shorter(long oneNs, long otherNs) {
+        return oneNs < 0 || (0 <= otherNs && otherNs < oneNs) ? otherNs : oneNs;
+    }
+
+    /** Does all that is due. Returns the time until its own next step. */
+    private long turn() {
+        takeNews();
+        writer.sweep();
+        writer.submit(barrier());
+        boolean hasOutcomes = Native.poll(client) > 0 && writer.collect();
+        if (lock != null) {
+            lock.watch();
+        }
+        publish(); // A flush ends after this.
+        boolean hasLiftedBarrier = advanceTasks();
+        lookUpHosts();
+        publish();
+        boolean maySubmit = (hasOutcomes || hasLiftedBarrier) && writer.hasUnsubmitted();
+        return maySubmit ? 0 : writer.nsToSweep();
+    }
+
+    private void takeNews() {
+        news = inbox.take(news);
+        nowNs = System.nanoTime();
+        explanation = null;
+        for (Task task : news.tasks) {
+            task.takenNs = nowNs;
+            tasks.add(task);
+        }
+        news.tasks.clear();
+        for (Append append : news.appends) {
+            writer.add(append);
+        }
+        news.appends.clear();
+        for (Append append : news.abandoned) {
+            writer.abandon(append, append.givenUp);
+        }
+        news.abandoned.clear();
+    }
+
+    private void publish() {
+        writer.freeRoom();
+        if (!dueCallbacks.isEmpty()) {
+            callbacks.add(dueCallbacks);
+            dueCallbacks.clear();
+        }
+    }
+
+    /** Returns the number of the first append that must wait for a task. */
+    private long barrier() {
+        for (Task task : tasks) {
+            if (task.traits.contains(Trait.BARRIER)) {
+                return task.appendCount;
+            }
+        }
+        return Long.MAX_VALUE;
+    }
+
+    /** Returns whether later appends may go on now. */
+    private boolean advanceTasks() {
+        long barrier = barrier();
+        for (Task task : tasks) {
+            Outcome outcome = task.step.take(task);
+            Failure givenUp = task.givenUp;
+            if (outcome == null && news.isClosing && !task.traits.contains(Trait.OUTLASTS_CLOSE)) {
+                outcome = task.giveUp(Failure.CLOSED);
+            } else if (outcome == null && givenUp != null) {
+                boolean blames = task.traits.contains(Trait.BLAMES_CLUSTER);
+                outcome = task.giveUp(blames ? explain(givenUp, task.takenNs) : givenUp);
+            }
+            if (outcome != null) {
+                task.end.run();
+                task.answer.complete(outcome);
+            }
+        }
+        tasks.removeIf(task -> task.answer.isDone());
+        return barrier() != barrier;
+    }
+
+    /** The calls that time out in one turn share the explanation, because it costs system calls. */
+    Failure explain(Failure givenUp, long sinceNs) {
+        long waitedMs = (nowNs - sinceNs + NS_PER_MS / 2) / NS_PER_MS;
+        if (givenUp != Failure.TIMED_OUT || waitedMs == 0) {
+            return givenUp;
+        }
+        if (explanation == null) {
+            byte[] text = Native.explainWait(client, waitedMs * NS_PER_MS);
+            explanation = givenUp.text() + ": " + Values.message(text);
+        }
+        return givenUp.withText(explanation);
+    }
+
+    /** Another thread does the lookup, because a name server may be slow. */
+    private void lookUpHosts() {
+        if (endedLookup != null) {
+            Native.endLookup(client, endedLookup);
+            endedLookup = null;
+            isLookingUp = false;
+        }
+        byte[] lookup = isLookingUp ? null : Native.beginLookup(client);
+        if (lookup != null) {
+            isLookingUp = true;
+            Callbacks.POOL.execute(() -> {
+                Native.runLookup(lookup);
+                endedLookup = lookup;
+                inbox.wake();
+            });
+        }
+    }
+
+    /** Returns whether the client may close. */
+    private boolean advanceClose() {
+        return mustEnd || (!writer.isAwaited() && losses.unconfirmed() == null
+            && (leaseNs == 0 || unlock(release) != null));
+    }
+
+    /** Takes a step of the release of the lock. */
+    Outcome unlock(Request request) {
+        if (lock != null && !request.hasBegun()) {
+            lock.noteRelease();
+        }
+        return request.step();
+    }
+
+    private void shutDown(Failure why) {
+        Failure result = why.as(Failure.Kind.UNKNOWN);
+        try {
+            inbox.close();
+            if (why != Failure.CLOSED) {
+                takeNews();
+            }
+            Failure cutShort = writer.failAll(why);
+            for (Task task : tasks) {
+                task.end.run();
+                task.answer.complete(task.giveUp(why));
+            }
+            if (leaseNs != 0) { // After a close that has given up, one attempt may spare a lease.
+                unlock(release);
+                release.close();
+                Native.poll(client);
+            }
+            publish();
+            if (why == Failure.CLOSED) {
+                result = losses.reportAtClose(cutShort);
+            }
+        } finally {
+            inbox.closeWake();
+            Native.close(client);
+            ended.complete(result == null ? Outcome.DONE : Outcome.of(result));
+        }
+    }
+
+    // ---- For tasks ----
+
+    /** Turns the result of a call of libthole into an outcome, or null if it has not ended. */
+    Outcome check(long result) {
+        if (result >= 0 || result == -Native.EINPROGRESS) {
+            return result >= 0 ? Outcome.of(result) : null;
+        }
+        String text = Values.message(Native.errorText(client));
+        long stopped = result == -Native.ESHUTDOWN || result == -Native.EIO ? stopReason() : 0;
+        Reason reason = stopped != 0 ? Reason.ofNative(stopped) : Reason.ofErrno(-result);
+        boolean hasOffset = reason == Reason.MOVED || reason == Reason.UNCONFIRMED;
+        long detail = hasOffset ? losses.early().offset() : 0;
+        return Outcome.of(new Failure(Failure.Kind.PLAIN, reason, text, 0, detail, stopped != 0));
+    }
+
+    /** Returns an enum thole_reason, which is 0 unless the session has stopped. */
+    long stopReason() {
+        Native.session(client, values);
+        return values[2];
+    }
+
+    Outcome reopen(Task task) {
+        if (stopReason() == 0) {
+            return Outcome.DONE;
+        }
+        if (!writer.hasEndedBefore(task.appendCount)) {
+            return null;
+        }
+        int result = Native.reopen(client);
+        if (result == 0) {
+            writer.keepsNumbers = false;
+            losses.noteReopen();
+        }
+        return result == -Native.EBUSY ? null : check(result);
+    }
+}

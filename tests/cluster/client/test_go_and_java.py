@@ -1,0 +1,114 @@
+"""The packages for Go and Java: their own tests, and the manual's steps with an installation.
+
+The tests run with Debian's toolchains, and again with newer ones if PATH begins with those.
+"""
+import glob
+import os
+import re
+import shutil
+import subprocess
+import zipfile
+from pathlib import Path
+
+import harness
+from harness.languages import ENGINE, JAR, Language, first_program
+from harness.library import thole
+
+JAVA_TESTS = ENGINE / "java/tests"
+
+
+class Toolchains(Language):
+    def prefer_newer(self, tool):
+        found = shutil.which(tool)
+        if found is None or os.path.samefile(found, f"/usr/bin/{tool}"):
+            self.skipTest(f"PATH has no other `{tool}` than Debian's")
+        self.env["PATH"] = os.environ["PATH"]
+
+    def install(self):
+        """Returns the prefix. Only its libraries are found from now on."""
+        subprocess.run(["meson", "install", "-C", harness.BUILD, "--no-rebuild", "--quiet",
+                        "--tags", "runtime,devel,java", "--destdir", self.path("root")], check=True)
+        described, = glob.glob(self.path("root/**/libthole.pc"), recursive=True)
+        prefix = self.path("root") + re.search("(?m)^prefix=(.*)", Path(described).read_text())[1]
+        self.shell(f"sed -i 's|^prefix=.*|prefix={prefix}|' '{described}'")
+        folder = Path(described).parent
+        self.env.update(PKG_CONFIG_PATH=str(folder), LD_LIBRARY_PATH=str(folder.parent))
+        os.mkdir(self.path("user"))
+        shutil.copy(self.healthy(count=1)[0].path, self.path("user"))
+        return prefix
+
+
+class Go(Toolchains):
+    def run_tests(self, flags=""):
+        said = self.shell(f"go version && go test -race -count=1 -v {flags} .", cwd=ENGINE / "go")
+        print(said.stdout)
+        self.assertIn("--- PASS", said.stdout)
+
+    def test_its_tests_pass_with_the_race_detector(self):
+        self.run_tests()
+
+    def test_its_tests_pass_with_a_newer_go(self):
+        self.prefer_newer("go")
+        self.run_tests("-short")
+
+    def get_from_git(self):
+        self.install()
+        shutil.copytree(ENGINE / "go", self.path("thole.git/engine/go"))
+        self.shell("git init -b main && git add . && "
+                   "git -c user.name=a -c user.email=a@b commit -m test", cwd="thole.git")
+        page = Path(harness.REPOSITORY, "docs/coding/go.md").read_text()
+        # git takes this folder for the manual's host.
+        self.env.update(GOPRIVATE="git.example.com", GIT_ALLOW_PROTOCOL="file:https",
+                        GIT_CONFIG_COUNT="1", GIT_CONFIG_VALUE_0="https://git.example.com",
+                        GIT_CONFIG_KEY_0=f"url.{Path(self.folder).as_uri()}.insteadOf")
+        Path(self.path("user/main.go")).write_text(first_program("go"))
+        steps = " && ".join(["go mod init user", *re.findall(r"(?m)^    (go .*)", page)])
+        self.assertEqual(self.shell(f"{steps} && go run .", cwd="user").stdout, "durable at 0\n")
+        self.assertRegex(Path(self.path("user/go.sum")).read_text(), "^git.example.com/thole")
+        self.assertIn("thole.Resolve(", self.shell("go doc thole", cwd="user").stdout)
+
+    def test_the_manuals_program_gets_the_module_from_a_git_url(self):
+        self.get_from_git()
+
+    def test_a_newer_go_gets_the_module_from_a_git_url(self):
+        self.prefer_newer("go")
+        self.get_from_git()
+
+
+class Java(Toolchains):
+    def run_tests(self, name):
+        """-Xcheck:jni prints its warnings among the results."""
+        self.shell(f"javac -cp '{JAR}' -d . '{JAVA_TESTS}'/*.java")
+        said = self.shell("java -version && java -Xcheck:jni --enable-native-access=ALL-UNNAMED "
+                          f"-cp '{JAR}:.' Cases {name}")
+        print(said.stderr, said.stdout)
+        cases = re.findall(r"public void (\w+)", (JAVA_TESTS / f"{name}.java").read_text())
+        self.assertEqual(said.stdout.splitlines(), [f"passed: {case}" for case in sorted(cases)])
+
+    def test_its_calls_pass_with_the_checks_of_jni(self):
+        self.run_tests("Calls")
+
+    def test_its_outages_pass_with_the_checks_of_jni(self):
+        self.run_tests("Outages")
+
+    def test_its_tests_pass_with_the_virtual_threads_of_a_newer_jdk(self):
+        self.prefer_newer("java")
+        self.run_tests("Calls")
+        self.run_tests("Outages")
+
+    def test_the_manuals_program_runs_with_the_installed_jar(self):
+        jar = Path(self.install(), "share/java/thole.jar")
+        Path(self.path("user/Hello.java")).write_text(first_program("java"))
+        library, = glob.glob(self.path("root/**/libthole-jni.so"), recursive=True)
+        with zipfile.ZipFile(jar) as content:
+            self.assertEqual(self.path("root") + content.read("thole/installed-library").decode(),
+                             library)
+            self.assertIn(f"<version>{thole.version()}<",
+                          content.read("META-INF/maven/thole/thole/pom.xml").decode())
+        said = self.shell(f"java '-Djava.library.path={Path(library).parent}' -p '{jar}' "
+                          "--add-modules thole Hello.java", cwd="user")
+        self.assertEqual(said.stdout, "durable at 0\n")
+
+
+if __name__ == "__main__":
+    harness.main()
