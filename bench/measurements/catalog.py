@@ -6,13 +6,15 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from . import (archive, built, bypass, bypass_durable, catch_up, commands, crowd, curve, early,
-               engine, failover, floor, instrument, keys, library, model, overhead, peers, ports,
-               python, repeats, rust, sites, start, storm, switch, testpmd, waiting)
+               engine, failover, floor, instrument, keys, languages, library, model, overhead,
+               peers, ports, python, repeats, rust, sites, start, storm, switch, testpmd,
+               waiting)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
 
-PACKAGES = {"ip": "iproute2", "tc": "iproute2"}  # Of the tools whose package has another name.
+# Of the tools whose package has another name.
+PACKAGES = {"ip": "iproute2", "tc": "iproute2", "go": "golang-go", "javac": "default-jdk-headless"}
 
 
 class Comparison(NamedTuple):
@@ -62,6 +64,8 @@ COMPARISONS = {
     "python": Comparison("appends from Python's tasks and threads", python.measure, [built.LOAD]),
     "rust": Comparison("pipelined appends from Rust and from C", rust.measure, [built.LOAD],
                        ["cargo"]),
+    "languages": Comparison("appends from Go and Java, beside Python and C", languages.measure,
+                            [built.LOAD, built.JNI_LIBRARY], ["go", "javac"]),
     "readers": Comparison("a reader at the end of the log, and a late one", engine.measure_readers),
     "writers": Comparison("the same load from 1, 8 and 64 writers", engine.measure_writers),
     "crowd": Comparison("1 to 2,000 writers, up to twice the capacity", crowd.measure),
@@ -123,6 +127,8 @@ def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:
                 command = f"meson configure {setup.build} -Dtests=true && {command}"
             elif target.startswith("thole-"):
                 command = f"bench/peers --prepare {target.removeprefix('thole-')}"
+            elif target == built.JNI_LIBRARY:
+                command = f"meson configure {setup.build} -Djava=enabled && {command}"
             raise Unavailable(f"{setup.build / target} is missing: run `{command}`")
     setup.servers = {name: find_server(name) for name in comparison.servers}
     if comparison.has_switch and setup.is_root:

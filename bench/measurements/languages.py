@@ -1,0 +1,87 @@
+"""Appends of the packages for Go and Java, beside those of Python and C."""
+import collections
+import os
+import pathlib
+import time
+from typing import Any
+
+from .built import JAR, LIBRARY
+from .cluster import Cluster
+from .peers_programs import REPOSITORY
+from .processes import call, call_json
+from .setup import Setup, alternate
+from .table import Figure, Goal, Table, ratios
+
+RECORD_BYTES = 100
+WINDOW, CALLERS = 4096, 64
+LENGTH_S = 1.0
+CPU_GOALS = {"Go": Goal(high=0.5), "Java": Goal(high=0.3)}
+RATE_GOALS = {"Go": Goal(low=0.8), "Java": Goal(low=0.7)}
+
+
+def build_loads(setup: Setup) -> dict[str, list[object]]:
+    """Build them in the working directory, and return their commands."""
+    here, library, jar = pathlib.Path.cwd(), (setup.build / LIBRARY).parent, setup.build / JAR
+    (here / "libthole.pc").write_text(
+        "Name: libthole\nDescription: built\nVersion: 0\n"
+        f"Libs: '-L{library}' -lthole\nCflags: '-I{REPOSITORY}/engine/client'\n", "utf-8")
+    (here / "go.mod").write_text("module load\ngo 1.19\nrequire thole v0.0.0\n"
+                                 f'replace thole => "{REPOSITORY}/engine/go"\n', "utf-8")
+    # Go's cache does not notice another thole.h or libthole.pc.
+    os.environ.update(LD_LIBRARY_PATH=str(library), GOCACHE=str(here / "cache"))
+    call("env", f"PKG_CONFIG_PATH={here}", "go", "build", "-o", "go_load",
+         REPOSITORY / "bench/speed/go_load.go")
+    call("javac", "-cp", jar, "-d", ".", REPOSITORY / "bench/speed/JavaLoad.java")
+    return {"Go": ["./go_load"],
+            "Java": ["java", "--enable-native-access=ALL-UNNAMED",
+                     f"-Djava.library.path={jar.parent}", "-cp", f"{jar}:.", "JavaLoad"]}
+
+
+def pipeline_in_python(config: pathlib.Path, seconds: float) -> dict[str, int]:
+    import thole
+    record = bytes(RECORD_BYTES)
+    with thole.Client(str(config), touch_memory=True) as log:
+        window = collections.deque(log.submit(record) for _ in range(WINDOW))
+        end_s, begin_cpu_ns, records = time.monotonic() + seconds, time.process_time_ns(), 0
+        while time.monotonic() < end_s:
+            for _ in range(WINDOW):
+                window.popleft().result()
+                window.append(log.submit(record))
+            records += WINDOW
+        return {"records": records, "client_cpu_ns": time.process_time_ns() - begin_cpu_ns}
+
+
+def measure(setup: Setup) -> Table:
+    setup.select_python_package()
+    commands, seconds = build_loads(setup), setup.seconds(LENGTH_S)
+
+    def run(language: str, *load: object) -> Any:
+        return call_json(*commands[language], cluster.config, int(seconds * 1000), RECORD_BYTES,
+                         *load)
+
+    def cpu_us(language: str) -> float:
+        found = (pipeline_in_python(cluster.config, seconds) if language == "Python" else
+                 run(language, "pipeline", WINDOW))
+        return float(found["client_cpu_ns"] / found["records"] / 1e3)
+
+    def thousands_per_s(language: str) -> float:
+        found = (cluster.load(seconds, "wait", ",".join(map(str, pids)), RECORD_BYTES, CALLERS)
+                 if language == "C" else run(language, "callers", CALLERS))
+        return float(found["records"] * 1e6 / found["ns"])
+
+    cluster = Cluster(setup.build, count=1, durability="memory", log_mib=256)
+    with cluster.serving("--idle block"):
+        cpu = alternate(setup.rounds(7), ["Python", *commands], cpu_us)
+    cluster = Cluster(setup.build, log_mib=256)
+    with cluster.serving() as pids:
+        rates = alternate(setup.rounds(7), ["C", *commands], thousands_per_s)
+    table = Table([f"records of {RECORD_BYTES} B", "Python or C", *commands])
+    for title, other, found, goals in [
+            ("us of the client's CPU for a pipelined record, one node in memory", "Python", cpu,
+             CPU_GOALS),
+            (f"thousand durable records/s with {CALLERS} in flight, three nodes", "C", rates,
+             RATE_GOALS)]:
+        table.add(title, *(Figure(values) for values in found.values()))
+        table.add(f"against {other}", "", *(Figure(ratios(found[name], found[other]), goal=goal)
+                                            for name, goal in goals.items()))
+    return table

@@ -1,0 +1,95 @@
+// JavaLoad.java: the loads of `bench/figures languages` on the Java package.
+//
+//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers COUNT
+//
+// COUNT records are in flight: from one thread, or from one platform thread each. The same load
+// runs twice before, so that the JVM has compiled it. It prints one JSON object.
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import thole.Client;
+import thole.Settings;
+
+final class JavaLoad {
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final int WARM_UPS = 2;
+
+    static long pipeline(Client log, byte[] record, int count, long endNs) throws Exception {
+        List<CompletableFuture<Long>> window = new ArrayList<>(Collections.nCopies(count, null));
+        long records = 0;
+        for (boolean isOver = false; !isOver;) {
+            isOver = System.nanoTime() - endNs > 0;
+            records += renew(log, isOver ? null : record, window);
+        }
+        return records;
+    }
+
+    /** Awaits each append of the window, and replaces it unless the record is null. */
+    static long renew(Client log, byte[] record, List<CompletableFuture<Long>> window)
+        throws Exception {
+        long records = 0;
+        for (int i = 0; i < window.size(); i++) {
+            if (window.get(i) != null) {
+                window.get(i).join();
+                records++;
+            }
+            window.set(i, record == null ? null : log.send(record, TIMEOUT));
+        }
+        return records;
+    }
+
+    static long callers(Client log, byte[] record, int count, long endNs) throws Exception {
+        Callable<Long> caller = () -> {
+            long own = 0;
+            for (; System.nanoTime() - endNs < 0; own++) {
+                log.append(record, TIMEOUT);
+            }
+            return own;
+        };
+        var threads = Executors.newFixedThreadPool(count);
+        try {
+            long records = 0;
+            for (var own : threads.invokeAll(Collections.nCopies(count, caller))) {
+                records += own.get();
+            }
+            return records;
+        } finally {
+            threads.shutdown();
+        }
+    }
+
+    static long cpuNs() {
+        return ProcessHandle.current().info().totalCpuDuration().orElseThrow().toNanos();
+    }
+
+    public static void main(String[] words) throws Exception {
+        if (words.length != 5 || !List.of("pipeline", "callers").contains(words[3])) {
+            System.err.println(
+                "usage: JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers COUNT");
+            System.exit(2);
+        }
+        long lengthNs = Long.parseLong(words[1]) * 1_000_000;
+        var record = new byte[Integer.parseInt(words[2])];
+        int count = Integer.parseInt(words[4]);
+        try (var log = Client.open(Settings.file(Path.of(words[0])))) {
+            for (int round = 0; round <= WARM_UPS; round++) {
+                long beginCpuNs = cpuNs();
+                long beginNs = System.nanoTime();
+                long records = words[3].equals("pipeline")
+                    ? pipeline(log, record, count, beginNs + lengthNs)
+                    : callers(log, record, count, beginNs + lengthNs);
+                long ns = System.nanoTime() - beginNs;
+                long usedNs = cpuNs() - beginCpuNs;
+                if (round == WARM_UPS) {
+                    System.out.println("{\"records\": " + records + ", \"ns\": " + ns
+                        + ", \"client_cpu_ns\": " + usedNs + "}");
+                }
+            }
+        }
+    }
+}
