@@ -9,7 +9,7 @@ from . import keys
 from .library import CLIENT, thole
 
 ENGINE = Path(harness.REPOSITORY, "engine")
-JAR = Path(harness.BUILD, "engine/java/thole.jar")
+JAR = Path(harness.BUILD, "engine", "java", "thole.jar")
 TOKIO_PACKAGE = f"""
 [package]
 name = "service"
