@@ -153,10 +153,11 @@ static bool act_rarely(struct sim *sim)
     if (library_happens(&library, mix->wait_ppm)) {
         library.wants_to_wait = true;
     } else if (library_happens(&library, mix->fork_ppm)) {
-        if (library_draw(&library, 3) == 0) {
-            appends_act(&library);
+        appends_act(&library);
+        library.wants_to_fork = library_draw(&library, 3) > 0;
+        if (!library.wants_to_fork) {
+            opening_fork(&library);
         }
-        opening_fork(&library);
     } else if (library_happens(&library, mix->repeat_ppm)) {
         appends_reopen(&library);
     } else if (library_happens(&library, mix->mistake_ppm)) {
@@ -229,6 +230,10 @@ static void poll_once(struct sim *sim)
         }
     }
     polls_run(&library);
+    if (library.wants_to_fork && library_is_flushed(&library) && !sim->calm) {
+        library.wants_to_fork = false;
+        opening_fork(&library);
+    }
     early_act(&library);
     new_log_reveal(&library);
     if (library.program->knowledge.is_misled) {

@@ -176,6 +176,7 @@ struct library {
     bool has_socket;
     bool lacks_unconfirmed; /* It is older than THOLE_UNCONFIRMED. */
     bool wants_to_wait;     /* In a call, after this step of the simulator. */
+    bool wants_to_fork;     /* When it has flushed its records. */
     bool may_time_out;      /* Its writer, in the present poll. */
     uint32_t group_count;   /* From which a key chose its group; 0: it chose by number. */
     uint64_t received;      /* The outcomes that it has taken from the library. */

@@ -188,6 +188,21 @@ static bool must_stop(const struct library *library, const struct thole_session 
            (library->program->writing.name_bytes > 0 && !library_is_flushed(library));
 }
 
+/* Another program asks for the session, so that the child may be too late. */
+static void send_rival(struct library *library, uint32_t epoch)
+{
+    struct sim *sim = library->sim;
+    const struct sim_writing *writing = &library->program->writing;
+    struct wire_frame frame = {
+        .header.kind = WIRE_OPEN,
+        .open = {.epoch = epoch, .name_bytes = (uint8_t)writing->name_bytes}};
+    memcpy(frame.open.name, writing->name, writing->name_bytes);
+    const uint32_t rival =
+        ledger_add_incarnation(sim, sim->swarm.node_count, frame.open.name, writing->name_bytes);
+    ledger_open(sim, rival, epoch);
+    scripted_send(sim, 0, rival, &frame, sim_newest_leader(sim, 0));
+}
+
 void opening_fork(struct library *library)
 {
     struct sim *sim = library->sim;
@@ -226,6 +241,9 @@ void opening_fork(struct library *library)
     if (after.stopped == THOLE_NONE && writing->name_bytes > 0 && before.id != 0) {
         writing->inherited_session = before.id;
         writing->inherited_epoch = before.epoch;
+        if (library_draw(library, 4) == 0) {
+            send_rival(library, before.epoch);
+        }
     }
     library->repeats.first_sequence = 0;
     if (!program->locking.is_used) {

@@ -9,8 +9,9 @@
 
 #include <inttypes.h>
 
-#define NEAR_RECORDS 32u
-#define FAR_RECORDS  200u /* The session has forgotten the offsets of some. */
+#define NEAR_RECORDS    32u
+#define FAR_RECORDS     200u /* The session has forgotten the offsets of some. */
+#define LOOKALIKE_TRIES 4096u
 
 /* By the number of a payload of this program: the payload whose bytes it has; 0: its own. */
 static uint64_t originals[SIM_PROGRAM_RECORDS + LIBRARY_RECORDS_MAX];
@@ -49,6 +50,18 @@ static struct sim_stream *own_stream(const struct library *library)
     return NULL;
 }
 
+/* Only a recovery writes records without a session, as far as the library knows, and it gives the
+ * sessions low ids. The scripted clients write such records too, which the library cannot tell from
+ * recovered ones. */
+static bool looks_recovered(const struct sim *sim, const struct sim_stream *stream)
+{
+    bool has_plain = sim->swarm.plain_ppm > 0;
+    for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++) {
+        has_plain |= sim->ledger.streams[i].sent_end > 0;
+    }
+    return has_plain && stream != NULL && stream->session <= SESSION_RECOVERED_MAX;
+}
+
 void repeats_start(struct library *library)
 {
     const struct sim_swarm *swarm = &library->sim->swarm;
@@ -60,8 +73,11 @@ void repeats_start(struct library *library)
         !library_happens(library, swarm->library.repeat_ppm > 0 ? 800000 : swarm->rewind_ppm)) {
         return;
     }
-    /* The program's own number may be beyond a session that has ended since. */
     const struct sim_stream *stream = own_stream(library);
+    if (repeats->setting != THOLE_REPEATS_ACCEPT && looks_recovered(library->sim, stream)) {
+        return;
+    }
+    /* The program's own number may be beyond a session that has ended since. */
     const uint64_t next = stream != NULL ? stream->next_sequence : library->program->next_sequence;
     const uint64_t limits[] = {NEAR_RECORDS, NEAR_RECORDS, FAR_RECORDS, 2 * next};
     const uint64_t distance = library_draw(library, limits[library_draw(library, 4)]);
@@ -71,6 +87,19 @@ void repeats_start(struct library *library)
     if (thole_set_first(library->client, repeats->first_sequence) != 0) {
         sim_violation(library->sim, "%s", thole_error_text(library->client));
     }
+}
+
+/* Half of the time a payload with other bytes and the same length; otherwise 0. */
+static uint64_t draw_lookalike(struct library *library, uint64_t payload)
+{
+    const uint32_t bytes = record_bytes(library->sim, payload);
+    uint64_t other = SIM_LIBRARY_PAYLOAD + UINT32_MAX / 2 + library_draw(library, UINT32_MAX / 4);
+    for (uint64_t end = other + library_draw(library, 2) * LOOKALIKE_TRIES; other < end; other++) {
+        if (record_bytes(library->sim, other) == bytes) {
+            return other;
+        }
+    }
+    return 0;
 }
 
 void repeats_prepare(struct library *library, uint32_t count)
@@ -83,10 +112,12 @@ void repeats_prepare(struct library *library, uint32_t count)
     for (uint32_t i = 0; i < count && first + i < sizeof originals / sizeof originals[0]; i++) {
         const struct sim_record *stored =
             stream != NULL ? ledger_record(library->sim, stream, sequence + i) : NULL;
-        const bool is_equal = stored != NULL && stored->outcome != SIM_UNDECIDED &&
-                              (stored->payload & SIM_PAYLOAD_LARGE) == 0 &&
-                              !library_happens(library, repeats->change_ppm);
-        originals[first + i] = is_equal ? library_original_payload(stored->payload) : 0;
+        const bool is_known = stored != NULL && stored->outcome != SIM_UNDECIDED &&
+                              (stored->payload & SIM_PAYLOAD_LARGE) == 0;
+        originals[first + i] = !is_known ? 0
+                               : library_happens(library, repeats->change_ppm)
+                                   ? draw_lookalike(library, stored->payload)
+                                   : library_original_payload(stored->payload);
     }
 }
 
