@@ -8,7 +8,7 @@
 #include "engine/config/host_names.h"
 
 /* The words of a row of thole_lookup.addresses. */
-enum { ADDRESS, FAMILY };
+enum { ADDRESS, FAMILY, MAY_HAVE_IPV4 };
 
 bool thole_lookup_is_due(const struct thole *client)
 {
@@ -36,6 +36,8 @@ static bool begin(struct thole *client, struct thole_lookup *lookup)
                                            ? config_host_family(&client->config)
                                            : HOST_ANY_IPV4;
     }
+    lookup->addresses[0][MAY_HAVE_IPV4] =
+        config_has_only_hosts(&client->config) && client_uses_ipv6(client->core);
     return true;
 }
 
@@ -47,12 +49,17 @@ bool thole_lookup_begin(struct thole *client, struct thole_lookup *lookup)
 
 void thole_lookup_run(struct thole_lookup *lookup)
 {
+    const char *hosts[THOLE_NODES_MAX];
+    for (uint32_t i = 0; i < THOLE_NODES_MAX; i++) {
+        hosts[i] = lookup->hosts[i];
+    }
+    bool takes_ipv4 = lookup->addresses[0][MAY_HAVE_IPV4] != 0 && config_hosts_have_ipv4(hosts);
     for (uint32_t i = 0; i < THOLE_NODES_MAX; i++) {
         uint32_t *row = lookup->addresses[i];
+        uint32_t known = row[row[ADDRESS] != 0 ? ADDRESS : FAMILY];
         uint32_t ipv4 = 0;
-        if (lookup->hosts[i][0] != '\0' &&
-            config_host_resolve(lookup->hosts[i], row[row[ADDRESS] != 0 ? ADDRESS : FAMILY],
-                                &ipv4) == 0) {
+        known = takes_ipv4 && ipv6_is_alias(known) ? HOST_ANY_IPV4 : known;
+        if (hosts[i][0] != '\0' && config_host_resolve(hosts[i], known, &ipv4) == 0) {
             row[ADDRESS] = ipv4;
         }
     }

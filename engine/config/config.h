@@ -59,6 +59,7 @@ struct config_node {
     uint8_t id;
     struct nic_address address;   /* {0, 0}: the host was not found. No port sends there. */
     uint16_t port;                /* Of `host`. */
+    bool has_both_families;       /* `host` has IPv6, and is the only one that has IPv4. */
     char host[CONFIG_HOST_BYTES]; /* The host name, if the file has one instead of an address. */
     int host_error;               /* Why the host was not found: an error of getaddrinfo(). */
     uint32_t address_line;        /* The line of `address` in the file. */
@@ -76,7 +77,6 @@ struct config {
     uint64_t cluster;
     uint32_t group_count;         /* 1 to GROUPS_MAX. */
     char keys[CONFIG_PATH_BYTES]; /* The path of the key file, like that of `data`; "": none. */
-    bool family_is_open;          /* The only host that is found has both families. */
     uint32_t node_count;
     struct config_node nodes[NODES_MAX]; /* Ascending by id. */
     char spec[CONFIG_SPEC_BYTES];

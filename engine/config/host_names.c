@@ -122,6 +122,25 @@ int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4)
     return has_ipv6 ? 0 : result;
 }
 
+bool config_has_only_hosts(const struct config *config)
+{
+    bool has_only = true;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        has_only = has_only && config->nodes[i].host[0] != '\0';
+    }
+    return has_only;
+}
+
+bool config_hosts_have_ipv4(const char *const hosts[NODES_MAX])
+{
+    uint32_t count = 0;
+    uint32_t found_count = 0;
+    for (; count < NODES_MAX && hosts[count][0] != '\0' && found_count < 2; count++) {
+        found_count += config_host_resolve(hosts[count], HOST_ANY_IPV4, &(uint32_t){0}) == 0;
+    }
+    return found_count == 2 || found_count == count;
+}
+
 /* Whether a host name such as "db1.example" is that of this machine, "db1". */
 static bool is_own_name(const char *host)
 {
@@ -192,9 +211,8 @@ void config_hosts_in_turn(struct host_lookup *lookups, uint32_t count)
     }
 }
 
-/* After lookups in IPv4, change to IPv6 if the rule in host_names.h says so. Returns whether the
- * only host that is found has both families. */
-static bool consider_ipv6(struct host_lookup *lookups, uint32_t count, struct host_search search)
+/* After lookups in IPv4, change to IPv6 if the rule in host_names.h says so. */
+static void consider_ipv6(struct host_lookup *lookups, uint32_t count, struct host_search search)
 {
     struct nic_address addresses[NODES_MAX];
     int errors[NODES_MAX];
@@ -207,7 +225,7 @@ static bool consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
         is_denied = is_denied || is_denial(errors[i]);
     }
     if (!is_denied || __builtin_popcount(with_ipv4) > 1) {
-        return false;
+        return;
     }
     for (uint32_t i = 0; i < count; i++) {
         lookups[i].node->address = (struct nic_address){0};
@@ -217,13 +235,13 @@ static bool consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
     uint32_t with_ipv6 = 0;
     for (uint32_t i = 0; i < count; i++) {
         with_ipv6 |= (uint32_t)(lookups[i].node->address.port != 0) << i;
+        lookups[i].node->has_both_families = ((with_ipv4 & with_ipv6) >> i & 1) != 0;
     }
     bool keeps_ipv4 = __builtin_popcount(with_ipv6) <= __builtin_popcount(with_ipv4);
     for (uint32_t i = 0; i < count && keeps_ipv4; i++) {
         lookups[i].node->address = addresses[i];
         lookups[i].node->host_error = errors[i];
     }
-    return with_ipv4 != 0 && with_ipv4 == with_ipv6;
 }
 
 int config_host_resolve_all(struct config *config,
@@ -237,12 +255,15 @@ int config_host_resolve_all(struct config *config,
     for (struct config_node *node = config->nodes; node < config->nodes + config->node_count;
          node++) {
         if (node->host[0] != '\0' && node->address.port == 0) {
+            node->has_both_families = false;
             lookups[count++] =
                 (struct host_lookup){node, search.resolve, family != 0 ? family : HOST_ANY_IPV4};
         }
     }
     search.run(lookups, count);
-    config->family_is_open = family == 0 && consider_ipv6(lookups, count, search);
+    if (family == 0) {
+        consider_ipv6(lookups, count, search);
+    }
     return check_addresses(config, path, fault);
 }
 

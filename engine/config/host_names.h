@@ -25,6 +25,14 @@ typedef int (*config_host_resolver)(const char *host, uint32_t known, uint32_t *
  * It chooses a loopback address only if there is no other. */
 MUST_USE int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4);
 
+/* Whether the file has no IP address as an `address`, so that lookups decide the family. */
+bool config_has_only_hosts(const struct config *config);
+
+/* Whether the hosts of such a file have IPv4 by now; "" ends the list. Blocks. A name server may
+ * still deny a new host's IPv4 address while it gives that of IPv6. So a client that has chosen
+ * IPv6 asks this before each lookup. */
+bool config_hosts_have_ipv4(const char *const hosts[NODES_MAX]);
+
 struct host_lookup {
     struct config_node *node;
     config_host_resolver resolve;

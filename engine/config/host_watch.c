@@ -47,6 +47,7 @@ struct member_host {
 struct host_watch {
     struct watched_host hosts[NODES_MAX];
     uint32_t family;      /* See config_host_family(). */
+    bool may_take_ipv4;   /* It is that of a client whose file has only host names. */
     bool active;          /* The thread runs. */
     sem_t wake;           /* A rate has risen, or a member has a new host. */
     uint64_t hurry_count; /* Only the poll loop uses it. */
@@ -76,6 +77,15 @@ static void note_lookup(struct schedule *schedule)
     schedule->pause_ns = min_u64(2 * schedule->pause_ns, OFTEN_LAST_NS);
 }
 
+static bool hosts_have_ipv4(const struct host_watch *watch)
+{
+    const char *names[NODES_MAX];
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        names[i] = watch->hosts[i].name;
+    }
+    return config_hosts_have_ipv4(names);
+}
+
 /* Look the host up if that is due. Returns when to call this again, like the next function. */
 static uint64_t resolve_listed(const struct host_watch *watch, struct watched_host *host)
 {
@@ -85,6 +95,9 @@ static uint64_t resolve_listed(const struct host_watch *watch, struct watched_ho
     }
     uint32_t ipv4 = 0;
     uint32_t known = host->known != 0 ? host->known : watch->family;
+    if (watch->may_take_ipv4 && ipv6_is_alias(known) && hosts_have_ipv4(watch)) {
+        known = HOST_ANY_IPV4;
+    }
     if (config_host_resolve(host->name, known, &ipv4) == 0 && ipv4 != host->known) {
         host->known = ipv4;
         atomic_store_explicit(&host->found, ipv4, memory_order_release);
@@ -229,6 +242,7 @@ int host_watch_follow(const struct config *config, struct fault *fault)
         return 0; /* A command may connect more than once. */
     }
     watch->family = config_host_family(config);
+    watch->may_take_ipv4 = config_has_only_hosts(config);
     bool has_hosts = false;
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (add_host(&config->nodes[i], &watch->hosts[i])) {

@@ -110,7 +110,9 @@ uint32_t nic_socket_mtu(int fd, const struct nic_socket_config *config)
     for (uint32_t i = 0; i < config->peer_count; i++) {
         smallest = smaller(smallest, route_mtu(own, config->peers[i]));
     }
-    if (smallest == 0) {
+    if (smallest == 0 && own == IPV6_ANY) {
+        smallest = smaller(ipv4_interface_mtu(fd, INADDR_ANY), ipv6_interface_mtu(fd, own));
+    } else if (smallest == 0) {
         smallest = ipv6_is_alias(own) ? ipv6_interface_mtu(fd, own) : ipv4_interface_mtu(fd, own);
     }
     return smallest == 0 ? MTU_UNKNOWN_BYTES : smallest;

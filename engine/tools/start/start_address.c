@@ -22,17 +22,17 @@ static bool is_name_unusable(const struct node_config *config)
 }
 
 /* `fault` is that of the last lookup. */
-static void print_wait(const struct config *file,
-                       const struct node_config *config,
-                       uint64_t wait_ns,
-                       const struct fault *fault)
+static void
+print_wait(const struct node_config *config, uint64_t wait_ns, const struct fault *fault)
 {
     const struct config_node *self = config->self;
     char address[NIC_ADDRESS_BYTES];
     fprintf(stderr, "node %u waits up to %llu s for ", self->id,
             (unsigned long long)((wait_ns + NS_PER_SEC - 1) / NS_PER_SEC));
-    if (!is_name_unusable(config) && file->family_is_open) {
-        fprintf(stderr, "the host name of another node, because its own has both IPv4 and IPv6\n");
+    if (!is_name_unusable(config) && self->has_both_families) {
+        fprintf(
+            stderr,
+            "an IPv4 address of another node, because its own host name has both IPv4 and IPv6\n");
     } else if (!is_name_unusable(config)) {
         fprintf(stderr, "a host name that may be stale: %s\n", fault->text);
     } else if (self->address.port == 0) {
@@ -53,13 +53,13 @@ int start_find_addresses(struct config *file,
     uint64_t end_ns = clock_now_ns() + wait_ns;
     for (bool is_first = true;; is_first = false) {
         int result = config_host_resolve_anew(file, config->file_path, fault);
-        bool may_be_stale =
-            is_name_unusable(config) || config_host_may_be_stale(file) || file->family_is_open;
+        bool may_be_stale = is_name_unusable(config) || config_host_may_be_stale(file) ||
+                            config->self->has_both_families;
         if (!may_be_stale || clock_now_ns() >= end_ns) {
             return result;
         }
         if (is_first) {
-            print_wait(file, config, wait_ns, fault);
+            print_wait(config, wait_ns, fault);
         }
         *fault = (struct fault){0};
         clock_sleep_ns(PAUSE_NS);

@@ -122,13 +122,22 @@ static void host_names_get_one_family(void **state)
     (void)state;
     static const struct {
         const char *hosts, *found; /* By node. A node with `L` has a literal IPv6 address. */
-        bool asks_for_ipv6, is_open;
+        bool asks_for_ipv6, first_waits;
     } rows[] = {
-        {"444", "444"},       {"bbb", "444"},       {"bb6", "44-"},
-        {"44n", "44-"},       {"btt", "4--"},       {"666", "666", true},
-        {"6nn", "6--", true}, {"b66", "666", true}, {"b6n", "66-", true},
-        {"46n", "4--", true}, {"nnn", "---", true}, {"bnn", "4--", true, true},
-        {"4nn", "4--", true}, {"Lb4", "66-", true},
+        {"444", "444"},
+        {"bbb", "444"},
+        {"bb6", "44-"},
+        {"44n", "44-"},
+        {"btt", "4--"},
+        {"666", "666", true},
+        {"6nn", "6--", true},
+        {"b66", "666", true, true},
+        {"b6n", "66-", true, true},
+        {"46n", "4--", true},
+        {"nnn", "---", true},
+        {"bnn", "4--", true, true},
+        {"4nn", "4--", true},
+        {"Lb4", "66-", true},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const char *hosts = rows[i].hosts;
@@ -152,7 +161,7 @@ static void host_names_get_one_family(void **state)
         }
         assert_string_equal(found, rows[i].found);
         assert_int_equal(ipv6_lookup_count > 0, rows[i].asks_for_ipv6);
-        assert_int_equal(config.family_is_open, rows[i].is_open);
+        assert_int_equal(config.nodes[0].has_both_families, rows[i].first_waits);
     }
 }
 
