@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from . import (archive, built, bypass, bypass_durable, catch_up, commands, crowd, curve, early,
-               engine, failover, floor, instrument, keys, languages, library, model, overhead,
-               peers, ports, python, repeats, rust, sites, start, storm, switch, testpmd,
+               engine, failover, families, floor, instrument, keys, languages, library, model,
+               overhead, peers, ports, python, repeats, rust, sites, start, storm, switch, testpmd,
                waiting)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
@@ -87,6 +87,7 @@ COMPARISONS = {
     "storm": Comparison("a client in a storm of invalid datagrams", storm.measure, [built.STORM],
                         ["ip"]),
     "ports": Comparison("echoes and commits over each kind of port", ports.measure),
+    "ipv6": Comparison("IPv6 beside IPv4 on udp over veth", families.measure, [built.LOAD], ["ip"]),
     "client-port": Comparison("a client on AF_XDP beside one on a socket", ports.measure_client,
                               tools=["ip"]),
     "testpmd": Comparison("a node's echo beside that of dpdk-testpmd", testpmd.measure,

@@ -27,6 +27,7 @@ class Cluster:
     raft: str = "election = 1s-2s\nheartbeat = 15ms\n"  # A pause of the host causes no election.
     groups: int = 1
     devices: Sequence[str] = ()  # One for each node of each group, in place of the files.
+    places: Sequence[Sequence[str]] = ()  # For each node, the words that run it on its host.
 
     def __post_init__(self) -> None:
         self.thole = self.build / "thole"
@@ -58,8 +59,9 @@ class Cluster:
         messages = self.folder / "messages"
         with contextlib.ExitStack() as stack, messages.open("wb") as file:
             started = [stack.enter_context(running(
-                *before, self.thole, "start", "-c", self.config, "--node", node,
-                *flags.format(node).split(), stderr=file, own_session=self.like_services))
+                *(self.places[node - 1] if self.places else ()), *before, self.thole, "start", "-c",
+                self.config, "--node", node, *flags.format(node).split(), stderr=file,
+                own_session=self.like_services))
                 for node in self.nodes]
 
             def require(holds: bool) -> None:
