@@ -77,6 +77,7 @@ python_tests += {
   'cluster_recover': ['tools/test_recover.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_resize': ['storage/test_resize.py', ['default', 'asan'], {'priority': 10}],
   'cluster_retention': ['storage/test_retention.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_ipv6': ['net/test_ipv6.py', ['default', 'asan'], {'priority': 10}],
   'cluster_routes': ['net/test_routes.py', ['default', 'asan'], {'priority': 10}],
   'cluster_scrub': ['storage/test_scrub.py', ['ci', 'asan'], {'priority': 10}],
   'cluster_repeats': ['client/test_repeats.py', ['default', 'asan']],

@@ -11,6 +11,7 @@ python_tests += {
   'compat_clients': ['test_clients.py', ['compat'], {'depends': installed_targets, 'timeout': 1200}],
   'compat_followers': ['test_followers.py', ['compat'], {'timeout': 1200}],
   'compat_groups': ['test_groups.py', ['compat'], {'timeout': 1200}],
+  'compat_ipv6': ['test_ipv6.py', ['compat'], {'timeout': 1200}],
   'compat_keys': ['test_keys.py', ['compat'], {'timeout': 1200}],
   'compat_results': ['test_results.py', ['compat'], {'timeout': 1200}],
   'compat_life': ['test_life.py', ['compat'], {'timeout': 1200}],

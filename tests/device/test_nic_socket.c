@@ -391,6 +391,21 @@ static void invalid_destination_costs_only_its_frame(void **state)
     ports_close(&cases);
 }
 
+/* The kernel would take the alias for a multicast address. */
+static void port_with_ipv4_sends_nothing_to_an_ipv6_address(void **state)
+{
+    (void)state;
+    struct nic_cases cases;
+    ports_open(&cases, &plain);
+    struct nic_send sends[2];
+    sends_fill(sends, 2, cases.nics[1]->self);
+    sends[0].to.ipv4 = IPV6_LOOPBACK;
+    assert_int_equal(nic_tx_burst(cases.nics[0], sends, 2), 1);
+    expect_frames(cases.nics[1], 1);
+    assert_int_equal(cases.nics[0]->counters.tx_unknown, 1);
+    ports_close(&cases);
+}
+
 static void full_send_queue_drops_the_rest_of_the_burst(void **state)
 {
     (void)state;
@@ -440,6 +455,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_of_every_size_arrive),
         cmocka_unit_test(entries_arrive_in_any_number_of_fragments),
+        cmocka_unit_test(port_with_ipv4_sends_nothing_to_an_ipv6_address),
         cmocka_unit_test(mixed_burst_reaches_each_destination),
         cmocka_unit_test(kernel_socket_and_port_exchange_frames),
         cmocka_unit_test(only_a_short_burst_drains_the_socket),

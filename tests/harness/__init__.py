@@ -17,6 +17,7 @@ This file has the names that most tests use. The other modules are imported by n
     faults, load, history    a cluster under load, and the check of what its clients were told
     network, ethernet        hosts in namespaces; nodes on Ethernet ports of their own
     card                     a NIC with several queues
+    ipv6                     clusters on IPv6; hosts without IPv4
     nat                      nodes that are each behind a NAT
     sites                    two sites with a long link between them
     disks/                   damaged logs; slow and failing disks; loop devices

@@ -504,9 +504,9 @@ static uint8_t ask_change(struct world *w,
         .change = {.what = change,
                    .base_index = raft_configuration(replica_raft(w->replica[node]))->index,
                    .address = address},
-        .payload = (const uint8_t *)text,
-        .payload_bytes = (uint32_t)strlen(text),
     };
+    uint8_t payload[WIRE_ADDRESS_BYTES_MAX];
+    wire_change_write(&frame, text, payload);
     uint32_t before = w->change_replies;
     world_ask(w, node, &frame);
     world_run(w, 1);

@@ -169,6 +169,7 @@ unit_tests = {
     'replica': [engine],
     'read_ahead': [engine],
     'replica_addresses': [engine],
+    'replica_ipv6': [engine, declare_dependency(link_with: thole_objects)],
     'replica_bootstrap': [engine],
     'replica_checkpoint': [engine, crowd, checkpoint_watched],
     'replica_clocks': [engine],

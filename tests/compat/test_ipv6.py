@@ -1,0 +1,62 @@
+"""Released programs meet IPv6: they keep working over IPv4, or get a refusal."""
+import harness
+import released
+from harness import changing, ipv6, thole
+from harness.changing import WAIT
+
+
+@released.each_of([released.V0_8_0])
+class Released(ipv6.Case):
+    def setUp(self):
+        self.old = self.release.build().thole
+
+    def over_ipv4(self, made):
+        """A file for nodes on `[::1]` that listen on all addresses."""
+        return made.write("ipv4.ini", [
+            changing.Node(made, node.number, node.address.replace("[::1]", "127.0.0.1"))
+            for node in made.nodes])
+
+    def test_a_client_uses_nodes_with_ipv6_over_ipv4_and_adds_no_member_with_ipv4(self):
+        made = self.cluster()
+        path = self.over_ipv4(made)
+        made.node_keys = "listen = [::]\n"
+        made.write_all()
+        self.run_all(made)
+        self.assert_exit(thole("status", "-c", made.path, program=self.old), 2, "address")
+        for offset, node in enumerate(made.nodes):
+            made.lead(node)
+            self.assertEqual(made.append([b"old"], path=path, program=self.old), [offset])
+        made.forget(made.leader())
+        self.assertEqual(made.append([b"old"], "--timeout", WAIT, path=path, program=self.old), [3])
+        self.assertEqual(made.read("--linearizable", path=path, program=self.old), [b"old"] * 4)
+        done = thole("member", "add", "-c", path, "4=127.0.0.1:1", program=self.old)
+        self.assertNotIn(done.returncode, [0, 2], done.stderr)
+        self.assertEqual(list(made.member_addresses()), [1, 2, 3])
+
+    def test_a_cluster_with_released_nodes_refuses_ipv6_and_changes_its_family_by_its_files(self):
+        made = self.cluster(0)
+        for number, port in enumerate(harness.free_ports(3), 1):
+            made.enlist(made.create(number, f"127.0.0.1:{port}"))
+            made[number].program = self.old if number < 3 else None
+        made.write_all()
+        self.run_all(made)
+        for offset, node in enumerate(made.nodes):
+            made.lead(node)
+            self.assert_exit(made.member("add", "4=[::1]:1"), 2, "same family")
+            self.assertEqual(made.append([b"x"]), [offset])
+        # To IPv6 and back, and then back to the release.
+        for old, new, program in [("127.0.0.1", "[::1]", None), ("[::1]", "127.0.0.1", None),
+                                  ("", "", self.old)]:
+            made.stop()
+            for node in made.nodes:
+                node.address, node.program = node.address.replace(old, new), program
+            made.write_all()
+            made.start()
+            made.wait(lambda: made.member_addresses() == {one.number: one.address
+                                                          for one in made.nodes},
+                      "the log has the new addresses")
+            self.assertEqual(made.read("--linearizable"), [b"x"] * 3)
+
+
+if __name__ == "__main__":
+    harness.main()
