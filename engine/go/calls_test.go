@@ -228,20 +228,16 @@ func TestKeysAndGroups(t *testing.T) {
 	c.is(errorOf(wrong.Read(thole.Range{}).Next(c.ctx)), thole.ErrDenied)
 }
 
-func (c *cluster) reachByAddress(address string) {
-	id := must(strconv.ParseUint(c.do("id"), 16, 64))
-	c.connected(thole.Settings{Cluster: id, Addresses: []string{address}})
-	c.equal(c.stored(), []string{"first"})
-}
-
 func TestAHostNameNeedsNoConfiguration(t *testing.T) {
 	c := start(t)
-	c.reachByAddress(strings.Replace(c.do("address"), "127.0.0.1", "localhost", 1))
+	c.connected(c.byAddress(strings.Replace(c.do("address"), "127.0.0.1", "localhost", 1)))
+	c.equal(c.stored(), []string{"first"})
 }
 
 func TestANodeOnIPv6(t *testing.T) {
 	c := start(t, "host=[::1]")
-	c.reachByAddress(c.do("address"))
+	c.connected(c.byAddress(c.do("address")))
+	c.equal(c.stored(), []string{"first"})
 }
 
 func TestMisuseReturnsErrors(t *testing.T) {

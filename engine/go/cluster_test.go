@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"strconv"
 	"testing"
 	"time"
 
@@ -66,6 +67,11 @@ func (c *cluster) open(settings thole.Settings) *thole.Client {
 	log := must(thole.Open(settings))
 	c.Cleanup(func() { log.Close(c.within(0)) })
 	return log
+}
+
+func (c *cluster) byAddress(address string) thole.Settings {
+	id := must(strconv.ParseUint(c.do("id"), 16, 64))
+	return thole.Settings{Cluster: id, Addresses: []string{address}}
 }
 
 // connected returns a client that has appended the record "first".

@@ -96,7 +96,8 @@ func TestAnOutageLongerThanTheLimitOfLibtholeEnds(t *testing.T) {
 		t.Skip("it takes 35 s")
 	}
 	c := start(t)
-	log := c.connected(thole.Settings{})
+	named := strings.Replace(c.do("address"), "127.0.0.1", "localhost", 1) // It is looked up again.
+	log := c.connected(c.byAddress(named))
 	tail := log.Read(thole.Range{From: 1, Follow: true})
 	c.do("kill")
 	pending := must(log.Send(c.ctx, []byte("patient")))

@@ -137,7 +137,7 @@ func (w *writer) end(p *Pending, offset uint64, err *Error) {
 // submit gives libthole the appends below the number of the barrier, as far as it has room.
 func (w *writer) submit(barrier uint64) {
 	for p := w.unsubmitted; p != nil && p.number < barrier && w.quota > 0; p = w.unsubmitted {
-		if !w.keepsNumbers && isClosed(p.cancelled) {
+		if isClosed(p.cancelled) && !p.isSettled.Load() {
 			w.abandon(p)
 			continue
 		}

@@ -264,19 +264,16 @@ final class Calls extends Cases {
         fails(Reason.DENIED, () -> readAll(open(settings.groupCount(3)), Range.all()));
     }
 
-    private void reachByAddress(String address) throws Exception {
-        connected(Settings.addresses(Long.parseUnsignedLong(tell("id"), 16), address));
-        equal(stored(), List.of("first"));
-    }
-
     public void aHostNameNeedsNoConfiguration() throws Exception {
         start();
-        reachByAddress(tell("address").replace("127.0.0.1", "localhost"));
+        connected(byAddress(tell("address").replace("127.0.0.1", "localhost")));
+        equal(stored(), List.of("first"));
     }
 
     public void aNodeOnIpv6() throws Exception {
         start("host=[::1]");
-        reachByAddress(tell("address"));
+        connected(byAddress(tell("address")));
+        equal(stored(), List.of("first"));
     }
 
     public void misuseThrows() throws Exception {

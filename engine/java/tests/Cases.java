@@ -95,6 +95,10 @@ abstract class Cases {
         return clients.get(clients.size() - 1);
     }
 
+    Settings byAddress(String address) throws IOException {
+        return Settings.addresses(Long.parseUnsignedLong(tell("id"), 16), address);
+    }
+
     /** Returns a client that has appended the record "first". */
     Client connected(Settings chosen) throws TholeException {
         Client log = open(chosen);

@@ -113,7 +113,8 @@ final class Outages extends Cases {
 
     public void anOutageLongerThanTheLimitOfLibtholeEnds() throws Exception {
         start();
-        Client log = connected(settings);
+        String named = tell("address").replace("127.0.0.1", "localhost"); // It is looked up again.
+        Client log = connected(byAddress(named));
         var tail = log.read(Range.from(1).follow());
         tell("kill");
         var future = log.send(bytes("patient"), LONG);

@@ -146,8 +146,8 @@ final class Writer {
     void submit(long barrier) {
         while (unsubmitted != null && unsubmitted.number < barrier && quota > 0) {
             Append append = unsubmitted;
-            Failure endOfWait = keepsNumbers ? null : append.endOfWait(owner.nowNs);
-            if (endOfWait != null) {
+            Failure endOfWait = append.endOfWait(owner.nowNs);
+            if (endOfWait != null && !append.isAnswered) {
                 abandon(append, endOfWait);
                 continue;
             }
