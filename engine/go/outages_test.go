@@ -59,6 +59,8 @@ func TestASentRecordIsUnknownUntilItIsResolved(t *testing.T) {
 	c.is(err, thole.ErrUnknown, context.Canceled)
 	c.is(errorOf(thole.Resolve(c.soon(), err)), thole.ErrUnknown)
 	c.is(errorOf(log.SetPosition(c.soon(), "r", 0)), thole.ErrUnknown, context.DeadlineExceeded)
+	silent := errorOf(log.Read(thole.Range{}).Next(c.within(time.Second)))
+	c.equal(strings.Contains(silent.Error(), "`thole "), true) // It names a remedy.
 	c.do("resume")
 	c.equal(must(thole.Resolve(c.ctx, err)), 1)
 	c.equal(c.stored(), []string{"first", "sent"})

@@ -105,8 +105,9 @@ type Bounds struct {
 // Reader returns committed records in order, each once, also when nodes restart or the leader
 // changes. Any goroutines may use it.
 type Reader struct {
-	client *Client
-	state  *reading // The owner refers only to this, so the finalizer can run.
+	client  *Client
+	follows bool
+	state   *reading // The owner refers only to this, so the finalizer can run.
 }
 
 type reading struct {
@@ -124,7 +125,7 @@ var errEndOfRange = newError(io.EOF, "the range has ended")
 // memory until its range has ended or it is closed.
 func (c *Client) Read(span Range) *Reader {
 	state := &reading{end: c.checkUse(context.Background())}
-	r := &Reader{client: c, state: state}
+	r := &Reader{client: c, state: state, follows: span.Follow}
 	if state.end == nil {
 		o := c.owner
 		o.post(func() { state.open(o, span) })
@@ -145,7 +146,8 @@ func (r *Reader) Next(ctx context.Context) (Record, error) {
 	for {
 		record, err := r.state.pop()
 		if err == errWait {
-			if err = r.client.do(ctx, &task{step: r.state.fetch}); err == nil {
+			fetch := &task{step: r.state.fetch, explainsWait: !r.follows} // A log may be quiet.
+			if err = r.client.do(ctx, fetch); err == nil {
 				continue
 			}
 		}

@@ -64,6 +64,9 @@ final class Outages extends Cases {
             unknown(Reason.TIMED_OUT, () -> log.append(bytes("sent"), SOON.multipliedBy(5)));
         unknown(Reason.TIMED_OUT, () -> failure.resolve(SOON));
         unknown(Reason.TIMED_OUT, () -> log.setPosition("r", 0, SOON));
+        var silent =
+            fails(Reason.TIMED_OUT, () -> log.read(Range.all()).next(SOON.multipliedBy(5)));
+        check(silent.getMessage().contains("`thole "), "the message names a remedy");
         tell("resume");
         equal(failure.resolve(LONG), 1);
         equal(stored(), List.of("first", "sent"));

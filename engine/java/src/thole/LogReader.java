@@ -13,12 +13,14 @@ import thole.Task.Trait;
 public final class LogReader implements AutoCloseable {
     private final Client client;
     private final State state;
+    private final boolean follows;
     private final Cleaner.Cleanable cleanable;
 
     LogReader(Client client, Owner owner, Range range) {
         var opened = new State(owner);
         this.client = client;
         state = opened;
+        follows = range.follows();
         cleanable = Owner.CLEANER.register(this, opened::close);
         owner.post(() -> opened.open(range));
     }
@@ -39,7 +41,11 @@ public final class LogReader implements AutoCloseable {
             LogRecord record = state.pop();
             long deadlineNs = record == null ? System.nanoTime() + timeoutNs : 0;
             for (; record == null && !state.hasEnded(); record = state.pop()) {
-                client.call(new Task(task -> state.fetch()), deadlineNs - System.nanoTime()).get();
+                var task = new Task(self -> state.fetch());
+                if (!follows) { // A log may be quiet.
+                    task.traits.add(Trait.BLAMES_CLUSTER);
+                }
+                client.call(task, deadlineNs - System.nanoTime()).get();
             }
             return record;
         } finally {
