@@ -255,6 +255,18 @@ static void fetch_named(struct thole_reader *reader)
     fetch_range(&reader->fetch, reader->named_end - 1, reader->named_end);
 }
 
+/* The view may be of a node that has trimmed more. The records between the two starts must not look
+ * like records before the period. A search by time has not seen them, so it keeps its start. */
+static void start_after_named(struct thole_reader *reader)
+{
+    struct thole_bounds *bounds = &reader->bounds;
+    const bool lacks_search = bounds->may_lack_records && bounds->start > reader->named_end;
+    bounds->start = lacks_search ? bounds->start : reader->named_end;
+    bounds->period_start =
+        reader->range.since_ns != 0 ? max_u64(bounds->period_start, bounds->start) : bounds->start;
+    bounds->period_end = max_u64(bounds->period_end, reader->named_end);
+}
+
 /* A trim may end exactly at a reader's offset, as when an age empties a quiet log. That reader has
  * missed no record, so it continues without the comparison. */
 static void judge_named(struct thole_reader *reader)
@@ -263,9 +275,7 @@ static void judge_named(struct thole_reader *reader)
     if (fetch->ended == FETCH_TRIMMED && fetch->view.start_offset > reader->named_end) {
         finish_trimmed(reader, reader->named_end);
     } else if (fetch->ended == FETCH_TRIMMED) {
-        reader->bounds.start = reader->named_end;
-        reader->bounds.period_start = max_u64(reader->bounds.period_start, reader->named_end);
-        reader->bounds.period_end = max_u64(reader->bounds.period_end, reader->named_end);
+        start_after_named(reader);
         report_bounds(reader);
     } else if (fetch->ended != FETCH_ACTIVE) {
         finish_stale(reader);

@@ -308,7 +308,7 @@ int thole_set_first(struct thole *client, uint64_t sequence)
     if (sequence == 0) {
         return thole_fail(client, -EINVAL, "sequence numbers start at 1");
     }
-    if (writer_state(client->writer) != WRITER_IDLE) {
+    if (writer_state(client->writer) != WRITER_IDLE || writer_session(client->writer) != 0) {
         return thole_fail(client, -EBUSY, "the session is open already, or being opened");
     }
     writer_set_first(client->writer, sequence);

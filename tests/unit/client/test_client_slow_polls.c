@@ -6,6 +6,8 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/client/thole_embed.h"
+#include "engine/client/thole_internal.h"
+#include "engine/client/writer/writer_internal.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -28,6 +30,7 @@ static struct fixture {
     uint32_t leader_bytes; /* Larger frames to the leader are lost; 0: none is. */
     bool loses_stats;      /* No further round confirms the number of groups. */
     bool loses_reads;
+    const struct nic *apart;      /* A node that only the client reaches; NULL: none. */
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
     uint32_t lost_claims; /* This many further replies to MEMBERS are lost. */
@@ -54,6 +57,10 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
         }
         return (f.loses_stats && data[KIND_OFFSET] == WIRE_STATS) ||
                (f.loses_reads && data[KIND_OFFSET] == WIRE_READ);
+    }
+    if (f.apart != NULL && !nic_address_equal(to, f.port->nic.self) &&
+        (nic_address_equal(from, f.apart->self) || nic_address_equal(to, f.apart->self))) {
+        return true;
     }
     if (f.lost_claims > 0 && data[KIND_OFFSET] == WIRE_MEMBERS_REPLY) {
         f.lost_claims--;
@@ -483,18 +490,71 @@ static void renewed_limit_passes_only_when_commits_have_ended(void **state)
     assert_int_equal(session.stopped, THOLE_TIMED_OUT);
 }
 
+/* A writer without a name opens a new session by itself when it meets another log. */
+static void first_number_cannot_be_set_after_a_cancelled_second_opening(void **state)
+{
+    (void)state;
+    open_client(0, 1);
+    append();
+    poll_times(POLLS);
+    writer_begin_open(f.client->writer, 0);
+    thole_request_close(begin(THOLE_CONNECT, 0));
+    assert_int_equal(thole_set_first(f.client, 1), -EBUSY);
+}
+
 /* ---- A trim between two steps of a reader. ---- */
+
+/* Returns the end of the log. */
+static uint64_t fill_two_segments(void)
+{
+    static const uint8_t record[THOLE_RECORD_BYTES_MAX];
+    for (uint64_t i = 0; i < 2 * SEGMENT_BYTES_MIN / sizeof record; i++) {
+        assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
+        poll_times(POLLS);
+    }
+    return f.committed;
+}
+
+/* Returns the new start of the log. */
+static uint64_t trim_before(uint64_t offset)
+{
+    struct thole_answer trimmed = {sizeof trimmed};
+    struct thole_request *trim = begin(THOLE_FORCE_TRIM, offset);
+    poll_times(POLLS);
+    assert_int_equal(thole_request_wait(trim, &trimmed, THOLE_NO_POLL), 0);
+    return trimmed.value;
+}
+
+/* The leader gives the view, and the follower's log begins just after the named record. */
+static void reader_skips_nothing_if_its_node_has_trimmed_less_than_the_leader(void **state)
+{
+    (void)state;
+    open_client(0, 1);
+    const uint64_t start = trim_before(fill_two_segments());
+    const uint32_t follower = (world_leader(f.world) + 1) % WORLD_NODES;
+    const uint64_t end = fill_two_segments();
+    f.apart = &f.world->net.ports[follower].nic;
+    assert_true(trim_before(end) > start);
+    const struct thole_range range = {sizeof range, start, .node = follower + 1,
+                                      .linearizable = true};
+    struct thole_reader *reader;
+    assert_int_equal(thole_reader_open(f.client, &range, &reader), 0);
+    assert_int_equal(thole_reader_expect(reader, 1), 0);
+    const struct thole_item *item;
+    int result = -EINPROGRESS;
+    for (uint32_t i = 0; i < 4 * POLLS && result == -EINPROGRESS; i++) {
+        poll_times(1);
+        result = thole_reader_next(reader, &item, THOLE_NO_POLL);
+    }
+    assert_int_equal(result, 1);
+    assert_int_equal(item->offset, start);
+}
 
 static void reader_notices_a_trim_between_its_view_and_its_search(void **state)
 {
     (void)state;
-    static const uint8_t record[THOLE_RECORD_BYTES_MAX];
-    const uint64_t count = 2 * SEGMENT_BYTES_MIN / sizeof record;
     open_client(0, 1);
-    for (uint64_t i = 0; i < count; i++) {
-        assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
-        poll_times(POLLS);
-    }
+    const uint64_t count = fill_two_segments();
     struct thole_reader *readers[2];
     for (uint32_t i = 0; i < 2; i++) {
         const struct thole_range range = {sizeof range, i == 0 ? 1 : THOLE_START, .since_ns = 1};
@@ -504,11 +564,8 @@ static void reader_notices_a_trim_between_its_view_and_its_search(void **state)
         poll_times(1);
     } while (!thole_reader_fetch(readers[0])->view.known);
     f.loses_reads = true;
-    struct thole_answer trimmed = {sizeof trimmed};
-    struct thole_request *trim = begin(THOLE_FORCE_TRIM, count);
-    poll_times(POLLS);
-    assert_int_equal(thole_request_wait(trim, &trimmed, THOLE_NO_POLL), 0);
-    assert_in_range(trimmed.value, 2, count - 1);
+    const uint64_t start = trim_before(count);
+    assert_in_range(start, 2, count - 1);
     f.loses_reads = false;
     f.gap_ns = 100 * WORLD_MS; /* The readers repeat their searches. */
     for (uint32_t i = 0; i < 2; i++) {
@@ -520,7 +577,7 @@ static void reader_notices_a_trim_between_its_view_and_its_search(void **state)
     for (uint32_t i = 0; i < 2; i++) {
         struct thole_bounds bounds = {sizeof bounds};
         assert_int_equal(thole_reader_bounds(readers[i], &bounds, THOLE_NO_POLL), 0);
-        assert_int_equal(bounds.start, trimmed.value);
+        assert_int_equal(bounds.start, start);
         assert_true(bounds.may_lack_records);
     }
 }
@@ -570,6 +627,11 @@ int main(void)
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(renewed_limit_passes_only_when_commits_have_ended,
                                         open_world, close_world),
+        cmocka_unit_test_setup_teardown(first_number_cannot_be_set_after_a_cancelled_second_opening,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(
+            reader_skips_nothing_if_its_node_has_trimmed_less_than_the_leader, open_world,
+            close_world),
         cmocka_unit_test_setup_teardown(reader_notices_a_trim_between_its_view_and_its_search,
                                         open_world, close_world),
     };
