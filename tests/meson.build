@@ -68,7 +68,7 @@ sim = executable(
   'sim/addresses.c', 'sim/upgrade.c',
   'sim/checks/answer.c', 'sim/checks/check.c', 'sim/checks/checkpoint.c', 'sim/checks/ledger.c',
   'sim/checks/final_disks.c', 'sim/checks/liveness.c', 'sim/checks/members_check.c', 'sim/checks/large_goal.c',
-  'sim/checks/positions_check.c', 'sim/checks/superblock_check.c',
+  'sim/checks/positions_check.c', 'sim/checks/read_check.c', 'sim/checks/superblock_check.c',
   'sim/clients/program.c', 'sim/clients/program_fetch.c', 'sim/clients/program_identity.c',
   'sim/clients/program_lock.c', 'sim/clients/program_writer.c', 'sim/clients/record.c', 'sim/clients/scripted.c',
   'sim/clients/stray.c', 'sim/clients/unknown_sender.c',
@@ -90,6 +90,8 @@ sim = executable(
   'sim/faults/evidence.c', 'sim/latency/of_failovers.c',
   'sim/faults/real_sizes.c', 'sim/faults/ambush.c', 'sim/faults/flood.c', 'sim/faults/ports.c', 'sim/faults/upsets.c',
   'sim/faults/early.c', 'sim/checks/early_replies.c', 'sim/clients/program_early.c', 'sim/latency/of_early.c',
+  'sim/focus/focus.c', 'sim/focus/of_clients.c', 'sim/focus/of_disks.c', 'sim/focus/of_members.c', 'sim/focus/of_space.c',
+  'sim/focus/of_library.c',
   'sim/time/clocks.c', 'sim/time/time_check.c',
   view_sources,
   include_directories: root,
@@ -104,8 +106,9 @@ sim = executable(
 )
 # The suites and the arguments of each run with fixed seeds.
 foreach name, run : {
-  'sim': [['default'], '1:120'],
-  'sim_more': [['ci'], '121:480 --covered'],
+  'sim': [['default'], '1:170'],
+  'sim_more': [['ci'], '171:400 --covered'],
+  'sim_goals': [['ci'], '1001:50 --goals'],
   'sim_harm': [['ci'], '1:1 --harm 13'],
   'sim_latency': [['ci', 'sim'], '1:1 --latency all'],
   'sim_worlds': [['ci'], '2:5 --latency drawn_world'],
@@ -132,6 +135,10 @@ foreach name, run : {
 endforeach
 test(
   'sim_flags', python, args: [files('sim/test_flags.py'), thole], depends: sim,
+  env: {'PYTHONPATH': meson.current_source_dir()}, suite: ['ci', 'script'], timeout: 300,
+)
+test(
+  'sim_fresh_seeds', python, args: [files('sim/test_fresh_seeds.py'), thole], depends: sim,
   env: {'PYTHONPATH': meson.current_source_dir()}, suite: ['ci', 'script'], timeout: 300,
 )
 test(

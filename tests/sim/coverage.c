@@ -2,13 +2,17 @@
 #include "tests/sim/sim.h"
 
 #include "engine/replica/shared/shared.h"
+#include "engine/replica/space/space.h"
 
 #include <stdio.h>
 
-#define COVER_COUNT         (sizeof(struct sim_cover_counters) / sizeof(uint64_t))
-#define RARE_SEEDS          4000u /* From this many seeds on, rare states must occur too. */
-#define SHARE_SEEDS         100u  /* From this many on, the next limit applies. */
-#define EXCUSED_PERCENT_MAX 15u   /* Of the checks of progress. */
+#define COVER_COUNT (sizeof(struct sim_cover_counters) / sizeof(uint64_t))
+/* From this many seeds on, the states of the focused worlds must occur too. And each state needs a
+ * world unless RARE_PERCENT of the seeds without one reach it. */
+#define RARE_SEEDS          4000u
+#define RARE_PERCENT        1u
+#define SHARE_SEEDS         100u /* From this many on, the next limit applies. */
+#define EXCUSED_PERCENT_MAX 15u  /* Of the checks of progress. */
 
 /* Counters of SIM_COVERS, beside those that the faults name. */
 /* clang-format off */
@@ -33,54 +37,58 @@ static const char *const common_states[] = {
     "times_stood", "sessions_saved_early", "fetched_from_spare", "commits_requested",
     "foundings_delayed", "flushes_shared", "gatherings", NULL,
 };
-/* These occur in fewer than three of a hundred seeds. */
-static const char *const rare_states[] = {
-    "asked_changes", "asked_long_lists", "crash_in_repair", "discards_refused", "expiries_hastened",
-    "groups_refused", "joint_inherited", "old_machines", "programs_misled", "regained",
-    "short_recoveries_with_bad_pages", "strays_superseded", "test_bed_clients", "test_beds",
-    "verdicts_unhealthy", "library_slow_crowds", "library_seldom_by_key", "terms_used_twice",
-    "largest_batches", "pipelines_deep", "pipelines_full", "writers_moved",
-    "library_flushes_failed", "library_early_failures", "library_requests_withheld",
-    "library_repeats_differed", "library_repeats_trimmed", "library_locks", "library_locks_lost",
-    "library_locks_refused", "library_unlocks", "library_trims_refused",
-    "library_sessions_inherited", "library_denied", "library_recalls", NULL,
-};
 /* clang-format on */
 
 void coverage_note_poll(struct sim *sim, const struct sim_node *node)
 {
     struct sim_cover_counters *covers = &sim->totals->covers;
     const struct replica *replica = node->replica;
+    covers->leaders_yielded += replica_yields_for_room(replica);
     covers->gatherings += node->leads && gathering_is_on(&replica->batcher.gate.gathering);
     for (uint32_t i = 0; i < replica->context.peer_count && node->leads; i++) {
-        const struct stream_fetch *fetch = &replica->outs[i].fetch;
+        const struct stream_out *out = &replica->outs[i];
         covers->catch_ups_overtaken +=
-            (fetch->state == FETCH_WANTED || fetch->state == FETCH_READING) &&
-            fetch->position < replica->context.start.position;
+            out->fetch.state != FETCH_NONE && out->next_index <= replica->log.start.last.index;
     }
+}
+
+/* Count a seed for each state that it has reached. */
+static void
+count_seed(struct sim_cover_counters *seeds_with, const uint64_t *before, const uint64_t *after)
+{
+    uint64_t seeds[COVER_COUNT];
+    memcpy(seeds, seeds_with, sizeof seeds);
+    for (uint32_t i = 0; i < COVER_COUNT; i++) {
+        seeds[i] += after[i] > before[i];
+    }
+    memcpy(seeds_with, seeds, sizeof seeds);
 }
 
 void coverage_note_seed(struct sim *sim)
 {
     static uint64_t before[COVER_COUNT];
     uint64_t after[COVER_COUNT];
-    uint64_t seeds[COVER_COUNT];
     memcpy(after, &sim->totals->covers, sizeof after);
-    memcpy(seeds, &sim->totals->seeds_with, sizeof seeds);
-    for (uint32_t i = 0; i < COVER_COUNT; i++) {
-        seeds[i] += after[i] > before[i];
-        before[i] = after[i];
+    count_seed(&sim->totals->seeds_with, before, after);
+    if (sim->swarm.focuses == 0) {
+        sim->totals->unfocused_seeds++;
+        count_seed(&sim->totals->unfocused_with, before, after);
     }
-    memcpy(&sim->totals->seeds_with, seeds, sizeof seeds);
+    memcpy(before, after, sizeof before);
+}
+
+static uint64_t value_at(const void *counters, uint32_t index)
+{
+    uint64_t value = 0;
+    memcpy(&value, (const uint8_t *)counters + index * sizeof value, sizeof value);
+    return value;
 }
 
 static uint32_t zeros_report(const char *const *names, const void *counters, uint32_t count)
 {
     uint32_t zeros = 0;
     for (uint32_t i = 0; i < count; i++) {
-        uint64_t value = 0;
-        memcpy(&value, (const uint8_t *)counters + i * sizeof value, sizeof value);
-        if (value == 0) {
+        if (value_at(counters, i) == 0) {
             fprintf(stderr, "sim: never happened: %s\n", names[i]);
             zeros++;
         }
@@ -98,13 +106,21 @@ static uint32_t cover_counter_index(const char *name)
     return at;
 }
 
-static bool is_rare(const char *state)
+static uint32_t worldless_report(const struct sim_totals *totals)
 {
-    const char *const *rare = rare_states;
-    while (*rare != NULL && strcmp(*rare, state) != 0) {
-        rare++;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < COVER_COUNT && totals->seeds >= RARE_SEEDS; i++) {
+        const char *state = sim_cover_counter_names[i];
+        const uint64_t seeds = value_at(&totals->unfocused_with, i);
+        /* That one counts a retry of the simulator, and no state of the product. */
+        if (seeds * 100 < totals->unfocused_seeds * RARE_PERCENT && !focus_has_goal(state) &&
+            strcmp(state, "verdicts_repeated") != 0) {
+            fprintf(stderr, "sim: %s needs a focused world: %lu of %lu other seeds reach it\n",
+                    state, seeds, totals->unfocused_seeds);
+            count++;
+        }
     }
-    return *rare != NULL;
+    return count;
 }
 
 static uint32_t missing_report(const struct sim_totals *totals, const char *const *states)
@@ -112,7 +128,7 @@ static uint32_t missing_report(const struct sim_totals *totals, const char *cons
     uint32_t missing = 0;
     for (; states != NULL && *states != NULL; states++) {
         size_t offset = cover_counter_index(*states) * sizeof(uint64_t);
-        if (totals->seeds >= RARE_SEEDS || !is_rare(*states)) {
+        if (totals->seeds >= RARE_SEEDS || !focus_has_goal(*states)) {
             missing += zeros_report(states, (const uint8_t *)&totals->covers + offset, 1);
         }
     }
@@ -131,11 +147,29 @@ bool coverage_is_complete(const struct sim *sim)
     if (sim->forced != 0) {
         return missing == 0;
     }
-    missing += missing_report(totals, common_states);
+    missing += missing_report(totals, common_states) + worldless_report(totals);
     missing += zeros_report(sim_fault_counter_names, &totals->faults, sizeof totals->faults / 8);
     missing +=
         zeros_report(sim_refusal_counter_names, &totals->refusals, sizeof totals->refusals / 8);
     return missing == 0;
+}
+
+bool coverage_meets_goals(const struct sim *sim, const struct sim_goal_run *run, bool reports)
+{
+    bool meets = true;
+    for (uint32_t i = 0; i < FOCUS_GOALS_MAX && run->focus->goals[i].state != NULL; i++) {
+        const struct sim_goal goal = run->focus->goals[i];
+        const uint32_t index = cover_counter_index(goal.state);
+        const uint64_t count =
+            value_at(&sim->totals->seeds_with, index) - value_at(run->before, index);
+        const bool is_missed = count * 100 < run->seed_count * goal.percent;
+        if (is_missed && reports) {
+            fprintf(stderr, "sim: %lu of %lu seeds of `%s` reach %s, and %u %% must\n", count,
+                    run->seed_count, run->focus->name, goal.state, goal.percent);
+        }
+        meets = meets && !is_missed;
+    }
+    return meets;
 }
 
 bool coverage_has_progress(const struct sim *sim)

@@ -62,7 +62,8 @@ struct sim_hardware {
 
 /* How often the program on the library does its rarer things. */
 struct sim_library_mix {
-    bool is_prompt;       /* It polls whenever thole.h asks for it. Otherwise it draws its pace. */
+    bool is_prompt;       /* It polls whenever thole.h asks for it, ... */
+    bool is_seldom;       /* ... or seconds apart. Otherwise it draws its pace. */
     uint32_t lock_ppm;    /* Of its starts: it uses the lock, if it is prompt. */
     uint32_t check_ppm;   /* Of its starts: it has THOLE_REPEATS_CHECK. */
     uint32_t wait_ppm;    /* Of its turns: it makes a call that sleeps, ... */
@@ -99,6 +100,7 @@ struct sim_swarm {
     uint64_t retention_age_ns;
     bool large_segments[SIM_NODES_MAX]; /* The node's have twice `segment_bytes`. */
     struct sim_quota quotas[SIM_NODES_MAX];
+    uint64_t catchup_bytes_per_s; /* Also on an idle disk; 0: the shipped pace. */
     uint64_t scrub_bytes_per_s;
     uint64_t checkpoint_every_bytes; /* 0: as shipped, which is more than these logs hold. */
     uint64_t scrub_every_ns;
@@ -124,10 +126,12 @@ struct sim_swarm {
     uint64_t disk_max_ns;
     uint32_t disk_slow_ppm;
     uint64_t disk_slow_max_ns;
+    uint64_t read_slow_ns; /* A read takes up to this much longer while faults occur. */
     uint32_t write_error_ppm;
     uint32_t read_error_ppm; /* Of reads of several pages, each of which is readable. */
 
-    uint64_t forced; /* Faults (bit = kind) that the command line names. */
+    uint64_t forced;  /* Faults (bit = kind) that the command line names. */
+    uint64_t focuses; /* Its focused worlds (bit = number). */
     uint32_t weights[FAULT_KINDS];
     uint64_t fault_period_ns;
     uint32_t promise_crash_ppm; /* A crash just after a vote or an acknowledgement left. */
@@ -136,6 +140,15 @@ struct sim_swarm {
     uint32_t ambush_ppm;           /* Of a node's rare steps. */
     uint32_t upset_ppm;            /* Of a client's polls. */
     uint64_t damage_set; /* Nodes (bit = number) whose log may be damaged: fewer than half. */
+    uint32_t early_power_cut_ppm; /* Of the failures after an early reply: all nodes fail. */
+    uint32_t snapshot_rot_ppm;    /* Of the corruptions of decay.c: they take a whole snapshot. */
+    uint32_t damage_ppm;          /* Of the turns of mistakes.c. */
+    uint32_t stray_kinds;         /* Bit = enum sim_stray_kind. */
+    uint32_t full_trouble_ppm;    /* Of late readers in a full log, and of elections there. */
+    uint32_t wrong_groups_ppm;    /* Of the starts at which the commands check their groups. */
+    uint32_t position_ppm;        /* Of the commands' requests. */
+    bool all_clocks_step;         /* And only ahead. Otherwise clocks.c draws both. */
+    bool keeps_first_level;
     bool drifts;
     bool upgrades_early;
     uint64_t upgraded_set; /* Nodes (bit = number) that try the new version early. */

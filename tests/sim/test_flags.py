@@ -39,9 +39,24 @@ class Flags(unittest.TestCase):
         done = sim("--seeds", "1:2", *flags)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_named_worlds_replace_those_that_the_seed_draws(self):
+        def worlds(seed, *flags):
+            done = sim("--seed", str(seed), "--events-max", "1", *flags)
+            return "".join(re.findall(r"worlds:(.*)", done.stderr)).split()
+        self.assertTrue(any(worlds(seed) for seed in range(1, 4)))
+        self.assertEqual(worlds(1, "--focus", "none"), [])
+        self.assertEqual(worlds(1, "--focus", "fragments", "--focus", "rollbacks"),
+                         ["fragments", "rollbacks"])
+
+    def test_world_that_misses_its_state_fails(self):
+        done = sim("--seeds", "1:2", "--goals", "--focus", "fragments", "--events-max", "1")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("requests_interrupted", done.stderr)
+
     def test_flag_that_would_have_no_effect_is_refused(self):
         for words in ["--harm 13 --rot", "--rot --latency all", "--harm 13 --latency all",
-                      "--latency all --covered", "--rott", "--seeds 2:1", "--events-max -1"]:
+                      "--latency all --covered", "--rott", "--seeds 2:1", "--events-max -1",
+                      "--focus nowhere", "--harm 13 --focus none", "--latency all --goals"]:
             with self.subTest(words):
                 self.assertEqual(sim("--seeds", "1:1", *words.split()).returncode, 2)
 

@@ -104,7 +104,9 @@ struct sim_totals {
     uint64_t replies[WIRE_STATUS_COUNT];
     struct sim_fault_counters faults;
     struct sim_cover_counters covers;
-    struct sim_cover_counters seeds_with; /* How many seeds reached each state. */
+    struct sim_cover_counters seeds_with;     /* How many seeds reached each state. */
+    uint64_t unfocused_seeds;                 /* Without a focused world, ... */
+    struct sim_cover_counters unfocused_with; /* ... and how many of these reached each state. */
     struct sim_refusal_counters refusals;
     uint64_t corruptions; /* Tests of corruption.c. */
 };

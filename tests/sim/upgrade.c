@@ -42,7 +42,7 @@ void upgrade_begin(struct sim *sim)
         /* Also from the start, because a late founder makes the cluster begin at the first level.
          */
         upgrade_from(sim, draw < 6 ? 0 : sim->now_ns + prng_below(&sim->random_upgrade, most_ns));
-    } else if (sim->swarm.herd_named && draw % 2 == 1) {
+    } else if (sim->swarm.keeps_first_level || (sim->swarm.herd_named && draw % 2 == 1)) {
         sim->old_level = LEVEL_FIRST; /* Only at this level does a name evict another. */
     } else if (draw < 4) {
         sim->upgrade_ns = 0;

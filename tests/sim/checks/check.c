@@ -172,7 +172,7 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
         .peers = UINT64_MAX,
     };
     if (to >= sim->swarm.node_count && kind == WIRE_MEMBERS) {
-        /* The unknown sender has used that node's id, or a founder asks its asker in return. */
+        /* The unknown sender has used that node's id, or a founder returns a request. */
         self.node = frame->data[TO_OFFSET] != 0 ? frame->data[TO_OFFSET] : 1;
     }
     /* The receiver may have restarted since: accept any incarnation. */

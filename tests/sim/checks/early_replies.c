@@ -5,6 +5,7 @@
 
 #include "engine/base/min_max.h"
 #include "engine/replica/shared/shared.h"
+#include "storage/recovery/scan.h"
 
 #include <inttypes.h>
 
@@ -51,6 +52,21 @@ void early_note_ack(uint32_t number, const struct wire_frame *frame)
     *index = max_u32((uint32_t)frame->ack.verified_index, *index);
 }
 
+/* A page from before a truncation or a recovery may have the same entry, and does not count. */
+static bool is_recoverable(const struct sim_disk *disk, uint64_t index, uint64_t term)
+{
+    if (!sim_disk_holds(disk, index, term)) {
+        return false;
+    }
+    const uint64_t position = disk->entries[index].position;
+    const struct scan_log log = {.epoch = disk->superblock.epoch,
+                                 .truncate_position = disk->superblock.truncate_position};
+    struct node_header header;
+    memcpy(&header, disk->image + disk->geometry.ring_offset + position % disk->geometry.ring_bytes,
+           sizeof header);
+    return scan_epoch_counts(&log, header.epoch, position);
+}
+
 void early_note_crash(struct sim *sim, uint32_t number)
 {
     const struct sim_node *node = &sim->nodes[number];
@@ -60,7 +76,7 @@ void early_note_crash(struct sim *sim, uint32_t number)
     const struct raft *raft = replica_raft(node->replica);
     uint64_t index = raft_durable_index(raft) + 1;
     while (index <= raft_last(raft).index &&
-           sim_disk_holds(&node->disk, index, raft_entry_term(raft, index))) {
+           is_recoverable(&node->disk, index, raft_entry_term(raft, index))) {
         index++;
     }
     bool is_clean = node->stops && replica_is_stopped(node->replica) && node->replica->failed == 0;

@@ -18,29 +18,24 @@ static bool members_go_back(const struct kept_members *last, const struct kept_m
 /* The name of a member of struct superblock that has fallen; NULL: none has. */
 static const char *find_fall(const struct superblock *last, const struct superblock *next)
 {
-#define FIELD(name)                                                                                \
-    {                                                                                              \
-#name, last->name, next->name                                                              \
-    }
     const struct {
         const char *name;
         uint64_t last;
         uint64_t next;
     } fields[] = {
-        FIELD(version),
-        FIELD(bootstrapped),
-        FIELD(incarnation),
-        FIELD(term),
-        FIELD(entry_term),
-        FIELD(epoch),
-        FIELD(start_position),
-        FIELD(start_index),
-        FIELD(start_offset),
-        FIELD(protection),
-        FIELD(members.highest_index),
-        FIELD(members.is_superseded),
+        {"version", last->version, next->version},
+        {"bootstrapped", last->bootstrapped, next->bootstrapped},
+        {"incarnation", last->incarnation, next->incarnation},
+        {"term", last->term, next->term},
+        {"entry_term", last->entry_term, next->entry_term},
+        {"epoch", last->epoch, next->epoch},
+        {"start_position", last->start_position, next->start_position},
+        {"start_index", last->start_index, next->start_index},
+        {"start_offset", last->start_offset, next->start_offset},
+        {"protection", last->protection, next->protection},
+        {"members.highest_index", last->members.highest_index, next->members.highest_index},
+        {"members.is_superseded", last->members.is_superseded, next->members.is_superseded},
     };
-#undef FIELD
     for (uint32_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         if (fields[i].next < fields[i].last) {
             return fields[i].name;

@@ -185,4 +185,77 @@ struct sim_program {
     struct sim_history previous; /* Of its previous incarnation. */
 };
 
+/* program_writer.c */
+void writing_choose_name(struct sim *sim, struct sim_program *program);
+void writing_start(struct sim *sim, struct sim_program *program);
+void writing_act(struct sim *sim, struct sim_program *program);
+void writing_pursue_goal(struct sim *sim, struct sim_program *program);
+/* After the faults: append one large record. Returns its payload number. */
+uint64_t writing_append_large(struct sim *sim, struct sim_program *program, uint32_t bytes);
+uint32_t writing_poll(struct sim *sim, struct sim_program *program);
+/* A frame of a request leaves the port. */
+void writing_sent(struct sim *sim, struct sim_program *program, const struct wire_frame *frame);
+/* The checks begin for a new writer. */
+void writing_attach(struct sim_program *program, struct writer *writer);
+bool writing_draws_batch(struct sim *sim);
+/* Perhaps make the call a large batch of up to `count_max` records. It then has its own payloads,
+ * until writing_end_large(). */
+bool writing_begin_large(struct sim *sim,
+                         struct sim_program *program,
+                         struct sim_call *call,
+                         uint32_t count_max);
+void writing_end_large(struct sim_program *program);
+uint64_t writing_draw_condition(struct sim *sim, const struct sim_program *program);
+/* Give a call the program's next records. Its count shrinks if they are too large. */
+void writing_fill(const struct sim *sim, const struct sim_program *program, struct sim_call *call);
+/* The writer has accepted the records of a call. */
+void writing_note_call(struct sim *sim, struct sim_program *program, const struct sim_call *call);
+/* Returns whether the writer may time out in this poll. */
+bool writing_before_poll(const struct sim *sim, struct sim_program *program);
+/* `context` is the program. */
+void writing_check_outcome(void *context, const struct writer_outcome *outcome);
+void writing_after_poll(struct sim *sim, struct sim_program *program, bool may_time_out);
+
+/* program_fetch.c */
+void fetching_start(struct sim_program *program);
+void fetching_act(struct sim *sim, struct sim_program *program);
+uint32_t fetching_poll(struct sim *sim, struct sim_program *program);
+uint64_t fetching_deadline_ns(const struct sim_program *program);
+void fetching_set_goal(struct sim *sim, struct sim_program *program);
+bool fetching_is_settled(const struct sim *sim, const struct sim_program *program);
+/* The record's offset is committed. */
+void fetching_check_record(struct sim *sim,
+                           const struct sim_program *program,
+                           const struct fetch_record *record);
+/* The view must end at `least` or later. */
+void fetching_check_view(struct sim *sim,
+                         const struct sim_program *program,
+                         const struct fetch_view *view,
+                         uint64_t least);
+void fetching_check_search(struct sim *sim,
+                           const struct sim_program *program,
+                           struct sim_search search);
+
+/* program_lock.c */
+void locking_start(struct sim *sim, struct sim_program *program);
+void locking_note_id(struct sim *sim, struct sim_program *program);
+/* The program's turn: it may begin to wait for the lock, or release it. */
+bool locking_allows_append(struct sim *sim, struct sim_program *program);
+/* The program believes that it holds the lock for this long, or from now on no longer. */
+void locking_check_holder(struct sim *sim, const struct sim_program *program, uint64_t left_ns);
+void locking_note_release(struct sim *sim, const struct sim_program *program);
+uint32_t locking_poll(struct sim *sim, struct sim_program *program);
+
+/* program_identity.c */
+/* The program starts. It may get the file of a test bed. */
+void identity_start(struct sim *sim, struct sim_program *program, struct client_config *config);
+/* The port gives the client a frame, or gets one. */
+void identity_received(struct sim *sim, struct sim_program *program, const struct sim_frame *frame);
+void identity_sent(struct sim *sim,
+                   struct sim_program *program,
+                   struct nic_address to,
+                   uint8_t kind);
+/* Whether the program uses another log than the cluster's. A violation if it must not. */
+bool identity_is_misled(struct sim *sim, struct sim_program *program);
+
 #endif

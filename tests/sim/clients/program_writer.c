@@ -512,7 +512,8 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     bool has_reason = true;
     switch (cause) {
     case WRITER_FENCED:
-        has_reason = stream != NULL && stream->epoch > epoch;
+        /* A child that never had the session finds its name in use again after its end. */
+        has_reason = stream != NULL && (stream->epoch > epoch || (inherits && stream->ended));
         covers->writers_fenced++;
         break;
     case WRITER_EXPIRED:

@@ -84,7 +84,8 @@ static void start(struct sim *sim)
     view_init(&program.view, &file, program.client);
     program.view.has_key = sim->swarm.has_keys;
     if (commands_draw(sim, 3) == 0) {
-        uint32_t count = !sim->calm && commands_draw(sim, 3) == 0 ? 2 : 1;
+        uint32_t count =
+            !sim->calm && sim_happens(&sim->random_commands, sim->swarm.wrong_groups_ppm) ? 2 : 1;
         group_check_init(&program.groups, program.client, (struct group_choice){count});
     }
 }
@@ -100,6 +101,8 @@ static void plan_turn(struct sim *sim)
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
     (void)prng;
+    swarm->wrong_groups_ppm = 333333;
+    swarm->position_ppm = 250000; /* A list needs many positions to have several pages. */
     swarm->client_count -= swarm->node_count + swarm->client_count > SIM_OPERATOR;
 }
 

@@ -55,7 +55,7 @@ static void watch(struct sim *sim)
     }
     absence.until_ns = 0;
     nodes_set_absent(sim, 0);
-    if (sim->upgrade_ns == SIM_NEVER) {
+    if (sim->upgrade_ns == SIM_NEVER && !sim->swarm.keeps_first_level) {
         upgrade_from(sim, sim->now_ns);
     }
 }

@@ -6,6 +6,8 @@
  */
 #include "tests/sim/sim.h"
 
+#include "storage/layout/snapshot.h"
+
 bool decay_is_allowed(const struct sim *sim, uint32_t number)
 {
     return !sim->calm && (sim->swarm.damage_set >> number & 1) != 0 &&
@@ -51,6 +53,23 @@ static void rot_slot(struct sim *sim, struct sim_node *node)
     SIM_TRACE(sim, "node %u: superblock slot %u is corrupted", node->disk.node + 1, slot);
 }
 
+/* The same for the snapshot at the start of its log, if it has one. */
+static void rot_snapshot(struct sim *sim, struct sim_node *node)
+{
+    struct sim_disk *disk = &node->disk;
+    if (disk->superblock.start_position == 0) {
+        return;
+    }
+    node_kill(sim, disk->node);
+    const uint64_t segment = disk->superblock.start_position / disk->geometry.segment_bytes;
+    for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
+        page_flip(disk, snapshot_offset(&disk->geometry, segment, copy) / PAGE_BYTES,
+                  &sim->random_disk);
+    }
+    rot_count(sim, node, false);
+    SIM_TRACE(sim, "node %u: its snapshot is corrupted", disk->node + 1);
+}
+
 static void rot_any_page(struct sim *sim, struct sim_node *node)
 {
     struct sim_disk *disk = &node->disk;
@@ -58,6 +77,10 @@ static void rot_any_page(struct sim *sim, struct sim_node *node)
     uint64_t first = disk->geometry.ring_offset / PAGE_BYTES;
     uint64_t end = sim_disk_page_count(disk);
     bool superblock = prng_below(prng, 10) == 0;
+    if (sim_happens(prng, sim->swarm.snapshot_rot_ppm)) {
+        rot_snapshot(sim, node);
+        return;
+    }
     if (prng_below(prng, 25) == 0) {
         rot_slot(sim, node);
         return;

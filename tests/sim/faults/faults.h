@@ -127,6 +127,10 @@ uint32_t hang_poll_replica(struct sim *sim, struct sim_node *node);
 /* The requests for which silent nodes wait end now. */
 void hang_end(struct sim *sim);
 
+/* real_sizes.c */
+/* Many writers on a good network meet slow disks. */
+void real_sizes_prepare_bulk(struct sim_swarm *swarm);
+
 /* ports.c */
 /* How many frames of a burst the port accepts. */
 uint32_t ports_accept(struct sim_nic *port, uint32_t count);

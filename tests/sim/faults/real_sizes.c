@@ -19,8 +19,7 @@ static uint64_t enlarged(uint64_t bytes)
     return bytes == UINT64_MAX ? bytes : bytes * RING_FACTOR;
 }
 
-/* Many writers on a good network meet slow disks. Large frames save events. */
-static void prepare_bulk(struct sim_swarm *swarm)
+void real_sizes_prepare_bulk(struct sim_swarm *swarm)
 {
     swarm->large_batch_ppm = 700000;
     swarm->interrupted_ppm /= 8;
@@ -32,11 +31,7 @@ static void prepare_bulk(struct sim_swarm *swarm)
     swarm->duplicate_ppm /= 16;
     swarm->slow_ppm /= 16;
     swarm->promise_crash_ppm /= 16;
-    swarm->path_seed = 0;
-    swarm->frame_bytes_max = FRAME_BYTES_MAX;
-    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        swarm->frame_bytes[i] = FRAME_BYTES_MAX;
-    }
+    focus_enlarge_frames(swarm);
     swarm->delay_max_ns = 2 * swarm->delay_min_ns;
     swarm->disk_min_ns = swarm->election_min_ns / 12;
     swarm->disk_max_ns = swarm->election_min_ns / 10;
@@ -53,7 +48,7 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
     }
     swarm->largest_ppm = 300000;
     if (prng_below(prng, 4) > 0) {
-        prepare_bulk(swarm);
+        real_sizes_prepare_bulk(swarm);
     }
 }
 

@@ -66,6 +66,7 @@ static void begin(struct sim *sim)
     /* A prompt program looks at all readers for each frame, so its crowds are small and rare. */
     uint64_t crowd =
         library.gap_ns == 0 ? 1 + library_draw(&library, 64) : library_draw(&library, 24);
+    crowd = sim->swarm.library.is_seldom && crowd > 0 ? 1 + crowd % 8 : crowd;
     /* The largest crowd costs as much as thirty usual seeds, so it is rarer without the flag. */
     uint64_t largest_every = (sim->forced & 1ull << FAULT_LIBRARY) != 0 ? 4 : 16;
     uint32_t large_count = sim->seed % largest_every == 0 ? LIBRARY_READERS_MAX : 4 * CROWD_READERS;

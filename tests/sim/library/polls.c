@@ -24,7 +24,9 @@ void polls_choose_pace(struct library *library)
     static const uint64_t gaps_ms[][2] = {{0, 0},    {0, 0},      {0, 0},      {1, 30},
                                           {30, 120}, {120, 1000}, {900, 3000}, {2000, 30000}};
     const uint64_t choice = library_draw(library, sizeof gaps_ms / sizeof gaps_ms[0]);
-    const uint64_t *range = gaps_ms[swarm->library.is_prompt ? 0 : choice];
+    const uint64_t *range = gaps_ms[swarm->library.is_prompt   ? 0
+                                    : swarm->library.is_seldom ? 6 + choice % 2
+                                                               : choice];
     library->gap_ns = prng_between(&library->prng, range[0] * NS_PER_MS, range[1] * NS_PER_MS);
     bool is_real =
         library_draw(library, 4) == 0 && library->gap_ns <= GAP_HEARTBEATS * swarm->heartbeat_ns;

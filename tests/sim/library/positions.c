@@ -6,6 +6,8 @@
  */
 #include "tests/sim/library/library.h"
 
+#include "engine/replica/shared/shared.h"
+
 #include "engine/base/min_max.h"
 
 #include <errno.h>
@@ -169,6 +171,14 @@ static bool has_reached(const struct library_query *query)
     return false;
 }
 
+/* Whether the leader's log can have had this end. It compares a trim with uncommitted records too.
+ */
+static bool may_reach(const struct sim *sim, uint64_t offset)
+{
+    const uint32_t leader = sim_newest_leader(sim, SIM_NODES_MAX);
+    return leader == SIM_NODES_MAX || offset <= sim->nodes[leader].replica->log.next_offset;
+}
+
 static bool is_answer_true(struct sim *sim, const struct library_query *query, uint64_t value)
 {
     struct sim_cover_counters *covers = &sim->totals->covers;
@@ -187,7 +197,7 @@ static bool is_answer_true(struct sim *sim, const struct library_query *query, u
     default:
         covers->library_trims++;
         return query->has_changed && value <= latest_start(sim) &&
-               (query->value <= sim->offset_end || !has_one_leader(sim, query));
+               (may_reach(sim, query->value) || !has_one_leader(sim, query));
     }
 }
 

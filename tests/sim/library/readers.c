@@ -131,7 +131,8 @@ static void check_bounds(struct library *library,
                      : range->from < THOLE_END ? min_u64(range->from, reader->floor)
                                                : 0;
     fetching_check_view(library->sim, library->program, &view, least);
-    if (reader->expects_other_record && bounds->start != range->from) {
+    if (reader->expects_other_record && bounds->start != range->from &&
+        !(bounds->may_lack_records && bounds->start > range->from)) {
         sim_violation(library->sim, "a reader of the library passes another record than it named");
     }
     const struct sim_search searches[] = {{range->since_ns, bounds->period_start, bounds->end},

@@ -70,6 +70,10 @@ void clocks_begin(struct sim *sim)
     clocks->last_term = 0;
     const uint32_t wrong_counts[] = {0, (count - 1) / 2, count / 2 + 1, count};
     uint32_t wrong_count = wrong_counts[prng_below(prng, 4)];
+    if (sim->swarm.all_clocks_step) {
+        wrong_count = count;
+        clocks->are_only_ahead = true;
+    }
     uint64_t shift = prng_below(prng, count);
     for (uint32_t i = 0; i < count; i++) {
         clocks->walls[i] = (struct sim_wall_clock){
