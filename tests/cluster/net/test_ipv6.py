@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import sys
 
@@ -38,7 +39,7 @@ class Case(ipv6.Case):
     def counter(self, made, node, name):
         done = made.command("net", "stat", "--json", "--node", node.number)
         found, = json.loads(done.stdout)["nodes"]
-        return {**found["counters"], **found["drops"]}.get(name, 0)
+        return {**found["counters"], **found["drops"]}[name]
 
     def kernel_counter(self, node, name):
         table = node.place.run("cat", "/proc/self/net/snmp6", text=True, capture_output=True).stdout
@@ -227,9 +228,11 @@ class Routed(Case):
         writer = Stream(self, "append", "-c", made.path, place=made.place)
         writer.put(b"before")
         made.wait(lambda: len(writer.lines) == 1, "the first record is appended")
+        writer.process.send_signal(signal.SIGSTOP)  # Its frames would keep its address recent.
         net.do(net[ipv6.ROUTER], ["sysctl", "-qw", "net.ipv6.ip_nonlocal_bind=1"], "")
         net.do(net[ipv6.ROUTER], [sys.executable, "-c", SENDERS, "fd78",
                                   net.host(f"n{leader.number}"), "7001", made.id], "")
+        writer.process.send_signal(signal.SIGCONT)
         writer.put(b"after")
         self.assertEqual(writer.end(), (0, ""))
         self.assertGreater(self.counter(made, leader, "port.rx_frames"), 150000)
