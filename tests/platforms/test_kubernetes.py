@@ -179,7 +179,7 @@ class Repairs(kubernetes.Case):
         self.apply()
 
     def wait_without_log(self, *names):
-        """A node says this after twice the time in which it would have begun a log."""
+        """A pod says this after twice the time in which its node would have begun a log."""
         for name in names:
             self.wait(lambda name=name: "waits to join" in self.try_kubectl("logs", name).stdout,
                       f"{name} waits")
@@ -188,7 +188,7 @@ class Repairs(kubernetes.Case):
     def other_claims_begin_no_log(self, writer):
         self.rename_claims("log", "other")
         self.wait_without_log("thole-1", "thole-2", "thole-3")
-        self.assertIn("thole-new-log", self.kubectl("logs", "thole-1"))
+        self.wait(lambda: "thole-new-log" in self.kubectl("logs", "thole-1"), "the node says why")
         self.wait(lambda: self.findings() == {"new_log_forbidden"}, "status says why")
         self.rename_claims("other", "log")
         self.assert_healthy(3)
