@@ -15,6 +15,8 @@ START = ["start", "--node", "auto", "--format", "--join", "--io", "auto", "--idl
 class Case(cluster.Light):
     """Node N runs in the pod `pod-N`. The file lists the first three, until list_nodes()."""
 
+    flags = ()  # Of every start, beside START.
+
     def pods(self, count=3, groups=2, **more):
         self.made = made = self.cluster(count, groups=groups, **more)
         keys.configure(made, keys.ALL)
@@ -73,7 +75,7 @@ class Case(cluster.Light):
 
     def launch(self, number, joins=True):
         node = self.made[number]
-        words = [word for word in START if joins or word != "--join"]
+        words = [word for word in [*START, *self.flags] if joins or word != "--join"]
         with open(node.said_path, "w", encoding="utf-8") as said:
             node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--", harness.THOLE,
                                             *words, "-c", self.made.path, stderr=said)

@@ -66,6 +66,20 @@ class Unattended(pods.Case):
             self.assertEqual(group.read("--linearizable"), RECORDS)
         self.assert_records(3)
 
+    def test_a_lost_volume_joins_without_the_permission_and_three_begin_no_log(self):
+        made = self.serving()
+        self.flags = ["--new-log-if", self.path("missing")]
+        self.lose_volumes(3)
+        self.start(3)
+        self.wait_ready(3)
+        self.assert_records(3)
+        self.lose_volumes(1, 2, 3)
+        self.start(1, 2, 3)
+        for number in 1, 2, 3:
+            self.wait_said(number, "--new-log-if", len(made.groups))
+            self.wait_said(number, "waits to join", len(made.groups))
+        self.assertIn("--new-log-if", self.run_in(1, "check").stdout)
+
     def test_the_leader_may_stop_before_the_name_server_knows_the_node_that_has_joined(self):
         made = self.serving(groups=1)
         leader = made.wait_healthy()["leader"]
