@@ -466,7 +466,9 @@ public final class Client implements AutoCloseable {
             append.givenUp = endOfWait;
             owner.inbox.abandon(append);
         }
-        return append.answer.join().offsetOfAppend(); // Only the owner knows whether it has left.
+        Outcome outcome = append.answer.join(); // Only the owner knows whether the record has left.
+        owner.noteAwake();
+        return outcome.offsetOfAppend();
     }
 
     private CompletableFuture<Long> detach(Append append, Duration timeout)

@@ -4,6 +4,8 @@ import java.lang.ref.Cleaner;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
 import thole.Task.Trait;
 
@@ -17,12 +19,18 @@ final class Owner {
 
     private static final long NS_PER_MS = 1_000_000;
 
+    /** It bounds the wait for answered callers that do not get a CPU. */
+    private static final long YIELD_MAX_NS = NS_PER_MS;
+
     // Other threads use these.
     final Inbox inbox;
     final Callbacks callbacks = new Callbacks();
     final CompletableFuture<Outcome> ended = new CompletableFuture<>();
     volatile boolean mustEnd; // A close has given up.
     volatile long uncompared;
+    /** The callers of append() that have their answers, but have not run since. */
+    final AtomicInteger wakingCount = new AtomicInteger();
+    private volatile Thread yielding; // The owner, while it waits for those.
     private volatile byte[] endedLookup;
 
     final long client;
@@ -97,12 +105,19 @@ final class Owner {
         }));
     }
 
+    void noteAwake() {
+        if (wakingCount.decrementAndGet() == 0) {
+            LockSupport.unpark(yielding);
+        }
+    }
+
     // ---- The loop ----
 
     private void run() {
         Failure why = Failure.CLOSED;
         try {
             for (long waitNs = turn(); !(news.isClosing && advanceClose()); waitNs = turn()) {
+                yieldToCallers();
                 waitNs = shorter(waitNs, Native.timeoutNs(client));
                 if (waitNs != 0) {
                     inbox.sleep(client, waitNs);
@@ -113,6 +128,17 @@ final class Owner {
             throw crash;
         } finally {
             shutDown(why);
+        }
+    }
+
+    /** Lets the answered callers run, so that their next records share one request. */
+    private void yieldToCallers() {
+        if (wakingCount.get() > 1) {
+            yielding = Thread.currentThread();
+            if (wakingCount.get() > 0) {
+                LockSupport.parkNanos(YIELD_MAX_NS);
+            }
+            yielding = null;
         }
     }
 

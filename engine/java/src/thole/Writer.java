@@ -122,6 +122,7 @@ final class Writer {
         append.isAnswered = true;
         awaitedCount--;
         if (append.future == null) {
+            owner.wakingCount.incrementAndGet();
             append.answer.complete(outcome);
             return;
         }
