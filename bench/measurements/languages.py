@@ -15,6 +15,8 @@ from .table import Figure, Goal, Table, ratios
 RECORD_BYTES = 100
 WINDOW, CALLERS = 4096, 64
 LENGTH_S = 1.0
+# Waking a thread for each record can take as long as the commit. This row shows the rest.
+STAGES = "against C, with chains of futures in place of threads"
 CPU_GOALS = {"Go": Goal(high=0.5), "Java": Goal(high=0.3)}
 RATE_GOALS = {"Go": Goal(low=0.8), "Java": Goal(low=0.7)}
 
@@ -66,7 +68,8 @@ def measure(setup: Setup) -> Table:
 
     def thousands_per_s(language: str) -> float:
         found = (cluster.load(seconds, "wait", ",".join(map(str, pids)), RECORD_BYTES, CALLERS)
-                 if language == "C" else run(language, "callers", CALLERS))
+                 if language == "C" else run("Java", "stages", CALLERS) if language == STAGES else
+                 run(language, "callers", CALLERS))
         return float(found["records"] * 1e6 / found["ns"])
 
     cluster = Cluster(setup.build, count=1, durability="memory", log_mib=256)
@@ -74,7 +77,8 @@ def measure(setup: Setup) -> Table:
         cpu = alternate(setup.rounds(7), ["Python", *commands], cpu_us)
     cluster = Cluster(setup.build, log_mib=256)
     with cluster.serving() as pids:
-        rates = alternate(setup.rounds(7), ["C", *commands], thousands_per_s)
+        rates = alternate(setup.rounds(7), ["C", *commands, STAGES], thousands_per_s)
+    stages = rates.pop(STAGES)
     table = Table([f"records of {RECORD_BYTES} B", "Python or C", *commands])
     for title, other, found, goals in [
             ("us of the client's CPU for a pipelined record, one node in memory", "Python", cpu,
@@ -84,4 +88,5 @@ def measure(setup: Setup) -> Table:
         table.add(title, *(Figure(values) for values in found.values()))
         table.add(f"against {other}", "", *(Figure(ratios(found[name], found[other]), goal=goal)
                                             for name, goal in goals.items()))
+    table.add(STAGES, "", "", Figure(ratios(stages, rates["C"])))
     return table

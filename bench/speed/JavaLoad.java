@@ -1,9 +1,10 @@
 // JavaLoad.java: the loads of `bench/figures languages` on the Java package.
 //
-//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers COUNT
+//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|stages COUNT
 //
-// COUNT records are in flight: from one thread, or from one platform thread each. The same load
-// runs twice before, so that the JVM has compiled it. It prints one JSON object.
+// COUNT records are in flight: from one thread, from one platform thread each, or from one chain of
+// futures each. The same load runs twice before, so that the JVM has compiled it. It prints one
+// JSON object.
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -13,6 +14,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import thole.Client;
+import thole.RefusedException;
 import thole.Settings;
 
 final class JavaLoad {
@@ -63,14 +65,40 @@ final class JavaLoad {
         }
     }
 
+    static long stages(Client log, byte[] record, int count, long endNs) {
+        var chains = new ArrayList<CompletableFuture<Long>>();
+        for (int i = 0; i < count; i++) {
+            chains.add(new CompletableFuture<>());
+            extend(log, record, endNs, 0, chains.get(i));
+        }
+        return chains.stream().mapToLong(CompletableFuture::join).sum();
+    }
+
+    static void extend(
+        Client log, byte[] record, long endNs, long records, CompletableFuture<Long> chain) {
+        try {
+            log.send(record, TIMEOUT).whenComplete((offset, error) -> {
+                if (error != null) {
+                    chain.completeExceptionally(error);
+                } else if (System.nanoTime() - endNs > 0) {
+                    chain.complete(records + 1);
+                } else {
+                    extend(log, record, endNs, records + 1, chain);
+                }
+            });
+        } catch (RefusedException error) {
+            chain.completeExceptionally(error);
+        }
+    }
+
     static long cpuNs() {
         return ProcessHandle.current().info().totalCpuDuration().orElseThrow().toNanos();
     }
 
     public static void main(String[] words) throws Exception {
-        if (words.length != 5 || !List.of("pipeline", "callers").contains(words[3])) {
+        if (words.length != 5 || !List.of("pipeline", "callers", "stages").contains(words[3])) {
             System.err.println(
-                "usage: JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers COUNT");
+                "usage: JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|stages COUNT");
             System.exit(2);
         }
         long lengthNs = Long.parseLong(words[1]) * 1_000_000;
@@ -80,9 +108,11 @@ final class JavaLoad {
             for (int round = 0; round <= WARM_UPS; round++) {
                 long beginCpuNs = cpuNs();
                 long beginNs = System.nanoTime();
-                long records = words[3].equals("pipeline")
-                    ? pipeline(log, record, count, beginNs + lengthNs)
-                    : callers(log, record, count, beginNs + lengthNs);
+                long records = switch (words[3]) {
+                    case "pipeline" -> pipeline(log, record, count, beginNs + lengthNs);
+                    case "callers" -> callers(log, record, count, beginNs + lengthNs);
+                    default -> stages(log, record, count, beginNs + lengthNs);
+                };
                 long ns = System.nanoTime() - beginNs;
                 long usedNs = cpuNs() - beginCpuNs;
                 if (round == WARM_UPS) {
