@@ -113,12 +113,13 @@ type Pending struct {
 	firstRecord    uint64        // How many records libthole has accepted before.
 	takenAt        time.Duration // On the owner's clock.
 
-	offset    uint64
-	err       *Error
-	isSettled atomic.Bool
-	isSeen    atomic.Bool // Wait returns its failure.
-	mutex     sync.Mutex
-	done      chan struct{} // It is made on demand, because most outcomes come before their Wait.
+	nextToWake *Pending // See relay.
+	offset     uint64
+	err        *Error
+	isSettled  atomic.Bool
+	isSeen     atomic.Bool // Wait returns its failure.
+	mutex      sync.Mutex
+	done       chan struct{} // It is made on demand, because most outcomes come before their Wait.
 }
 
 // Wait returns what [Client.Append] would return.
@@ -165,12 +166,17 @@ var closedChannel = func() chan struct{} {
 	return channel
 }()
 
+// settle sets the result. A goroutine that waits already needs a call of wake too.
 func (p *Pending) settle(offset uint64, err *Error) {
 	p.offset, p.err = offset, err
-	p.mutex.Lock()
 	p.isSettled.Store(true)
+}
+
+func (p *Pending) wake() {
+	p.mutex.Lock()
 	if p.done != nil {
 		close(p.done)
+		p.done = nil
 	}
 	p.mutex.Unlock()
 }
@@ -230,7 +236,9 @@ func (c *Client) await(ctx context.Context, p *Pending) (uint64, error) {
 	if err := c.enqueue(ctx, p); err != nil {
 		return 0, err.with(ErrRefused)
 	}
-	return p.Wait()
+	offset, err := p.Wait()
+	p.queue.relay.passOn(p)
+	return offset, err
 }
 
 func (c *Client) send(ctx context.Context, p *Pending) (*Pending, error) {

@@ -67,6 +67,7 @@ func newOwner(raw *C.struct_thole, settings *Settings) (*owner, *Error) {
 	o := &owner{raw: raw, ended: make(chan struct{}), openedAt: time.Now()}
 	o.lookup = new(C.struct_thole_lookup)
 	o.writer.init(o, settings.First != 0)
+	o.queue.relay.isOver = make(chan struct{}, 1)
 	o.queue.maxBytes = settings.QueueBytes
 	if o.queue.maxBytes == 0 {
 		o.queue.maxBytes = queueBytesDefault
@@ -104,15 +105,19 @@ func (o *owner) openPort() error {
 }
 
 func (o *owner) run() {
-	isOver := false
+	isOver, hasYielded := false, false
 	// Read forgets earlier edges of the descriptor, so each poll must happen within it.
 	work := func(uintptr) bool {
 		for {
-			runtime.Gosched() // The callers that can run get their records into the next request.
+			if !hasYielded {
+				runtime.Gosched() // The callers that can run join the next request.
+			}
 			wait := o.turn()
+			o.queue.relay.start()
 			if isOver = o.isClosing && o.advanceClose(); isOver {
 				return true
 			}
+			hasYielded = o.queue.relay.await()
 			if o.queue.endTurn(o.writer.takeFreedBytes(), o.limitWait(wait)) {
 				return false
 			}
@@ -267,6 +272,7 @@ func (o *owner) advanceClose() bool {
 
 func (o *owner) shutDown() {
 	cutShort := o.writer.failAll()
+	o.queue.relay.start()
 	for _, t := range o.tasks {
 		o.finish(t, t.givenUp(closedError()))
 	}

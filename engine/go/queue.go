@@ -13,7 +13,8 @@ const queueBytesDefault = 32 << 20
 
 // queue carries all calls to the owner, and bounds the appends without an outcome.
 type queue struct {
-	port *os.File // The owner sleeps until it is readable, or until its deadline.
+	port  *os.File // The owner sleeps until it is readable, or until its deadline.
+	relay relay
 
 	mutex       sync.Mutex
 	news        news

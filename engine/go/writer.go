@@ -104,8 +104,14 @@ func (w *writer) answer(p *Pending, offset uint64, err *Error) {
 	if p.needsSweep() {
 		w.watchedCount--
 	}
+	if !p.isDetached {
+		w.owner.queue.relay.add(p)
+		p.settle(offset, err)
+		return
+	}
 	p.settle(offset, err)
-	if err != nil && p.isDetached {
+	p.wake()
+	if err != nil {
 		w.owner.losses.add(p)
 	}
 }
@@ -129,6 +135,7 @@ func (w *writer) end(p *Pending, offset uint64, err *Error) {
 	w.freedBytes += p.cost
 	if p.isSettled.Load() {
 		p.err.late.settle(offset, err)
+		p.err.late.wake()
 	} else {
 		w.answer(p, offset, err)
 	}
