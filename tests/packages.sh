@@ -27,7 +27,10 @@ packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
 packages_clang=(clang libclang-rt-dev)
 packages_processes=(e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
 packages_part_default=("${packages_processes[@]}" patch python3-dissononce)
-packages_part_ci=("${packages_clang[@]}" "${packages_part_default[@]}" cargo git valgrind)
+packages_part_ci=(
+    "${packages_clang[@]}" "${packages_part_default[@]}"
+    cargo default-jdk-headless git golang-go valgrind
+)
 packages_part_lint=(
     "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
     cargo default-jdk-headless golang-go rust-clippy rustfmt

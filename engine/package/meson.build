@@ -4,7 +4,6 @@
 # (net/meson.build: `wireshark`).
 datadir = get_option('datadir')
 installed_targets = [thole, thole_bench, libthole, libthole_dpdk, libthole_static] # Tests of the installation need them built.
-installed_targets += java_targets
 foreach shell, place : {
   'bash': ['thole', datadir / 'bash-completion' / 'completions'],
   'zsh': ['_thole', datadir / 'zsh' / 'site-functions'],

@@ -15,6 +15,7 @@ import harness
 from harness import BUILD, thole
 from harness.commands import CommandCase, is_optimized_at_link_time
 from harness.help_texts import commands, flags
+from harness.installation import install
 
 VERSION = "0.9.0"
 SONAME = "libthole.so.0"
@@ -126,9 +127,7 @@ class Installation(CommandCase):
     @classmethod
     def setUpClass(cls):
         cls.root = harness.scratch_folder(cls.addClassCleanup)
-        # Without --no-rebuild this would start ninja, which may already run in that folder.
-        subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", cls.root],
-                       check=True, capture_output=True, timeout=600)
+        install(cls.root)
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"),
                   encoding="utf-8") as file:
             prefix = next(option["value"] for option in json.load(file)

@@ -125,7 +125,7 @@ python_tests += {
   'cluster_causes': ['client/test_causes.py', ['commands']],
   'cluster_fingerprints': ['client/test_fingerprints.py', ['commands', 'asan']],
   'cluster_languages': ['client/test_languages.py', ['tools'], {'depends': java_targets}],
-  'cluster_go_and_java': ['client/test_go_and_java.py', ['tools'], {'depends': installed_targets, 'timeout': 900}],
+  'cluster_go_and_java': ['client/test_go_and_java.py', ['tools'], {'depends': installed_targets + java_targets, 'timeout': 900}],
   'cluster_bad_days': ['client/test_bad_days.py', ['tools'], {'depends': java_targets, 'priority': 10}],
   'cluster_diverged': ['storage/test_diverged.py', ['faults']],
   'cluster_lag': ['health/test_lag.py', ['faults']],

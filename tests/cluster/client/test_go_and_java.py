@@ -6,11 +6,11 @@ import glob
 import os
 import re
 import shutil
-import subprocess
 import zipfile
 from pathlib import Path
 
 import harness
+from harness.installation import install
 from harness.languages import ENGINE, JAR, Language, first_program
 from harness.library import thole
 
@@ -26,8 +26,7 @@ class Toolchains(Language):
 
     def install(self):
         """Returns the prefix. Only its libraries are found from now on."""
-        subprocess.run(["meson", "install", "-C", harness.BUILD, "--no-rebuild", "--quiet",
-                        "--tags", "runtime,devel,java", "--destdir", self.path("root")], check=True)
+        install(self.path("root"), with_java=True)
         described, = glob.glob(self.path("root/**/libthole.pc"), recursive=True)
         prefix = self.path("root") + re.search("(?m)^prefix=(.*)", Path(described).read_text())[1]
         self.shell(f"sed -i 's|^prefix=.*|prefix={prefix}|' '{described}'")
@@ -39,17 +38,26 @@ class Toolchains(Language):
 
 
 class Go(Toolchains):
-    def run_tests(self, flags=""):
-        said = self.shell(f"go version && go test -race -count=1 -v {flags} .", cwd=ENGINE / "go")
+    def run_tests(self, flags):
+        """Returns the names of those that have passed."""
+        said = self.shell(f"go version && go test -count=1 -v {flags} .", cwd=ENGINE / "go")
         print(said.stdout)
         self.assertIn("--- PASS", said.stdout)
+        return re.findall(r"--- PASS: Test(\w+)", said.stdout)
+
+    @harness.part("ci")
+    def test_deadlines_the_queue_and_close_keep_their_rules(self):
+        names = ["ADeadlineWithdrawsOnlyItsUnsentRecord", "ASentRecordIsUnknownUntilItIsResolved",
+                 "AFullQueueHoldsUpSendsUntilTheirDeadlineOrClose", "MisuseReturnsErrors"]
+        self.env["CGO_CFLAGS"] = "-O0"
+        self.assertCountEqual(self.run_tests(f"-vet=off -run '{'|'.join(names)}'"), names)
 
     def test_its_tests_pass_with_the_race_detector(self):
-        self.run_tests()
+        self.run_tests("-race")
 
     def test_its_tests_pass_with_a_newer_go(self):
         self.prefer_newer("go")
-        self.run_tests("-short")
+        self.run_tests("-race -short")
 
     def get_from_git(self):
         self.install()
@@ -76,14 +84,22 @@ class Go(Toolchains):
 
 
 class Java(Toolchains):
-    def run_tests(self, name):
+    def run_tests(self, name, *chosen):
         """-Xcheck:jni prints its warnings among the results."""
-        self.shell(f"javac -cp '{JAR}' -d . '{JAVA_TESTS}'/*.java")
+        self.shell(f"javac -J-XX:TieredStopAtLevel=1 -cp '{JAR}' -sourcepath '{JAVA_TESTS}' -d . "
+                   f"'{JAVA_TESTS}/{name}.java'")
         said = self.shell("java -version && java -Xcheck:jni --enable-native-access=ALL-UNNAMED "
-                          f"-cp '{JAR}:.' Cases {name}")
+                          f"-cp '{JAR}:.' Cases {name} {' '.join(chosen)}")
         print(said.stderr, said.stdout)
         cases = re.findall(r"public void (\w+)", (JAVA_TESTS / f"{name}.java").read_text())
-        self.assertEqual(said.stdout.splitlines(), [f"passed: {case}" for case in sorted(cases)])
+        self.assertEqual(said.stdout.splitlines(),
+                         [f"passed: {case}" for case in sorted(chosen or cases)])
+
+    @harness.part("ci")
+    def test_timeouts_the_queue_and_close_keep_their_rules(self):
+        self.run_tests("Outages", "aTimeoutOrCancelWithdrawsOnlyItsUnsentRecord",
+                       "aSentRecordIsUnknownUntilItIsResolved",
+                       "aFullQueueHoldsUpSendsUntilTheirTimeoutOrClose")
 
     def test_its_calls_pass_with_the_checks_of_jni(self):
         self.run_tests("Calls")

@@ -18,6 +18,7 @@ import unittest
 import harness
 from harness import BUILD, cluster
 from harness.cluster import Light
+from harness.installation import install
 from harness.library import CLIENT, thole
 
 COMPILER = os.environ.get("CC", "cc").split()
@@ -44,7 +45,7 @@ class FromC(Light):
     def setUp(self):
         self.made = self.cluster(1)
         self.root = os.path.join(self.made.folder, "root")
-        run("meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", self.root)
+        install(self.root)
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"),
                   encoding="utf-8") as file:
             options = {option["name"]: option["value"] for option in json.load(file)}
