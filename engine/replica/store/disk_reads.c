@@ -17,10 +17,24 @@ static uint32_t stream_cookie(const struct replica *r, const struct stream_out *
     return cookie;
 }
 
+/* The scrubber cannot write a page while it is being read. Damage makes reads repeat, so they could
+ * keep that page busy for ever. */
+static bool awaits_repair(const struct replica *r, struct read_span span)
+{
+    uint8_t *entry = NULL;
+    uint32_t page = 0;
+    if (LIKELY(!scrub_wants_write(&r->scrub, &entry, &page)) || r->context.stopping) {
+        return false;
+    }
+    const uint64_t position = entry_header_of(entry)->position + (uint64_t)page * PAGE_BYTES;
+    return span.begin <= position && position < span.end;
+}
+
 static bool start_read(void *replica, struct read_span span, uint32_t cookie)
 {
     struct replica *r = replica;
-    return wal_read(r->wal, span.begin, (uint32_t)(span.end - span.begin), span.buffer, cookie);
+    return !awaits_repair(r, span) &&
+           wal_read(r->wal, span.begin, (uint32_t)(span.end - span.begin), span.buffer, cookie);
 }
 
 static void finish_request(void *replica, uint32_t number)
@@ -148,8 +162,10 @@ static void start_repair_reads(struct replica *r)
         if (job->position < r->context.start.position ||
             job->position + job->bytes > r->context.durable_position) {
             job->state = REPAIR_FREE; /* The entry was trimmed or truncated meanwhile. */
-        } else if (wal_read(r->wal, job->position, job->bytes, job->buffer,
-                            READ_AHEAD_COOKIES + i)) {
+        } else if (start_read(
+                       r,
+                       (struct read_span){job->position, job->position + job->bytes, job->buffer},
+                       READ_AHEAD_COOKIES + i)) {
             repair_reading(&r->repair, &r->context, job);
         }
     }

@@ -2,6 +2,8 @@
  * tests/sim/faults/rot.c has random damage. */
 #include "engine/log/damaged_ranges.h"
 #include "engine/replica/repair/scrub.h"
+#include "engine/replica/shared/shared.h"
+#include "engine/replica/store/store.h"
 #include "storage/layout/snapshot.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
@@ -184,6 +186,33 @@ static void damaged_entries_are_restored_from_memory_without_requests(void **sta
     for (uint32_t i = 0; i < RECORDS; i++) {
         assert_true(page_equals(w, node, leader, (uint64_t)i * PAGE_BYTES));
     }
+    world_close(w);
+}
+
+/* A page cannot be written while it is being read. Two followers that need a damaged entry would
+ * take turns in reading it, for ever. */
+static void no_read_begins_on_a_page_that_waits_for_its_repair(void **state)
+{
+    static _Alignas(PAGE_BYTES) uint8_t entry[PAGE_BYTES];
+    (void)state;
+    uint32_t leader;
+    struct world *w = world_of_records(&leader);
+    struct replica *r = w->replica[leader];
+    while (r->scrub.state != SCRUB_IDLE) {
+        world_run(w, 1);
+    }
+    read_page(w, leader, 5 * PAGE_BYTES, entry);
+    r->scrub.entry = entry;
+    r->scrub.page = 0;
+    r->scrub.state = SCRUB_WANTS_WRITE;
+    r->outs[0].fetch.state = FETCH_WANTED;
+    r->outs[0].fetch.position = 3 * PAGE_BYTES;
+    const uint64_t reads = wal_counters(r->wal)->reads;
+    (void)replica_start_reads(r);
+    assert_int_equal(wal_counters(r->wal)->reads, reads);
+    r->scrub.state = SCRUB_IDLE;
+    (void)replica_start_reads(r);
+    assert_int_equal(r->outs[0].fetch.state, FETCH_READING);
     world_close(w);
 }
 
@@ -530,6 +559,7 @@ int main(void)
         cmocka_unit_test(a_checked_range_is_removed_unless_it_waits_again),
         cmocka_unit_test(a_full_table_of_damaged_ranges_ignores_new_ones),
         cmocka_unit_test(damaged_entries_are_restored_from_memory_without_requests),
+        cmocka_unit_test(no_read_begins_on_a_page_that_waits_for_its_repair),
         cmocka_unit_test(an_intact_log_is_read_repeatedly_and_never_written),
         cmocka_unit_test(a_pass_reads_at_its_rate),
         cmocka_unit_test(damage_that_a_catch_up_finds_is_repaired_before_the_next_pass),
