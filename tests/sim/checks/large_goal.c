@@ -8,6 +8,7 @@
 #include "tests/sim/sim.h"
 
 #include "engine/base/min_max.h"
+#include "engine/replica/shared/shared.h"
 
 /* Each further reader enlarges the reserve by a page (docs/internals/protocol.md). */
 #define READERS_IN_RESERVE 16u
@@ -41,11 +42,9 @@ static uint64_t room_bytes(const struct sim *sim)
         bytes = min_u64(bytes, (ring_bytes - lost_bytes) / 2);
         space = min_u64(space, node->disk.superblock.start_position + ring_bytes);
         if (node->state == SIM_UP) {
-            const struct sim_entry *last =
-                &node->disk.entries[raft_last(replica_raft(node->replica)).index];
             struct replica_sessions sessions;
             replica_sessions(node->replica, &sessions);
-            end = max_u64(end, last->position + (uint64_t)last->pages * PAGE_BYTES);
+            end = max_u64(end, node->replica->log.end_position);
             sessions_bytes = max_u64(sessions_bytes, sessions.reserve_bytes);
         }
     }
