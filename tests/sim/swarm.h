@@ -141,6 +141,7 @@ struct sim_swarm {
     uint32_t upset_ppm;            /* Of a client's polls. */
     uint64_t damage_set; /* Nodes (bit = number) whose log may be damaged: fewer than half. */
     uint32_t early_power_cut_ppm; /* Of the failures after an early reply: all nodes fail. */
+    uint32_t writes_lost_ppm; /* Of the crashes: no write in flight arrives. Else that is drawn. */
     uint32_t snapshot_rot_ppm;    /* Of the corruptions of decay.c: they take a whole snapshot. */
     uint32_t damage_ppm;          /* Of the turns of mistakes.c. */
     uint32_t stray_kinds;         /* Bit = enum sim_stray_kind. */

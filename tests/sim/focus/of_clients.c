@@ -17,25 +17,39 @@ static void load_writers(struct sim_swarm *swarm, struct prng *prng)
 static void interrupt_requests(struct sim_swarm *swarm, struct prng *prng)
 {
     load_writers(swarm, prng);
-    swarm->condition_ppm = prng_below(prng, 4) == 0 ? 0 : 900000u >> prng_below(prng, 2);
+    swarm->client_count = prng_below(prng, 4) == 0 ? swarm->client_count : 1; /* Conditions hold. */
+    swarm->condition_ppm = prng_below(prng, 8) == 0 ? 0 : 900000u >> prng_below(prng, 2);
+    swarm->batch_ppm /= 4;
+    swarm->fault_events /= 2;
     swarm->loss_ppm = prng_below(prng, 2) == 0 ? swarm->loss_ppm : 100000;
     swarm->node_refusal_ppm /= 4;
-    swarm->client_refusal_ppm = 100000u >> prng_below(prng, 3);
-    swarm->upset_ppm = 300000u >> prng_below(prng, 4);
+    swarm->client_refusal_ppm = 150000u >> prng_below(prng, 2);
+    swarm->upset_ppm = 300000u >> prng_below(prng, 3);
 }
 
 static void lose_early_records(struct sim_swarm *swarm, struct prng *prng)
 {
     load_writers(swarm, prng);
     focus_calm_machines(swarm);
-    swarm->small_max = 1024u << prng_below(prng, 2);
-    swarm->batch_ppm /= 4;
+    swarm->small_max = swarm->frame_bytes_max / 4 > 1024 ? 1024 : swarm->frame_bytes_max / 4;
+    swarm->records_max = (uint32_t)prng_between(prng, 12, 24);
+    swarm->fault_events = swarm->fault_events / 3 * 2;
+    swarm->batch_ppm /= 16;
     swarm->client_count = (uint32_t)prng_between(prng, 2, 3);
     focus_slow_disks(swarm);
     swarm->condition_ppm /= 8;
-    swarm->weights[FAULT_EARLY] = 200;
+    /* Early replies need a steady cluster, so these would only take events. */
+    swarm->broadcast_ppm /= 16;
+    swarm->resend_ppm /= 16;
+    swarm->previous_ppm /= 16;
+    swarm->late_ppm /= 16;
+    swarm->superblock_crash_ppm /= 16;
+    swarm->path_seed = 0;
+    swarm->hardware.flush_ns = 0;
+    swarm->weights[FAULT_EARLY] = 150;
     swarm->early_power_cut_ppm = 750000;
-    swarm->upset_ppm = 400000u >> prng_below(prng, 4); /* So that it restores them in slices. */
+    swarm->writes_lost_ppm = 800000;
+    swarm->upset_ppm = 400000u >> prng_below(prng, 3); /* So that it restores them in slices. */
 }
 
 static void read_large_batches(struct sim_swarm *swarm, struct prng *prng)
@@ -72,13 +86,13 @@ static void store_many_positions(struct sim_swarm *swarm, struct prng *prng)
 const struct sim_focus focuses_of_clients[] = {
     {.name = "fragments",
      .help = "full ports interrupt requests, whose writers forget versions and paths",
-     .weight = 16,
+     .weight = 22,
      .faults = 1ull << FAULT_PORTS | 1ull << FAULT_UPSETS,
      .prepare = interrupt_requests,
      .goals = {{"requests_interrupted", 20}}},
     {.name = "lost-early-records",
      .help = "power cuts take early records, which several writers restore",
-     .weight = 28,
+     .weight = 44,
      .faults = 1ull << FAULT_EARLY | 1ull << FAULT_UPSETS,
      .prepare = lose_early_records,
      .goals = {{"early_lost", 10}, {"early_failed", 4}, {"writers_moved", 2}}},

@@ -110,7 +110,7 @@ static void fill_pipelines(struct sim_swarm *swarm, struct prng *prng)
 const struct sim_focus focuses_of_space[] = {
     {.name = "trimmed-catch-ups",
      .help = "an operator trims what followers are catching up from",
-     .weight = 24,
+     .weight = 22,
      .faults = 1ull << FAULT_BEHIND,
      .prepare = catch_up_slowly,
      .watch = trim_under_catch_up,
