@@ -113,11 +113,10 @@ func (o *owner) run() {
 				runtime.Gosched() // The callers that can run join the next request.
 			}
 			wait := o.turn()
-			o.queue.relay.start()
+			hasYielded = o.queue.relay.run()
 			if isOver = o.isClosing && o.advanceClose(); isOver {
 				return true
 			}
-			hasYielded = o.queue.relay.await()
 			if o.queue.endTurn(o.writer.takeFreedBytes(), o.limitWait(wait)) {
 				return false
 			}
@@ -272,7 +271,7 @@ func (o *owner) advanceClose() bool {
 
 func (o *owner) shutDown() {
 	cutShort := o.writer.failAll()
-	o.queue.relay.start()
+	o.queue.relay.run()
 	for _, t := range o.tasks {
 		o.finish(t, t.givenUp(closedError()))
 	}

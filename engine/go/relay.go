@@ -17,20 +17,31 @@ type relay struct {
 	count  atomic.Int64 // Of the answered callers that have not run since.
 	isOver chan struct{}
 
-	first *Pending // Only the owner uses it.
+	answered []*Pending // In this turn. Only the owner uses it.
 }
 
 // add must precede the settling of the append.
 func (r *relay) add(p *Pending) {
 	r.count.Add(1)
-	p.nextToWake, r.first = r.first, p
+	if len(r.answered) > 0 {
+		p.nextToWake = r.answered[len(r.answered)-1]
+	}
+	r.answered = append(r.answered, p)
 }
 
-func (r *relay) start() {
-	if r.first != nil {
-		r.first.wake()
-		r.first = nil
+// run wakes the callers of this turn. It returns whether the owner has waited for callers.
+func (r *relay) run() bool {
+	if len(r.answered) > 0 {
+		r.answered[len(r.answered)-1].wake()
 	}
+	hasWaited := r.await()
+	// In a busy program each caller may wait long for a CPU, and those waits must not add up.
+	for i, p := range r.answered {
+		p.wake()
+		r.answered[i] = nil
+	}
+	r.answered = r.answered[:0]
+	return hasWaited
 }
 
 // passOn is for the caller of an append, when it has its answer.

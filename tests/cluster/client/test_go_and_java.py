@@ -48,7 +48,8 @@ class Go(Toolchains):
     @harness.part("ci")
     def test_deadlines_the_queue_and_close_keep_their_rules(self):
         names = ["ADeadlineWithdrawsOnlyItsUnsentRecord", "ASentRecordIsUnknownUntilItIsResolved",
-                 "AFullQueueHoldsUpSendsUntilTheirDeadlineOrClose", "MisuseReturnsErrors"]
+                 "AFullQueueHoldsUpSendsUntilTheirDeadlineOrClose", "MisuseReturnsErrors",
+                 "ACallerWithoutACPUHoldsUpNoOtherAnswer"]
         self.env["CGO_CFLAGS"] = "-O0"
         self.assertCountEqual(self.run_tests(f"-vet=off -run '{'|'.join(names)}'"), names)
 
