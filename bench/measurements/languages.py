@@ -12,6 +12,7 @@ from .processes import call, call_json
 from .setup import Setup, alternate
 from .table import Figure, Goal, Table, ratios
 
+GO_MODULE = "thole.example/thole"
 RECORD_BYTES = 100
 WINDOW, CALLERS = 4096, 64
 LENGTH_S = 1.0
@@ -27,8 +28,8 @@ def build_loads(setup: Setup) -> dict[str, list[object]]:
     (here / "libthole.pc").write_text(
         "Name: libthole\nDescription: built\nVersion: 0\n"
         f"Libs: '-L{library}' -lthole\nCflags: '-I{REPOSITORY}/engine/client'\n", "utf-8")
-    (here / "go.mod").write_text("module load\ngo 1.19\nrequire thole v0.0.0\n"
-                                 f'replace thole => "{REPOSITORY}/engine/go"\n', "utf-8")
+    (here / "go.mod").write_text(f"module load\ngo 1.19\nrequire {GO_MODULE} v0.0.0\n"
+                                 f'replace {GO_MODULE} => "{REPOSITORY}/engine/go"\n', "utf-8")
     # Go's cache does not notice another thole.h or libthole.pc.
     os.environ.update(LD_LIBRARY_PATH=str(library), GOCACHE=str(here / "cache"))
     call("env", f"PKG_CONFIG_PATH={here}", "go", "build", "-o", "go_load",

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"thole"
+	"thole.example/thole"
 )
 
 type load func(client *thole.Client, record []byte, count int, end time.Time) int

@@ -1,7 +1,7 @@
 // threads.go: many goroutines append through one client, so that their records share commits.
 // SOURCE is a clone of thole's repository.
 //
-//	go mod init threads && go mod edit -replace thole="$SOURCE/engine/go" && go get thole && go build threads.go
+//	go mod init threads && go mod edit -replace thole.example/thole="$SOURCE/engine/go" && go mod tidy && go build threads.go
 //	./threads CONFIG THREADS COUNT
 //
 // It prints OFFSET RECORD for each acknowledged record, and waits through any outage. A goroutine
@@ -15,7 +15,7 @@ import (
 	"os"
 	"strconv"
 
-	"thole"
+	"thole.example/thole"
 )
 
 func writeRecords(ctx context.Context, log *thole.Client, thread, count int) error {

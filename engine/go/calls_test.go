@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"thole"
+	"thole.example/thole"
 )
 
 func TestPipelinedRecordsKeepTheirOrderInASmallQueue(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"thole"
+	"thole.example/thole"
 )
 
 const patience = 2 * time.Minute

@@ -8,7 +8,7 @@ import (
 	"log"
 	"time"
 
-	"thole"
+	"thole.example/thole"
 )
 
 var (

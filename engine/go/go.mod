@@ -1,3 +1,3 @@
-module thole
+module thole.example/thole
 
 go 1.19

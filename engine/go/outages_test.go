@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"thole"
+	"thole.example/thole"
 )
 
 // behindACondition sends a record that keeps the client from sending later ones in an outage.

@@ -270,7 +270,8 @@ class Packages(unittest.TestCase):
         said = self.boot(CLUSTER + """
             cp $THOLE_CONFIG .
             runuser -u user -- sh -ec '
-                go mod init user; go mod edit -replace thole=./module; go get thole; go run main.go
+                go mod init user; go mod edit -replace thole.example/thole=./module; go mod tidy
+                go run main.go
                 java -cp /usr/share/java/thole.jar Hello.java
                 java -Djava.library.path=/nowhere -cp /usr/share/java/thole.jar Hello.java'""")
         self.assertEqual(said.splitlines()[-3:], [f"durable at {offset}" for offset in range(3)])

@@ -36,7 +36,7 @@ async fn main() -> std::io::Result<()> {
 """
 GO_TAIL = """
 package main
-import ("context"; "fmt"; "log"; "os"; "strconv"; "thole")
+import ("context"; "fmt"; "log"; "os"; "strconv"; "thole.example/thole")
 func main() {
     client, err := thole.Open(thole.Settings{Config: "cluster.ini"})
     if from, _ := strconv.ParseUint(os.Args[1], 10, 64); err == nil {
@@ -337,8 +337,8 @@ def threads_in_java(case):
 
 def tail_in_go(case):
     Path(case.path("tail.go")).write_text(GO_TAIL + block("go.md", "func follow"))
-    case.shell('go mod init tail && go mod edit -replace thole="$SOURCE/engine/go" && '
-               "go get thole && go build tail.go")
+    case.shell('go mod init tail && go mod edit -replace thole.example/thole="$SOURCE/engine/go" '
+               "&& go mod tidy && go build tail.go")
     return Tail, "./tail"
 
 

@@ -74,6 +74,7 @@ class Go(Toolchains):
         steps = " && ".join(["go mod init user", *re.findall(r"(?m)^    (go .*)", page)])
         self.assertEqual(self.shell(f"{steps} && go run .", cwd="user").stdout, "durable at 0\n")
         self.assertRegex(Path(self.path("user/go.sum")).read_text(), "^git.example.com/thole")
+        self.shell("go mod tidy && go mod verify", cwd="user")
         self.assertIn("thole.Resolve(", self.shell("go doc thole", cwd="user").stdout)
 
     def test_the_manuals_program_gets_the_module_from_a_git_url(self):
