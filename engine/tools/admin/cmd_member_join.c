@@ -3,8 +3,7 @@
  *
  * Each attempt finds its step from what the leader and the node report, so the command can be
  * interrupted anywhere. It needs a leader, so it does nothing after a majority is lost. It never
- * accepts a trim or a shorter retention, never removes a member that works, and never brings back a
- * log that was removed.
+ * accepts a trim, never removes a member that works, and never brings back a log that was removed.
  */
 #include "engine/base/clock.h"
 #include "engine/base/crc.h"
@@ -37,6 +36,7 @@ struct group_join {
 struct join {
     const char *path;
     uint8_t node;
+    bool keeps_retention;
     uint64_t timeout_ns;
     uint64_t begin_ns;
     struct group_join groups[GROUPS_MAX];
@@ -45,6 +45,10 @@ struct join {
 static const struct option_row join_options[] = {
     {NULL, "ID", NULL, OPTION_READ(struct join, node, own_node_read), .required = true},
     OPTION_CONFIG(struct join, path),
+    {"keep-retention", NULL,
+     "Also wait while the cluster would keep fewer records later, when its log has grown. "
+     "`thole start --join` sets this",
+     OPTION_SWITCH(struct join, keeps_retention)},
     {"timeout", "DURATION", "Begin no further attempt after DURATION (no limit)",
      OPTION_DURATION(struct join, timeout_ns, 0, UINT64_MAX)},
     {0},
@@ -88,6 +92,9 @@ static bool promote(struct member_steps *steps)
         return false;
     }
     fprintf(stderr, "node %u has joined as a voter\n", steps->node);
+    if (!steps->keeps_retention) {
+        member_warn_retention(steps);
+    }
     return true;
 }
 
@@ -176,7 +183,8 @@ static void attempt(const struct join *join, struct group_join *group)
         .node = join->node,
         .address = self->address,
         .wait_ns = PROGRESS_NS,
-        .is_unattended = true,
+        .is_joining = true,
+        .keeps_retention = join->keeps_retention,
     };
     standing_address_text(self, steps.text);
     if (self->address.port == 0) {
@@ -257,7 +265,7 @@ const struct command command_member_join = {
             "the member with its id if that does not work. A learner is promoted. The command "
             "tries again until it has succeeded, and prints what it waits for.\n\n"
             "It refuses a node that was removed and still has its log. It waits while there is no "
-            "leader, and while the change would delete records, now or when the log has grown."
+            "leader, and while the change would delete records."
             "\vExit codes: 0 the node is a voter; 1 it is refused; after --timeout that of the "
             "last attempt, such as 4 without a leader.\n\n"
             "Example:\n  thole member join 4 -c cluster.ini",

@@ -19,7 +19,8 @@ struct member_steps {
     uint64_t store;             /* Of the node that answers there; 0: none does. */
     uint64_t wait_ns;           /* How long a learner may make no progress. */
     bool accepts_trim;          /* A change may delete records. */
-    bool is_unattended;         /* No operator sees a warning, so no later trim is accepted. */
+    bool keeps_retention;       /* A change must not cause a later trim either. */
+    bool is_joining;            /* The command is `member join`, which has no --accept-trim. */
     bool has_changed;           /* An earlier step has changed the members. */
     bool is_replacing;          /* The command itself says what becomes of a learner that lags. */
 };

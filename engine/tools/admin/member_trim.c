@@ -80,12 +80,12 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
     }
     survey.voters &= ~(joining & leaving); /* The facts are those of the log that replaces it. */
     if (!retention_forces_trim(&survey, remaining, text) &&
-        !(steps->is_unattended && retention_shrinks(&survey, remaining, text))) {
+        !(steps->keeps_retention && retention_shrinks(&survey, remaining, text))) {
         return MEMBER_TRIM_NONE;
     }
-    const char *command = !steps->is_unattended ? ""
-                          : leaving != 0        ? "thole member replace "
-                                                : "thole member promote ";
+    const char *command = !steps->is_joining ? ""
+                          : leaving != 0     ? "thole member replace "
+                                             : "thole member promote ";
     fault_set(&steps->cluster->fault, FAULT_FAILED, "%s%s, or accept that with %s--accept-trim",
               steps->has_changed ? "" : "nothing was changed: ", text, command);
     return MEMBER_TRIM_FORCED;
