@@ -44,12 +44,14 @@ class Case(cluster.Light):
         return Place([*harness.OWN_MOUNTS, "--uts", "sh", "-c", script, "sh", self.made.folder,
                       name, hosts])
 
-    def list_nodes(self, count, replace=("", "")):
+    def list_nodes(self, count, *replacements):
         """Let the file list the first `count` nodes."""
         begin = self.text.find(f"[node {count + 1}]")
         text = self.text if begin < 0 else self.text[:begin] + self.text[self.text.index("[net]"):]
+        for old, new in replacements:
+            text = text.replace(old, new)
         with open(self.made.path, "w", encoding="ascii") as out:
-            out.write(text.replace(*replace))
+            out.write(text)
         self.made.write_group_files(self.made.path)
 
     def publish(self, hosts="hosts"):

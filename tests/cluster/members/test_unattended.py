@@ -233,7 +233,7 @@ class Unattended(pods.Case):
 
     def test_a_small_log_waits_to_join_a_young_cluster_until_it_is_resized(self):
         made = self.serving(4, groups=1, size="32MiB", storage="retention = 16MiB\n")
-        self.list_nodes(4, ("32MiB", "8MiB"))
+        self.list_nodes(4, ("32MiB", "8MiB"), ("retention = 16MiB\n", ""))
         self.start(4)
         self.wait_said(4, "thole log resize")
         self.assertEqual(self.members()[0][4][0], "learner")
