@@ -20,16 +20,27 @@
 #define HOST_PAUSE_NS        250000000
 #define OWN_HOST_PATIENCE_NS 5000000000ull
 
+bool config_host_is_group(const char *host)
+{
+    struct in_addr address;
+    return inet_pton(AF_INET, host, &address) == 1 && nic_ipv4_is_group(ntohl(address.s_addr));
+}
+
 bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t *port)
 {
     const char *colon = strrchr(text, ':');
     size_t bytes = colon == NULL ? 0 : (size_t)(colon - text);
     size_t known =
         strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_");
-    bool is_number = strspn(text, "0123456789.") == bytes; /* It is a malformed IPv4 address. */
-    if (bytes == 0 || bytes >= CONFIG_HOST_BYTES || known != bytes || is_number || text[0] == '-' ||
+    if (bytes == 0 || bytes >= CONFIG_HOST_BYTES || known != bytes || text[0] == '-' ||
         text[0] == '.') {
         return false;
+    }
+    char name[CONFIG_HOST_BYTES];
+    memcpy(name, text, bytes);
+    name[bytes] = '\0';
+    if (strspn(name, "0123456789.") == bytes && !config_host_is_group(name)) {
+        return false; /* It is a malformed IPv4 address. */
     }
     uint32_t number = 0;
     const char *digit = colon + 1;
@@ -39,8 +50,7 @@ bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t 
     if (*digit != '\0' || number == 0 || number > PORT_MAX || colon[1] == '0') {
         return false;
     }
-    memcpy(host, text, bytes);
-    host[bytes] = '\0';
+    memcpy(host, name, bytes + 1);
     *port = (uint16_t)number;
     return true;
 }
@@ -272,6 +282,13 @@ void config_host_fault(const struct config *config,
                        struct fault *fault)
 {
     ASSERT(node->host_error != 0);
+    if (config_host_is_group(node->host)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.20s, line %u of the configuration, is a multicast or broadcast address. Give "
+                  "[node %u] an address of its machine",
+                  node->host, node->address_line, node->id);
+        return;
+    }
     uint32_t family = config_host_family(config);
     char among[sizeof " in IPv4, which the other nodes use"] = "";
     if (family != 0) {

@@ -94,6 +94,10 @@ MUST_USE int config_host_check_self(const struct config *config,
 MUST_USE int
 config_host_check_family(const struct config_node *self, enum nic_kind kind, struct fault *fault);
 
+/* Whether it is a multicast or broadcast address of IPv4. No node can serve there, but released
+ * programs use the other nodes of such a file. So it counts as a host name that is never found. */
+bool config_host_is_group(const char *host);
+
 /* Parse HOST:PORT. Returns false if the text is of another form. */
 MUST_USE bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t *port);
 

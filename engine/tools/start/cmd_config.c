@@ -6,6 +6,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/config/config.h"
+#include "engine/config/host_names.h"
 #include "engine/config/text.h"
 
 #include <errno.h>
@@ -115,6 +116,8 @@ print_remark(const struct config *config, const struct config_node *node, enum c
     char host[IPV6_TEXT_BYTES];
     if (node->host[0] != '\0' && node->address.port != 0) {
         printf(" ; is %s now", nic_host_text(node->address.ipv4, host));
+    } else if (config_host_is_group(node->host)) {
+        printf(" ; unusable: a node cannot have a multicast or broadcast address");
     } else if (node->host[0] != '\0') {
         printf(" ; not found: %s", gai_strerror(node->host_error));
     }

@@ -17,7 +17,7 @@ static bool is_name_unusable(const struct node_config *config)
 {
     const struct config_node *self = config->self;
     bool binds_address = config->spec->kind == NIC_UDP && self->listen.port == 0;
-    return self->host[0] != '\0' &&
+    return self->host[0] != '\0' && !config_host_is_group(self->host) &&
            (self->address.port == 0 || (binds_address && own_node_lacks_address(self->address)));
 }
 

@@ -58,9 +58,7 @@ static void unusable_address_is_refused_with_its_cause_and_line(void **state)
         {"[fe80::1%eth0]:7001", "link-local"},
         {"[fd00::1%eth0]:7001", "no zone"},
         {"[ff02::1]:7001", "multicast"},
-        {"224.0.0.1:7001", "multicast"},
         {"[::ffff:224.0.0.1]:7001", "multicast"},
-        {"255.255.255.255:7001", "broadcast"},
         {"[::]:7001", "listen ="},
     };
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
@@ -73,6 +71,23 @@ static void unusable_address_is_refused_with_its_cause_and_line(void **state)
     assert_non_null(strstr(fault.text, "same family"));
     assert_int_equal(parse("[node 2]\naddress = ", "[fd00::1]:1", "[FD00:0::01]:1"), -EINVAL);
     assert_non_null(strstr(fault.text, "same address"));
+}
+
+/* Released programs read such a file, and use its other nodes. */
+static void multicast_address_keeps_only_its_own_node_from_serving(void **state)
+{
+    (void)state;
+    static const char *const addresses[] = {"224.0.0.1:1", "239.255.0.1:1", "255.255.255.255:1"};
+    const struct host_search search = {config_host_resolve, config_hosts_in_turn};
+    for (size_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
+        assert_int_equal(parse("[node 2]\naddress = ", "10.0.0.1:1", addresses[i]), 0);
+        assert_int_equal(config_host_resolve_all(&config, "c.ini", search, &fault), 0);
+        assert_int_equal(config_host_check_self(&config, &config.nodes[0], &fault), 0);
+        assert_int_equal(config.nodes[1].address.ipv4, 0); /* It would pass for an alias. */
+        assert_int_equal(config_host_check_self(&config, &config.nodes[1], &fault), -EDESTADDRREQ);
+        assert_int_equal(fault.code, FAULT_ENVIRONMENT);
+        assert_non_null(strstr(fault.text, "multicast or broadcast"));
+    }
 }
 
 static void node_listens_in_the_family_of_its_address(void **state)
@@ -170,6 +185,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(address_is_printed_in_its_canonical_form),
         cmocka_unit_test(unusable_address_is_refused_with_its_cause_and_line),
+        cmocka_unit_test(multicast_address_keeps_only_its_own_node_from_serving),
         cmocka_unit_test(node_listens_in_the_family_of_its_address),
         cmocka_unit_test(host_names_get_one_family),
     };
