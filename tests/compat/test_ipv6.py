@@ -1,8 +1,26 @@
 """Released programs meet IPv6: they keep working over IPv4, or get a refusal."""
+import asyncio
+import threading
+
 import harness
 import released
 from harness import changing, ipv6, thole
 from harness.changing import WAIT
+
+
+class Translator(asyncio.DatagramProtocol):
+    """Like NAT64, for the latest client: it passes datagrams between [::1] and 127.0.0.1."""
+
+    def __init__(self, node_port):
+        self.node, self.client = ("::ffff:127.0.0.1", node_port), None
+
+    def connection_made(self, transport):
+        self.transport = transport
+
+    def datagram_received(self, data, sender):
+        if sender[:2] != self.node:
+            self.client = sender
+        self.transport.sendto(data, self.client if sender[:2] == self.node else self.node)
 
 
 @released.each_of([released.V0_8_0])
@@ -32,6 +50,32 @@ class Released(ipv6.Case):
         done = thole("member", "add", "-c", path, "4=127.0.0.1:1", program=self.old)
         self.assertNotIn(done.returncode, [0, 2], done.stderr)
         self.assertEqual(list(made.member_addresses()), [1, 2, 3])
+
+    def translate(self, node):
+        """Returns the IPv6 address at which the node is reached."""
+        port = harness.free_ports(1)[0]
+        loop = asyncio.new_event_loop()
+        transport, _ = loop.run_until_complete(loop.create_datagram_endpoint(
+            lambda: Translator(int(node.address.split(":")[1])), ("::", port)))
+        thread = threading.Thread(target=loop.run_forever)
+        thread.start()
+        self.addCleanup(loop.close)
+        self.addCleanup(thread.join)
+        self.addCleanup(loop.call_soon_threadsafe, loop.stop)
+        self.addCleanup(loop.call_soon_threadsafe, transport.close)
+        return f"[::1]:{port}"
+
+    def test_a_new_client_reaches_a_released_node_through_a_translation_from_ipv6(self):
+        made = self.cluster(0)
+        made.enlist(made.create(1, f"127.0.0.1:{harness.free_ports(1)[0]}"))
+        made[1].program = self.old
+        made.write_all()
+        self.run_all(made)
+        path = made.write("ipv6.ini", [changing.Node(made, 1, self.translate(made[1]))])
+        self.assertEqual(made.append([b"x"], path=path), [0])
+        self.assertEqual(made.read("--linearizable", path=path), [b"x"])
+        self.assert_exit(thole("member", "list", "-c", path), 0)
+        self.assert_exit(thole("status", "-c", path), 0)
 
     def test_a_cluster_with_released_nodes_refuses_ipv6_and_changes_its_family_by_its_files(self):
         made = self.cluster(0)

@@ -60,10 +60,7 @@ void ask_members(struct ask *ask,
                  uint8_t address_of,
                  struct member_list *members)
 {
-    struct wire_frame request = {
-        .header.kind = WIRE_MEMBERS,
-        .members = {.address_of = address_of, .wants_ipv6 = client_uses_ipv6(target.client)},
-    };
+    struct wire_frame request = {.header.kind = WIRE_MEMBERS, .members.address_of = address_of};
     ask_begin(ask, target, &request, receive_members, members);
 }
 

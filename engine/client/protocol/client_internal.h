@@ -23,7 +23,8 @@ struct known_members {
     raft_set retired; /* Nodes that are not in the list. */
     raft_set
         joined; /* Nodes that have entered the list, and have run no other process outside it. */
-    raft_set heard; /* Nodes that have sent a frame since the last search. */
+    raft_set heard;      /* Nodes that have sent a frame since the last search. */
+    raft_set translated; /* Nodes that the client reaches over IPv6, although they have IPv4. */
     /* By slot. `reported` is a node's address in the list of members. `own` is the address that the
      * node gives for itself when the client reaches it. Behind a forwarded port, both differ from
      * the address that the client uses. */
@@ -185,6 +186,11 @@ void client_note_busy(struct client *client, uint8_t node, uint64_t now_ns);
 /* ---- client_members.c ---- */
 
 void client_request_members(struct client *client, struct client_node node, enum claim_token token);
+
+/* For wire_members.wants_ipv6. A node behind NAT64 may run a version that drops such a request, so
+ * the client stops it when the node's STATS names an IPv4 address as its own. */
+bool client_wants_ipv6(const struct client *client, struct client_node node);
+void client_note_family(struct client *client, const struct wire_frame *stats_reply);
 
 /* Send MEMBERS to the reported address of each member that does not answer at its known one. */
 void client_members_probe(struct client *client);

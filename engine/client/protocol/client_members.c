@@ -6,6 +6,7 @@
 #include "engine/client/protocol/client_internal.h"
 
 #include "engine/base/level.h"
+#include "engine/wire/report.h"
 
 bool client_is_member(const struct client *client, uint8_t node)
 {
@@ -30,6 +31,26 @@ bool client_uses_ipv6(const struct client *client)
         uses = uses || ipv6_is_alias(client->config.nodes[slot].address.ipv4);
     }
     return uses;
+}
+
+bool client_wants_ipv6(const struct client *client, struct client_node node)
+{
+    return ipv6_is_alias(node.address.ipv4) && !set_has(client->members.translated, node.id);
+}
+
+void client_note_family(struct client *client, const struct wire_frame *stats_reply)
+{
+    uint8_t node = stats_reply->header.from;
+    if (!client_uses_ipv6(client)) {
+        return;
+    }
+    struct report report = {0};
+    report_receive(&report, stats_reply, NULL);
+    const struct nic_address own = report_address(&report, node);
+    if (own.port != 0) {
+        client->members.translated &= ~set_of(node);
+        client->members.translated |= ipv6_is_alias(own.ipv4) ? 0 : set_of(node);
+    }
 }
 
 void client_hold_addresses(struct client *client)
@@ -91,7 +112,7 @@ void client_request_members(struct client *client, struct client_node node, enum
 {
     struct wire_frame frame = {
         .header = {.kind = WIRE_MEMBERS, .token = client->claims.token + token},
-        .members = {.address_of = node.id, .wants_ipv6 = ipv6_is_alias(node.address.ipv4)}};
+        .members = {.address_of = node.id, .wants_ipv6 = client_wants_ipv6(client, node)}};
     client_queue_at(client, &frame, node);
 }
 

@@ -167,6 +167,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     note_admission(version, frame);
     if (header->kind == WIRE_STATS_REPLY) {
         read_features(version, frame);
+        client_note_family(client, frame);
         version->is_known = true;
         version->needs_recheck = false;
         version->is_current = version->level >= LEVEL_CLIENTS && client->config.negotiates;
