@@ -59,7 +59,7 @@ struct config_node {
     uint8_t id;
     struct nic_address address;   /* {0, 0}: the host was not found. No port sends there. */
     uint16_t port;                /* Of `host`. */
-    bool has_both_families;       /* `host` has IPv6, and is the only one that has IPv4. */
+    bool has_both_families;       /* Only `host` has IPv4, and it could serve either family. */
     char host[CONFIG_HOST_BYTES]; /* The host name, if the file has one instead of an address. */
     int host_error;               /* Why the host was not found: an error of getaddrinfo(). */
     uint32_t address_line;        /* The line of `address` in the file. */

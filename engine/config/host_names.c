@@ -245,12 +245,17 @@ static void consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
     uint32_t with_ipv6 = 0;
     for (uint32_t i = 0; i < count; i++) {
         with_ipv6 |= (uint32_t)(lookups[i].node->address.port != 0) << i;
-        lookups[i].node->has_both_families = ((with_ipv4 & with_ipv6) >> i & 1) != 0;
     }
     bool keeps_ipv4 = __builtin_popcount(with_ipv6) <= __builtin_popcount(with_ipv4);
-    for (uint32_t i = 0; i < count && keeps_ipv4; i++) {
-        lookups[i].node->address = addresses[i];
-        lookups[i].node->host_error = errors[i];
+    for (uint32_t i = 0; i < count; i++) {
+        struct config_node *node = lookups[i].node;
+        const struct nic_address unused = keeps_ipv4 ? node->address : addresses[i];
+        node->has_both_families =
+            ((with_ipv4 & with_ipv6) >> i & 1) != 0 && !nic_is_loopback(unused.ipv4);
+        if (keeps_ipv4) {
+            node->address = addresses[i];
+            node->host_error = errors[i];
+        }
     }
 }
 

@@ -64,3 +64,19 @@ bool local_log_is_unused(const struct config *config,
            is_log_of(config, node, path, superblock) && superblock->incarnation == 0 &&
            superblock->bootstrapped == 0;
 }
+
+bool local_log_has_family(const struct config *config, const struct config_node *node)
+{
+    char path[PATH_MAX];
+    struct superblock found;
+    if (config->durability == CONFIG_MEMORY || !log_path(node, path) ||
+        !is_log_of(config, node, path, &found) || found.bootstrapped == 0) {
+        return false;
+    }
+    bool has = false;
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        has = has || (ipv6_is_alias(node->address.ipv4) ? found.members_ipv6.ports[i]
+                                                        : found.members.members[i].port) != 0;
+    }
+    return has;
+}

@@ -21,6 +21,10 @@ MUST_USE bool local_log_is_unused(const struct config *config,
                                   const struct config_node *node,
                                   struct superblock *superblock);
 
+/* Whether the node has a log on this machine that has committed, and whose members have the family
+ * of the node's address. */
+bool local_log_has_family(const struct config *config, const struct config_node *node);
+
 /* For every node that did not answer, find the process that has its log open. The log of another
  * node or cluster at the same path does not count: the node runs on another machine then. */
 void local_log_find_processes(const struct config *config, struct node_answer answers[NODES_MAX]);

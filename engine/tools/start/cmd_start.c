@@ -135,8 +135,8 @@ static const struct option_row start_options[] = {
      OPTION_TEXT(struct start, lifeline)},
     {"name-wait", "DURATION",
      "How long to wait while the node's own host name is missing or has an address that this "
-     "machine lacks, or while two host names have one address (40s; 0 in a service, which systemd "
-     "starts again)",
+     "machine lacks, while two host names have one address, or while the names leave the choice "
+     "between IPv4 and IPv6 open (40s; 0 in a service, which systemd starts again)",
      OPTION_DURATION(struct start, name_wait_ns, 0, NAME_WAIT_MAX_NS),
      OPTION_GIVEN(struct start, has_name_wait)},
     {"pcap", "FILE",

@@ -7,6 +7,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/config/host_names.h"
+#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/own_node.h"
 #include "net/spec.h"
 
@@ -21,6 +22,12 @@ static bool is_name_unusable(const struct node_config *config)
            (self->address.port == 0 || (binds_address && own_node_lacks_address(self->address)));
 }
 
+/* The names do not show yet which family the cluster has, and neither does the node's log. */
+static bool is_family_open(const struct node_config *config)
+{
+    return config->self->has_both_families && !local_log_has_family(config->file, config->self);
+}
+
 /* `fault` is that of the last lookup. */
 static void
 print_wait(const struct node_config *config, uint64_t wait_ns, const struct fault *fault)
@@ -29,7 +36,7 @@ print_wait(const struct node_config *config, uint64_t wait_ns, const struct faul
     char address[NIC_ADDRESS_BYTES];
     fprintf(stderr, "node %u waits up to %llu s for ", self->id,
             (unsigned long long)((wait_ns + NS_PER_SEC - 1) / NS_PER_SEC));
-    if (!is_name_unusable(config) && self->has_both_families) {
+    if (!is_name_unusable(config) && is_family_open(config)) {
         fprintf(
             stderr,
             "an IPv4 address of another node, because its own host name has both IPv4 and IPv6\n");
@@ -53,8 +60,8 @@ int start_find_addresses(struct config *file,
     uint64_t end_ns = clock_now_ns() + wait_ns;
     for (bool is_first = true;; is_first = false) {
         int result = config_host_resolve_anew(file, config->file_path, fault);
-        bool may_be_stale = is_name_unusable(config) || config_host_may_be_stale(file) ||
-                            config->self->has_both_families;
+        bool may_be_stale =
+            is_name_unusable(config) || config_host_may_be_stale(file) || is_family_open(config);
         if (!may_be_stale || clock_now_ns() >= end_ns) {
             return result;
         }

@@ -61,6 +61,7 @@ class Loopback(Case):
             self.assertEqual(client.status().nodes[0].address, address)
         self.assert_exit(made.member("add", "2=127.0.0.1:7001"), 2, "same family")
         self.assert_exit(made.member("add", "2=fd00::2:7001"), 2, "brackets")
+        self.assert_exit(made.member("add", "2=224.0.0.2:7001"), 2, "multicast")
         self.assert_exit(made.member("add", "2=[0:0::0001]:1"), 0)
         self.assertEqual(made.member_addresses(), {1: address, 2: "[::1]:1"})
         self.assert_exit(made.member("add", "3=[::1]:1"), 1, "is the address of node 2")
@@ -327,6 +328,26 @@ class Names(Case):
         made[1].flags = [*made.flags, "--name-wait", "1s"]
         made.start()
         made.wait_healthy()
+        self.assert_restarts_at_once(made[1])
+
+    def test_a_node_that_has_served_over_ipv4_waits_for_no_other_name(self):
+        net = self.hosts(3)
+        made = self.named(net)
+        for node in made.nodes:
+            net.ip(f"n{node.number}", f"address add 250.0.0.{node.number}/24 dev eth0")
+            node.address = f"250.0.0.{node.number}:7001"
+        net.ip("home", "address add 250.0.0.4/24 dev eth0")
+        ipv4 = [f"250.0.0.{number} n{number}.test\n" for number in (1, 2, 3)]
+        self.publish(self.rows(net, "n1", "n2", "n3") + "".join(ipv4))
+        made.start()
+        made.wait_healthy()
+        self.publish(self.rows(net, "n1") + ipv4[0])
+        self.assert_restarts_at_once(made[1])
+
+    def assert_restarts_at_once(self, node):
+        node.stop()
+        node.start("--name-wait", "2s")
+        self.assertNotIn("both IPv4 and IPv6", node.said())
 
 
 @harness.part("network")

@@ -119,12 +119,17 @@ static void node_listens_in_the_family_of_its_address(void **state)
 
 static uint32_t ipv6_lookup_count;
 
-/* The first letter of a name says what it has: 4, 6, both, or none. With `t` no server answers. */
+/* The first letter of a name says what it has: 4, 6, both, or none. With `t` no server answers.
+ * `l` is like localhost, and `d` has IPv6 and the loopback address that Debian gives a machine. */
 static int resolve_by_letter(const char *host, uint32_t known, uint32_t *ipv4)
 {
     bool is_ipv6 = ipv6_is_alias(known);
     ipv6_lookup_count += is_ipv6;
-    if (host[0] != 'b' && host[0] != (is_ipv6 ? '6' : '4')) {
+    if (host[0] == 'l' || (host[0] == 'd' && !is_ipv6)) {
+        *ipv4 = is_ipv6 ? IPV6_LOOPBACK : 0x7f000101;
+        return 0;
+    }
+    if (host[0] != 'b' && host[0] != 'd' && host[0] != (is_ipv6 ? '6' : '4')) {
         return host[0] == 't' ? EAI_AGAIN : EAI_NONAME;
     }
     uint32_t number = (uint32_t)host[2];
@@ -152,6 +157,9 @@ static void host_names_get_one_family(void **state)
         {"nnn", "---", true},
         {"bnn", "4--", true, true},
         {"4nn", "4--", true},
+        {"lnn", "4--", true},
+        {"d66", "666", true},
+        {"dnn", "4--", true, true},
         {"Lb4", "66-", true},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
