@@ -68,5 +68,5 @@ uint32_t kernel_ipv6_host(const struct in6_addr *bytes)
     }
     struct ipv6 address;
     memcpy(&address, bytes, sizeof address);
-    return IN6_IS_ADDR_LINKLOCAL(bytes) ? 0 : ipv6_meet(address);
+    return IN6_IS_ADDR_LINKLOCAL(bytes) || ipv6_is_zero(address) ? 0 : ipv6_meet(address);
 }

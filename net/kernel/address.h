@@ -36,7 +36,8 @@ int kernel_bind(int fd, struct nic_address address);
 int kernel_connect(int fd, struct nic_address address);
 
 /* The IPv4 address that is mapped into `bytes`, or else an alias from ipv6_meet(). 0: there is
- * none. A link-local address gets none, because two links may have the same. */
+ * none. A link-local address gets none, because two links may have the same. Nor does `::`,
+ * because the kernel would send a reply to its own loopback. */
 uint32_t kernel_ipv6_host(const struct in6_addr *bytes);
 
 static inline struct nic_address kernel_address_get(const union kernel_address *from)

@@ -157,7 +157,11 @@ static struct nic_address bound_address(int fd)
     socklen_t bound_bytes = sizeof(bound);
     int named = getsockname(fd, &bound.any, &bound_bytes);
     ASSERT(named == 0);
-    return kernel_address_get(&bound);
+    struct nic_address address = kernel_address_get(&bound);
+    if (bound.any.sa_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&bound.v6.sin6_addr)) {
+        address.ipv4 = IPV6_ANY;
+    }
+    return address;
 }
 
 /* Open the clients' socket. It joins before any that only sends, so it stays the group's second. */

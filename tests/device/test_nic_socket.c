@@ -5,12 +5,14 @@
  * the kernel's calls fail.
  */
 #define _GNU_SOURCE
+#include "net/kernel/address.h"
 #include "net/udp/nic_socket.h"
 #include "tests/device/nic_cases.h"
 #include "tests/device/nic_entries.h"
 #include "tests/device/socket_fixture.h"
 #include "tests/support/cmocka.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -406,6 +408,18 @@ static void port_with_ipv4_sends_nothing_to_an_ipv6_address(void **state)
     ports_close(&cases);
 }
 
+/* Linux delivers a datagram from `::`, and would send the reply to a port of its own loopback. */
+static void sender_without_a_usable_ipv6_address_gets_no_alias(void **state)
+{
+    (void)state;
+    static const char *const senders[] = {"::", "fe80::1", "::ffff:224.0.0.1"};
+    for (size_t i = 0; i < sizeof senders / sizeof senders[0]; i++) {
+        union kernel_address from = {.v6 = {AF_INET6}};
+        assert_int_equal(inet_pton(AF_INET6, senders[i], &from.v6.sin6_addr), 1);
+        assert_int_equal(kernel_address_get(&from).ipv4, 0);
+    }
+}
+
 static void full_send_queue_drops_the_rest_of_the_burst(void **state)
 {
     (void)state;
@@ -456,6 +470,7 @@ int main(void)
         cmocka_unit_test(frames_of_every_size_arrive),
         cmocka_unit_test(entries_arrive_in_any_number_of_fragments),
         cmocka_unit_test(port_with_ipv4_sends_nothing_to_an_ipv6_address),
+        cmocka_unit_test(sender_without_a_usable_ipv6_address_gets_no_alias),
         cmocka_unit_test(mixed_burst_reaches_each_destination),
         cmocka_unit_test(kernel_socket_and_port_exchange_frames),
         cmocka_unit_test(only_a_short_burst_drains_the_socket),
