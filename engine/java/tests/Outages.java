@@ -45,7 +45,9 @@ final class Outages extends Cases {
             log.sendBatch(batch(i, ""), LONG);
             hasty.add(log.sendBatch(batch("no", "no"), SOON));
         }
-        refused(Reason.TIMED_OUT, () -> log.append(bytes("no"), SOON));
+        for (Duration timeout : List.of(SOON, Duration.ofSeconds(1))) { // The owner watches 1 s.
+            refused(Reason.TIMED_OUT, () -> log.append(bytes("no"), timeout));
+        }
         hasty.forEach(future -> refused(Reason.TIMED_OUT, future::join));
         var cancelled = log.send(bytes("no"), LONG);
         check(cancelled.cancel(false) && cancelled.isCancelled(), "it is withdrawn");
@@ -78,7 +80,7 @@ final class Outages extends Cases {
         behindACondition(log);
         Thread caller = Thread.currentThread();
         inBackground(() -> {
-            eventually("the caller waits", () -> caller.getState() == Thread.State.TIMED_WAITING);
+            eventually("the caller waits", () -> caller.getState() == Thread.State.WAITING);
             caller.interrupt();
             return null;
         });

@@ -48,6 +48,12 @@ public final class Client implements AutoCloseable {
     /** A flush or close waits so long for the completion of futures, even after its timeout. */
     private static final long CALLBACKS_WAIT_MIN_NS = 100_000_000;
 
+    /**
+     * A timer for each wait is costly, above all in a virtual thread. So the owner watches the
+     * longer timeouts of appends, although it notices each a little later.
+     */
+    private static final long OWNER_WATCHES_MIN_NS = 1_000_000_000;
+
     private final Owner owner;
 
     private Client(Owner owner) {
@@ -457,11 +463,14 @@ public final class Client implements AutoCloseable {
     private long await(Append append, Duration timeout)
         throws RefusedException, UnknownOutcomeException {
         long timeoutNs = Values.nanos(timeout);
-        long deadlineNs = System.nanoTime() + timeoutNs;
+        append.deadlineNs = System.nanoTime() + timeoutNs;
+        boolean isTimed = timeoutNs < OWNER_WATCHES_MIN_NS;
+        append.hasDeadline = !isTimed && timeoutNs < Values.ENDLESS_NS;
         append.answer = new CompletableFuture<>();
         owner.inbox.add(append, timeoutNs);
         Reference.reachabilityFence(this);
-        Failure endOfWait = Outcome.await(append.answer, deadlineNs - System.nanoTime());
+        long leftNs = isTimed ? append.deadlineNs - System.nanoTime() : Values.ENDLESS_NS;
+        Failure endOfWait = Outcome.await(append.answer, leftNs);
         if (endOfWait != null) {
             append.givenUp = endOfWait;
             owner.inbox.abandon(append);

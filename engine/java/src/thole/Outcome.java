@@ -23,7 +23,11 @@ record Outcome(long value, Failure failure, CompletableFuture<Outcome> late) {
     /** Returns null if the future is complete, or else why the wait has ended. */
     static Failure await(CompletableFuture<?> future, long timeoutNs) {
         try {
-            future.get(timeoutNs, TimeUnit.NANOSECONDS);
+            if (timeoutNs < Values.ENDLESS_NS) {
+                future.get(timeoutNs, TimeUnit.NANOSECONDS);
+            } else {
+                future.get();
+            }
             return null;
         } catch (TimeoutException late) {
             return Failure.TIMED_OUT;
