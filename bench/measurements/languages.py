@@ -2,6 +2,7 @@
 import collections
 import os
 import pathlib
+import re
 import time
 from typing import Any
 
@@ -16,8 +17,10 @@ GO_MODULE = "thole.example/thole"
 RECORD_BYTES = 100
 WINDOW, CALLERS = 4096, 64
 LENGTH_S = 1.0
-# Waking a thread for each record can take as long as the commit. This row shows the rest.
-STAGES = "against C, with chains of futures in place of threads"
+# Waking a platform thread for each record can take longer than the commit. These loads avoid that.
+JAVA_LOADS = {"stages": "against C, with chains of futures in place of threads",
+              "virtual": "against C, with virtual threads"}
+VIRTUAL_JDK_MIN = 21
 CPU_GOALS = {"Go": Goal(high=0.5), "Java": Goal(high=0.3)}
 RATE_GOALS = {"Go": Goal(low=0.8), "Java": Goal(low=0.7)}
 
@@ -38,6 +41,10 @@ def build_loads(setup: Setup) -> dict[str, list[object]]:
     return {"Go": ["./go_load"],
             "Java": ["java", "--enable-native-access=ALL-UNNAMED",
                      f"-Djava.library.path={jar.parent}", "-cp", f"{jar}:.", "JavaLoad"]}
+
+
+def jdk_version() -> int:
+    return int(re.findall(r"\d+", call("java", "--version"))[0])
 
 
 def pipeline_in_python(config: pathlib.Path, seconds: float) -> dict[str, int]:
@@ -69,17 +76,18 @@ def measure(setup: Setup) -> Table:
 
     def thousands_per_s(language: str) -> float:
         found = (cluster.load(seconds, "wait", ",".join(map(str, pids)), RECORD_BYTES, CALLERS)
-                 if language == "C" else run("Java", "stages", CALLERS) if language == STAGES else
-                 run(language, "callers", CALLERS))
+                 if language == "C" else run(language, "callers", CALLERS)
+                 if language in commands else run("Java", language, CALLERS))
         return float(found["records"] * 1e6 / found["ns"])
 
     cluster = Cluster(setup.build, count=1, durability="memory", log_mib=256)
     with cluster.serving("--idle block"):
         cpu = alternate(setup.rounds(7), ["Python", *commands], cpu_us)
+    loads = [load for load in JAVA_LOADS if load != "virtual" or jdk_version() >= VIRTUAL_JDK_MIN]
     cluster = Cluster(setup.build, log_mib=256)
     with cluster.serving() as pids:
-        rates = alternate(setup.rounds(7), ["C", *commands, STAGES], thousands_per_s)
-    stages = rates.pop(STAGES)
+        rates = alternate(setup.rounds(7), ["C", *commands, *loads], thousands_per_s)
+    others = {load: rates.pop(load) for load in loads}
     table = Table([f"records of {RECORD_BYTES} B", "Python or C", *commands])
     for title, other, found, goals in [
             ("us of the client's CPU for a pipelined record, one node in memory", "Python", cpu,
@@ -89,5 +97,7 @@ def measure(setup: Setup) -> Table:
         table.add(title, *(Figure(values) for values in found.values()))
         table.add(f"against {other}", "", *(Figure(ratios(found[name], found[other]), goal=goal)
                                             for name, goal in goals.items()))
-    table.add(STAGES, "", "", Figure(ratios(stages, rates["C"])))
+    for load, title in JAVA_LOADS.items():
+        table.add(title, "", "", Figure(ratios(others[load], rates["C"])) if load in others else
+                  f"needs JDK {VIRTUAL_JDK_MIN} on PATH")
     return table

@@ -1,10 +1,10 @@
 // JavaLoad.java: the loads of `bench/figures languages` on the Java package.
 //
-//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|stages COUNT
+//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|virtual|stages COUNT
 //
-// COUNT records are in flight: from one thread, from one platform thread each, or from one chain of
-// futures each. The same load runs twice before, so that the JVM has compiled it. It prints one
-// JSON object.
+// COUNT records are in flight: from one thread, from one platform thread each, from one virtual
+// thread each (JDK 21), or from one chain of futures each. The same load runs twice before, so that
+// the JVM has compiled it. It prints one JSON object.
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -12,6 +12,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import thole.Client;
 import thole.RefusedException;
@@ -45,7 +46,14 @@ final class JavaLoad {
         return records;
     }
 
-    static long callers(Client log, byte[] record, int count, long endNs) throws Exception {
+    /** It uses reflection, so that JDK 17 compiles this file. */
+    static ExecutorService virtualThreads() throws ReflectiveOperationException {
+        var factory = Executors.class.getMethod("newVirtualThreadPerTaskExecutor");
+        return (ExecutorService) factory.invoke(null);
+    }
+
+    static long callers(Client log, byte[] record, int count, long endNs, boolean areVirtual)
+        throws Exception {
         Callable<Long> caller = () -> {
             long own = 0;
             for (; System.nanoTime() - endNs < 0; own++) {
@@ -53,7 +61,7 @@ final class JavaLoad {
             }
             return own;
         };
-        var threads = Executors.newFixedThreadPool(count);
+        var threads = areVirtual ? virtualThreads() : Executors.newFixedThreadPool(count);
         try {
             long records = 0;
             for (var own : threads.invokeAll(Collections.nCopies(count, caller))) {
@@ -96,9 +104,10 @@ final class JavaLoad {
     }
 
     public static void main(String[] words) throws Exception {
-        if (words.length != 5 || !List.of("pipeline", "callers", "stages").contains(words[3])) {
-            System.err.println(
-                "usage: JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|stages COUNT");
+        var loads = List.of("pipeline", "callers", "virtual", "stages");
+        if (words.length != 5 || !loads.contains(words[3])) {
+            System.err.println("usage: JavaLoad CLUSTER.INI MILLISECONDS BYTES "
+                + String.join("|", loads) + " COUNT");
             System.exit(2);
         }
         long lengthNs = Long.parseLong(words[1]) * 1_000_000;
@@ -110,7 +119,8 @@ final class JavaLoad {
                 long beginNs = System.nanoTime();
                 long records = switch (words[3]) {
                     case "pipeline" -> pipeline(log, record, count, beginNs + lengthNs);
-                    case "callers" -> callers(log, record, count, beginNs + lengthNs);
+                    case "callers" -> callers(log, record, count, beginNs + lengthNs, false);
+                    case "virtual" -> callers(log, record, count, beginNs + lengthNs, true);
                     default -> stages(log, record, count, beginNs + lengthNs);
                 };
                 long ns = System.nanoTime() - beginNs;
