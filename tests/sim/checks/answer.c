@@ -297,7 +297,9 @@ static void open_fenced_check(struct sim *sim,
             continue;
         }
         const struct sim_register *registered = ledger_register(sim, stream, reply->epoch);
-        lawful = lawful || (registered != NULL && registered->owner != incarnation->owner);
+        /* A late copy of a child's question names the relative, also if the child is the owner. */
+        lawful = lawful || (registered != NULL && (registered->owner != incarnation->owner ||
+                                                   incarnation->asks_for_relative));
     }
     if (!lawful) {
         sim_violation(sim,

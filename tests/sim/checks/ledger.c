@@ -170,6 +170,7 @@ bool ledger_is_relative(const struct sim *sim, const struct sim_incarnation *cli
 
 void ledger_open(struct sim *sim, uint32_t number, uint32_t epoch)
 {
+    sim->ledger.incarnations[number].asks_for_relative |= epoch == UINT32_MAX;
     sim->ledger.incarnations[number].open_epochs |=
         1ull << (epoch < OPEN_EPOCH_MAX ? epoch : OPEN_EPOCH_MAX);
 }

@@ -88,6 +88,7 @@ struct sim_incarnation {
     uint64_t end_token;   /* Of its last END. */
     uint32_t endpoint;
     uint32_t first_relative; /* The first incarnation of a program that may fork; 0: none. */
+    bool asks_for_relative;  /* It has asked whether a relative owns its session. */
     bool requests_end;       /* Of a session with its name. */
     bool contends;           /* For the lock, which chooses ids and owners itself. */
     uint8_t name_bytes;
