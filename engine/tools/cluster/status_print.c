@@ -82,18 +82,21 @@ static void print_node(const struct config_node *node,
            set_has(health->diverged, node->id) ? "  diverged" : "");
 }
 
-/* The newest feature level that all members know; 0: one of them has not said. */
+/* The newest feature level that all members know; 0: one of them has not said, or no log has begun,
+ * so that there is no level to raise. */
 static uint32_t common_level(const struct config *config, const struct node_answer *answers)
 {
     uint32_t level = UINT32_MAX;
+    bool has_begun = false;
     for (const struct node_answer *answer = answers; answer < answers + config->node_count;
          answer++) {
         if (answer->member != ANSWER_OUTSIDER) {
             level = min_u32(
                 level, answer_is_of_member(answer) ? answer_level(answer, REPORT_level_known) : 0);
+            has_begun |= answer->reachable && answer->status.bootstrapped;
         }
     }
-    return level == UINT32_MAX ? 0 : level;
+    return has_begun ? level : 0;
 }
 
 /* Print the members by their versions, unless they have the same. */

@@ -29,6 +29,7 @@ class Permission(cluster.Light):
     @harness.part("default")
     def test_a_log_begins_with_the_file_and_check_warns_until_that_is_deleted(self):
         made = self.waiting(1, groups=1)
+        self.assertNotIn("thole upgrade", thole("status", "-c", made.path).stdout)
         self.permission.touch()
         self.wait_findings(made, {"new_log_permitted"})
         self.assertEqual(made.append(["a"]), [0])
