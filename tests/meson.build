@@ -117,16 +117,16 @@ foreach name, run : {
 }
   test(name, sim, args: ['--seeds', run[1].split()], suite: run[0] + 'computes', timeout: 900, priority: 20)
 endforeach
-# The seeds of long runs follow from the commit. The part `modes` forces faults that seldom meet.
+# The seeds of long runs follow from the commit. The part `modes` forces faults that seldom meet, in long seeds.
 foreach name, run : {
-  'sim_long': ['sim', '4000', '--covered'],
-  'sim_features': ['modes', '150', '--keys --age --mistakes --commands'],
-  'sim_large': ['modes', '100', '--large --trim --decay --library'],
-  'sim_real_sizes': ['modes', '60', '--real-sizes --hang --crash'],
-  'sim_damage': ['modes', '250', '--rot --tear --window --minority --crash'],
-  'sim_early': ['modes', '150', '--early --library --members --stall'],
-  'sim_space': ['modes', '150', '--full --behind --members'],
-  'sim_elections': ['modes', '250', '--storm --slow-clock --back --links'],
+  'sim_long': ['sim', '8000', '--covered'],
+  'sim_features': ['modes', '150', '--focus none --keys --age --mistakes --commands'],
+  'sim_large': ['modes', '100', '--focus none --large --trim --decay --library'],
+  'sim_real_sizes': ['modes', '60', '--focus none --real-sizes --hang --crash'],
+  'sim_damage': ['modes', '250', '--focus none --rot --tear --window --minority --crash'],
+  'sim_early': ['modes', '150', '--focus none --early --library --members --stall'],
+  'sim_space': ['modes', '150', '--focus none --full --behind --members'],
+  'sim_elections': ['modes', '250', '--focus none --storm --slow-clock --back --links'],
 }
   test(
     name, python, args: [files('sim/long_run.py'), name, run[1], sim, run[2].split()],

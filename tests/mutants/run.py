@@ -7,6 +7,7 @@ A patch begins with a sentence that states the bug, and with one or more of thes
     Found by: test NAME        this test of Meson
     Found by: rig              the power cuts of tests/crash, within three runs
 
+Only a search without a FAULT draws focused worlds.
 The same seed or test must pass without the patch. A patch must apply without fuzz, because a hunk
 that lands elsewhere makes another bug. The exit code is 0 if every bug was found.
 """
@@ -131,7 +132,8 @@ class Copy:
 
 
 def search_seeds(search, sim, clean_sim, seed_count):
-    with subprocess.Popen([sim, "--seeds", f"1:{seed_count}", *search.words], text=True,
+    flags = [*search.words, "--focus", "none"] if search.words else []
+    with subprocess.Popen([sim, "--seeds", f"1:{seed_count}", *flags], text=True,
                           stderr=subprocess.PIPE) as process:
         for line in process.stderr:
             found = re.match(r"violation: seed (\d+), [^:]*: (.*)", line)
@@ -143,7 +145,7 @@ def search_seeds(search, sim, clean_sim, seed_count):
                 break
     os.remove(sim)
     if search.what is not None:
-        must([clean_sim, "--seeds", f"{search.seed}:1", *search.words])
+        must([clean_sim, "--seeds", f"{search.seed}:1", *flags])
     elif process.returncode not in (0, 1):
         sys.exit(f"mutants: with {search.patch.name} the simulator ended with {process.returncode}")
     return search
