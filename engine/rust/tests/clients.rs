@@ -6,6 +6,7 @@ use node::Node;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::future::Future;
+use std::net::UdpSocket;
 use std::sync::Arc;
 use std::task::{Context, Wake};
 use std::time::Duration;
@@ -41,6 +42,23 @@ fn large_records_and_batches_come_back() -> thole::Result<()> {
     assert_eq!(client.append_batch(&batch, Some(1))?, 1);
     let records = node.records();
     assert!(records[0] == data && records[1..] == batch);
+    Ok(())
+}
+
+#[test]
+fn a_node_on_ipv6_serves() -> thole::Result<()> {
+    let address = match UdpSocket::bind("[::1]:0") {
+        Ok(free) => free.local_addr().unwrap(),
+        Err(error) => {
+            eprintln!("skipped, because loopback has no IPv6: {error}");
+            return Ok(());
+        }
+    };
+    let mut node = Node::at(address.to_string());
+    node.start();
+    let client = Client::open(Settings::addresses(1, &node.address))?;
+    assert_eq!(client.append(b"a")?, 0);
+    assert_eq!(node.records(), [b"a"]);
     Ok(())
 }
 

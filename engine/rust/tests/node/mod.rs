@@ -17,8 +17,11 @@ impl Node {
         static COUNT: AtomicU8 = AtomicU8::new(2);
         let [low, high, ..] = process::id().to_le_bytes();
         let host = format!("127.{high}.{low}.{}", COUNT.fetch_add(1, Ordering::Relaxed));
-        let address = format!("{host}:7001");
-        let config = env::temp_dir().join(format!("thole-{host}.ini"));
+        Self::at(format!("{host}:7001"))
+    }
+
+    pub fn at(address: String) -> Self {
+        let config = env::temp_dir().join(format!("thole-{address}.ini"));
         let storage = "[storage]\ndurability = memory\nsize = 128MiB\nsegment = 1MiB\n";
         let node = format!("[node 1]\naddress = {address}\ndata = unused\n");
         fs::write(&config, format!("[cluster]\nid = 1\n{node}{storage}")).unwrap();
