@@ -398,6 +398,9 @@ class Commands(Programs):
         harness.need_io_uring()
         made, _ = self.healthy(size="8MiB")
         told = json.loads(self.kept("told.json"))
+        # Only a leader reports figures of followers, and node 1 has them in the kept output.
+        made.wait(lambda: thole("leader", "transfer", "1", "-c", made.path).returncode == 0,
+                  "node 1 leads")
         made.append(["one"], "--session", "writer")
         for command in (*released.QUERIES, *self.release.commands):
             more = ["-c", made.path] if command in released.QUERIES else []
