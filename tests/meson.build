@@ -142,7 +142,7 @@ test(
   env: {'PYTHONPATH': meson.current_source_dir()}, suite: ['ci', 'script'], timeout: 300,
 )
 test(
-  'sim_coverage', python, args: files('sim/test_coverage.py'),
+  'sim_coverage', python, args: files('sim/check_coverage.py'),
   suite: ['sim', 'every_cpu', 'script'], timeout: 900,
 )
 test('sim_repeats', python, args: [files('sim/repeats.py'), '12', sim], suite: ['default', 'computes', 'script'], timeout: 300)
