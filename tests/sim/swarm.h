@@ -141,14 +141,14 @@ struct sim_swarm {
     uint32_t upset_ppm;            /* Of a client's polls. */
     uint64_t damage_set; /* Nodes (bit = number) whose log may be damaged: fewer than half. */
     uint32_t early_power_cut_ppm; /* Of the failures after an early reply: all nodes fail. */
-    uint32_t writes_lost_ppm; /* Of the crashes: no write in flight arrives. Else that is drawn. */
-    uint32_t snapshot_rot_ppm;    /* Of the corruptions of decay.c: they take a whole snapshot. */
-    uint32_t damage_ppm;          /* Of the turns of mistakes.c. */
-    uint32_t stray_kinds;         /* Bit = enum sim_stray_kind. */
-    uint32_t full_trouble_ppm;    /* Of late readers in a full log, and of elections there. */
-    uint32_t wrong_groups_ppm;    /* Of the starts at which the commands check their groups. */
-    uint32_t position_ppm;        /* Of the commands' requests. */
-    bool all_clocks_step;         /* And only ahead. Otherwise clocks.c draws both. */
+    uint32_t writes_lost_ppm;  /* Of the crashes: no write in flight arrives. Else that is drawn. */
+    uint32_t snapshot_rot_ppm; /* Of the corruptions of decay.c: they take a whole snapshot. */
+    uint32_t damage_ppm;       /* Of the turns of mistakes.c. */
+    uint32_t stray_kinds;      /* Bit = enum sim_stray_kind. */
+    uint32_t full_trouble_ppm; /* Of late readers in a full log, and of elections there. */
+    uint32_t wrong_groups_ppm; /* Of the starts at which the commands check their groups. */
+    uint32_t position_ppm;     /* Of the commands' requests. */
+    bool all_clocks_step;      /* And only ahead. Otherwise clocks.c draws both. */
     bool keeps_first_level;
     bool drifts;
     bool upgrades_early;
