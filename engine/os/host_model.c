@@ -1,7 +1,7 @@
 /* host_model.c: which CPU the machine has, and whether it is a guest. See host.h.
  *
- * An x86 CPU tells both. An Arm CPU has only numbers for its maker and its core, and does not show
- * a hypervisor, so there the firmware's description of the machine decides.
+ * An x86 CPU reports both. An Arm CPU has only numbers for its maker and its core, and shows no
+ * hypervisor, so there the firmware's description of the machine decides.
  */
 #include "engine/os/host.h"
 

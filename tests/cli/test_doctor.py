@@ -13,7 +13,7 @@ from harness.commands import CommandCase
 SEVERITIES = ["ok", "note", "warning", "error"]
 MACHINE = ["CPUs", "poller's CPU", "hyperthreads", "CPU frequency", "clock", "virtualisation",
            "memory lock", "huge pages", "kernel", "io_uring",
-           *(["TSC"] if os.uname().machine == "x86_64" else [])]
+           "TSC"]
 DISK = ["filesystem", "O_DIRECT, O_DSYNC", "space", "device", "log pre-written",
         "poller beside the disk"]
 

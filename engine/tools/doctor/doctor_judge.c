@@ -251,7 +251,10 @@ static void judge_core(const struct doctor_facts *facts, struct doctor_rows *row
 static void judge_clock(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct host *host = &facts->host;
-    if (!host->is_arm) { /* Arm's counter always has a constant rate, and never stops. */
+    if (host->is_arm) { /* Scripts for released versions look this row up on every machine. */
+        doctor_add(rows, "TSC", DOCTOR_OK, "a counter that is constant and never stops", "%s",
+                   "none: Arm's own counter is constant, and never stops");
+    } else {
         bool sound = host->has_constant_tsc && host->has_nonstop_tsc;
         doctor_add(rows, "TSC", sound ? DOCTOR_OK : DOCTOR_WARNING, "constant_tsc and nonstop_tsc",
                    "%s, %s", host->has_constant_tsc ? "constant" : "not constant",

@@ -288,7 +288,7 @@ static void clocks_are_judged(void **state)
     expect("virtualisation", DOCTOR_NOTE, "");
 }
 
-static void arm_has_its_own_clock_and_no_tsc(void **state)
+static void arm_gets_no_warning_about_its_own_clock(void **state)
 {
     (void)state;
     sound();
@@ -297,9 +297,7 @@ static void arm_has_its_own_clock_and_no_tsc(void **state)
     (void)snprintf(facts.host.clock, HOST_TEXT_BYTES, "arch_sys_counter");
     (void)snprintf(facts.host.clocks, HOST_TEXT_BYTES, "arch_sys_counter jiffies");
     expect("clock", DOCTOR_OK, "");
-    for (uint32_t i = 0; i < rows.count; i++) {
-        assert_string_not_equal(rows.rows[i].condition, "TSC");
-    }
+    expect("TSC", DOCTOR_OK, "");
     (void)snprintf(facts.host.clock, HOST_TEXT_BYTES, "jiffies");
     expect("clock", DOCTOR_WARNING, NULL);
     assert_non_null(strstr(row_of("clock")->remedy, "echo arch_sys_counter"));
@@ -649,7 +647,7 @@ int main(void)
         cmocka_unit_test(cpu_quota_is_judged_by_what_the_pollers_use),
         cmocka_unit_test(remedy_of_a_quota_depends_on_its_owner),
         cmocka_unit_test(clocks_are_judged),
-        cmocka_unit_test(arm_has_its_own_clock_and_no_tsc),
+        cmocka_unit_test(arm_gets_no_warning_about_its_own_clock),
         cmocka_unit_test(memory_and_kernel_are_judged),
         cmocka_unit_test(filesystems_are_judged_by_name),
         cmocka_unit_test(folder_of_the_log_is_judged),
