@@ -99,7 +99,8 @@ class Operations(kubernetes.Case):
         self.assertLessEqual(max(worst_s.values()), WAIT_MAX_S, worst_s)
 
     def test_the_overlay_allows_io_uring_and_an_application_appends_with_its_own_key(self):
-        self.deploy("io-uring", level="privileged")
+        self.edit("install/kustomization.yaml", "- ../base", "- ../io-uring")
+        self.deploy(level="privileged")
         nodes = json.loads(self.thole("status", "--json"))["nodes"]
         self.assertEqual([node["posix_disk"] for node in nodes], [False] * 3)
 
@@ -110,9 +111,9 @@ class Operations(kubernetes.Case):
         self.assertEqual(self.kubectl(*shop, "append", input="order\n"), "0\n")
         self.assert_records([(0, "order")])
 
-        self.kubectl("delete", "--kustomize", self.files / "io-uring")
-        self.assertEqual(self.kubectl("get", "namespace", self.namespace, "--output",
-                                      "jsonpath={.status.phase}"), "Active")
+        self.kubectl("delete", "--kustomize", self.files / "install")
+        self.assert_namespace_stays()
+        self.assertEqual(len(self.kubectl("get", "pvc", "--output", "name").split()), 3)
 
 
 class Upgrade(kubernetes.Case):
@@ -121,10 +122,7 @@ class Upgrade(kubernetes.Case):
             self.skipTest("THOLE_OLD_IMAGE names no image of version 0.8.0")
         released.V0_8_0.check_out(self.path("old"))
         self.copy_manifests(self.path("old"), OLD_IMAGE)
-        self.edit("base/kustomization.yaml", "images:",
-                  f"labels: [{{pairs: {{installation: {self.namespace}}}}}]\nimages:")
-        prune = ["--prune", "--selector", f"installation={self.namespace}"]
-        self.apply()
+        self.apply_and_prune("base")
         self.shell("docker run --rm $IMAGE:1 key new nodes node >cluster.keys\n"
                    "kubectl -n thole create secret generic thole-keys --from-file cluster.keys")
         self.wait_rollout()
@@ -132,26 +130,33 @@ class Upgrade(kubernetes.Case):
         self.assertEqual(self.versions(), {"0.8.0"})
         writer = self.start_writer()
 
-        own = self.files / "base/kustomization.yaml"
-        kept = own.read_bytes()
         self.copy_manifests(harness.REPOSITORY, IMAGE)
-        own.write_bytes(kept)
-        self.set_image(IMAGE)
-        self.apply("base", *prune)
+        self.apply_and_prune("base")
         self.wait_rollout()
         self.assert_healthy(3)
         self.assertNotIn("0.8.0", self.versions())
+        self.apply_and_prune("five-nodes")
+        self.assert_healthy(5)
 
         comment = (self.files / "base/namespace.yaml").read_text("ascii")
         self.shell("".join(re.findall(r"(?m)^#     (kubectl .*\n)", comment)))
-        self.edit("base/kustomization.yaml", "  - namespace.yaml\n", "")
-        self.apply("five-nodes", *prune)
+        self.edit("install/kustomization.yaml", "- ../base", "- ../five-nodes")
+        self.apply_and_prune("install")
         self.assert_healthy(5)
         writer.wait_for_more()
         writer.stop()
         self.assert_records(writer.acknowledged)
         self.start_client()
         self.assertEqual(self.findings(), set())
+
+    def apply_and_prune(self, folder):
+        """As `--prune --all` does, but a label keeps the tool from the rest of the cluster."""
+        own = self.files / "own"
+        own.mkdir(exist_ok=True)
+        (own / "kustomization.yaml").write_text(json.dumps({
+            "resources": [f"../{folder}"], "labels": [{"pairs": {"case": self.namespace}}]}))
+        self.apply("own", "--prune", "--selector", f"case={self.namespace}")
+        self.assert_namespace_stays()
 
     def versions(self):
         return {node["version"] for node in json.loads(self.thole("status", "--json"))["nodes"]}

@@ -114,7 +114,7 @@ class Case(harness.Case):
         self.assert_exit(done, 0)
         return done.stdout
 
-    def apply(self, overlay="base", *flags):
+    def apply(self, overlay="install", *flags):
         self.kubectl("apply", "--kustomize", self.files / overlay, *flags)
 
     def shell(self, script):
@@ -166,6 +166,10 @@ class Case(harness.Case):
             self.assertEqual([one["restartCount"] for one in pod["status"]["containerStatuses"]],
                              [0, 0], name)
 
+    def assert_namespace_stays(self):
+        self.assertEqual(self.kubectl("get", "namespace", self.namespace, "--output",
+                                      "jsonpath={.status.phase}"), "Active")
+
     def wait_rollout(self):
         self.kubectl("rollout", "status", "statefulset", "thole", "--timeout", f"{PATIENCE_S}s")
 
@@ -174,11 +178,11 @@ class Case(harness.Case):
         done = self.try_kubectl("exec", "client", "--", "thole", "status", "--json")
         return set(re.findall(r'"name": *"(\w+)"', done.stdout)) if done.stdout else None
 
-    def deploy(self, overlay="base", level="restricted"):
+    def deploy(self, level="restricted"):
         """The first steps of the manual, under a pod security level."""
         steps = manual.recipe(PAGE, "docker build")
         steps = steps[steps.index("(umask"):steps.index("echo hello")]
-        self.shell(steps.replace("deploy/base", f"deploy/{overlay}").replace(
+        self.shell(steps.replace(
             "namespace thole\n", "namespace thole\nkubectl label namespace thole "
             f"pod-security.kubernetes.io/enforce={level}\n"))
         self.start_client()

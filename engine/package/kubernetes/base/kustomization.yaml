@@ -1,9 +1,9 @@
-# Three nodes with keys. docs/operating/kubernetes.md has the steps.
+# Three nodes with keys. Change the settings here, and apply ../install.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: thole # The addresses in cluster.ini have it too.
 resources:
-  # - namespace.yaml # Keep it if version 0.8.0 has installed it, or a tool may prune it: see there.
+  - namespace.yaml # ../install leaves it out. That file says why it is listed here.
   - nodes.yaml
   # - archiver.yaml
 images:

@@ -1,7 +1,7 @@
-# Only for the kustomization.yaml of version 0.8.0, which lists this file. While it does,
-# `kubectl delete -k` deletes the namespace with all that is in it. But a tool that prunes deletes the
-# namespace when that line goes. So apply this file once, which stops Argo CD and Flux from that, and
-# run these commands for `kubectl apply --prune`. Only then remove the line.
+# An installation of version 0.8.0 applies this folder, and owns its namespace. A tool that prunes
+# would delete that namespace with all logs if this file were missing. `kubectl delete -k` of this
+# folder deletes it too. To end both, apply this file once, which stops Argo CD and Flux from
+# pruning, and run these commands for `kubectl apply --prune`. From then on, apply ../install.
 #
 #     kubectl annotate namespace thole kubectl.kubernetes.io/last-applied-configuration-
 #     kubectl label namespace thole applyset.kubernetes.io/part-of-

@@ -4,8 +4,8 @@ kind: Kustomization
 resources:
   - ../base
 patches:
-  # Only this level admits a container without a profile. This applies if the base lists
-  # namespace.yaml. Otherwise your namespace must enforce no stricter level.
+  # Only this level admits a container without a profile. ../install leaves your namespace as it
+  # is, so that namespace must enforce no stricter level.
   - target: {kind: Namespace}
     patch: |
       - op: replace

@@ -3,7 +3,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-  - ../base # Or the overlay that you apply, so that `replicas` and cluster.ini stay as they are.
+  - ../install # It must name your overlay, so that `replicas` and cluster.ini stay as they are.
 patches:
   - target: {kind: StatefulSet, name: thole}
     patch: |
