@@ -148,13 +148,15 @@ def parse() -> argparse.Namespace:
     options.flags = words[end + 1:]
     if options.jobs < 1 or not 0 <= options.first < 1 << SEED_BITS:
         parser.error(f"--jobs must be at least 1, and --first from 0 to below 2^{SEED_BITS}")
+    if "--help" in options.flags:
+        parser.error("no seed runs with the simulator's --help")
     if options.sim is None:
         options.sim = ROOT / "build-dev" / "tests" / "sim"
         if subprocess.call([ROOT / "tests" / "run.sh", "--build", "-k", "sim_repeats"]) != 0:
             sys.exit(3)
     try:
-        trial = subprocess.run([options.sim.absolute(), "--seeds", "0:1", *options.flags, "--help"],
-                               capture_output=True, text=True, check=False)
+        trial = subprocess.run([options.sim.absolute(), "--seeds", "0:1", "--hash", *options.flags,
+                                "--help"], capture_output=True, text=True, check=False)
     except OSError as error:
         parser.error(f"{options.sim}: {error.strerror}")
     if trial.returncode != 0:

@@ -65,7 +65,8 @@ class FreshSeeds(unittest.TestCase):
         self.assertEqual(list(self.output.iterdir()), [])
 
     def test_wrong_argument_runs_nothing(self):
-        for words in ["10", "0s", "1s -- --rott", "1s --jobs 0", "1s --sim nowhere"]:
+        for words in ["10", "0s", "1s -- --rott", "1s --jobs 0", "1s --sim nowhere",
+                      "1s -- --harm 13 --rot", "1s -- --goals", "1s -- --help"]:
             with self.subTest(words):
                 self.assertEqual(self.run_simulator(*words.split()).returncode, 2)
                 self.assertFalse(self.output.exists())

@@ -4,10 +4,9 @@
 #include <stdio.h>
 
 #define PRNG_STREAM 61u /* Of a seed's 64. */
-#define FOCUSED_PERCENT                                                                            \
-    75u                    /* Of all seeds. They are short, so they take about half of the time.   \
-                            */
-#define PAIRED_PERCENT 20u /* Of the focused seeds. */
+/* Of all seeds. Focused ones are short, so they take about half of the time. */
+#define FOCUSED_PERCENT 75u
+#define PAIRED_PERCENT  20u /* Of the focused seeds. */
 
 /* These make a seed several times as long, so a world has them only by its own choice. */
 #define DEAR_FAULTS                                                                                \
