@@ -1,6 +1,8 @@
 /* coverage.c: the states that many seeds must reach. Without them a run proves little. */
 #include "tests/sim/sim.h"
 
+#include "engine/client/protocol/client_internal.h"
+#include "engine/client/writer/writer_internal.h"
 #include "engine/replica/shared/shared.h"
 #include "engine/replica/space/space.h"
 
@@ -49,6 +51,23 @@ void coverage_note_poll(struct sim *sim, const struct sim_node *node)
         const struct stream_out *out = &replica->outs[i];
         covers->catch_ups_overtaken +=
             out->fetch.state != FETCH_NONE && out->next_index <= replica->log.start.last.index;
+    }
+}
+
+/* A conditional request has sent only some of its fragments, and the writer no longer knows that
+ * its leader accepts them. */
+void coverage_note_writer(struct sim *sim, struct writer *writer)
+{
+    const struct client *client = writer->client;
+    if (client->leader_slot >= client->config.node_count ||
+        client->versions[client->leader_slot].is_current) {
+        return;
+    }
+    for (uint64_t i = writer->request_head; i < writer->request_tail; i++) {
+        const struct writer_request *request = writer_request_at(writer, i);
+        sim->totals->covers.fragments_stranded += request->is_interrupted && request->conditional &&
+                                                  request->count > 1 &&
+                                                  request->part_bytes < request->bytes;
     }
 }
 

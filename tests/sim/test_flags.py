@@ -51,12 +51,14 @@ class Flags(unittest.TestCase):
     def test_world_that_misses_its_state_fails(self):
         done = sim("--seeds", "1:2", "--goals", "--focus", "fragments", "--events-max", "1")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("requests_interrupted", done.stderr)
+        self.assertIn("fragments_stranded", done.stderr)
 
     def test_flag_that_would_have_no_effect_is_refused(self):
         for words in ["--harm 13 --rot", "--rot --latency all", "--harm 13 --latency all",
                       "--latency all --covered", "--rott", "--seeds 2:1", "--events-max -1",
-                      "--focus nowhere", "--harm 13 --focus none", "--latency all --goals"]:
+                      "--focus nowhere", "--harm 13 --focus none", "--latency all --goals",
+                      "--goals --focus none", "--goals --hash", "--focus none --focus fragments",
+                      "--focus fragments --focus none"]:
             with self.subTest(words):
                 self.assertEqual(sim("--seeds", "1:1", *words.split()).returncode, 2)
 

@@ -88,7 +88,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(disk_waits) X(disk_waits_repeated) X(resumptions)                                            \
     X(bursts_refused) X(frames_kept) X(requests_interrupted) X(versions_forgotten)                 \
     X(paths_resized) X(sheddings) X(requests_shed) X(ambushes) X(foundings_delayed)                \
-    X(flushes_shared) X(gatherings) X(catch_ups_overtaken)                                         \
+    X(flushes_shared) X(gatherings) X(catch_ups_overtaken) X(fragments_stranded)                   \
     X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 

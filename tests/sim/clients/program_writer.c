@@ -604,6 +604,7 @@ uint32_t writing_poll(struct sim *sim, struct sim_program *program)
     bool may_time_out = writing_before_poll(sim, program);
     const struct writer_counters *counters = writer_counters(writing->writer);
     const struct writer_counters before = *counters;
+    coverage_note_writer(sim, writing->writer);
     uint32_t work = writer_poll(writing->writer, sim->now_ns, writing_check_outcome, program);
     sim->totals->covers.requests_repeated += counters->requests_repeated - before.requests_repeated;
     sim->totals->covers.request_slices += counters->slices - before.slices;

@@ -140,6 +140,9 @@ bool ports_has_kept(const struct sim_node *node, const struct nic_send *send);
 /* upsets.c */
 /* The client is about to be polled, at this time of its own clock. */
 void upsets_strike(struct sim *sim, struct client *client, uint64_t now_ns);
+/* The path is large when the writer makes a request, and small when it repeats one. The writer
+ * forgets the version while a request is interrupted. */
+void upsets_aim(struct sim *sim, struct writer *writer);
 
 /* flood.c */
 /* Fill up a burst that has `count` frames. Returns the new count. Such a frame has no owner. */

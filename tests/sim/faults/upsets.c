@@ -6,6 +6,7 @@
 #include "tests/sim/sim.h"
 
 #include "engine/client/protocol/client_internal.h"
+#include "engine/client/writer/writer_internal.h"
 
 static void forget_version(struct node_version *version)
 {
@@ -37,6 +38,22 @@ void upsets_strike(struct sim *sim, struct client *client, uint64_t now_ns)
         SIM_TRACE(sim, "a client's path to node %u changes its size", client_leader(client));
         sim->totals->covers.paths_resized++;
         resize_path(&client->paths[slot], now_ns);
+    }
+}
+
+void upsets_aim(struct sim *sim, struct writer *writer)
+{
+    struct client *client = writer->client;
+    const uint32_t slot = client->leader_slot;
+    if (slot >= client->config.node_count || prng_below(&sim->random_chaos, 2) == 0) {
+        return;
+    }
+    const bool is_idle = writer->request_head == writer->request_tail;
+    if (is_idle == (client->paths[slot].size.current_bytes <= ENTRY_FRAME_BYTES_MIN)) {
+        resize_path(&client->paths[slot], sim->now_ns);
+    }
+    if (!is_idle && writer_request_at(writer, writer->request_head)->is_interrupted) {
+        forget_version(&client->versions[slot]);
     }
 }
 

@@ -17,14 +17,26 @@ static void load_writers(struct sim_swarm *swarm, struct prng *prng)
 static void interrupt_requests(struct sim_swarm *swarm, struct prng *prng)
 {
     load_writers(swarm, prng);
+    focus_calm_machines(swarm);
+    focus_enlarge_frames(swarm);
+    swarm->upgrades_early = true;
     swarm->client_count = prng_below(prng, 4) == 0 ? swarm->client_count : 1; /* Conditions hold. */
-    swarm->condition_ppm = prng_below(prng, 8) == 0 ? 0 : 900000u >> prng_below(prng, 2);
-    swarm->batch_ppm /= 4;
-    swarm->fault_events /= 2;
-    swarm->loss_ppm = prng_below(prng, 2) == 0 ? swarm->loss_ppm : 100000;
+    swarm->condition_ppm = prng_below(prng, 8) == 0 ? 0 : 900000;
+    swarm->records_min = 4;
+    swarm->small_max = 1024;
+    swarm->batch_ppm /= 16;
+    swarm->loss_ppm = 100000;
     swarm->node_refusal_ppm /= 4;
-    swarm->client_refusal_ppm = 150000u >> prng_below(prng, 2);
-    swarm->upset_ppm = 300000u >> prng_below(prng, 3);
+    swarm->client_refusal_ppm = 100000;
+    swarm->upset_ppm = 200000u >> prng_below(prng, 6);
+}
+
+static void upset_writer(struct sim *sim)
+{
+    const uint64_t number = prng_below(&sim->random_chaos, sim->swarm.client_count);
+    if (sim->programs[number].writing.writer != NULL) {
+        upsets_aim(sim, sim->programs[number].writing.writer);
+    }
 }
 
 static void lose_early_records(struct sim_swarm *swarm, struct prng *prng)
@@ -89,13 +101,14 @@ const struct sim_focus focuses_of_clients[] = {
      .weight = 22,
      .faults = 1ull << FAULT_PORTS | 1ull << FAULT_UPSETS,
      .prepare = interrupt_requests,
-     .goals = {{"requests_interrupted", 20}}},
+     .watch = upset_writer,
+     .goals = {{"fragments_stranded", 6}}},
     {.name = "lost-early-records",
      .help = "power cuts take early records, which several writers restore",
      .weight = 44,
      .faults = 1ull << FAULT_EARLY | 1ull << FAULT_UPSETS,
      .prepare = lose_early_records,
-     .goals = {{"early_lost", 10}, {"early_failed", 4}, {"writers_moved", 2}}},
+     .goals = {{"early_lost", 10}, {"early_failed", 4}, {"writers_moved", 6}}},
     {.name = "large-reads",
      .help = "readers meet large batches, some without room for them",
      .weight = 1,
@@ -107,10 +120,7 @@ const struct sim_focus focuses_of_clients[] = {
      .weight = 2,
      .faults = 1ull << FAULT_COMMANDS | 1ull << FAULT_MEMBERS,
      .prepare = run_commands,
-     .goals = {{"asked_changes", 30},
-
-               {"asked_trims", 2},
-               {"groups_refused", 20}}},
+     .goals = {{"asked_changes", 30}, {"asked_trims", 6}, {"groups_refused", 20}}},
     {.name = "many-readers",
      .help = "the commands store so many positions that a list has several pages",
      .weight = 1,

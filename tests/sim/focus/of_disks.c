@@ -98,10 +98,7 @@ const struct sim_focus focuses_of_disks[] = {
      .weight = 2,
      .faults = 1ull << FAULT_ROT | 1ull << FAULT_BEHIND,
      .prepare = trim_before_repairs,
-     .goals = {{"mends_given_up", 2},
-
-               {"scrub_waited", 2},
-               {"mended_by_faulty", 20}}},
+     .goals = {{"mends_given_up", 2}, {"scrub_waited", 6}, {"mended_by_faulty", 20}}},
     {.name = "truncated-writes",
      .help = "new leaders truncate entries that slow disks are still writing",
      .weight = 2,
