@@ -14,6 +14,7 @@
 #include "engine/seal/crypto.h"
 #include "engine/seal/seal.h"
 #include "engine/wire/seal_frames.h"
+#include "tests/sim/library/process.h"
 #include "tests/support/frames.h"
 
 #define STRAY_HOST   SIM_ENDPOINTS_MAX
@@ -299,7 +300,10 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
     };
     struct fault fault;
     struct nic *layer = &host->port;
+    const bool process_runs = process_is_running();
+    process_set_running(false); /* The layer must outlive the library's process. */
     int result = seal_open(&layer, &config, &fault);
+    process_set_running(process_runs);
     ASSERT(result == 0);
     host->layer = layer;
     host->compute_ns = SIM_NEVER;

@@ -36,6 +36,11 @@ void process_set_running(bool is_running)
     process.is_running = is_running;
 }
 
+bool process_is_running(void)
+{
+    return process.is_running;
+}
+
 /* ---- The clock. ---- */
 
 int real_clock(clockid_t clock, struct timespec *now) __asm__("__real_clock_gettime");

@@ -28,6 +28,7 @@ void process_set_world(struct process_world *world);
 
 /* While it runs, new memory belongs to the simulated process, and it gets the simulated kernel. */
 void process_set_running(bool is_running);
+bool process_is_running(void);
 
 uint32_t process_mapping_count(void);
 
