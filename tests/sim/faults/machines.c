@@ -113,12 +113,12 @@ const struct sim_fault freeze_fault = {
 
 /* Draw how the nodes pause. Nodes on one host pause together, for any time. Otherwise each node has
  * its own quota or none, and pauses for less than an election timeout, because longer pauses would
- * deny a quorum to every leader. */
+ * deny a quorum to every leader. Another fault or a world may still add nodes. */
 static void draw_quotas(struct sim_swarm *swarm, struct prng *prng)
 {
     bool together = prng_below(prng, 3) == 0;
     uint64_t most_ns = together ? 4 * swarm->election_max_ns : swarm->election_min_ns / 4 * 3;
-    for (uint32_t i = 0; i < swarm->node_count; i++) {
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         uint64_t pause_ns = prng_between(prng, swarm->election_min_ns / 8, most_ns);
         uint64_t run_ns = pause_ns / 100 * prng_between(prng, 10, 200);
         struct sim_quota own = {run_ns, pause_ns + run_ns, prng_below(prng, pause_ns)};
