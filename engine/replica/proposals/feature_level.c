@@ -135,8 +135,12 @@ bool replica_level_raise(struct replica *r, struct raft_configuration *configura
     const struct wire_upgrade request = r->proposals->raise;
     const struct unready unready = unready_for(r, request.level, request.remove);
     const struct raft_configuration *current = raft_configuration(r->raft);
+    /* A change of the members may have overtaken the request. */
+    const bool is_overtaken =
+        current->outgoing != 0 ||
+        check_removal(r, request.level, request.remove) != WIRE_UPGRADE_POSSIBLE;
     if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level ||
-        retentions_differ(r, request.level, request.remove)) {
+        retentions_differ(r, request.level, request.remove) || is_overtaken) {
         r->proposals->raise.level = 0; /* It is done, or the operator must repeat the request. */
         return false;
     }

@@ -306,6 +306,60 @@ static void member_that_an_upgrade_removes_neither_counts_nor_disturbs(void **st
     world_close(w);
 }
 
+/* Node 1 leads. All nodes know the newest level, but the cluster has an older one. */
+static struct world *open_before_upgrade(void)
+{
+    static const uint32_t older[WORLD_NODES] = {LEVEL_CLIENTS, LEVEL_CLIENTS, LEVEL_CLIENTS};
+    struct world *w = world_open_levels(older);
+    (void)world_wait_leader(w);
+    check_levels(w, LEVEL_CLIENTS);
+    world_begin_transfer(w, restart_with(w, all_new), 1);
+    world_run_by(w, 100, WORLD_MS);
+    return w;
+}
+
+/* The leader accepts both requests in one poll, and the change gets its entry first. */
+static void overtake_upgrade(struct world *w, uint8_t removed, struct raft_change change)
+{
+    assert_int_equal(upgrade(w, 0, 0).outcome, WIRE_UPGRADE_POSSIBLE);
+    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE, .token = 1},
+                               .upgrade = {.level = LEVEL_NEWEST, .remove = removed}};
+    world_ask(w, 0, &frame);
+    world_propose_change(w, change);
+    assert_int_equal(w->upgrade_reply.outcome, WIRE_UPGRADE_IN_PROGRESS);
+}
+
+/* I4 */
+static void level_does_not_rise_within_a_joint_configuration(void **state)
+{
+    (void)state;
+    struct world *w = open_before_upgrade();
+    world_change(w, (struct raft_change){RAFT_REMOVE, .node = 3});
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    overtake_upgrade(w, 0, (struct raft_change){RAFT_REPLACE, .node = 3, .old = 2});
+    const struct raft_configuration *own = raft_configuration(replica_raft(w->replica[0]));
+    for (uint32_t i = 0; own->outgoing != 0; i++) {
+        assert_true(i < PATIENCE);
+        assert_int_equal(own->level, LEVEL_CLIENTS);
+        (void)world_ask_upgrade(w, 0, LEVEL_NEWEST);
+    }
+    assert_int_equal(upgrade(w, 0, LEVEL_NEWEST).outcome, WIRE_UPGRADE_DONE);
+    world_close(w);
+}
+
+static void upgrade_removes_no_voter_after_another_change_has_left_only_two(void **state)
+{
+    (void)state;
+    for (uint8_t other = 2; other <= 3; other++) {
+        struct world *w = open_before_upgrade();
+        overtake_upgrade(w, 3, (struct raft_change){RAFT_REMOVE, .node = other});
+        world_run_by(w, 1000, STEP_NS);
+        assert_int_equal(world_ask_status(w, 0).voters, 0xeu & ~(1u << other));
+        assert_int_equal(level_of(w, 0), LEVEL_CLIENTS);
+        world_close(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +372,8 @@ int main(void)
         cmocka_unit_test(level_rises_under_load_and_no_record_is_lost),
         cmocka_unit_test(upgrade_of_a_full_log_waits_for_a_retention),
         cmocka_unit_test(member_that_an_upgrade_removes_neither_counts_nor_disturbs),
+        cmocka_unit_test(level_does_not_rise_within_a_joint_configuration),
+        cmocka_unit_test(upgrade_removes_no_voter_after_another_change_has_left_only_two),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
