@@ -12,7 +12,7 @@
 
 #include "engine/base/siphash.h"
 #include "engine/seal/crypto.h"
-#include "engine/seal/seal.h"
+#include "engine/seal/internal.h"
 #include "engine/wire/seal_frames.h"
 #include "tests/sim/library/process.h"
 #include "tests/support/frames.h"
@@ -432,6 +432,19 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
     swarm->has_keys = true;
 }
 
+/* A request is lost if it finds no channel, so a channel must outlast the longest pause between a
+ * client's repeats. Real ones last ten minutes. */
+static void settle(struct sim *sim)
+{
+    (void)sim;
+    world.renew_ns = SEAL_RENEW_NS;
+    for (uint32_t i = 0; i < HOSTS_MAX; i++) {
+        if (world.hosts[i].layer != NULL) {
+            to_seal(world.hosts[i].layer)->config.renew_ns = SEAL_RENEW_NS;
+        }
+    }
+}
+
 /* clang-format off */
 static const char *const states[] = {
     "handshakes", "sealed_by_chacha", "held_frames", "keys_rotated", "replays_dropped",
@@ -445,5 +458,6 @@ const struct sim_fault keys_fault = {
     .help = "frames are sealed, and a sender without a key forges them",
     .percent = 8,
     .prepare = prepare,
+    .settle = settle,
     .states = states,
 };
