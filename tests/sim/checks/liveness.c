@@ -3,6 +3,8 @@
  */
 #include "tests/sim/sim.h"
 
+#include "engine/replica/shared/shared.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -255,14 +257,27 @@ uint64_t liveness_lost_index(const struct sim *sim)
     return index;
 }
 
+/* Whether the node needs no entry up to the lost one. A leader finds an entry on its disk by
+ * reading from the last indexed entry before it. */
+static bool is_past_loss(const struct sim *sim, uint32_t number, uint64_t lost_index)
+{
+    const struct sim_node *node = &sim->nodes[number];
+    const struct sim_node *leader = &sim->nodes[sim_newest_leader(sim, number)];
+    if (node->state != SIM_UP || node->commit_index < lost_index) {
+        return false;
+    }
+    const struct log *log = &leader->replica->log;
+    return leader == node || node->commit_index >= log->last.index ||
+           node->commit_index < log->start.last.index ||
+           log_find_index(log, node->commit_index + 1).index > lost_index;
+}
+
 bool liveness_is_possible(const struct sim *sim)
 {
     uint64_t lost_index = liveness_lost_index(sim);
     uint64_t past_loss = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        const struct sim_node *node = &sim->nodes[i];
-        bool is_past = node->state == SIM_UP && node->commit_index >= lost_index;
-        past_loss |= (uint64_t)(is_past && is_able(sim, i, false)) << i;
+        past_loss |= (uint64_t)(is_past_loss(sim, i, lost_index) && is_able(sim, i, false)) << i;
     }
     return quorum_is_possible(sim, false) &&
            (lost_index == 0 || members_allow_quorum(sim, past_loss));
