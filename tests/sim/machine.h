@@ -91,6 +91,7 @@ struct sim_disk {
     struct sim_io ios[DISK_QUEUE_MAX];
     struct geometry geometry;
     struct superblock superblock; /* The newest valid copy on the disk. */
+    struct superblock complete;   /* The newest one of which both copies were written. */
     struct sim_page pages[SIM_DISK_PAGES];
     struct sim_entry entries[SIM_INDEX_MAX]; /* By index: the one written last. */
 };

@@ -53,7 +53,10 @@ static const char *find_fall(const struct superblock *last, const struct superbl
 void superblock_check_update(const struct sim_disk *disk, const struct superblock *next)
 {
     struct sim *sim = disk->sim;
-    const struct superblock *last = &disk->superblock;
+    /* A crash may end an update after one copy, and that copy may decay before the next start. */
+    const bool may_have_lost =
+        sim->nodes[disk->node].decayed && next->incarnation != disk->superblock.incarnation;
+    const struct superblock *last = may_have_lost ? &disk->complete : &disk->superblock;
     const char *field = last->store == next->store ? find_fall(last, next) : NULL;
     if (field != NULL && !sim->has_two_histories) {
         sim_violation(sim, "the superblock of node %u goes back in `%s`", disk->node + 1, field);

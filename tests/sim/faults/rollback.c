@@ -66,6 +66,7 @@ void rollback_restore(struct sim *sim, uint32_t number)
     struct sim_disk *disk = &node->disk;
     copy.saved = false;
     disk->superblock = copy.superblock;
+    disk->complete = copy.superblock;
     memcpy(disk->pages, copy.pages, sizeof copy.pages);
     memcpy(disk->entries, copy.entries, sizeof copy.entries);
     memcpy(disk->image, copy.image, disk->disk.bytes);
