@@ -253,7 +253,8 @@ void opening_fork(struct library *library)
     polls_collect(library);
 }
 
-/* A child takes its named session only from a relative. */
+/* A child takes its named session only from a relative. If an operator has ended that session, the
+ * next one of its name may have the epoch that the child asks for. */
 void opening_check(struct library *library)
 {
     struct sim *sim = library->sim;
@@ -264,6 +265,10 @@ void opening_check(struct library *library)
         return;
     }
     const struct sim_stream *stream = ledger_session(sim, writing->inherited_session);
+    if (stream->ended && session.id != writing->inherited_session) {
+        writing->inherited_session = 0;
+        return;
+    }
     const struct sim_register *previous = ledger_register(sim, stream, session.epoch - 1);
     if (session.id != writing->inherited_session || session.epoch <= writing->inherited_epoch ||
         previous == NULL ||
