@@ -489,9 +489,10 @@ static bool needs_credit(const struct read_stream *stream)
                        window_is_paced(&stream->control.window) ? PACED_CREDIT_FRAMES : UINT32_MAX);
 }
 
+/* The node's clock may be faster. */
 static bool may_be_forgotten(const struct read_stream *stream, uint64_t now_ns)
 {
-    return expects_frames(stream) && now_ns - stream->sent_ns >= READ_STREAM_SILENCE_NS;
+    return expects_frames(stream) && now_ns - stream->sent_ns >= READ_STREAM_SILENCE_NS / 4 * 3;
 }
 
 /* A node that has forgotten the stream reports no hole, so only the lack of progress shows that its

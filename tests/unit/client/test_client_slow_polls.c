@@ -285,24 +285,29 @@ static void deadline_of_a_reader_ignores_the_other_readers(void **state)
     assert_int_equal(deadlines_ns[1], deadlines_ns[0] + 1);
 }
 
+/* The nodes' clocks are a tenth faster. So with the shorter gaps only they see a whole second. */
 static void reader_passes_a_narrow_path_although_the_node_forgets_its_stream(void **state)
 {
     (void)state;
     static const uint8_t record[RECORD_BYTES_MAX];
+    static const uint64_t gaps_ms[] = {SELDOM_MS, 950, 490};
     open_client(0, SELDOM_MS);
     assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
     poll_times(POLLS);
     assert_int_equal(f.committed, 1);
     f.path_bytes = ENTRY_FRAME_BYTES_MIN;
-    struct thole_reader *tail = open_tail();
-    for (uint32_t i = 0; i < 2 * POLLS; i++) {
-        poll_times(1);
-        for (uint32_t k = 0; k < SELDOM_MS / 2; k++) { /* The gap passes for the nodes too. */
-            f.world->now_ns += 2ull * WORLD_MS;
-            (void)replica_poll(f.world->replica[k % WORLD_NODES], f.world->now_ns);
+    for (uint32_t gap = 0; gap < sizeof gaps_ms / sizeof gaps_ms[0]; gap++) {
+        open_client(0, gaps_ms[gap]);
+        struct thole_reader *tail = open_tail();
+        for (uint32_t i = 0; i < 3 * POLLS; i++) {
+            poll_times(1);
+            for (uint32_t k = 0; k < gaps_ms[gap] / 2; k++) {
+                f.world->now_ns += 22ull * WORLD_MS / 10;
+                (void)replica_poll(f.world->replica[k % WORLD_NODES], f.world->now_ns);
+            }
         }
+        assert_int_equal(next_record(tail), 1);
     }
-    assert_int_equal(next_record(tail), 1);
 }
 
 /* After the outage each timeout leads to another node, whose path is not the narrow one. */
