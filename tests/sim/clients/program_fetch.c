@@ -348,5 +348,6 @@ bool fetching_is_settled(const struct sim *sim, const struct sim_program *progra
         (sim->offsets[fetching->next].payload & SIM_PAYLOAD_LARGE) != 0) {
         return true; /* Its version stops before a large batch. */
     }
-    return node != 0 && !sim_node_keeps_up(sim, node - 1u);
+    return node != 0 &&
+           (!sim_node_keeps_up(sim, node - 1u) || stray_node_passes_for(sim, node - 1u));
 }

@@ -100,6 +100,15 @@ bool stray_node_is_at(const struct sim *sim, struct nic_address address)
            nic_address_equal(stray_node_address(sim), address);
 }
 
+/* A learner that did not run when it was added has no store id until its promotion. */
+bool stray_node_passes_for(const struct sim *sim, uint32_t number)
+{
+    const struct raft_configuration *applied = &sim->members.applied.core;
+    const uint32_t slot = configuration_slot(applied, (uint8_t)(number + 1));
+    return sim->stray.state == SIM_STRAY_RUNS && sim->stray.number == number &&
+           slot < applied->member_count && applied->members[slot].store == 0;
+}
+
 void stray_node_start(struct sim *sim, uint64_t isolated_ns)
 {
     struct sim_stray_node *stray = &sim->stray;

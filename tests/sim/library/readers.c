@@ -322,8 +322,9 @@ uint32_t readers_waiting(const struct library *library, uint64_t offset)
         uint32_t node = reader->range.node;
         bool has_all =
             library->met_full_log && reader->has_bounds && reader->next >= sim->offset_end;
-        bool is_served =
-            node == 0 || (sim_node_keeps_up(sim, node - 1) && !members_is_misplaced(sim, node - 1));
+        bool is_served = node == 0 || (sim_node_keeps_up(sim, node - 1) &&
+                                       !members_is_misplaced(sim, node - 1) &&
+                                       !stray_node_passes_for(sim, node - 1));
         count += reader->handle != NULL && reader->has_goal && is_served && !has_all &&
                  reader->next >= offset;
     }
