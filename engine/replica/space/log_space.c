@@ -81,8 +81,18 @@ static bool is_too_small(const struct replica *r, uint32_t slot, uint64_t space)
 static uint64_t space_after_trims(const struct replica *r, uint32_t slot, uint64_t reported)
 {
     uint64_t ring_bytes = replica_peer_ring_bytes(r, slot);
-    uint64_t space = r->replicated.trimmed_position + ring_bytes;
-    return ring_bytes != 0 && space > reported ? space : reported;
+    uint64_t trimmed = r->replicated.trimmed_position;
+    uint64_t space = trimmed + ring_bytes;
+    if (LIKELY(ring_bytes == 0 || space <= reported)) {
+        return reported;
+    }
+    /* An earlier leader with smaller segments may have trimmed within one of the voter's. */
+    const struct peer_report *report = replica_peer_report(r, r->outs[slot].peer);
+    uint64_t kept_bytes = report->segment_bytes != 0 ? trimmed % report->segment_bytes : 0;
+    if (kept_bytes >= ENTRY_BYTES_MAX) {
+        space = min_u64(trimmed - kept_bytes + report->ring_bytes, space);
+    }
+    return max_u64(space, reported);
 }
 
 uint64_t replica_peer_space(const struct replica *r, uint32_t slot)

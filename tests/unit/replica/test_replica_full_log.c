@@ -1,5 +1,6 @@
 /* test_replica_full_log.c: a full log accepts what frees it, whatever has used its reserve. */
 #include "engine/base/time/units.h"
+#include "engine/replica/space/space.h"
 #include "tests/support/log_space.h"
 
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
@@ -224,6 +225,30 @@ static void reader_must_leave_the_largest_first_segment_of_any_member(void **sta
     world_close(w);
 }
 
+/* Node 1 trims one of its small segments, which frees nothing on the others. Node 2 then leads with
+ * a larger log, and must leave node 3 its reserve. */
+static void trim_by_smaller_segments_gives_a_voter_no_room_that_it_lacks(void **state)
+{
+    (void)state;
+    static const uint64_t disks[WORLD_NODES] = {WORLD_DISK_BYTES, WORLD_DISK_BYTES,
+                                                SMALL_DISK_BYTES};
+    static const uint64_t segments[WORLD_NODES] = {0, 1u << 20, 1u << 20};
+    struct world *w = world_open_segments(0, disks, segments);
+    world_begin_transfer(w, world_wait_leader(w), 1);
+    world_run_by(w, 100, WORLD_MS);
+    assert_int_equal(fill(w, 15), 15);
+    trim_and_append(w, 14);
+    assert_int_equal(status_of(w, 2).log_start_offset, 0);
+    world_begin_transfer(w, 0, 2);
+    world_run_by(w, 100, WORLD_MS);
+    assert_int_equal(world_leader(w), 1);
+
+    (void)fill(w, 1000);
+    const uint64_t end_position = status_of(w, 1).log_durable_position;
+    assert_true(end_position + LOG_RESERVE_BYTES <= replica_own_space(w->replica[2]));
+    world_close(w);
+}
+
 static void busy_reader_can_be_forgotten(void **state)
 {
     (void)state;
@@ -275,6 +300,7 @@ int main(void)
         cmocka_unit_test(pages_that_readers_have_used_do_not_stop_the_retention_clock),
         cmocka_unit_test(leader_with_the_smallest_log_leaves_a_release_to_another_one),
         cmocka_unit_test(reader_must_leave_the_largest_first_segment_of_any_member),
+        cmocka_unit_test(trim_by_smaller_segments_gives_a_voter_no_room_that_it_lacks),
         cmocka_unit_test(busy_reader_can_be_forgotten),
         cmocka_unit_test(new_retention_frees_a_log_without_any_reserve),
         cmocka_unit_test(sixteen_readers_take_no_room_from_records),
