@@ -143,6 +143,7 @@ struct sim_knowledge {
     uint64_t
         knows_later_voters; /* Nodes (bit = number) whose last report outdates the stray node. */
     bool has_stray_claim;   /* The last report under that node's id was its own. */
+    bool met_log_without_id;
     bool uses_test_bed;
     bool is_misled;
 };
