@@ -445,6 +445,8 @@
 #define SESSIONS_REPLACED_MAX 32u    /* Idle sessions that one entry usually ends. */
 /* A recovery gives its sessions the ids 1, 2, 3. Other ids are positions in the log. */
 #define SESSION_RECOVERED_MAX SESSIONS_MAX
+/* The term of every restored entry. No node has voted in it; the first leader gets the next one. */
+#define RESTORE_TERM 1u
 /* A leader may replace an unnamed session that was unused for this long. Clients rely on this
  * time. */
 #define SESSION_IDLE_NS 10000000000ull

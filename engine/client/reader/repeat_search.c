@@ -32,9 +32,11 @@ static const struct thole_item *item_at(const struct log_excerpt *log, uint64_t 
     return has_it ? &log->items[offset - log->items[0].offset] : NULL;
 }
 
+/* A writer without a session appends in a later term, except at the first start of a cluster. */
 static bool is_recovered(const struct repeat_search *search, const struct thole_item *item)
 {
-    return item->session == 0 && search->session <= SESSION_RECOVERED_MAX;
+    return item->session == 0 && item->term == RESTORE_TERM &&
+           search->session <= SESSION_RECOVERED_MAX;
 }
 
 static bool is_equal(const struct writer_repeat *repeat, const struct thole_item *item)

@@ -19,9 +19,6 @@
 #include "engine/tools/backup/restore_id.h"
 #include "storage/layout/format.h"
 
-/* The term of every entry. No node has voted in it; the first leader gets the next one. */
-#define RESTORE_TERM 1u
-
 struct restore_arguments {
     const char *path;           /* Of the new cluster's configuration. */
     const char *backup_path;    /* NULL: the group has no file, and begins empty. */

@@ -53,9 +53,11 @@ static void add_record(bool is_own, bool has_condition)
     const uint64_t offset = stored.end++;
     const bool is_recovered = offset < stored.recovered_end;
     stored.values[offset] = (uint32_t)(stored.is_unique ? offset : prng_below(&prng, 3));
+    const uint64_t other_session = offset % 2 == 0 ? OTHER : 0; /* A writer needs no session. */
     stored.items[offset] = (struct thole_item){
         .offset = offset,
-        .session = is_recovered ? 0 : (is_own ? SESSION : OTHER),
+        .term = is_recovered ? RESTORE_TERM : RESTORE_TERM + 1,
+        .session = is_recovered ? 0 : (is_own ? SESSION : other_session),
         .sequence = is_recovered ? 0 : stored.next_sequence,
         .data = &stored.values[offset],
         .bytes = sizeof stored.values[0],
