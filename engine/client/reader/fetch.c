@@ -400,9 +400,11 @@ static void send_read(struct fetch *fetch, bool is_current)
     };
     if (fetch->sought_ns != 0 && is_current) {
         read.what = (struct wire_read){.offset = fetch->sought_ns, .by_time = true};
-    } else if (!client_node_is_older(fetch->client,
+    } else if (fetch->parts_bytes > RECORD_BYTES_MAX ||
+               !client_node_is_older(fetch->client,
                                      read.node != 0 ? read.node : client_leader(fetch->client))) {
-        /* Its records come only in a stream, and it would refuse a READ at a large batch. */
+        /* Its records come only in a stream, and it would refuse a READ at a large batch. No READ
+         * can skip more than a usual record. */
         read.what =
             (struct wire_read){.offset = CLIENT_OFFSET_MAX, .linearizable = requires_proof(fetch)};
     }

@@ -1,5 +1,6 @@
 /* test_client_large.c: the shipped writer and fetch with large records, and real replicas. */
 #include "engine/base/level.h"
+#include "engine/client/protocol/client_internal.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/writer/writer_internal.h"
 #include "engine/replica/shared/shared.h"
@@ -171,6 +172,37 @@ static void older_reader_is_refused_and_reported_for_a_while(void **state)
     client_world_close(c);
 }
 
+/* The client may know the version that a node had before an upgrade. */
+static void reader_within_a_large_record_sends_an_older_node_a_valid_frame(void **state)
+{
+    (void)state;
+    static uint8_t payload[LARGE_RECORD_BYTES_MAX];
+    static struct fetch fetch;
+    struct client_world *c = open_world(0);
+    struct client *client = c->clients[0].client;
+    struct mem mem = c->clients[0].mem;
+    client_world_append(c, 1, BYTES);
+    const struct fetch_config config = {
+        .node = 1, .receive = check_record, .large_payload = payload};
+    fetch_init(&fetch, &mem, client, &config, c->w->now_ns);
+    finish(c, &fetch);
+    fetch_range(&fetch, 0, 1);
+    for (uint32_t steps = 0; fetch.parts_bytes <= RECORD_BYTES_MAX; steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+        (void)fetch_poll(&fetch, c->w->now_ns);
+    }
+    read_stream_close(&fetch.stream);
+    client->versions[0].is_current = false;
+    (void)fetch_poll(&fetch, c->w->now_ns);
+    assert_true(fetch.read_pending);
+    run(c, 10);
+    assert_int_equal(c->w->replica[0]->wire_counters.bad_field, 0);
+    client->versions[0].is_current = true;
+    finish(c, &fetch);
+    client_world_close(c);
+}
+
 static void lower_level_refuses_at_once_and_an_upgrade_counts_at_once(void **state)
 {
     (void)state;
@@ -297,6 +329,7 @@ int main(void)
         cmocka_unit_test(batch_that_a_transfer_or_restart_interrupts_is_appended_once),
         cmocka_unit_test(longest_retention_in_small_segments_keeps_whole_records),
         cmocka_unit_test(older_reader_is_refused_and_reported_for_a_while),
+        cmocka_unit_test(reader_within_a_large_record_sends_an_older_node_a_valid_frame),
         cmocka_unit_test(lower_level_refuses_at_once_and_an_upgrade_counts_at_once),
         cmocka_unit_test(upgrade_reveals_a_new_version_under_the_same_incarnation),
         cmocka_unit_test(second_probe_does_not_wait_for_another_commit),
