@@ -565,7 +565,8 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         sim_violation(sim, "the writer of program %u stops in state %d without %s", program->number,
                       (int)writer_state(writer), has_reason ? "all outcomes" : "a reason");
     }
-    uint64_t most_ns = sim->swarm.election_min_ns * (sim->calm ? CALM_PAUSE_TIMES : 1);
+    uint64_t times = sim->calm ? CALM_PAUSE_TIMES * quota_slowdown(&sim->swarm) : 1;
+    uint64_t most_ns = sim->swarm.election_min_ns * times;
     writing->reopen_ns = sim->now_ns + prng_below(&sim->random_client, most_ns);
 }
 
