@@ -317,6 +317,9 @@ static void verify(struct sim *sim)
         } else if (attempt >= FINAL_ATTEMPTS) {
             sim_violation(sim, "an examination after all faults is wrong: %s", error);
         }
+        if (program.stray_heard_ns != 0) {
+            start(sim); /* Its old file has led it to a stray node, which a new file avoids. */
+        }
         sim->totals->covers.verdicts_repeated++;
         run_until(sim, sim->now_ns + FINAL_ELECTIONS * sim->swarm.election_max_ns);
     }
