@@ -146,6 +146,7 @@ test(
   suite: ['sim', 'every_cpu', 'script'], timeout: 900,
 )
 test('sim_repeats', python, args: [files('sim/repeats.py'), '12', sim], suite: ['default', 'computes', 'script'], timeout: 300)
+test('sim_repeats_long', python, args: [files('sim/repeats.py'), '700', sim], suite: ['sim', 'computes', 'script'], timeout: 900)
 # tests/run.sh adds the simulator of the shipped build to the arguments.
 test(
   'sim_hashes', python, args: [files('sim/repeats.py'), '12', sim],

@@ -106,12 +106,12 @@ static inline uint64_t sim_disk_page_count(const struct sim_disk *disk)
 enum sim_node_state { SIM_DOWN, SIM_UP, SIM_REPAIRING, SIM_REFUSED };
 
 struct sim_node {
-    enum sim_node_state state;
-    struct replica *replica;
     struct mem mem;
     uint8_t *memory;
     struct sim_nic nic;
     struct sim_disk disk;
+    enum sim_node_state state; /* node_reset() clears the fields from here on. */
+    struct replica *replica;
     uint32_t life;
     uint32_t level; /* The newest feature level that its program knows. */
     uint64_t store; /* 0: not formatted yet. */
