@@ -70,8 +70,8 @@ void replica_discover_asker(struct replica *r,
 static uint32_t ask_everywhere(struct replica *r, uint8_t node, uint32_t count_min)
 {
     const struct node_addresses *known = &r->members->addresses[node];
-    struct nic_address addresses[] = {known->current, known->listed, known->member,
-                                      known->reported};
+    struct nic_address addresses[] = {known->current, known->listed, known->member, known->reported,
+                                      known->kept};
     uint32_t count = 0;
     for (uint32_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
         bool is_new = addresses[i].port != 0;

@@ -65,6 +65,7 @@ struct node_addresses {
     struct nic_address listed;   /* In the configuration file. */
     struct nic_address member;   /* In the replicated configuration, resolved. */
     struct nic_address reported; /* By a node with a newer configuration, or by the leader. */
+    struct nic_address kept;     /* In the superblock. Only a repair of the log uses it. */
     uint32_t text_crc;           /* Of the replicated address as typed. */
     bool is_newer_than_file;     /* That text has changed since this node started. */
     bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
@@ -74,7 +75,7 @@ struct node_addresses {
     /* When a frame last came from an unknown address, a test of `current` failed, or the node was
      * added; 0: never since `current` was set. */
     uint64_t doubted_ns;
-    uint32_t held[5]; /* See replica_hold_addresses(). */
+    uint32_t held[6]; /* See replica_hold_addresses(). */
 };
 
 /* Keep the process from forgetting the IPv6 addresses of nodes (ipv6.h). A newly named address

@@ -6,6 +6,7 @@
  * configuration, and a report of a newer one. Any of them may be outdated: the file after `thole
  * member move`, the log after all nodes were started with a new file. So a node's frames are
  * accepted from each of these addresses, and frames to it go to the one from which it is heard.
+ * While the log is damaged, the superblock is a fourth source.
  *
  * A NAT gives a node's frames yet another source. With keys, such a source stands for one of these
  * addresses while the same running node answers at both. It never becomes the node's address.
@@ -106,7 +107,8 @@ address_behind(const struct replica *r, uint8_t node, struct nic_address source)
     const struct node_addresses *known = &r->members->addresses[node];
     bool is_bound = is_bound_to_address(r, node);
     const struct nic_address addresses[] = {is_bound ? known->member : known->current,
-                                            known->member, known->listed, known->reported};
+                                            known->member, known->listed, known->reported,
+                                            known->kept};
     size_t count = is_bound ? 1 : sizeof addresses / sizeof addresses[0];
     for (size_t i = 0; i < count; i++) {
         if (nic_address_equal(addresses[i], source)) {
@@ -274,8 +276,12 @@ void replica_hold_addresses(struct replica *r)
     }
     for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
         struct node_addresses *known = &r->members->addresses[node];
-        const struct nic_address all[] = {r->members->reports[node].lifeline, known->current,
-                                          known->listed, known->member, known->reported};
+        const struct nic_address all[] = {r->members->reports[node].lifeline,
+                                          known->current,
+                                          known->listed,
+                                          known->member,
+                                          known->reported,
+                                          known->kept};
         _Static_assert(sizeof all / sizeof *all == sizeof known->held / sizeof *known->held,
                        "each address has a hold");
         for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
@@ -340,15 +346,17 @@ static struct nic_address kept_address(const struct replica *r, uint32_t slot)
                                            : (struct nic_address){member->ipv4, member->port};
 }
 
-/* Damage may hide the entries that have added or moved these nodes. */
+/* Damage may hide the entries that have added or moved these nodes. A report can be older still, so
+ * it does not replace their addresses. */
 static raft_set use_kept_members(struct replica *r)
 {
     raft_set nodes = 0;
     for (uint32_t i = 0; i < NODES_MAX && r->members->kept.members[i].id != 0; i++) {
         const struct kept_member *member = &r->members->kept.members[i];
         struct node_addresses *addresses = &r->members->addresses[member->id];
+        addresses->kept = kept_address(r, i);
         if (addresses->reported.port == 0) {
-            addresses->reported = kept_address(r, i);
+            addresses->reported = addresses->kept;
         }
         if (addresses->current.port == 0) {
             use_address(r, (uint8_t)member->id, addresses->reported);
@@ -358,10 +366,18 @@ static raft_set use_kept_members(struct replica *r)
     return nodes;
 }
 
+static void forget_kept_addresses(struct replica *r)
+{
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        r->members->addresses[node].kept = (struct nic_address){0};
+    }
+}
+
 void replica_peers_update(struct replica *r)
 {
     update_addresses(r);
     if (r->opened) {
+        forget_kept_addresses(r);
         replica_keep_members(r);
     }
     const struct raft_report *report = replica_newer_report(r);

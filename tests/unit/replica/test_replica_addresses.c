@@ -1,8 +1,7 @@
-/* test_replica_addresses.c: when a leader replaces a host name in the log by the address of its
- * file. The tests stand in for the thread that looks up the names. */
+/* test_replica_addresses.c: which address of a member counts if file, log and reports differ. The
+ * tests stand in for the thread that looks up host names. */
 #include "engine/replica/members/peer_address.h"
-#include "tests/support/cmocka.h"
-#include "tests/support/replica_world.h"
+#include "tests/support/log_space.h"
 
 #define STEP_NS (WORLD_MS / 10)
 #define STEPS   10000u /* A leader compares the addresses several times in these. */
@@ -111,6 +110,39 @@ static void loopback_address_of_the_own_name_changes_nothing(void **state)
     check_log(w, LEADER_NAME, NAMED_NAME, MOVING_ADDRESS);
 }
 
+/* Node 3 moves while it is cut off, so its reports name its old address, as the files do. Only the
+ * superblock of node 1 has the new one, and only node 3 can repair the first entry of node 1. */
+static void repair_reaches_a_peer_that_has_missed_its_own_move(void **state)
+{
+    (void)state;
+    static _Alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    struct nic_address *moving = &w->net.ports[MOVING - 1].nic.self;
+    const struct nic_address old = *moving;
+    (void)fill(w, 3);
+    isolate(w, MOVING - 1);
+    world_run_by(w, STEPS, STEP_NS);
+    move(w, MOVING, MOVING_ADDRESS, elsewhere);
+
+    isolate(w, 1);
+    world_copy_disk(w, 0, DISK_READ, disk);
+    disk[geometry_of(WORLD_DISK_BYTES).ring_offset + NODE_HEADER_BYTES] ^= 1;
+    world_copy_disk(w, 0, DISK_WRITE, disk);
+    world_restart_one(w, 0);
+    *moving = elsewhere;
+    world_restart_one(w, MOVING - 1);
+    struct replica_repair repair;
+    replica_repair_progress(w->replica[0], &repair);
+    assert_true(repair.active);
+    assert_true(nic_address_equal(replica_peer_address(w->replica[0], MOVING), old));
+
+    world_run_by(w, STEPS, STEP_NS);
+    replica_repair_progress(w->replica[0], &repair);
+    assert_false(repair.active);
+    assert_int_equal(repair.entries, 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +158,7 @@ int main(void)
                                         restart_with_host_names, close_world),
         cmocka_unit_test_setup_teardown(loopback_address_of_the_own_name_changes_nothing,
                                         restart_with_host_names, close_world),
+        cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
