@@ -101,6 +101,20 @@ static bool senders_names_voter(const struct raft_configuration *configuration,
            senders_has_member(configuration, node);
 }
 
+static bool senders_knows_commit(const struct raft *r)
+{
+    return r->commit_index > 0 || r->reported.index > 1; /* Rule I2. */
+}
+
+/* After the first commit no node without entries can lead. Its terms would only depose the leader,
+ * and restart the election timeouts. A node with entries refuses its pre-vote by itself. */
+static bool senders_is_stray_candidate(const struct raft *r, const struct raft_message *m)
+{
+    bool is_request = m->kind == RAFT_VOTE || (m->kind == RAFT_PRE_VOTE && raft_is_joining(r));
+
+    return UNLIKELY(is_request) && m->vote.last.index == 0 && senders_knows_commit(r);
+}
+
 /* Learners with empty logs may elect one of themselves, by their files, before they hear of the
  * cluster. A node that knows the cluster does not follow such a leader.
  *
@@ -113,10 +127,9 @@ static bool senders_is_stray_leader(const struct raft *r, const struct raft_mess
     if (LIKELY(m->kind != RAFT_APPEND || m->append.commit_index > 0) || m->append.prev.index > 0) {
         return false;
     }
-    bool knows_commit = r->commit_index > 0 || r->reported.index > 1; /* Rule I2. */
     bool is_new_leader =
         m->term > r->state.term || (m->term == r->state.term && m->from != r->term_leader);
-    if (knows_commit && is_new_leader) {
+    if (senders_knows_commit(r) && is_new_leader) {
         return true;
     }
     if (r->terms.last_index == 0) {
@@ -132,7 +145,8 @@ bool senders_accept(struct raft *r, const struct raft_message *m)
     struct raft_member sender = {m->from, m->from_store};
     bool known = senders_is_reply(m) ? raft_is_member(r, sender) : raft_hears(r, sender);
 
-    if (LIKELY(known) && !senders_contradicts_pin(r, m) && !senders_is_stray_leader(r, m)) {
+    if (LIKELY(known) && !senders_contradicts_pin(r, m) && !senders_is_stray_leader(r, m) &&
+        !senders_is_stray_candidate(r, m)) {
         return true;
     }
     if (set_has(r->members, m->from)) {

@@ -167,6 +167,39 @@ static void joiner_ignores_a_late_heartbeat_of_a_leader_without_entries(void **s
     assert_late_heartbeat_is_ignored();
 }
 
+/* Each new term would restart the election timeout, so this node might never campaign. */
+static void candidate_without_entries_raises_no_term_after_a_commit(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    core_follow(2, 9);
+    core_elapse(ELECTION_MAX_NS);
+    struct raft_message vote = core_vote_request(3, 10, id(0, 0));
+    core_receive(&vote);
+    assert_int_equal(raft_term(core.raft), 9);
+    vote.vote.last = id(1, 1);
+    core_receive(&vote);
+    assert_int_equal(raft_term(core.raft), 10);
+}
+
+static void joiner_elects_no_candidate_without_entries(void **state)
+{
+    (void)state;
+    report_voters(set_of(2) | set_of(3));
+    core_elapse(ELECTION_MAX_NS);
+    struct raft_message request = core_vote_request(3, 9, id(0, 0));
+    core_receive(&request);
+    request.kind = RAFT_PRE_VOTE;
+    core_receive(&request);
+    core_drain();
+    assert_int_equal(raft_term(core.raft), 0);
+    assert_int_equal(core_count(RAFT_EFFECT_SEND), 0);
+    request.vote.last = id(1, 94);
+    core_receive(&request);
+    core_drain();
+    assert_true(core_sent(RAFT_PRE_VOTE_REPLY, 3)->vote_reply.granted);
+}
+
 /* I15. Node 2 may run on a disk from the time when it was alone. */
 static void voter_campaigns_although_an_only_voter_reports_its_removal(void **state)
 {
@@ -198,6 +231,8 @@ int main(void)
         CORE_TEST(member_ignores_a_late_heartbeat_of_a_leader_without_entries, core_three_nodes),
         CORE_TEST(joiner_ignores_a_late_heartbeat_of_a_leader_without_entries,
                   core_three_new_nodes),
+        CORE_TEST(candidate_without_entries_raises_no_term_after_a_commit, core_three_nodes),
+        CORE_TEST(joiner_elects_no_candidate_without_entries, core_three_new_nodes),
         CORE_TEST(voter_campaigns_although_an_only_voter_reports_its_removal, core_three_nodes),
         CORE_TEST(proven_removal_holds_when_one_voter_remains, core_three_nodes),
     };
