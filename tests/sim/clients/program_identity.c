@@ -31,8 +31,10 @@ void identity_start(struct sim *sim, struct sim_program *program, struct client_
 }
 
 /* A node of the cluster has named its log. */
-static void
-note_member(struct sim *sim, struct sim_program *program, const struct wire_frame *frame)
+static void note_member(struct sim *sim,
+                        struct sim_program *program,
+                        const struct wire_frame *frame,
+                        uint16_t port)
 {
     struct sim_knowledge *knowledge = &program->knowledge;
     const struct wire_members_reply *reply = &frame->members_reply;
@@ -49,10 +51,12 @@ note_member(struct sim *sim, struct sim_program *program, const struct wire_fram
         knowledge->has_stray_claim = false;
         return;
     }
+    /* At an address that the client does not use, the original of a test bed may answer. */
+    bool proves = client_has_node(program->client, frame->header.from) &&
+                  client_address(program->client, frame->header.from).port == port &&
+                  sim->stray.state == SIM_STRAY_RUNS && stray_node_is_outdated_by(sim, reply);
     knowledge->knows_later_voters =
-        (knowledge->knows_later_voters & ~(1ull << number)) |
-        (uint64_t)(sim->stray.state == SIM_STRAY_RUNS && stray_node_is_outdated_by(sim, reply))
-            << number;
+        (knowledge->knows_later_voters & ~(1ull << number)) | (uint64_t)proves << number;
 }
 
 static bool knows_stray_is_outdated(const struct sim_knowledge *knowledge)
@@ -95,7 +99,7 @@ void identity_received(struct sim *sim, struct sim_program *program, const struc
     uint8_t kind = decoded.header.kind;
     knowledge->answered |= 1ull << decoded.header.from;
     if (kind == WIRE_MEMBERS_REPLY && !frame->from_stray) {
-        note_member(sim, program, &decoded);
+        note_member(sim, program, &decoded, frame->from_port);
     } else if (kind == WIRE_MEMBERS_REPLY) {
         knowledge->has_stray_claim = true;
         sim->totals->covers.stray_claims++;
