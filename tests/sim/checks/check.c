@@ -10,6 +10,7 @@
 #include "engine/base/crc.h"
 #include "engine/base/entry.h"
 #include "engine/log/replicated_state.h"
+#include "engine/replica/shared/shared.h"
 #include "storage/layout/superblock.h"
 
 #include <string.h>
@@ -434,6 +435,21 @@ static void log_start_check(struct sim *sim, const struct sim_node *node)
     }
 }
 
+static void first_apply_check(struct sim *sim, const struct sim_node *node, const uint8_t *entry);
+
+/* A poll in which the disk fails may commit and answer, and end before it applies. The ledger needs
+ * those entries to judge the answers. */
+static void unapplied_check(struct sim *sim, const struct sim_node *node)
+{
+    while (node->write_failed && sim->answer_count > 0 && sim->applied_index < node->commit_index) {
+        const uint8_t *entry = log_bytes(&node->replica->log, sim->applied_index + 1);
+        if (entry == NULL) {
+            return;
+        }
+        first_apply_check(sim, node, entry);
+    }
+}
+
 void check_polled(struct sim *sim, uint32_t number)
 {
     struct sim_node *node = &sim->nodes[number];
@@ -465,6 +481,7 @@ void check_polled(struct sim *sim, uint32_t number)
     }
     node->leads = leads_cluster(sim, node);
     node->term = term;
+    unapplied_check(sim, node);
     answers_check(sim);
     table_check(sim, node, false);
 }
