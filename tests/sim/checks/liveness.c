@@ -199,15 +199,16 @@ static bool is_able(const struct sim *sim, uint32_t number, bool with_snapshots)
     return (with_snapshots || !stays_behind(sim, node)) && may_vote(sim, node);
 }
 
-/* Whether a node within reach knows that the first entry is committed. Until then the cluster needs
- * every voter. */
+/* Whether a node within the leader's reach knows that the first entry is committed. Until then the
+ * cluster needs every voter. */
 static bool first_commit_is_known(const struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *node = &sim->nodes[i];
         bool knows = node->state == SIM_UP ? raft_bootstrapped(replica_raft(node->replica))
                                            : node->disk.superblock.bootstrapped != 0;
-        if (knows && ((sim->kept_down | sim->absent | sim->cut_off) >> i & 1) == 0) {
+        if (knows && ((sim->kept_down | sim->absent | sim->cut_off) >> i & 1) == 0 &&
+            reaches_leader(sim, i)) {
             return true;
         }
     }
