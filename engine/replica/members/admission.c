@@ -144,6 +144,15 @@ raft_set replica_other_stores(const struct replica *r)
     return r->members->other_stores;
 }
 
+raft_set replica_lost_stores(const struct replica *r)
+{
+    raft_set lost = 0;
+    for (raft_set rest = r->members->other_stores; rest != 0; rest &= rest - 1) {
+        lost |= replica_peer_is_heard(r, set_first(rest)) ? 0 : set_of(set_first(rest));
+    }
+    return lost;
+}
+
 uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *address)
 {
     const struct elsewhere *heard = &r->members->elsewhere;

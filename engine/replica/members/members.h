@@ -56,6 +56,8 @@ replica_note_sender(struct replica *r, const struct wire_header *header, struct 
 uint64_t replica_peer_incarnation(const struct replica *r, uint8_t node);
 /* Nodes whose last frame had another store id than the configuration. */
 raft_set replica_other_stores(const struct replica *r);
+/* Those of them whose own store is silent. An old machine may send beside a member that works. */
+raft_set replica_lost_stores(const struct replica *r);
 /* The peer whose id a frame from an unknown address recently had, and that address; 0: none. */
 uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *address);
 

@@ -53,7 +53,7 @@ static struct retention_needs find_needs(const struct replica *r)
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint8_t peer = r->outs[i].peer;
         struct raft_replication replication = raft_replication(r->raft, peer);
-        bool can_follow = set_has(members & ~replica_other_stores(r), peer) &&
+        bool can_follow = set_has(members & ~replica_lost_stores(r), peer) &&
                           (!replication.behind || receives_snapshot(r, &r->outs[i]));
         if (!can_follow) {
             continue;

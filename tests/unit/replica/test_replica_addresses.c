@@ -143,6 +143,43 @@ static void repair_reaches_a_peer_that_has_missed_its_own_move(void **state)
     world_close(w);
 }
 
+/* Whether the leader reports another store for a member after a PRE_VOTE of its old machine. */
+static bool is_stranger_after_old_machine(struct world *w, uint32_t leader, uint32_t member)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_PRE_VOTE, .cluster = WORLD_CLUSTER}};
+    frame.message = (struct raft_message){.kind = RAFT_PRE_VOTE,
+                                          .from = (uint8_t)(member + 1),
+                                          .to = (uint8_t)(leader + 1),
+                                          .from_store = 99,
+                                          .from_incarnation = 1,
+                                          .term = 1,
+                                          .token = 1};
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    const struct nic_send send = {
+        .to = w->net.ports[leader].nic.self, .head = head, .head_bytes = wire_encode(&frame, head)};
+    const uint64_t before = raft_counters(replica_raft(w->replica[leader]))->wrong_store;
+    w->net.lose = NULL;
+    assert_int_equal(nic_tx_burst(&w->net.ports[member].nic, &send, 1), 1);
+    isolate(w, member);
+    world_run(w, 10);
+    assert_int_equal(raft_counters(replica_raft(w->replica[leader]))->wrong_store, before + 1);
+    return world_ask_status(w, leader).strangers != 0;
+}
+
+/* Or `thole check` would advise to replace a member that works. */
+static void old_machine_makes_no_stranger_of_a_member_that_is_heard(void **state)
+{
+    (void)state;
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    (void)fill(w, 1);
+    const uint32_t leader = world_wait_leader(w);
+    const uint32_t member = (leader + 1) % WORLD_NODES;
+    assert_false(is_stranger_after_old_machine(w, leader, member));
+    world_run_by(w, STEPS, STEP_NS);
+    assert_true(is_stranger_after_old_machine(w, leader, member));
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +196,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(loopback_address_of_the_own_name_changes_nothing,
                                         restart_with_host_names, close_world),
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
+        cmocka_unit_test(old_machine_makes_no_stranger_of_a_member_that_is_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
