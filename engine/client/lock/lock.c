@@ -172,7 +172,10 @@ static void published(struct lock *lock, bool ok, uint64_t now_ns)
     lock->owner = lock->acquisition.owner;
     lock->lease_epoch = swap->reply.epoch;
     lock->renewed_ns = swap->first_sent_ns;
-    writer_adopt(lock->config.writer, lock->lock_name, lock->owner, &lock->acquisition.reply);
+    const uint64_t trip_ns =
+        swap->trip.smoothed_ns != 0 ? swap->trip.smoothed_ns : now_ns - swap->first_sent_ns;
+    writer_adopt(lock->config.writer, lock->lock_name, lock->owner, &lock->acquisition.reply,
+                 trip_ns);
     request_renewal(lock);
 }
 

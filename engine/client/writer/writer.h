@@ -218,11 +218,13 @@ void writer_abandon(
     struct writer *writer, uint64_t id, bool stops, writer_done done, void *context);
 
 /* Continue in an epoch of the session `name` that the caller has opened for `owner`, with this
- * reply. The client gets `owner` as its id. All outcomes must be reported. */
+ * reply. The client gets `owner` as its id. All outcomes must be reported. `trip_ns` is the round
+ * trip that the caller has measured. */
 void writer_adopt(struct writer *writer,
                   const char *name,
                   uint64_t owner,
-                  const struct wire_open_reply *reply);
+                  const struct wire_open_reply *reply,
+                  uint64_t trip_ns);
 
 /* Call this when the writer is no longer needed. If its session has no name and no request is in
  * flight, the leader may give the session's place to another client at once. It does not wait. */

@@ -171,7 +171,8 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
 void writer_adopt(struct writer *writer,
                   const char *name,
                   uint64_t owner,
-                  const struct wire_open_reply *reply)
+                  const struct wire_open_reply *reply,
+                  uint64_t trip_ns)
 {
     writer_reopen(writer, owner);
     writer->config.is_early = false; /* The holder of a lock may act on its outcomes. */
@@ -179,6 +180,9 @@ void writer_adopt(struct writer *writer,
     ASSERT(writer->config.name_bytes <= SESSION_NAME_MAX);
     memcpy(writer->name, name, writer->config.name_bytes);
     session_opened(writer, reply);
+    if (writer->control.trip.smoothed_ns == 0) { /* See send_control_bound_rtt(). */
+        round_trip_add(&writer->control.trip, trip_ns);
+    }
 }
 
 /* The leader refuses to open the session, because its log is full, or because the name is new

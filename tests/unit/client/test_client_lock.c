@@ -1,6 +1,7 @@
 /* test_client_lock.c: a standby that contends for a lock in attempts shorter than a lease. */
 #include "engine/client/lock/lease_owner.h"
 #include "engine/client/lock/lock.h"
+#include "engine/client/writer/writer_internal.h"
 #include "tests/support/client/writers.h"
 #include "tests/support/cmocka.h"
 
@@ -61,6 +62,15 @@ static void assert_takeover(const char *name)
         assert_true(f->now_ns < end_ns + ATTEMPT_NS);
     }
     assert_true(f->now_ns >= end_ns);
+}
+
+/* The holder's writer has sent no OPEN that could have measured the path. */
+static void outage_during_the_first_request_of_a_holder_does_not_set_its_pace(void **state)
+{
+    (void)state;
+    struct send_control *control = &f->authors[HOLDER].writer->control;
+    send_control_bound_rtt(control, 2 * LEASE_NS);
+    assert_in_range(control->window.period_ns, 1, ATTEMPT_NS / 10);
 }
 
 static int start(void **state)
@@ -194,6 +204,8 @@ int main(void)
             standby_finds_a_new_lease_that_its_interrupted_search_has_passed, start, end),
         cmocka_unit_test_setup_teardown(attempts_shorter_than_a_search_break_a_lock_without_a_lease,
                                         start, end),
+        cmocka_unit_test_setup_teardown(
+            outage_during_the_first_request_of_a_holder_does_not_set_its_pace, start, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
