@@ -273,6 +273,23 @@ static bool is_past_loss(const struct sim *sim, uint32_t number, uint64_t lost_i
            log_find_index(log, node->commit_index + 1).index > lost_index;
 }
 
+/* Whether broken links leave the leader a quorum only with nodes that stay behind. Their replies
+ * keep it from stepping down (rule B5), although it can commit nothing. */
+static bool leader_needs_nodes_behind(const struct sim *sim)
+{
+    if (sim->cut_off == 0 || sim_newest_leader(sim, SIM_NODES_MAX) == SIM_NODES_MAX) {
+        return false;
+    }
+    uint64_t answering = 0;
+    uint64_t behind = 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        const bool answers = sim->nodes[i].state == SIM_UP && reaches_leader(sim, i);
+        answering |= (uint64_t)answers << i;
+        behind |= (uint64_t)(answers && stays_behind(sim, &sim->nodes[i])) << i;
+    }
+    return members_allow_quorum(sim, answering) && !members_allow_quorum(sim, answering & ~behind);
+}
+
 bool liveness_is_possible(const struct sim *sim)
 {
     uint64_t lost_index = liveness_lost_index(sim);
@@ -280,7 +297,7 @@ bool liveness_is_possible(const struct sim *sim)
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         past_loss |= (uint64_t)(is_past_loss(sim, i, lost_index) && is_able(sim, i, false)) << i;
     }
-    return quorum_is_possible(sim, false) &&
+    return quorum_is_possible(sim, false) && !leader_needs_nodes_behind(sim) &&
            (lost_index == 0 || members_allow_quorum(sim, past_loss));
 }
 
