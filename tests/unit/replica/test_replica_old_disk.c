@@ -119,6 +119,24 @@ static void learner_that_reports_later_committed_members_is_never_led(void **sta
     assert_int_equal(traffic.append_count, 0);
 }
 
+/* No configuration of node 2 names node 1 any more, so node 1 gets only the uncommitted list. */
+static void learner_whose_uncommitted_members_lack_the_only_voter_is_never_led(void **state)
+{
+    struct world *w = *state;
+    world_change(w, (struct raft_change){RAFT_REPLACE, .node = 2, .old = 1});
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    world_propose_change(w, (struct raft_change){RAFT_PROMOTE, .node = 3});
+    isolate(w, 2);
+    world_run_by(w, 10, WORLD_MS);
+    world_copy_disk(w, 0, DISK_WRITE, old_disk);
+    traffic = (struct traffic){.list_max = UINT32_MAX, .lacks_third = true};
+    w->net.lose = watch_frames;
+    world_restart(w, 0);
+    world_run_by(w, 3 * PATIENCE_MS, WORLD_MS);
+    assert_true(traffic.list_count > 4);
+    assert_int_equal(traffic.append_count, 0);
+}
+
 /* Overwrite the first page of an entry on node 2's disk. */
 static void damage_second(struct world *w, uint64_t index)
 {
@@ -279,6 +297,9 @@ int main(void)
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_that_reports_later_committed_members_is_never_led,
                                         open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(
+            learner_whose_uncommitted_members_lack_the_only_voter_is_never_led, open_with_a_learner,
+            close_world),
         cmocka_unit_test_setup_teardown(learner_is_led_again_after_a_crash_has_taken_its_promotion,
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_whose_crash_has_taken_committed_members_is_not_led,
