@@ -10,6 +10,7 @@
  * - a node with a log that asks it, while it may begin a log unattended. A learner that its file
  *   lacks sends nothing else.
  * - all nodes, when it has had no leader for long. It may have been removed.
+ * - all nodes, also those that only its superblock names, while it repairs its log.
  * - all other nodes, and each that sends to it, while it is the only voter (own_log.c).
  * - its leader, while a peer with a host name may have moved. The leader may hear that peer long
  *   before this node's name server knows the new address.
@@ -135,6 +136,17 @@ static bool is_lost(const struct replica *r)
                : r->context.now_ns - r->members->discovery.led_ns > 2 * r->config.election_max_ns;
 }
 
+/* Damage may hide the entries that have added these nodes, and a stale report lacks them too. */
+static raft_set kept_nodes(const struct replica *r)
+{
+    const struct kept_member *members = r->members->kept.members;
+    raft_set nodes = 0;
+    for (uint32_t i = 0; i < NODES_MAX && members[i].id != 0; i++) {
+        nodes |= set_of((uint8_t)members[i].id);
+    }
+    return nodes;
+}
+
 static bool wants_address(const struct replica *r, uint8_t peer)
 {
     return r->members->addresses[peer].is_host && !replica_peer_is_heard(r, peer) &&
@@ -184,6 +196,7 @@ uint32_t replica_discovery_poll(struct replica *r)
     raft_set nodes =
         lost ? replica_listed_nodes(r) | configuration_members(&discovery->report.configuration)
              : 0;
+    nodes |= r->opened ? 0 : kept_nodes(r);
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint8_t node = r->context.peers[i].id;
         nodes |= lost || !replica_peer_is_heard(r, node) ? set_of(node) : 0;

@@ -180,6 +180,41 @@ static void old_machine_makes_no_stranger_of_a_member_that_is_heard(void **state
     world_close(w);
 }
 
+/* Node 3 replaces node 2, which is cut off. The damage of node 1 hides that change, and the stale
+ * report of node 2 arrives first. Only the superblock of node 1 still names node 3. */
+static void repair_reaches_a_member_that_a_stale_report_lacks(void **state)
+{
+    (void)state;
+    static _Alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
+    const raft_set files[WORLD_NODES] = {0x2, 0x6, 0xa};
+    struct world *w = world_open_members(files);
+    isolate(w, 0);
+    (void)world_wait_leader(w);
+    isolate(w, WORLD_NODES);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
+    isolate(w, 1);
+    const uint64_t position = status_of(w, 0).log_durable_position;
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    world_change(w, (struct raft_change){RAFT_PROMOTE, .node = 3});
+
+    isolate(w, 2);
+    world_copy_disk(w, 0, DISK_READ, disk);
+    disk[geometry_of(WORLD_DISK_BYTES).ring_offset + position + NODE_HEADER_BYTES] ^= 1;
+    world_copy_disk(w, 0, DISK_WRITE, disk);
+    world_restart_one(w, 0);
+    world_run_by(w, STEPS, STEP_NS);
+    struct replica_repair repair;
+    replica_repair_progress(w->replica[0], &repair);
+    assert_true(repair.active);
+
+    isolate(w, WORLD_NODES);
+    world_run_by(w, 2 * STEPS, STEP_NS);
+    replica_repair_progress(w->replica[0], &repair);
+    assert_false(repair.active);
+    assert_int_equal(repair.entries, 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +231,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(loopback_address_of_the_own_name_changes_nothing,
                                         restart_with_host_names, close_world),
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
+        cmocka_unit_test(repair_reaches_a_member_that_a_stale_report_lacks),
         cmocka_unit_test(old_machine_makes_no_stranger_of_a_member_that_is_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
