@@ -137,7 +137,7 @@ bool replica_level_raise(struct replica *r, struct raft_configuration *configura
     const struct raft_configuration *current = raft_configuration(r->raft);
     /* A change of the members may have overtaken the request. */
     const bool is_overtaken =
-        current->outgoing != 0 ||
+        current->outgoing != 0 || !keeps_quorum(r, request.remove) ||
         check_removal(r, request.level, request.remove) != WIRE_UPGRADE_POSSIBLE;
     if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level ||
         retentions_differ(r, request.level, request.remove) || is_overtaken) {

@@ -360,6 +360,25 @@ static void upgrade_removes_no_voter_after_another_change_has_left_only_two(void
     }
 }
 
+/* I14. Node 3 commits the change while node 2 falls behind. */
+static void upgrade_removes_no_voter_that_the_quorum_has_come_to_need(void **state)
+{
+    (void)state;
+    struct world *w = open_before_upgrade();
+    assert_int_equal(upgrade(w, 0, 0).outcome, WIRE_UPGRADE_POSSIBLE);
+    w->disk[1].held = true;
+    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE, .token = 1},
+                               .upgrade = {.level = LEVEL_NEWEST, .remove = 3}};
+    world_ask(w, 0, &frame);
+    assert_int_equal(world_ask_move(w, 0, 1, "first:7000", w->net.ports[0].nic.self),
+                     RAFT_CHANGE_OK);
+    assert_int_equal(w->upgrade_reply.outcome, WIRE_UPGRADE_IN_PROGRESS);
+    world_run_by(w, 1000, STEP_NS);
+    assert_int_equal(world_ask_status(w, 0).voters, 0xeu);
+    w->disk[1].held = false;
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +393,7 @@ int main(void)
         cmocka_unit_test(member_that_an_upgrade_removes_neither_counts_nor_disturbs),
         cmocka_unit_test(level_does_not_rise_within_a_joint_configuration),
         cmocka_unit_test(upgrade_removes_no_voter_after_another_change_has_left_only_two),
+        cmocka_unit_test(upgrade_removes_no_voter_that_the_quorum_has_come_to_need),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
