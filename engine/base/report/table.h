@@ -430,7 +430,7 @@
     X(raft, unknown_sender, COUNTER, \
       "Messages and entries ignored because of an unknown sender.", IN_EXTRA_LIST) \
     X(raft, wrong_store, COUNTER, \
-      "Messages ignored because a member had another store id.", IN_EXTRA_LIST) \
+      "Messages ignored because a member had another store id or an empty log.", IN_EXTRA_LIST) \
     X(raft, absurd_term, COUNTER, \
       "Messages and entries whose term was too far ahead.", IN_EXTRA_LIST) \
     X(raft, sticky_ignored, COUNTER, \
