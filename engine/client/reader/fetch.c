@@ -431,9 +431,9 @@ static void receive_streamed(void *context, const struct client_read_result *res
         fetch->ended != FETCH_ACTIVE) {
         return;
     }
-    if (result->outcome == CLIENT_NEW_PROOF) {
+    if (result->outcome == CLIENT_NEW_PROOF || UNLIKELY(read_stream_is_outdated(stream))) {
         fetch->stream_has_failed = true;
-        fetch->has_new_proof = true;
+        fetch->keeps_node = true;
         return;
     }
     /* A stream may have worked for long since its last request. That is no time of backoff. */
@@ -483,13 +483,13 @@ static bool changes_source(struct fetch *fetch)
         return true;
     }
     if (source->node == 0) {
-        if (fetch->stream_has_failed && !fetch->has_new_proof) {
+        if (fetch->stream_has_failed && !fetch->keeps_node) {
             read_source_end_sample(source, fetch->client);
             return source->node != 0;
         }
         return !fetch->stream_has_failed && chooses_follower(fetch);
     }
-    bool has_failed = fetch->stream_has_failed && !fetch->has_new_proof;
+    bool has_failed = fetch->stream_has_failed && !fetch->keeps_node;
     if (!has_failed && !read_source_is_spent(source, &fetch->stream, fetch->now_ns)) {
         return false;
     }
@@ -597,7 +597,7 @@ uint32_t fetch_step(struct fetch *fetch, uint64_t now_ns)
     if (is_current && !fetch->view_only && !requires_proof(fetch) &&
         fetch->offset < CLIENT_OFFSET_MAX) {
         fetch->stream_has_failed = false;
-        fetch->has_new_proof = false;
+        fetch->keeps_node = false;
         fetch->source.rates.current = (struct read_measurement){0};
         read_stream_open(&fetch->stream, node, point_of(fetch), fetch->range_end, now_ns);
     } else if (fetch->source.node != 0) {

@@ -106,7 +106,7 @@ struct fetch {
     struct read_source source;
     struct read_stream stream;
     bool stream_has_failed; /* It is closed when the frames before the failure are delivered. */
-    bool has_new_proof;     /* That was the failure, so the same node will serve the next stream. */
+    bool keeps_node; /* The cause was a new proof or version, which is no fault of the node. */
 };
 
 uint64_t fetch_memory_bytes(void);

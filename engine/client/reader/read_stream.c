@@ -152,6 +152,12 @@ bool read_stream_has(const struct read_stream *stream, const struct client_read_
     return stream->node == result->node && (int64_t)(result->token - stream->token) >= 0;
 }
 
+bool read_stream_is_outdated(const struct read_stream *stream)
+{
+    return !stream->has_batches && (!client_node_is_current(stream->client, stream->node) ||
+                                    client_node_knows_batches(stream->client, stream->node));
+}
+
 static uint64_t patience_ns(const struct read_stream *stream, uint64_t now_ns)
 {
     return reordering_window_ns(&stream->control.reordering, now_ns);

@@ -288,6 +288,42 @@ static uint64_t lose_reply_and_probe(struct client_world *c)
     return client_world_lose_next(c, WIRE_REQUEST);
 }
 
+static void count_record(void *context, const struct fetch_record *record)
+{
+    (void)record;
+    ++*(uint32_t *)context;
+}
+
+/* A node continues a stream that it has forgotten, so a stream can outlast an upgrade. */
+static void stream_asks_for_batches_once_its_node_knows_them(void **state)
+{
+    (void)state;
+    static struct fetch fetch;
+    const uint32_t levels[WORLD_NODES] = {LEVEL_CLIENTS, LEVEL_CLIENTS, LEVEL_CLIENTS};
+    struct world *w = world_open_levels(levels);
+    struct client_world *c = client_world_open(w, 1, 1);
+    struct mem mem = c->clients[0].mem;
+    uint32_t count = 0;
+    const struct fetch_config config = {.node = 1, .receive = count_record, .context = &count};
+    client_world_append(c, 1, 100);
+    fetch_init(&fetch, &mem, c->clients[0].client, &config, w->now_ns);
+    finish(c, &fetch);
+    fetch_range(&fetch, 0, UINT64_MAX);
+    for (uint32_t steps = 0; count < 2; steps++) {
+        assert_true(steps < STEPS_MAX);
+        if (count == 1 && w->levels[0] != 0) {
+            assert_false(fetch.stream.has_batches);
+            memset(w->levels, 0, sizeof w->levels);
+            world_restart(w, 0);
+            client_world_offer(c, 2, 100);
+        }
+        client_world_step(c);
+        (void)fetch_poll(&fetch, w->now_ns);
+    }
+    assert_true(fetch.stream.has_batches);
+    client_world_close(c);
+}
+
 static void second_probe_does_not_wait_for_another_commit(void **state)
 {
     (void)state;
@@ -332,6 +368,7 @@ int main(void)
         cmocka_unit_test(reader_within_a_large_record_sends_an_older_node_a_valid_frame),
         cmocka_unit_test(lower_level_refuses_at_once_and_an_upgrade_counts_at_once),
         cmocka_unit_test(upgrade_reveals_a_new_version_under_the_same_incarnation),
+        cmocka_unit_test(stream_asks_for_batches_once_its_node_knows_them),
         cmocka_unit_test(second_probe_does_not_wait_for_another_commit),
         cmocka_unit_test(lost_reply_does_not_delay_the_probe_for_the_next),
         cmocka_unit_test(needless_probes_end),
