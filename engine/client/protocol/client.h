@@ -297,6 +297,9 @@ bool client_version_is_open(const struct client *client);
  * leader answers `busy` with the right one. */
 uint64_t client_admission(const struct client *client);
 
+/* The term of that number. The presumed leader has at least this term; 0: it has named none. */
+uint32_t client_leader_term(const struct client *client);
+
 /* Whether the presumed leader may require an admission number that the client has yet to learn from
  * its STATUS. */
 bool client_lacks_admission(const struct client *client);

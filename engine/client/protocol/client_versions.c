@@ -97,6 +97,11 @@ uint64_t client_admission(const struct client *client)
     return admission != 0 ? admission : 1;
 }
 
+uint32_t client_leader_term(const struct client *client)
+{
+    return (uint32_t)(client->versions[client->leader_slot].admission / wire_first_admission(1));
+}
+
 bool client_lacks_admission(const struct client *client)
 {
     const struct node_version *version = &client->versions[client->leader_slot];

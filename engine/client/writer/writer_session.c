@@ -143,6 +143,7 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
         writer->session = reply->session;
         writer->epoch = reply->epoch;
         writer->log = client_log_number(writer->client);
+        writer->opened_in = (struct writer_term){writer->log, client_leader_term(writer->client)};
         writer->next_sequence = reply->next_sequence;
         writer->repeats_end = reply->next_sequence;
         writer->durable_sequence = 0;
@@ -231,6 +232,14 @@ static void try_relative(struct writer *writer, uint32_t epoch)
     writer_begin_first_open(writer);
 }
 
+/* A leader that was deposed without knowing it may lack the inherited epoch, or the session. */
+static bool may_be_outdated(const struct writer *writer, uint32_t epoch, bool from_leader)
+{
+    return epoch < writer->inherited.epoch &&
+           writer->opened_in.log == client_log_number(writer->client) &&
+           (!from_leader || client_leader_term(writer->client) < writer->opened_in.term);
+}
+
 /* Another writer owns the session in this epoch. Epoch 0 means that the session does not exist. */
 static void receive_other_epoch(struct writer *writer, uint32_t epoch)
 {
@@ -283,7 +292,12 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
         }
         return;
     case WIRE_FENCED:
-        receive_other_epoch(writer, reply->epoch);
+        if (UNLIKELY(may_be_outdated(writer, reply->epoch, from_leader))) {
+            client_request_leader_status(writer->client); /* Its term may have risen. */
+            writer_redirect(writer, frame->header.from, 0);
+        } else {
+            receive_other_epoch(writer, reply->epoch);
+        }
         return;
     case WIRE_FULL:
         if (from_leader) {
