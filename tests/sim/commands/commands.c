@@ -290,6 +290,18 @@ static bool reports_damage(const struct health *health)
     return is_found;
 }
 
+/* Each range that waits prolongs the wait, also its own (scrub_repair.c). */
+static uint64_t longest_scrub_wait_ns(const struct sim *sim)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if (sim->nodes[i].state == SIM_UP) {
+            count = max_u64(replica_counters(sim->nodes[i].replica)->scrub_waiting, count);
+        }
+    }
+    return (1 + count) * SCRUB_RETRY_NS;
+}
+
 /* An examination must find the truth. */
 static void verify(struct sim *sim)
 {
@@ -313,7 +325,7 @@ static void verify(struct sim *sim)
         }
         if (attempt == FINAL_ATTEMPTS && reports_damage(&program.view.health)) {
             /* The scrubber may have made its last attempt before the links were whole. */
-            run_until(sim, sim->now_ns + SCRUB_RETRY_NS);
+            run_until(sim, sim->now_ns + longest_scrub_wait_ns(sim));
         } else if (attempt >= FINAL_ATTEMPTS) {
             sim_violation(sim, "an examination after all faults is wrong: %s", error);
         }
