@@ -494,3 +494,13 @@ void election_on_vote_reply(struct raft *r, const struct raft_message *m)
         election_win(r);
     }
 }
+
+/* A message or a write may have restarted the timeout since the pause (rule O2). So the pause
+ * leaves at most one whole timeout. */
+void election_time_lost(struct raft *r, uint64_t lost_ns)
+{
+    uint64_t whole_ns = election_awaits_votes(r) ? election_patience_ns(r) : r->timeout_ns;
+    uint64_t due_ns = min_u64(r->election_due_ns + lost_ns, r->now_ns + whole_ns);
+
+    r->election_due_ns = max_u64(due_ns, r->election_due_ns);
+}

@@ -244,6 +244,7 @@ void election_leader_gone(struct raft *r);
 bool election_ignores_leader(struct raft *r);
 bool election_sticky(const struct raft *r);
 void election_state_durable(struct raft *r);
+void election_time_lost(struct raft *r, uint64_t lost_ns);
 void election_on_pre_vote(struct raft *r, const struct raft_message *m);
 void election_on_pre_vote_reply(struct raft *r, const struct raft_message *m);
 void election_on_vote(struct raft *r, const struct raft_message *m);

@@ -381,7 +381,7 @@ static void raft_on_time_lost(struct raft *r, uint64_t lost_ns)
     if (r->role == RAFT_LEADER) {
         leader_time_lost(r, lost_ns);
     } else {
-        r->election_due_ns += lost_ns;
+        election_time_lost(r, lost_ns);
     }
 }
 

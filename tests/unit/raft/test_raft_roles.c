@@ -262,6 +262,19 @@ static void election_timeout_excludes_time_when_the_node_did_not_run(void **stat
     assert_int_equal(raft_role(core.raft), RAFT_PRE_CANDIDATE);
 }
 
+/* O2: the last heartbeat of a failed leader has waited in the port during the pause. */
+static void timeout_that_began_after_a_pause_does_not_grow_by_it(void **state)
+{
+    (void)state;
+    const uint64_t lost_ns = 1000 * ELECTION_MAX_NS;
+    core.now_ns += lost_ns;
+    core_follow(2, 2);
+    const struct raft_event event = {
+        .kind = RAFT_EVENT_TIME_LOST, .now_ns = core.now_ns, .time_lost = {.lost_ns = lost_ns}};
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
+    assert_in_range(raft_deadline_ns(core.raft) - core.now_ns, ELECTION_MIN_NS, ELECTION_MAX_NS);
+}
+
 static void one_to_seven_voters_elect_a_leader_by_majority(void **state)
 {
     (void)state;
@@ -351,6 +364,7 @@ int main(void)
         CORE_TEST(leader_that_did_not_run_must_hear_a_quorum_again, core_three_nodes),
         CORE_TEST(leader_that_runs_part_of_the_time_needs_a_quorum, core_three_nodes),
         CORE_TEST(election_timeout_excludes_time_when_the_node_did_not_run, core_three_nodes),
+        CORE_TEST(timeout_that_began_after_a_pause_does_not_grow_by_it, core_three_nodes),
         CORE_TEST(one_to_seven_voters_elect_a_leader_by_majority, core_three_nodes),
         CORE_TEST(messages_of_unknown_nodes_and_stores_are_not_answered, core_three_nodes),
         CORE_TEST(message_of_an_earlier_incarnation_is_dropped, core_three_nodes),
