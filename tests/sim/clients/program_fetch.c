@@ -351,6 +351,9 @@ bool fetching_is_settled(const struct sim *sim, const struct sim_program *progra
         (sim->offsets[fetching->next].payload & SIM_PAYLOAD_LARGE) != 0) {
         return true; /* Its version stops before a large batch. */
     }
+    if (fetching->phase == SIM_FETCHING && rot_may_hide(sim, node, fetching->next)) {
+        return true;
+    }
     return node != 0 &&
            (!sim_node_keeps_up(sim, node - 1u) || stray_node_passes_for(sim, node - 1u));
 }

@@ -91,6 +91,26 @@ bool rot_is_present(const struct sim *sim, uint32_t number)
     return node->decayed || (node->rotted && rotten_bytes(&node->disk) > 0);
 }
 
+bool rot_may_hide(const struct sim *sim, uint32_t id, uint64_t offset)
+{
+    const uint32_t number = id != 0 ? id - 1 : sim_newest_leader(sim, 0);
+    const struct sim_node *node = &sim->nodes[number];
+    if (node->state != SIM_UP || replica_counters(node->replica)->scrub_waiting == 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if (i == number || sim->nodes[i].state != SIM_UP || !members_trust(sim, i)) {
+            continue;
+        }
+        struct replica_status status;
+        replica_status(sim->nodes[i].replica, &status);
+        if (status.log_start_offset <= offset) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Whether the entry may become corrupt on this node. More than a window of zeros may look like the
  * end of the log (docs/internals/storage.md, "Limits"). */
 static bool may_rot(const struct sim *sim, uint32_t number, uint64_t index)

@@ -326,7 +326,7 @@ uint32_t readers_waiting(const struct library *library, uint64_t offset)
                                        !members_is_misplaced(sim, node - 1) &&
                                        !stray_node_passes_for(sim, node - 1));
         count += reader->handle != NULL && reader->has_goal && is_served && !has_all &&
-                 reader->next >= offset;
+                 reader->next >= offset && !rot_may_hide(sim, node, reader->next);
     }
     return count;
 }
