@@ -209,7 +209,8 @@ static void such_a_learner_is_led_by_an_only_voter_that_has_those_members(void *
 }
 
 /* Let the superblock of node 1 know committed members that its log lacks. */
-static void keep_later_members(struct world *w, uint64_t index, raft_set voters)
+static void
+keep_later_members(struct world *w, uint64_t index, raft_set voters, struct entry_id threshold)
 {
     world_copy_disk(w, 0, DISK_READ, old_disk);
     for (uint32_t i = 0; i < 4; i++) {
@@ -218,6 +219,8 @@ static void keep_later_members(struct world *w, uint64_t index, raft_set voters)
         memcpy(&superblock, page, sizeof superblock);
         superblock.members.committed_index = index;
         superblock.members.committed_voters = voters;
+        superblock.threshold_term = threshold.term;
+        superblock.threshold_index = threshold.index;
         superblock_encode(&superblock, page);
     }
     world_copy_disk(w, 0, DISK_WRITE, old_disk);
@@ -231,11 +234,24 @@ static void learner_keeps_committed_members_whose_only_voter_had_its_id(void **s
     world_change(w, (struct raft_change){RAFT_REPLACE, .node = 2, .old = 1});
     world_change(w, (struct raft_change){RAFT_ADD, .node = 1, .store = WORLD_FIRST_STORE});
     const uint64_t index = raft_last(replica_raft(w->replica[0])).index + 10;
-    keep_later_members(w, index, set_of(1));
+    keep_later_members(w, index, set_of(1), (struct entry_id){0});
     isolate(w, 0);
     world_restart(w, 0);
     world_run_by(w, 10, WORLD_MS);
     assert_int_equal(replica_kept_members(w->replica[0])->committed_index, index);
+}
+
+/* Damage has cut the log back to a time when this node was alone, and no operator has accepted it.
+ */
+static void only_voter_with_a_threshold_keeps_its_committed_members(void **state)
+{
+    struct world *w = *state;
+    struct entry_id lost = raft_last(replica_raft(w->replica[0]));
+    lost.index += 10;
+    keep_later_members(w, lost.index, set_of(1), lost);
+    world_restart(w, 0);
+    world_run_by(w, 10, WORLD_MS);
+    assert_int_equal(replica_kept_members(w->replica[0])->committed_index, lost.index);
 }
 
 /* The disk lacks only a write that had not completed, as after a power cut. */
@@ -300,6 +316,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             learner_whose_uncommitted_members_lack_the_only_voter_is_never_led, open_with_a_learner,
             close_world),
+        cmocka_unit_test_setup_teardown(only_voter_with_a_threshold_keeps_its_committed_members,
+                                        open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_is_led_again_after_a_crash_has_taken_its_promotion,
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_whose_crash_has_taken_committed_members_is_not_led,
