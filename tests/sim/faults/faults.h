@@ -124,7 +124,7 @@ uint64_t quota_slowdown(const struct sim_swarm *swarm);
 /* hang.c */
 /* As replica_poll(), but a replica that waits for its disk first tries to resume. */
 uint32_t hang_poll_replica(struct sim *sim, struct sim_node *node);
-/* The requests for which silent nodes wait end now. */
+/* The requests that the long stalls have delayed end now. */
 void hang_end(struct sim *sim);
 
 /* real_sizes.c */

@@ -53,7 +53,7 @@ uint32_t hang_poll_replica(struct sim *sim, struct sim_node *node)
 void hang_end(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        if (sim->nodes[i].state == SIM_UP && replica_awaits_disk(sim->nodes[i].replica)) {
+        if (sim->nodes[i].state == SIM_UP && sim_has(sim, FAULT_HANG)) {
             queue_hasten(&sim->queue,
                          &(struct sim_event){.at_ns = sim->now_ns, .kind = SIM_DISK, .target = i});
         }
