@@ -80,10 +80,12 @@ static void begin_round(struct group_check *check, uint64_t now_ns)
     struct client_node nodes[NODES_MAX];
     end_round(check);
     check->round_ns = now_ns;
-    check->again_ns = UINT64_MAX;
     check->tally = (struct group_tally){0};
     check->process_count = client->counters.processes_met;
     check->node_count = client_members(client, nodes);
+    /* The client may lack the addresses of all members for now. */
+    check->again_ns =
+        check->node_count > 0 ? UINT64_MAX : client_repeat_ns(client, now_ns, ASK_ELECTION_NS);
     for (uint32_t i = 0; i < check->node_count; i++) {
         ask_report(&check->asks[i], (struct ask_target){client, nodes[i], ASK_TIMEOUT_NS},
                    REPORT_FACTS, &check->reports[i]);

@@ -396,12 +396,27 @@ static void silent_nodes_neither_confirm_nor_refuse(void **state)
     assert_false(f->check.is_refused);
 }
 
+/* A list of the members may name only nodes whose addresses the client lacks. */
+static void check_of_groups_begins_again_after_a_round_without_members(void **state)
+{
+    struct fixture *f = *state;
+    f->client->members.retired = UINT64_MAX;
+    group_check_init(&f->check, f->client, (struct group_choice){.count = 1});
+    poll_all(f);
+    assert_true(group_check_deadline_ns(&f->check) <= f->now_ns + 2 * ASK_ELECTION_NS);
+    f->client->members.retired = 0;
+    pass_time(f, 2 * ASK_ELECTION_NS);
+    assert_true(receive_requests(f, 1) > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(ask_follows_the_leader_until_it_is_done, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(late_refusal_does_not_void_the_request_to_a_new_leader,
+                                        open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(check_of_groups_begins_again_after_a_round_without_members,
                                         open_fixture, close_fixture),
         cmocka_unit_test_setup_teardown(cancelled_ask_sends_and_writes_nothing, open_fixture,
                                         close_fixture),
