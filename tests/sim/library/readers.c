@@ -223,6 +223,16 @@ void readers_check_item(struct library *library,
     sim->totals->covers.library_read++;
 }
 
+/* A search for the end of a period finds the start of a log that has trimmed that end. A node that
+ * has trimmed less then sends records from after the period, which rightly end the read. */
+static bool has_passed_trimmed_period(const struct library *library,
+                                      const struct library_reader *reader)
+{
+    const struct sim *sim = library->sim;
+    return reader->range.until_ns != 0 && reader->end <= sim->clocks.trimmed_offset &&
+           sim->offsets[reader->next].time_ns >= reader->range.until_ns;
+}
+
 bool readers_have_cause(const struct library *library,
                         const struct library_reader *reader,
                         int result)
@@ -232,7 +242,7 @@ bool readers_have_cause(const struct library *library,
                              !range->follow && !reader->has_delivered;
     switch (result) {
     case 0:
-        return reader->next >= reader->end;
+        return reader->next >= reader->end || has_passed_trimmed_period(library, reader);
     case -EINPROGRESS:
         return true;
     case -ETIMEDOUT:
