@@ -139,7 +139,9 @@ struct sim_knowledge {
     uint32_t rounds; /* How often it has asked. */
     struct sim_moment started;
     struct sim_moment heard[SIM_NODES_MAX]; /* When each member last named its log. */
-    uint64_t heard_members;                 /* Bit = number. */
+    uint64_t list_index;    /* Of the newest committed list of members that it has got, ... */
+    raft_set list_members;  /* ... and its nodes. */
+    uint64_t heard_members; /* Bit = number. */
     uint64_t
         knows_later_voters; /* Nodes (bit = number) whose last report outdates the stray node. */
     bool has_stray_claim;   /* The last report under that node's id was its own. */

@@ -39,8 +39,16 @@ static void note_member(struct sim *sim,
     struct sim_knowledge *knowledge = &program->knowledge;
     const struct wire_members_reply *reply = &frame->members_reply;
     uint32_t number = frame->header.from - 1u;
+    if (reply->count > 0 && reply->committed && reply->index > knowledge->list_index) {
+        knowledge->list_index = reply->index;
+        knowledge->list_members = reply->voters | reply->outgoing | reply->learners;
+    }
+    /* A node that was added again looks removed until it has caught up. */
+    bool looks_removed = reply->index < knowledge->list_index &&
+                         !set_has(knowledge->list_members, frame->header.from);
     if (reply->count > 0 && reply->bootstrapped && !reply->empty && members_include(sim, number) &&
-        frame->header.from_store == sim->nodes[number].store && number != sim->stray.number) {
+        !looks_removed && frame->header.from_store == sim->nodes[number].store &&
+        number != sim->stray.number) {
         knowledge->heard[number] =
             (struct sim_moment){program_now_ns(sim, program), knowledge->rounds};
         knowledge->heard_members |= 1ull << number;
