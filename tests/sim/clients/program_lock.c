@@ -67,7 +67,7 @@ static void release(struct sim *sim, struct sim_program *program)
 static void acquire(struct sim *sim, struct sim_program *program)
 {
     /* A lease that is shorter than two commits cannot be had, and quotas outlast the faults. */
-    if (sim->calm && program->locking.lock.slow_count > 0) {
+    if (sim->calm && quota_slowdown(&sim->swarm) > 1 && program->locking.lock.slow_count > 0) {
         program->locking.lease_ns = min_u64(2 * program->locking.lease_ns, LONG_LEASE_NS);
     }
     const struct lock_config config = {

@@ -178,8 +178,8 @@ bool decay_is_allowed(const struct sim *sim, uint32_t number);
 bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped);
 /* Whether the node's disk has damage that the node may not know of. */
 bool rot_is_present(const struct sim *sim, uint32_t number);
-/* Whether the node with this id, or the leader for 0, has damage that it cannot repair, and all
- * others have trimmed the record at `offset`. */
+/* Whether the node with this id, or the leader for 0, has damage at or before the record at
+ * `offset` that it cannot repair, and all others have trimmed that record. */
 bool rot_may_hide(const struct sim *sim, uint32_t id, uint64_t offset);
 
 /* histories.c */

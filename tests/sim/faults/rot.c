@@ -91,11 +91,30 @@ bool rot_is_present(const struct sim *sim, uint32_t number)
     return node->decayed || (node->rotted && rotten_bytes(&node->disk) > 0);
 }
 
+/* The offset of the first record that is not before the node's first corrupt entry. */
+static uint64_t intact_end_offset(const struct sim_node *node)
+{
+    const struct sim_disk *disk = &node->disk;
+    struct replica_status status;
+    replica_status(node->replica, &status);
+    uint64_t end = status.log_start_offset;
+    for (uint64_t i = raft_start(replica_raft(node->replica)).index + 1; i <= node->commit_index;
+         i++) {
+        if (sim_disk_is_rotten(disk, i)) {
+            return end;
+        }
+        end +=
+            entry_header_of(disk->image + offset_of(disk, disk->entries[i].position))->record_count;
+    }
+    return UINT64_MAX;
+}
+
 bool rot_may_hide(const struct sim *sim, uint32_t id, uint64_t offset)
 {
     const uint32_t number = id != 0 ? id - 1 : sim_newest_leader(sim, 0);
     const struct sim_node *node = &sim->nodes[number];
-    if (node->state != SIM_UP || replica_counters(node->replica)->scrub_waiting == 0) {
+    if (node->state != SIM_UP || replica_counters(node->replica)->scrub_waiting == 0 ||
+        offset < intact_end_offset(node)) {
         return false;
     }
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
