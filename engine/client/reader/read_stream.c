@@ -154,8 +154,11 @@ bool read_stream_has(const struct read_stream *stream, const struct client_read_
 
 bool read_stream_is_outdated(const struct read_stream *stream)
 {
-    return !stream->has_batches && (!client_node_is_current(stream->client, stream->node) ||
-                                    client_node_knows_batches(stream->client, stream->node));
+    const struct client *client = stream->client;
+    return !stream->takes_large &&
+           (!client_node_is_current(client, stream->node) ||
+            client_node_knows_large(client, stream->node) ||
+            client_node_knows_batches(client, stream->node) != stream->has_batches);
 }
 
 static uint64_t patience_ns(const struct read_stream *stream, uint64_t now_ns)

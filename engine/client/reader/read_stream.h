@@ -67,8 +67,8 @@ void read_stream_close(struct read_stream *stream);
 /* Whether a reply belongs to the open stream, or to one of its repairs. */
 bool read_stream_has(const struct read_stream *stream, const struct client_read_result *result);
 
-/* Whether the stream asks for no marks of batches, although its node may now be a version that has
- * them. A node continues a stream of its earlier process. */
+/* Whether the stream asks for no marks of batches or for no large ones, although its node may now
+ * be a version that has them. A node continues a stream of its earlier process. */
 bool read_stream_is_outdated(const struct read_stream *stream);
 
 /* Add such a reply with the status WIRE_OK. The records before `delivered` are not needed. */

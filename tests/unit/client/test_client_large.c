@@ -295,11 +295,10 @@ static void count_record(void *context, const struct fetch_record *record)
 }
 
 /* A node continues a stream that it has forgotten, so a stream can outlast an upgrade. */
-static void stream_asks_for_batches_once_its_node_knows_them(void **state)
+static void upgrade_under_a_stream(uint32_t level)
 {
-    (void)state;
     static struct fetch fetch;
-    const uint32_t levels[WORLD_NODES] = {LEVEL_CLIENTS, LEVEL_CLIENTS, LEVEL_CLIENTS};
+    const uint32_t levels[WORLD_NODES] = {level, level, level};
     struct world *w = world_open_levels(levels);
     struct client_world *c = client_world_open(w, 1, 1);
     struct mem mem = c->clients[0].mem;
@@ -312,7 +311,7 @@ static void stream_asks_for_batches_once_its_node_knows_them(void **state)
     for (uint32_t steps = 0; count < 2; steps++) {
         assert_true(steps < STEPS_MAX);
         if (count == 1 && w->levels[0] != 0) {
-            assert_false(fetch.stream.has_batches);
+            assert_false(fetch.stream.takes_large);
             memset(w->levels, 0, sizeof w->levels);
             world_restart(w, 0);
             client_world_offer(c, 2, 100);
@@ -321,7 +320,15 @@ static void stream_asks_for_batches_once_its_node_knows_them(void **state)
         (void)fetch_poll(&fetch, w->now_ns);
     }
     assert_true(fetch.stream.has_batches);
+    assert_true(fetch.stream.takes_large);
     client_world_close(c);
+}
+
+static void stream_asks_for_batches_once_its_node_knows_them(void **state)
+{
+    (void)state;
+    upgrade_under_a_stream(LEVEL_CLIENTS);
+    upgrade_under_a_stream(LEVEL_BATCHES);
 }
 
 static void second_probe_does_not_wait_for_another_commit(void **state)
