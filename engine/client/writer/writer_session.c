@@ -373,6 +373,10 @@ void writer_abandon(struct writer *writer, uint64_t id, bool stops, writer_done 
         struct writer_inherited inherited = writer->inherited; /* A daemon may fork twice. */
         if (writer->config.family != NULL && writer->session != 0) {
             inherited = (struct writer_inherited){client_id(writer->client), writer->epoch, 0};
+            if (!writer_log_changed(writer)) { /* The leader may have named its term only later. */
+                writer->opened_in.term =
+                    max_u32(client_leader_term(writer->client), writer->opened_in.term);
+            }
         }
         writer_reopen(writer, id);
         writer->inherited = inherited;

@@ -22,6 +22,7 @@ static void child_does_not_believe_a_deposed_leader_that_lacks_the_session(void 
     client_set_leader(c->clients[0].client, (uint8_t)(world_wait_leader(c->w) + 1));
     client_world_append(c, 1, 100);
 
+    writer->opened_in.term = 0; /* As if the leader's status had come after its reply to OPEN. */
     c->id_shift = 1;
     writer_abandon(writer, client_id(c->clients[0].client) + 1, false, NULL, NULL);
     writer_open(writer, c->w->now_ns);
