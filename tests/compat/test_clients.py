@@ -47,6 +47,10 @@ RECORD_KEYS = {
     "Content.test_json_of_a_record_has_its_fields_in_order":
         "It allows no further key, and 0.9.0 adds `sequence`. Today's case checks the same order.",
 }
+LATER_SETTINGS = {
+    "Settings.test_older_and_newer_structs_work_unless_they_ask_for_more":
+        "It takes the next 16 bytes of the settings for unknown ones, and 0.9.0 uses them.",
+}
 # By version and file: the cases that cannot pass, and why.
 EXCEPTED_CASES = {
     **{(version, "client/records"): RECORD_KEYS
@@ -68,8 +72,10 @@ EXCEPTED_CASES = {
     },
     ("0.6.0", "client/languages"): CRATE_VERSION,
     ("0.6.0", "client/library"): STRUCTURE_SIZES,
+    ("0.7.0", "client/client_ports"): LATER_SETTINGS,
     ("0.7.0", "client/languages"): CRATE_VERSION,
     ("0.7.0", "client/library"): STRUCTURE_SIZES,
+    ("0.8.0", "client/client_ports"): LATER_SETTINGS,
     ("0.8.0", "client/languages"): CRATE_VERSION,
     ("0.8.0", "client/library"): STRUCTURE_SIZES,
 }
