@@ -288,10 +288,10 @@ static uint64_t lose_reply_and_probe(struct client_world *c)
     return client_world_lose_next(c, WIRE_REQUEST);
 }
 
-static void count_record(void *context, const struct fetch_record *record)
+static void skip_record(void *context, const struct fetch_record *record)
 {
+    (void)context;
     (void)record;
-    ++*(uint32_t *)context;
 }
 
 /* A node continues a stream that it has forgotten, so a stream can outlast an upgrade. */
@@ -302,15 +302,14 @@ static void upgrade_under_a_stream(uint32_t level)
     struct world *w = world_open_levels(levels);
     struct client_world *c = client_world_open(w, 1, 1);
     struct mem mem = c->clients[0].mem;
-    uint32_t count = 0;
-    const struct fetch_config config = {.node = 1, .receive = count_record, .context = &count};
+    const struct fetch_config config = {.node = 1, .receive = skip_record};
     client_world_append(c, 1, 100);
     fetch_init(&fetch, &mem, c->clients[0].client, &config, w->now_ns);
     finish(c, &fetch);
     fetch_range(&fetch, 0, UINT64_MAX);
-    for (uint32_t steps = 0; count < 2; steps++) {
+    for (uint32_t steps = 0; fetch.offset < 2; steps++) {
         assert_true(steps < STEPS_MAX);
-        if (count == 1 && w->levels[0] != 0) {
+        if (fetch.offset == 1 && w->levels[0] != 0) {
             assert_false(fetch.stream.takes_large);
             memset(w->levels, 0, sizeof w->levels);
             world_restart(w, 0);
