@@ -10,7 +10,8 @@
 #include "engine/base/min_max.h"
 #include "engine/wire/report.h"
 
-void client_request_version(struct client *client, uint32_t slot, uint64_t now_ns)
+__attribute__((cold, noinline)) void
+client_request_version(struct client *client, uint32_t slot, uint64_t now_ns)
 {
     struct node_version *version = &client->versions[slot];
     if (now_ns < version->request_ns) {

@@ -41,7 +41,8 @@ static void ask(struct replica *r, uint8_t node, struct nic_address address)
     replica_query_at(r, &request, address);
 }
 
-void replica_discover(struct replica *r, uint8_t node, struct nic_address address)
+__attribute__((cold, noinline)) void
+replica_discover(struct replica *r, uint8_t node, struct nic_address address)
 {
     if (nic_address_equal(address, r->nic->self)) {
         return; /* No other node can answer there. */

@@ -82,7 +82,8 @@ bool replica_propose_noop(struct replica *r)
     return proposed;
 }
 
-void replica_create_entry(struct replica *r, const struct raft_effect *effect)
+__attribute__((cold, noinline)) void replica_create_entry(struct replica *r,
+                                                          const struct raft_effect *effect)
 {
     switch (effect->create.what) {
     case RAFT_CREATE_LEAVE_JOINT:
