@@ -43,18 +43,12 @@ STRUCTURE_SIZES = {
     "FromC.test_the_binding_declares_what_the_header_does":
         "It wants equal versions of binding and header. test_programs.py compares the layouts.",
 }
-RECORD_KEYS = {
-    "Content.test_json_of_a_record_has_its_fields_in_order":
-        "It allows no further key, and 0.9.0 adds `sequence`. Today's case checks the same order.",
-}
 LATER_SETTINGS = {
     "Settings.test_older_and_newer_structs_work_unless_they_ask_for_more":
         "It takes the next 16 bytes of the settings for unknown ones, and 0.9.0 uses them.",
 }
 # By version and file: the cases that cannot pass, and why.
 EXCEPTED_CASES = {
-    **{(version, "client/records"): RECORD_KEYS
-       for version in ("0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")},
     ("0.4.0", "client/library"): {
         "FromPython.test_wrong_options_are_named":
             "Since 0.5.0 messages name `settings` instead of `options`.",

@@ -55,9 +55,9 @@ class Life(cluster.Light):
         return {node["facts"][name] for done in answers for node in self.object_of(done)["nodes"]}
 
     def records(self, group: Group, node: Node) -> list[dict[str, object]]:
-        """All records with their offsets and times. A restore keeps no term or sequence."""
+        """All records with their offsets and times. A restore does not keep their terms."""
         lines = group.read("--json", "--linearizable", f"--node={node.number}")
-        return [{**json.loads(line), "term": None, "sequence": None} for line in lines]
+        return [{**json.loads(line), "term": None} for line in lines]
 
     def upgrade(self, made: Cluster, clients: load.Load) -> None:
         for node in made.nodes:

@@ -96,7 +96,7 @@ class Case(cluster.Light):
     def records(self, printed):
         """The objects of `--json`, without what only a cluster knows."""
         return [{key: value for key, value in json.loads(line).items()
-                 if key not in ("term", "sequence")} for line in printed]
+                 if key != "term"} for line in printed]
 
     def position(self, log, name="archive"):
         done = thole("position", "-c", log.path, name)

@@ -15,11 +15,10 @@
 #define FINGERPRINT_DIGITS 16u
 
 #define RECORDS_HELP                                                                               \
-    "With --json each record is an object with offset, term, sequence, time (UTC), time_ns, and "  \
-    "data, or data_base64 if the bytes are not UTF-8. It has continues if the next record is in "  \
-    "the same batch. The sequence is the record's number in its session, and is missing after a "  \
-    "recovery or a restore. Records from --archive have neither term nor "                         \
-    "sequence.\n\n" RECORD_TIME_HELP
+    "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \
+    "data_base64 if the bytes are not UTF-8. It has continues if the next record is in the same "  \
+    "batch. The key of --with-sequence is missing after a recovery or a restore. Records from "    \
+    "--archive have neither term nor sequence.\n\n" RECORD_TIME_HELP
 
 struct read_command {
     struct record_reader reader; /* Its read begins at THOLE_START unless --from is given. */
@@ -27,6 +26,7 @@ struct read_command {
     bool has_count;
     bool json;
     bool prints_fingerprints;
+    bool prints_sequences;
     uint64_t previous;
     struct option_texts archives;
 };
@@ -89,6 +89,8 @@ static const struct option_row common_options[] = {
      .letter = 'j'},
     {"fingerprints", NULL, "Like --json, with the fingerprint of each record for --previous",
      OPTION_SWITCH(struct read_command, prints_fingerprints)},
+    {"with-sequence", NULL, "Like --json, with the number of each record in its session",
+     OPTION_SWITCH(struct read_command, prints_sequences)},
     {0},
 };
 
@@ -120,7 +122,10 @@ static int print_records(struct read_command *command, void (*choose_range)(stru
     struct record_reader *reader = &command->reader;
     struct fault fault = {0};
     reader->on_record = print;
-    record_print_begin(command->json || command->prints_fingerprints);
+    record_print_begin(command->json || command->prints_fingerprints || command->prints_sequences);
+    if (command->prints_sequences) {
+        record_print_sequences();
+    }
     if (command->prints_fingerprints) {
         record_print_fingerprints();
     }

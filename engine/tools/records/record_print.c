@@ -16,6 +16,7 @@
 static struct {
     bool json;
     bool has_fingerprints;
+    bool has_sequences;
     bool is_terminal;
     char buffer[OUTPUT_BYTES];
 } output;
@@ -53,6 +54,11 @@ void record_print_fingerprints(void)
     output.has_fingerprints = true;
 }
 
+void record_print_sequences(void)
+{
+    output.has_sequences = true;
+}
+
 static void print_json(const struct thole_item *record)
 {
     static char base64[OUTPUT_BASE64_BYTES];
@@ -63,7 +69,7 @@ static void print_json(const struct thole_item *record)
     if (record->term != 0) {
         json_object_set_new(object, "term", output_number(record->term));
     }
-    if (record->session != 0) {
+    if (output.has_sequences && record->session != 0) {
         json_object_set_new(object, "sequence", output_number(record->sequence));
     }
     if (time_ns != THOLE_NO_TIME) {

@@ -24,6 +24,9 @@ void record_print_begin(bool json);
 /* Add the fingerprint of each record to its JSON. */
 void record_print_fingerprints(void);
 
+/* Add the number of each record in its session, if it has one. */
+void record_print_sequences(void);
+
 /* Print one record. A backup has no terms, so JSON leaves out a term of 0. */
 void record_print(const struct thole_item *record);
 

@@ -33,9 +33,8 @@ class Content(Records):
         self.assertEqual(self.append(made, b"a\n\xff\n", "--json"), b'{"offset":0}\n{"offset":1}\n')
         done = run("read", "-c", made.path, "--json")
         self.assertRegex(done.stdout.decode(),
-                         r'\A\{"offset":0,"term":\d+,"sequence":1,"time":"[^"]+Z",'
-                         r'"time_ns":\d+,"data":"a"\}\n'
-                         r'\{"offset":1,"term":\d+,"sequence":2,"time":"[^"]+Z","time_ns":\d+,'
+                         r'\A\{"offset":0,"term":\d+,"time":"[^"]+Z","time_ns":\d+,"data":"a"\}\n'
+                         r'\{"offset":1,"term":\d+,"time":"[^"]+Z","time_ns":\d+,'
                          r'"data_base64":"/w=="\}\n\Z')
 
     def test_a_closed_stdin_is_refused_and_the_socket_is_not_read_in_its_place(self):

@@ -197,7 +197,7 @@ class Recovered(Repeats):
         self.assertEqual(self.repeat(new, "aXcd", ACCEPT, says=["line 2 "]), [0, 1, 2, 3])
         # The fourth record is not a recovered one.
         self.assertEqual(self.repeat(new, "abcXe", says=["line 4 "]), [0, 1, 2, 3, 4])
-        records = map(json.loads, new.read("--json"))
+        records = map(json.loads, new.read("--with-sequence"))
         self.assertEqual([one.get("sequence") for one in records], [None, None, None, 4, 5])
 
     def test_several_writers_repeat_their_files_across_the_recovered_records(self):
