@@ -570,6 +570,15 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     writing->reopen_ns = sim->now_ns + prng_below(&sim->random_client, most_ns);
 }
 
+/* Repeats also time out with the reader that compares them. Its limit counts up to one step of the
+ * time in which it had records at hand, and the oldest repeat may be younger than that. */
+static uint64_t timeout_lead_ns(const struct sim_writing *writing)
+{
+    return writer_holds_repeats(writing->writer)
+               ? max_u64(writing->timeout_ns / WAIT_STEPS, WAIT_STEP_MIN_NS)
+               : 0;
+}
+
 bool writing_before_poll(const struct sim *sim, struct sim_program *program)
 {
     struct sim_writing *writing = &program->writing;
@@ -583,7 +592,7 @@ bool writing_before_poll(const struct sim *sim, struct sim_program *program)
     uint64_t since_ns = waits ? accepted_at(writing, writing->reported)->accepted_ns : now_ns;
     since_ns = early_outcomes_oldest(writing) != NULL ? early_outcomes_oldest(writing)->accepted_ns
                                                       : since_ns;
-    return now_ns - since_ns >= writing->timeout_ns ||
+    return now_ns - since_ns + timeout_lead_ns(writing) >= writing->timeout_ns ||
            (sim->swarm.has_strays && client_has_conflict(program->client));
 }
 
