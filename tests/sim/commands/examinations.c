@@ -37,12 +37,24 @@ void examination_cancel(struct sim *sim, struct sim_commands *commands)
 
 /* ---- At any time. ---- */
 
+/* Whether the leader, or else a node that follows it, has answered with entries in its log. */
+static bool leader_has_entries(const struct cluster_view *view)
+{
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        const uint8_t id = view->config.nodes[i].id;
+        if (view->answers[i].status.bootstrapped &&
+            (id == view->health.leader || set_has(view->health.naming, id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_leader(struct sim *sim, const struct cluster_view *view)
 {
     const struct health *health = &view->health;
-    const struct node_answer *answer = answers_find(&view->config, view->answers, health->leader);
     uint8_t named = health->leader | health->silent_leader | health->unknown_leader; /* Only one. */
-    if (answer != NULL && !answer->status.bootstrapped) {
+    if (!leader_has_entries(view)) {
         return; /* check.c does not note a leader with an empty log. */
     }
     if (named != 0 && sim->leaders[health->term] != named) {
