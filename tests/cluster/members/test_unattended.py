@@ -175,6 +175,8 @@ class Unattended(pods.Case):
 
     def test_a_majority_of_empty_volumes_begins_no_log_beside_a_survivor(self):
         made = self.serving()
+        for group in made.groups:  # A backup has only what its node knows to be committed.
+            self.assertEqual(group.read("--node", 1, "--linearizable"), RECORDS)
         self.lose_volumes(2, 3)
         self.start(2, 3)
         self.assert_no_new_log([2, 3], survivor=1)

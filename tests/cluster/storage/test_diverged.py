@@ -1,4 +1,5 @@
 """One node on an older copy of its disk gives a cluster two histories."""
+import itertools
 import os
 import pathlib
 import re
@@ -11,10 +12,25 @@ from harness import cluster, keys, thole
 WORDS = "the leader lacks entries that"
 
 
+def highest_term(group):
+    return max(one["term"] or 0 for one in group.status()["nodes"])
+
+
 class Diverged(cluster.Light):
     def append_to_each_group(self, made, line):
         for group in made.groups:
             made.append([line], "--group", group.number, "--timeout", "60s")
+
+    def reach_term(self, made, group, nodes, term):
+        """Move the leadership among these nodes until the group has at least this term."""
+        successors = itertools.cycle(nodes)
+
+        def has_term():
+            if highest_term(group) >= term:
+                return True
+            thole("leader", "transfer", str(next(successors).number), "-c", group.path)
+            return False
+        made.wait(has_term, f"group {group.number} has reached term {term}")
 
     def forked(self, count, groups):
         """The middle node commits with the later ones, forgets that, and commits with the earlier
@@ -32,6 +48,7 @@ class Diverged(cluster.Light):
             node.start()
         self.append_to_each_group(made, "pay Alice")
         self.append_to_each_group(made, "last")
+        terms = [highest_term(group) for group in made.groups]
         for node in [middle, *later]:
             node.kill()
         shutil.rmtree(middle.data)
@@ -39,6 +56,9 @@ class Diverged(cluster.Light):
         for node in [*earlier, middle]:
             node.start()
         self.append_to_each_group(made, "pay Bob")
+        # With a higher term, the later nodes would depose the leader and win the election.
+        for group, term in zip(made.groups, terms):
+            self.reach_term(made, group, [*earlier, middle], term)
         for node in later:
             node.start()
         made.wait_status(lambda found: found["available"] and WORDS in found["notes"] and
