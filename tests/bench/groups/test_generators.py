@@ -9,6 +9,7 @@ from harness import cluster, thole
 from harness.benchmark import began_late, later_and_later
 
 LOAD = ["--rate", "1000", "--duration", "1s", "--warmup", "100ms", "--no-floor"]
+LOG_SIZE = "32MiB"  # On a fast disk, each record of the load takes a page.
 
 
 class Generators(cluster.Light):
@@ -41,7 +42,7 @@ class Generators(cluster.Light):
 
     @harness.part("commands")
     def test_a_report_adds_the_rates_and_merges_the_histograms(self):
-        results = self.generate(self.healthy()[0], 0, 0)
+        results = self.generate(self.healthy(size=LOG_SIZE)[0], 0, 0)
         self.assertEqual(len({result["config"]["seed"] for result in results}), 2)
         run, group = self.reported("runs")
         self.assertEqual((run["offered_per_s"], run["counts"]["scheduled"]), (2000, 2000))
@@ -72,7 +73,7 @@ class Generators(cluster.Light):
 
     @harness.part("commands")
     def test_a_report_says_that_the_clocks_of_the_generators_disagree(self):
-        first, _ = self.generate(self.healthy()[0], 0, 1)
+        first, _ = self.generate(self.healthy(size=LOG_SIZE)[0], 0, 1)
         # A generator whose clock is a second behind writes the same result, with this start.
         self.rewrite("runs/2/result.json", lambda result: result["generator"].update(
             start_ms=first["generator"]["start_ms"], late_ns=first["generator"]["late_ns"]))
