@@ -54,6 +54,7 @@ judges() { "$@" >verdict || { test $? = 1 && test -s verdict; }; }
 BEFORE = {
     "format|config": "",
     "start|doctor|floor serve|key forget": "thole format -c cluster.ini --node 1",
+    "append": "cluster",
     "sessions": "cluster; thole append -c cluster.ini --session orders <orders.txt",
     "trim": "cluster 1000001",
     "member (add|replace)": "cluster; fourth",

@@ -23,7 +23,7 @@ RECIPES = manual.recipes("coding/pipes.md")
 DYING_PSQL = """
 psql() {
     [[ $* == *peek_changes* ]] || { command psql "$@"; return; }
-    command psql "$@" | head --bytes 1000
+    command psql "$@" | { head --bytes 1000; cat >/dev/null; }
     return 9
 }
 """
