@@ -62,7 +62,7 @@ static bool can_repair(const struct sim *sim, uint32_t number)
     replica_repair_progress(sim->nodes[number].replica, &repair);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *other = &sim->nodes[i];
-        bool holds = i != number && other->state == SIM_UP && members_trust(sim, i) &&
+        bool holds = i != number && other->state == SIM_UP && members_may_repair_from(sim, i) &&
                      repair.wanted.index > raft_start(replica_raft(other->replica)).index &&
                      repair.wanted.index <= raft_last(replica_raft(other->replica)).index &&
                      !other->damaged && are_linked(sim, i, number) &&
@@ -242,7 +242,7 @@ static bool is_lost(const struct sim *sim, uint64_t index)
         }
         bool is_rotten = sim_disk_is_rotten(&node->disk, index);
         bool is_intact = !is_rotten && sim_disk_read(sim, i, index, bytes);
-        if (is_intact && members_trust(sim, i) && (sim->cut_off >> i & 1) == 0) {
+        if (is_intact && members_may_repair_from(sim, i) && (sim->cut_off >> i & 1) == 0) {
             return false;
         }
         is_corrupt |= is_rotten || (node->decayed && !is_intact);
