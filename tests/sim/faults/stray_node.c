@@ -163,6 +163,17 @@ void stray_node_stop(struct sim *sim)
     stray->wake_ns = SIM_NEVER;
 }
 
+bool stray_node_could_found(const struct sim *sim)
+{
+    const struct sim_stray_node *stray = &sim->stray;
+    for (uint32_t i = 0; i < sim->swarm.founder_count; i++) {
+        if (i != stray->number && sim->nodes[i].disk.superblock.bootstrapped) {
+            return false;
+        }
+    }
+    return stray->kind == SIM_NEW_LOG && sim->swarm.founder_count > 1;
+}
+
 /* An empty record without a session, from a client outside of the simulation. */
 static void append_record(struct sim *sim)
 {
