@@ -62,7 +62,8 @@ static bool can_repair(const struct sim *sim, uint32_t number)
     replica_repair_progress(sim->nodes[number].replica, &repair);
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *other = &sim->nodes[i];
-        bool holds = i != number && other->state == SIM_UP && members_may_repair_from(sim, i) &&
+        bool holds = i != number && other->state == SIM_UP &&
+                     (members_repairing_from(sim, i) >> number & 1) != 0 &&
                      repair.wanted.index > raft_start(replica_raft(other->replica)).index &&
                      repair.wanted.index <= raft_last(replica_raft(other->replica)).index &&
                      !other->damaged && are_linked(sim, i, number) &&
@@ -229,11 +230,13 @@ static bool quorum_is_possible(const struct sim *sim, bool with_snapshots)
            (all_are_able || first_commit_is_known(sim));
 }
 
-/* Whether the simulator has corrupted this committed entry, and no member within reach has it. */
+/* Whether the simulator has corrupted this committed entry, and no node with a corrupt copy
+ * asks a member within reach that has it. */
 static bool is_lost(const struct sim *sim, uint64_t index)
 {
     static _Alignas(8) uint8_t bytes[ENTRY_BYTES_MAX];
-    bool is_corrupt = false;
+    uint64_t corrupt = 0;
+    uint64_t asking = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *node = &sim->nodes[i];
         if (!node_runs(node) || !members_include(sim, i) ||
@@ -242,12 +245,12 @@ static bool is_lost(const struct sim *sim, uint64_t index)
         }
         bool is_rotten = sim_disk_is_rotten(&node->disk, index);
         bool is_intact = !is_rotten && sim_disk_read(sim, i, index, bytes);
-        if (is_intact && members_may_repair_from(sim, i) && (sim->cut_off >> i & 1) == 0) {
-            return false;
+        if (is_intact && (sim->cut_off >> i & 1) == 0) {
+            asking |= members_repairing_from(sim, i);
         }
-        is_corrupt |= is_rotten || (node->decayed && !is_intact);
+        corrupt |= (uint64_t)(is_rotten || (node->decayed && !is_intact)) << i;
     }
-    return is_corrupt;
+    return corrupt != 0 && (corrupt & asking) == 0;
 }
 
 uint64_t liveness_lost_index(const struct sim *sim)

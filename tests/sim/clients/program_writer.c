@@ -570,8 +570,8 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     writing->reopen_ns = sim->now_ns + prng_below(&sim->random_client, most_ns);
 }
 
-/* Repeats also time out with the reader that compares them. Its limit counts up to one step of the
- * time in which it had records at hand, and the oldest repeat may be younger than that. */
+/* Repeats also time out with the reader that compares them. The limit of that reader may begin up
+ * to one step before the oldest repeat was accepted. */
 static uint64_t timeout_lead_ns(const struct sim_writing *writing)
 {
     return writer_holds_repeats(writing->writer)

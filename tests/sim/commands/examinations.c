@@ -37,8 +37,8 @@ void examination_cancel(struct sim *sim, struct sim_commands *commands)
 
 /* ---- At any time. ---- */
 
-/* Whether the leader, or else a node that follows it, has answered with entries in its log. */
-static bool leader_has_entries(const struct cluster_view *view)
+/* Whether the leader, or else a node that follows it, has answered that it knows of a commit. */
+static bool leader_knows_a_commit(const struct cluster_view *view)
 {
     for (uint32_t i = 0; i < view->config.node_count; i++) {
         const uint8_t id = view->config.nodes[i].id;
@@ -54,8 +54,8 @@ static void check_leader(struct sim *sim, const struct cluster_view *view)
 {
     const struct health *health = &view->health;
     uint8_t named = health->leader | health->silent_leader | health->unknown_leader; /* Only one. */
-    if (!leader_has_entries(view)) {
-        return; /* check.c does not note a leader with an empty log. */
+    if (sim->commit_index > 0 && !leader_knows_a_commit(view)) {
+        return; /* After the first commit, check.c does not note a leader with an empty log. */
     }
     if (named != 0 && sim->leaders[health->term] != named) {
         sim_violation(sim, "an examination names node %u, which did not lead in term %lu", named,

@@ -65,7 +65,8 @@ static bool another_node_has(const struct sim *sim, uint32_t number, uint64_t in
 {
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *other = &sim->nodes[i];
-        if (i != number && other->state == SIM_UP && members_may_repair_from(sim, i) &&
+        if (i != number && other->state == SIM_UP &&
+            (members_repairing_from(sim, i) >> number & 1) != 0 &&
             (sim->swarm.damage_set >> i & 1) == 0 &&
             index > raft_start(replica_raft(other->replica)).index &&
             index <= raft_durable_index(replica_raft(other->replica)) &&
@@ -118,7 +119,8 @@ bool rot_may_hide(const struct sim *sim, uint32_t id, uint64_t offset)
         return false;
     }
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        if (i == number || sim->nodes[i].state != SIM_UP || !members_may_repair_from(sim, i)) {
+        if (i == number || sim->nodes[i].state != SIM_UP ||
+            (members_repairing_from(sim, i) >> number & 1) == 0) {
             continue;
         }
         struct replica_status status;
