@@ -113,13 +113,15 @@ static const struct node_answer *find_leader(struct health *health,
     return leader;
 }
 
-/* The leader that nodes of the highest term follow, which become health->naming; 0: none. */
+/* The leader that nodes of the highest term follow, which become health->naming; 0: none. Nodes
+ * that wait to join can have a leader of their own in the same term. */
 static uint8_t find_named_leader(struct health *health, const struct health_nodes *nodes)
 {
     uint8_t leader = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
         const struct wire_status_reply *status = &nodes->answers[i].status;
-        if (nodes->answers[i].reachable && status->term == health->term && status->leader != 0) {
+        if (nodes->answers[i].reachable && status->term == health->term && status->leader != 0 &&
+            (leader == 0 || status->leader == leader)) {
             leader = status->leader;
             health->naming |= set_of(nodes->ids[i]);
         }

@@ -49,6 +49,18 @@ static void line_names_the_disk_although_the_old_leader_is_silent(void **state)
     assert_false(has_note(&w, "disk of node 3"));
 }
 
+/* Node 3 waits to join, and has elected another such node in the same term. */
+static void silent_leader_is_reported_only_by_its_own_followers(void **state)
+{
+    (void)state;
+    struct world w = sound();
+    w.answers[1].reachable = false;
+    w.answers[2].status.leader = 4;
+    judge(&w);
+    assert_true(has_note(&w, "other nodes follow node 2"));
+    assert_true(has_note(&w, "(reported by node 1)"));
+}
+
 static void new_leader_is_available_but_not_healthy_until_it_commits_earlier_entries(void **state)
 {
     (void)state;
@@ -102,6 +114,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(election_that_waits_for_a_disk_names_it_and_no_firewall),
         cmocka_unit_test(line_names_the_disk_although_the_old_leader_is_silent),
+        cmocka_unit_test(silent_leader_is_reported_only_by_its_own_followers),
         cmocka_unit_test(new_leader_is_available_but_not_healthy_until_it_commits_earlier_entries),
         cmocka_unit_test(
             missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy),
