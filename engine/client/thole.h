@@ -516,6 +516,7 @@ void thole_session(const struct thole *client, struct thole_session *session);
  * client compares the data with the log, as far as settings.repeats says. It uses a reader for
  * that, and appends no new record until the comparison has ended. A difference stops the session
  * with THOLE_DIFFERS. The time limit of the records begins anew while that read makes progress.
+ * It may then end up to a sixteenth early.
  *
  * A session keeps the outcomes of its 12 newest runs of adjacent records, and a comparison finds
  * older records in the log. Otherwise an older record without a condition is committed with
