@@ -59,6 +59,7 @@ struct sim_page {
 struct sim_io {
     struct disk_io io;
     uint64_t order;
+    uint64_t submitted_ns;
     uint32_t crc; /* Of the buffer when the write was submitted. */
     bool used;
 };

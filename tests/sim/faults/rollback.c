@@ -83,6 +83,18 @@ static bool follows(const struct sim_node *node, uint64_t term)
            raft_term(replica_raft(node->replica)) == term && node->disk.superblock.term == term;
 }
 
+/* A request that a stall has delayed stays late although the faults have paused since. */
+static bool is_stalled(const struct sim *sim, const struct sim_disk *disk)
+{
+    const uint64_t quiet_ns = QUIET_ELECTIONS * sim->swarm.election_max_ns;
+    for (uint32_t slot = 0; slot < DISK_QUEUE_MAX; slot++) {
+        if (disk->ios[slot].used && sim->now_ns - disk->ios[slot].submitted_ns >= quiet_ns) {
+            return true;
+        }
+    }
+    return sim->now_ns < disk->stalled_until_ns;
+}
+
 /* The leader, if leadership is settled: all members run, a quorum besides `number` follows, and no
  * node is in a newer term. Otherwise NULL. A node that starts again could end the leadership, and
  * so could a stalled disk of the leader; the next leader would not know what `number` acknowledged.
@@ -104,7 +116,7 @@ static const struct raft *settled_leader(const struct sim *sim, uint32_t number)
         const struct sim_node *node = &sim->nodes[i];
         if (follows(node, term)) {
             const struct raft *raft = replica_raft(node->replica);
-            bool leads = raft_accepts_proposals(raft) && node->disk.stalled_until_ns <= sim->now_ns;
+            bool leads = raft_accepts_proposals(raft) && !is_stalled(sim, &node->disk);
             leader = leads ? raft : leader;
             followers |= (uint64_t)(i != number) << i;
         }
