@@ -4,6 +4,7 @@
 #include "tests/sim/sim.h"
 
 #include "engine/replica/shared/shared.h"
+#include "engine/replica/space/space.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -96,7 +97,7 @@ static bool all_have(struct sim *sim, uint64_t index)
 }
 
 /* Without retention no log is trimmed. Endless elections can then fill the space that is reserved
- * for their no-ops. */
+ * for their no-ops. They leave room for a trim, the sessions and the release of each reader. */
 static bool has_used_reserve(const struct sim *sim, const struct sim_node *node)
 {
     if (sim->swarm.retention_bytes != 0 || node->state != SIM_UP) {
@@ -107,6 +108,7 @@ static bool has_used_reserve(const struct sim *sim, const struct sim_node *node)
     uint64_t end = last->position + (uint64_t)last->pages * PAGE_BYTES;
     struct replica_sessions sessions;
     replica_sessions(node->replica, &sessions);
+    end += (uint64_t)replica_unreleased_count(node->replica) * PAGE_BYTES;
     return end + LOG_TRIM_RESERVE_BYTES + sessions.reserve_bytes >= node->disk.geometry.ring_bytes;
 }
 
