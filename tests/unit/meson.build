@@ -77,7 +77,7 @@ unit_tests = {
     'client_ask': [engine],
     'client_busy_poll': [engine],
     'client_early': [engine, library_clock_known],
-    'client_child': [engine],
+    'client_deposed': [engine],
     'client_full': [engine],
     'client_lock': [engine],
     'client_members': [engine],

@@ -52,6 +52,9 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
     if (!client_await_leader(client, now_ns)) {
         return 0;
     }
+    if (!is_probe && swap->expected != EPOCH_READ && client_lacks_admission(client)) {
+        client_request_leader_status(client); /* For the term in which the swap commits. */
+    }
     post(swap, client);
     if (is_probe) {
         client_note_probe(client, &swap->probes, now_ns);
@@ -94,7 +97,9 @@ void epoch_swap_receive(struct epoch_swap *swap,
     }
     bool from_leader = frame->header.from == client_leader(client);
     swap->any_reply = true;
-    if (reply->status == WIRE_OK || reply->status == WIRE_FENCED ||
+    bool is_outdated = reply->status == WIRE_FENCED && reply->epoch < swap->known_epoch &&
+                       client_node_may_lack(client, frame->header.from, swap->known_in);
+    if (reply->status == WIRE_OK || (reply->status == WIRE_FENCED && !is_outdated) ||
         (reply->status == WIRE_FULL && from_leader)) {
         swap->answered = true;
         swap->reply = *reply;
@@ -102,6 +107,10 @@ void epoch_swap_receive(struct epoch_swap *swap,
             round_trip_add(&swap->trip, now_ns - swap->first_sent_ns);
         }
     } else if (from_leader) {
+        if (is_outdated) {
+            client_request_leader_status(client); /* Its term may have risen. */
+            (void)client_follow_hint(client, frame->header.from, 0, now_ns);
+        }
         bool is_named = reply->status == WIRE_NOT_LEADER &&
                         client_follow_hint(client, frame->header.from, reply->leader, now_ns) &&
                         !swap->was_redirected;

@@ -23,6 +23,9 @@ struct epoch_swap {
     uint64_t due_ns;        /* When to send the request. */
     struct round_trip trip; /* That of the swap before. */
     bool is_urgent;         /* A lease is running out, so the waits stay short. */
+    /* This epoch had committed in this term. A node that may lack it cannot refute it. */
+    uint32_t known_epoch;
+    struct client_term known_in;
 
     uint64_t token;
     uint64_t first_sent_ns;

@@ -69,6 +69,10 @@ static void request(struct lock *lock, enum lock_step step, uint64_t due_ns)
                                                          lease_class_of(lock->config.lease_ns)});
         break;
     }
+    if (step == LOCK_STEP_RENEW || step == LOCK_STEP_CHECK_OWNER || step == LOCK_STEP_FREE) {
+        swap->known_epoch = step == LOCK_STEP_RENEW ? lock->lease_epoch : lock->lock_epoch;
+        swap->known_in = lock->swapped_in;
+    }
 }
 
 static void request_renewal(struct lock *lock)
@@ -210,6 +214,9 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
     if (reply.status == WIRE_FULL || reply.epoch == EPOCH_READ) {
         finish(lock, reply.status == WIRE_FULL ? LOCK_END_FULL : LOCK_END_NO_EPOCHS);
         return;
+    }
+    if (ok && lock->swap.expected != EPOCH_READ) {
+        client_raise_term(lock->config.client, &lock->swapped_in);
     }
     switch (lock->step) {
     case LOCK_STEP_READ_LEASE:

@@ -297,8 +297,18 @@ bool client_version_is_open(const struct client *client);
  * leader answers `busy` with the right one. */
 uint64_t client_admission(const struct client *client);
 
-/* The term of that number. The presumed leader has at least this term; 0: it has named none. */
-uint32_t client_leader_term(const struct client *client);
+struct client_term {
+    uint32_t log; /* client_log_number() */
+    uint32_t term;
+};
+
+/* Raise `term` to that of this number, which the presumed leader has at least. A term of another
+ * log counts as 0. */
+void client_raise_term(const struct client *client, struct client_term *term);
+
+/* Whether `node` may lack what a leader has committed in that term. A leader that was deposed
+ * without knowing it still answers from its own log. */
+bool client_node_may_lack(const struct client *client, uint8_t node, struct client_term committed);
 
 /* Whether the presumed leader may require an admission number that the client has yet to learn from
  * its STATUS. */

@@ -98,9 +98,22 @@ uint64_t client_admission(const struct client *client)
     return admission != 0 ? admission : 1;
 }
 
-uint32_t client_leader_term(const struct client *client)
+static uint32_t leader_term(const struct client *client)
 {
     return (uint32_t)(client->versions[client->leader_slot].admission / wire_first_admission(1));
+}
+
+void client_raise_term(const struct client *client, struct client_term *term)
+{
+    const uint32_t log = client_log_number(client);
+    const uint32_t before = term->log == log ? term->term : 0;
+    *term = (struct client_term){log, max_u32(leader_term(client), before)};
+}
+
+bool client_node_may_lack(const struct client *client, uint8_t node, struct client_term committed)
+{
+    return committed.log == client_log_number(client) &&
+           (node != client_leader(client) || leader_term(client) < committed.term);
 }
 
 bool client_lacks_admission(const struct client *client)

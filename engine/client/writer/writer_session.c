@@ -143,7 +143,7 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
         writer->session = reply->session;
         writer->epoch = reply->epoch;
         writer->log = client_log_number(writer->client);
-        writer->opened_in = (struct writer_term){writer->log, client_leader_term(writer->client)};
+        client_raise_term(writer->client, &writer->opened_in);
         writer->next_sequence = reply->next_sequence;
         writer->repeats_end = reply->next_sequence;
         writer->durable_sequence = 0;
@@ -232,14 +232,6 @@ static void try_relative(struct writer *writer, uint32_t epoch)
     writer_begin_first_open(writer);
 }
 
-/* A leader that was deposed without knowing it may lack the inherited epoch, or the session. */
-static bool may_be_outdated(const struct writer *writer, uint32_t epoch, bool from_leader)
-{
-    return epoch < writer->inherited.epoch &&
-           writer->opened_in.log == client_log_number(writer->client) &&
-           (!from_leader || client_leader_term(writer->client) < writer->opened_in.term);
-}
-
 /* Another writer owns the session in this epoch. Epoch 0 means that the session does not exist. */
 static void receive_other_epoch(struct writer *writer, uint32_t epoch)
 {
@@ -292,7 +284,8 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
         }
         return;
     case WIRE_FENCED:
-        if (UNLIKELY(may_be_outdated(writer, reply->epoch, from_leader))) {
+        if (reply->epoch < writer->inherited.epoch &&
+            client_node_may_lack(writer->client, frame->header.from, writer->opened_in)) {
             client_request_leader_status(writer->client); /* Its term may have risen. */
             writer_redirect(writer, frame->header.from, 0);
         } else {
@@ -374,8 +367,7 @@ void writer_abandon(struct writer *writer, uint64_t id, bool stops, writer_done 
         if (writer->config.family != NULL && writer->session != 0) {
             inherited = (struct writer_inherited){client_id(writer->client), writer->epoch, 0};
             if (!writer_log_changed(writer)) { /* The leader may have named its term only later. */
-                writer->opened_in.term =
-                    max_u32(client_leader_term(writer->client), writer->opened_in.term);
+                client_raise_term(writer->client, &writer->opened_in);
             }
         }
         writer_reopen(writer, id);

@@ -194,7 +194,7 @@ static void carry_to_clients(struct client_world *c, struct nic *port)
     while (nic_rx_burst(port, &received, 1) == 1) {
         uint64_t id;
         memcpy(&id, received.data + 48, sizeof id); /* to_incarnation: docs/reference/wire.md. */
-        id -= c->id_shift;
+        id = c->routes_to_first ? FIRST_ID : id;
         bool arrives = id - FIRST_ID < c->client_count && received.bytes <= c->to_clients_bytes &&
                        !is_lost(c, received.data);
         struct link_frame *frame = arrives ? queue_push(c, &c->clients[id - FIRST_ID].in) : NULL;

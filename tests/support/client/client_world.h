@@ -45,7 +45,7 @@ struct client_world {
     uint32_t to_clients_bytes;
     uint8_t lost_kind; /* The next frame of this kind is lost; 0: none. */
     bool watches_log;
-    uint32_t id_shift;        /* By how much the test has raised the ids of all clients. */
+    bool routes_to_first;     /* The first client gets all frames, whatever id they name. */
     uint32_t frames_per_step; /* That the link carries to the nodes. */
     uint64_t lost_frames;
     uint32_t turn;
