@@ -52,7 +52,7 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
     if (!client_await_leader(client, now_ns)) {
         return 0;
     }
-    if (!is_probe && swap->expected != EPOCH_READ && client_lacks_admission(client)) {
+    if (!is_probe && !swap->is_urgent && swap->expected != EPOCH_READ) {
         client_request_leader_status(client); /* For the term in which the swap commits. */
     }
     post(swap, client);

@@ -23,7 +23,8 @@ struct epoch_swap {
     uint64_t due_ns;        /* When to send the request. */
     struct round_trip trip; /* That of the swap before. */
     bool is_urgent;         /* A lease is running out, so the waits stay short. */
-    /* This epoch had committed in this term. A node that may lack it cannot refute it. */
+    /* This epoch has committed, in this term or a later one. The swap ignores an older epoch from a
+     * node that may lack this one. */
     uint32_t known_epoch;
     struct client_term known_in;
 

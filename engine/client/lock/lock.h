@@ -95,7 +95,7 @@ struct lock {
     uint32_t lock_epoch; /* The last ones that the client has seen. */
     uint32_t lease_epoch;
     uint32_t log; /* client_log_number() of the log that has these epochs; 0: not known yet. */
-    struct client_term swapped_in; /* When this client last incremented one of them. */
+    struct client_term swapped_in; /* The last swap has committed in this term or a later one. */
 
     uint64_t changed_ns;      /* Of a contender: when it last saw an epoch change. */
     bool has_read;            /* It has read both epochs since lock_acquire(). */

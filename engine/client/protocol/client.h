@@ -302,8 +302,7 @@ struct client_term {
     uint32_t term;
 };
 
-/* Raise `term` to that of this number, which the presumed leader has at least. A term of another
- * log counts as 0. */
+/* Raise `term` to the presumed leader's last known term. A term of another log counts as 0. */
 void client_raise_term(const struct client *client, struct client_term *term);
 
 /* Whether `node` may lack what a leader has committed in that term. A leader that was deposed

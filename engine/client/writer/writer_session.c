@@ -143,6 +143,7 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
         writer->session = reply->session;
         writer->epoch = reply->epoch;
         writer->log = client_log_number(writer->client);
+        writer->opened_in.term = 0;
         client_raise_term(writer->client, &writer->opened_in);
         writer->next_sequence = reply->next_sequence;
         writer->repeats_end = reply->next_sequence;
