@@ -197,6 +197,10 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
     } else if (!to_client && kind != WIRE_STATUS && kind != WIRE_STATS && kind != WIRE_MEMBERS) {
         frame_check(sim, &sim->nodes[node], &decoded);
     }
+    /* A node that is elected and deposed in one poll may send nothing else as the leader. */
+    if (kind == WIRE_STATUS_REPLY && decoded.status_reply.role == WIRE_LEADER) {
+        leader_check(sim, node, decoded.status_reply.term);
+    }
 }
 
 /* The first node to consider this entry committed: a quorum must hold it on disk; of the first
