@@ -136,14 +136,32 @@ bool replica_peer_is_heard(const struct replica *r, uint8_t node)
     return heard_ns != 0 && r->context.now_ns - heard_ns < r->config.election_min_ns;
 }
 
-/* A late frame from an old address must not divert the frames to a node that is heard. */
+static uint64_t store_of(const struct raft_configuration *configuration, uint8_t node)
+{
+    return set_has(configuration_members(configuration), node)
+               ? configuration->members[configuration_slot(configuration, node)].store
+               : 0;
+}
+
+/* Whether a report names another store for the node than this log does. Both machines may run. */
+static bool has_two_stores(const struct replica *r, uint8_t node)
+{
+    const struct raft_report *report = r->opened ? replica_newer_report(r) : NULL;
+    const uint64_t reported = report != NULL ? store_of(&report->configuration, node) : 0;
+    const uint64_t own = reported != 0 ? store_of(raft_configuration(r->raft), node) : 0;
+    return own != 0 && own != reported;
+}
+
+/* A late frame from an old address must not divert the frames to a node that is heard. But of two
+ * machines with one id, each must get the replies to its requests. */
 void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address)
 {
     struct node_addresses *addresses = &r->members->addresses[node];
     if (UNLIKELY(!nic_address_equal(addresses->current, address))) {
         address = address_behind(r, node, address);
         if (!nic_address_equal(addresses->current, address) && addresses->heard_ns != 0 &&
-            r->context.now_ns - addresses->heard_ns < r->config.election_min_ns / 4) {
+            r->context.now_ns - addresses->heard_ns < r->config.election_min_ns / 4 &&
+            !has_two_stores(r, node)) {
             return;
         }
         use_address(r, node, address);

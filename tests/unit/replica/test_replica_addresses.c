@@ -143,23 +143,28 @@ static void repair_reaches_a_peer_that_has_missed_its_own_move(void **state)
     world_close(w);
 }
 
-/* Whether the leader reports another store for a member after a PRE_VOTE of its old machine. */
-static bool is_stranger_after_old_machine(struct world *w, uint32_t leader, uint32_t member)
+static void send_pre_vote(struct world *w, uint32_t from, uint32_t to, uint64_t store)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_PRE_VOTE, .cluster = WORLD_CLUSTER}};
     frame.message = (struct raft_message){.kind = RAFT_PRE_VOTE,
-                                          .from = (uint8_t)(member + 1),
-                                          .to = (uint8_t)(leader + 1),
-                                          .from_store = 99,
+                                          .from = (uint8_t)(from + 1),
+                                          .to = (uint8_t)(to + 1),
+                                          .from_store = store,
                                           .from_incarnation = 1,
                                           .term = 1,
                                           .token = 1};
     uint8_t head[WIRE_HEAD_BYTES_MAX];
     const struct nic_send send = {
-        .to = w->net.ports[leader].nic.self, .head = head, .head_bytes = wire_encode(&frame, head)};
+        .to = w->net.ports[to].nic.self, .head = head, .head_bytes = wire_encode(&frame, head)};
+    assert_int_equal(nic_tx_burst(&w->net.ports[from].nic, &send, 1), 1);
+}
+
+/* Whether the leader reports another store for a member after a PRE_VOTE of its old machine. */
+static bool is_stranger_after_old_machine(struct world *w, uint32_t leader, uint32_t member)
+{
     const uint64_t before = raft_counters(replica_raft(w->replica[leader]))->wrong_store;
     w->net.lose = NULL;
-    assert_int_equal(nic_tx_burst(&w->net.ports[member].nic, &send, 1), 1);
+    send_pre_vote(w, member, leader, 99);
     isolate(w, member);
     world_run(w, 10);
     assert_int_equal(raft_counters(replica_raft(w->replica[leader]))->wrong_store, before + 1);
@@ -215,6 +220,47 @@ static void repair_reaches_a_member_that_a_stale_report_lacks(void **state)
     world_close(w);
 }
 
+/* Node 2 misses that node 3 is replaced, and learns it from a report. Both machines then run. */
+static void replacement_gets_the_frames_although_its_old_machine_is_heard(void **state)
+{
+    (void)state;
+    const raft_set files[WORLD_NODES] = {0x2, 0x6, 0xa};
+    const uint64_t old_store = WORLD_FIRST_STORE + 2;
+    struct world *w = world_open_members(files);
+    struct nic_address *moving = &w->net.ports[MOVING - 1].nic.self;
+    const struct nic_address old = *moving;
+    isolate(w, 0);
+    (void)world_wait_leader(w);
+    isolate(w, WORLD_NODES);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
+    world_change(w, (struct raft_change){RAFT_ADD, .node = MOVING, .store = old_store});
+    world_run_by(w, STEPS, STEP_NS);
+    isolate(w, 1);
+    world_change(w, (struct raft_change){RAFT_REMOVE, .node = MOVING});
+    world_restart_wiped(w, MOVING - 1);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = MOVING});
+    world_run_by(w, STEPS, STEP_NS);
+    world_change(w, (struct raft_change){RAFT_PROMOTE, .node = MOVING});
+    move(w, MOVING, MOVING_ADDRESS, elsewhere);
+
+    isolate(w, 0);
+    *moving = elsewhere;
+    world_restart_one(w, MOVING - 1);
+    const uint64_t new_store =
+        raft_configuration(replica_raft(w->replica[0]))->members[MOVING - 1].store;
+    bool is_diverted = false;
+    for (uint32_t step = 0; step < STEPS && !is_diverted; step++) {
+        *moving = old;
+        send_pre_vote(w, MOVING - 1, 1, old_store);
+        *moving = elsewhere;
+        send_pre_vote(w, MOVING - 1, 1, new_store);
+        world_run_by(w, 1, STEP_NS);
+        is_diverted = nic_address_equal(replica_peer_address(w->replica[1], MOVING), elsewhere);
+    }
+    assert_true(is_diverted);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +279,7 @@ int main(void)
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
         cmocka_unit_test(repair_reaches_a_member_that_a_stale_report_lacks),
         cmocka_unit_test(old_machine_makes_no_stranger_of_a_member_that_is_heard),
+        cmocka_unit_test(replacement_gets_the_frames_although_its_old_machine_is_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
