@@ -233,7 +233,7 @@ static uint64_t election_rank(const struct raft *r, uint8_t id)
 {
     struct prng prng;
 
-    prng_init(&prng, membership_store(&r->configuration, id) + r->state.term * NODE_ID_MAX);
+    prng_init(&prng, configuration_store(&r->configuration, id) + r->state.term * NODE_ID_MAX);
     return (prng_next(&prng) & ~(uint64_t)NODE_ID_MAX) | id;
 }
 

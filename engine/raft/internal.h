@@ -320,7 +320,6 @@ void membership_append(struct raft *r,
                        uint64_t index);
 void membership_truncate(struct raft *r, uint64_t keep_index);
 void membership_replace(struct raft *r, const struct raft_configuration *committed);
-uint64_t membership_store(const struct raft_configuration *configuration, uint8_t id);
 bool membership_votes(const struct raft *r, uint8_t id);
 bool membership_may_lead(const struct raft *r);
 void membership_forget(struct raft *r, uint8_t id);

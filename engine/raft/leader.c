@@ -105,7 +105,7 @@ enum raft_result leader_on_new_log(struct raft *r, uint8_t node, uint64_t store)
     if (r->role != RAFT_LEADER || r->state.bootstrapped || !set_has(r->members, node)) {
         return RAFT_REFUSED;
     }
-    uint64_t named = membership_store(&r->configuration, node);
+    uint64_t named = configuration_store(&r->configuration, node);
     if (named == 0) {
         membership_pin(r, node, store);
         named = r->peers[node].pinned_store;

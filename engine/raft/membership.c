@@ -135,14 +135,6 @@ uint64_t membership_committed_index(const struct raft *r)
                                                      : r->configuration_before.index;
 }
 
-/* The store id that a configuration names for a node; 0 if it names none. */
-uint64_t membership_store(const struct raft_configuration *configuration, uint8_t id)
-{
-    uint32_t slot = configuration_slot(configuration, id);
-
-    return slot < configuration->member_count ? configuration->members[slot].store : 0;
-}
-
 raft_set membership_voters(const struct raft *r)
 {
     return r->configuration.voters | r->configuration.outgoing;
@@ -162,7 +154,7 @@ bool membership_votes(const struct raft *r, uint8_t id)
 static bool membership_is_own_voter(const struct raft *r,
                                     const struct raft_configuration *configuration)
 {
-    uint64_t store = membership_store(configuration, r->config.self);
+    uint64_t store = configuration_store(configuration, r->config.self);
 
     return set_has(configuration->voters | configuration->outgoing, r->config.self) &&
            (store == 0 || store == r->config.store);
@@ -195,7 +187,7 @@ bool membership_stores_known(const struct raft *r)
 {
     for (raft_set rest = membership_other_voters(r); rest != 0; rest &= rest - 1) {
         uint8_t id = set_first(rest);
-        if (r->peers[id].pinned_store == 0 && membership_store(&r->configuration, id) == 0) {
+        if (r->peers[id].pinned_store == 0 && configuration_store(&r->configuration, id) == 0) {
             return false;
         }
     }

@@ -55,6 +55,15 @@ static inline uint32_t configuration_slot(const struct raft_configuration *confi
     return slot;
 }
 
+/* The store id that a configuration names for a node; 0 if it names none. */
+static inline uint64_t configuration_store(const struct raft_configuration *configuration,
+                                           uint8_t id)
+{
+    uint32_t slot = configuration_slot(configuration, id);
+
+    return slot < configuration->member_count ? configuration->members[slot].store : 0;
+}
+
 /* Whether a configuration from a disk or a network can be that of a cluster (rule I8). */
 static inline bool configuration_is_valid(const struct raft_configuration *configuration)
 {

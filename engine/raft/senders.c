@@ -14,13 +14,13 @@
 
 static bool senders_names(const struct raft_configuration *configuration, struct raft_member node)
 {
-    return node.store != 0 && membership_store(configuration, node.id) == node.store;
+    return node.store != 0 && configuration_store(configuration, node.id) == node.store;
 }
 
 static bool senders_has_member(const struct raft_configuration *configuration,
                                struct raft_member node)
 {
-    uint64_t store = membership_store(configuration, node.id);
+    uint64_t store = configuration_store(configuration, node.id);
 
     return set_has(configuration_members(configuration), node.id) &&
            (store == 0 || store == node.store);
@@ -91,7 +91,7 @@ static bool senders_contradicts_pin(const struct raft *r, const struct raft_mess
 
     return UNLIKELY(pinned != m->from_store) && pinned != 0 &&
            (r->role == RAFT_CANDIDATE || r->role == RAFT_LEADER) && membership_votes(r, m->from) &&
-           membership_store(&r->configuration, m->from) == 0;
+           configuration_store(&r->configuration, m->from) == 0;
 }
 
 static bool senders_names_voter(const struct raft_configuration *configuration,

@@ -97,7 +97,7 @@ static bool is_bound_to_address(const struct replica *r, uint8_t node)
     }
     const struct raft_configuration *configuration = raft_configuration(r->raft);
     return UNLIKELY(set_has(configuration->learners, node)) &&
-           configuration->members[configuration_slot(configuration, node)].store == 0;
+           configuration_store(configuration, node) == 0;
 }
 
 /* The address of the node for which the source of a frame stands; port 0: none. */
@@ -136,19 +136,13 @@ bool replica_peer_is_heard(const struct replica *r, uint8_t node)
     return heard_ns != 0 && r->context.now_ns - heard_ns < r->config.election_min_ns;
 }
 
-static uint64_t store_of(const struct raft_configuration *configuration, uint8_t node)
-{
-    return set_has(configuration_members(configuration), node)
-               ? configuration->members[configuration_slot(configuration, node)].store
-               : 0;
-}
-
 /* Whether a report names another store for the node than this log does. Both machines may run. */
 static bool has_two_stores(const struct replica *r, uint8_t node)
 {
     const struct raft_report *report = r->opened ? replica_newer_report(r) : NULL;
-    const uint64_t reported = report != NULL ? store_of(&report->configuration, node) : 0;
-    const uint64_t own = reported != 0 ? store_of(raft_configuration(r->raft), node) : 0;
+    const uint64_t reported =
+        report != NULL ? configuration_store(&report->configuration, node) : 0;
+    const uint64_t own = reported != 0 ? configuration_store(raft_configuration(r->raft), node) : 0;
     return own != 0 && own != reported;
 }
 
