@@ -94,11 +94,59 @@ static void holder_does_not_believe_a_deposed_leader_that_lacks_its_epochs(void 
     hold_and_release(LOCK_STEP_FREE);
 }
 
+/* The client's leader is deposed and elected again, so the client knows an outdated term of it. */
+static void acquisition_learns_the_term_of_a_reelected_leader(void **state)
+{
+    (void)state;
+    struct lock lock = {0};
+    struct client_world *c = client_world_open_watching(world_open(FRAME_BYTES_USUAL, 0), 1);
+    struct client *client = c->clients[0].client;
+    struct client_term known = {0};
+    client_world_append(c, 1, 100);
+    client_raise_term(client, &known);
+    const uint32_t leader = world_leader(c->w);
+    world_begin_transfer(c->w, leader, RAFT_NO_NODE);
+    const uint32_t other = world_other_leader(c->w, leader);
+    world_begin_transfer(c->w, other, (uint8_t)(leader + 1));
+    assert_int_equal(world_other_leader(c->w, other), leader);
+    assert_int_not_equal(known.term, 0);
+
+    c->routes_to_first = true;
+    const struct lock_config config = {client, c->clients[0].writer, LEASE_NS, 10 * LEASE_NS, 1};
+    lock_acquire(&lock, &config, "job", c->w->now_ns);
+    while (lock.state == LOCK_WAITING) {
+        step_lock(c, &lock);
+    }
+    assert_int_equal(lock.state, LOCK_HELD);
+    assert_int_equal(lock.swapped_in.term, known.term + 2);
+    client_world_close(c);
+}
+
+/* A higher term that stayed from an earlier session would make a child doubt every leader. */
+static void new_session_forgets_the_term_of_the_one_before(void **state)
+{
+    (void)state;
+    struct client_world *c = client_world_open_watching(world_open(FRAME_BYTES_USUAL, 0), 1);
+    struct writer *writer = c->clients[0].writer;
+    client_world_append(c, 1, 100);
+    const uint32_t term = writer->opened_in.term;
+    assert_int_not_equal(term, 0);
+
+    writer->opened_in.term = term + 5;
+    c->routes_to_first = true;
+    writer_reopen(writer, client_id(c->clients[0].client) + 1);
+    client_world_append(c, 2, 100);
+    assert_int_equal(writer->opened_in.term, term);
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(child_does_not_believe_a_deposed_leader_that_lacks_the_session),
         cmocka_unit_test(holder_does_not_believe_a_deposed_leader_that_lacks_its_epochs),
+        cmocka_unit_test(acquisition_learns_the_term_of_a_reelected_leader),
+        cmocka_unit_test(new_session_forgets_the_term_of_the_one_before),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
