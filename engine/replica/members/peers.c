@@ -147,7 +147,7 @@ static bool has_two_stores(const struct replica *r, uint8_t node)
 }
 
 /* A late frame from an old address must not divert the frames to a node that is heard. But of two
- * machines with one id, each must get the replies to its requests. */
+ * machines with one id, each needs replies, so the one that has sent last gets the frames. */
 void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address)
 {
     struct node_addresses *addresses = &r->members->addresses[node];

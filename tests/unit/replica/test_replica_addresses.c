@@ -258,6 +258,12 @@ static void replacement_gets_the_frames_although_its_old_machine_is_heard(void *
         is_diverted = nic_address_equal(replica_peer_address(w->replica[1], MOVING), elsewhere);
     }
     assert_true(is_diverted);
+
+    *moving = old; /* The report may be wrong, so the old machine is answered too. */
+    send_pre_vote(w, MOVING - 1, 1, old_store);
+    *moving = elsewhere;
+    world_run_by(w, 1, STEP_NS);
+    assert_true(nic_address_equal(replica_peer_address(w->replica[1], MOVING), old));
     world_close(w);
 }
 
