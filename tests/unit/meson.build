@@ -237,7 +237,7 @@ unit_tests = {
         '../../engine/tools/cluster/examine.c', '../../engine/tools/cluster/examine_members.c',
         '../../engine/tools/cluster/view.c',
       ),
-      link_args: '-Wl,--wrap=ask_report',
+      link_args: ['-Wl,--wrap=ask_report', '-Wl,--wrap=ask_positions'],
     )],
     'health': [health, engine, health_fixture],
     'health_addresses': [health, engine, health_fixture],

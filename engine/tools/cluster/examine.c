@@ -151,11 +151,19 @@ bool examine_readers(struct cluster_view *view)
         positions->count = 0;
         return true;
     }
-    if (view->round == 0) {
+    const bool is_answered = view->round > 0 && view->asks[slot].state == ASK_ANSWERED;
+    /* A new leader lists them only after its first commit. */
+    const bool is_early = is_answered && positions->reply.outcome == WIRE_POSITION_IN_PROGRESS &&
+                          view_step_ns(view) < EXAMINE_AGAIN_NS;
+    if (is_early) {
+        view_pause(view, EXAMINE_PAUSE_NS);
+    }
+    if (view->round == 0 || is_early) {
         ask_positions(&view->asks[slot], view_target(view, slot, EXAMINE_AGAIN_NS),
                       (struct wire_position){.action = WIRE_POSITION_LIST}, positions);
-    } else if (view->asks[slot].state == ASK_ANSWERED &&
-               positions->reply.outcome == WIRE_POSITION_DONE) {
+        return false;
+    }
+    if (is_answered && positions->reply.outcome == WIRE_POSITION_DONE) {
         uint64_t start_offset = positions->reply.start_offset;
         leader->passed = health_find_late(positions, 0, start_offset);
         leader->threatened =
@@ -166,5 +174,5 @@ bool examine_readers(struct cluster_view *view)
         positions->count = 0;
         leader->lacks_lists = true;
     }
-    return view->round > 0;
+    return true;
 }

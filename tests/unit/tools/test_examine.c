@@ -30,22 +30,43 @@ void answer_at_once(struct ask *ask,
     report_set(report, REPORT_commit_inherited, view.resume_ns < first_commit_ns);
 }
 
-/* Examine a leader that first commits at `commit_ns`. Returns the virtual time of the verdict. */
-static uint64_t examine(uint64_t commit_ns)
+__typeof__(ask_positions) list_after_commit __asm__("__wrap_ask_positions");
+
+void list_after_commit(struct ask *ask,
+                       struct ask_target target,
+                       struct wire_position request,
+                       struct position_list *positions)
 {
-    static view_step *const plan[] = {examine_leader, NULL};
+    (void)ask;
+    (void)target;
+    (void)request;
+    positions->reply.outcome =
+        view.resume_ns < first_commit_ns ? WIRE_POSITION_IN_PROGRESS : WIRE_POSITION_DONE;
+}
+
+/* Examine a leader that first commits at `commit_ns`. Returns the virtual time of the verdict. */
+static uint64_t examine_with(view_step *step, uint64_t commit_ns)
+{
+    view_step *const plan[] = {step, NULL};
     const struct world w = sound();
     view_init(&view, &w.config, NULL);
     memcpy(view.answers, w.answers, sizeof view.answers);
     first_commit_ns = commit_ns;
     set_fact(&view.answers[LEADER_SLOT], REPORT_commit_inherited, commit_ns > 0);
+    set_fact(&view.answers[LEADER_SLOT], REPORT_level, LEVEL_NEWEST);
     view_begin(&view, plan);
     uint64_t now_ns = 0;
     while (view_is_running(&view) && now_ns < 2ull * EXAMINE_SETTLE_NS) {
         now_ns += POLL_NS;
+        view.asks[LEADER_SLOT].state = ASK_ANSWERED;
         (void)view_poll(&view, now_ns);
     }
     return now_ns;
+}
+
+static uint64_t examine(uint64_t commit_ns)
+{
+    return examine_with(examine_leader, commit_ns);
 }
 
 static void check_waits_only_until_the_leader_has_committed(void **state)
@@ -64,6 +85,18 @@ static void check_reports_a_leader_that_does_not_commit_in_time(void **state)
                     EXAMINE_SETTLE_NS + 2 * EXAMINE_PAUSE_NS);
     assert_false(view.health.healthy);
     assert_true(view.health.found[FINDING_leader_not_ready]);
+}
+
+static void check_waits_until_a_new_leader_lists_its_readers(void **state)
+{
+    (void)state;
+    const uint64_t commit_ns = EXAMINE_AGAIN_NS / 2;
+    assert_in_range(examine_with(examine_readers, commit_ns), commit_ns,
+                    commit_ns + 2 * EXAMINE_PAUSE_NS);
+    assert_false(view.health.found[FINDING_lists_missing]);
+    assert_in_range(examine_with(examine_readers, UINT64_MAX), EXAMINE_AGAIN_NS,
+                    EXAMINE_AGAIN_NS + 2 * EXAMINE_PAUSE_NS);
+    assert_true(view.health.found[FINDING_lists_missing]);
 }
 
 /* Node 1 has listed these members. The last round of the step copies them into the view. */
@@ -110,6 +143,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(check_waits_only_until_the_leader_has_committed),
         cmocka_unit_test(check_reports_a_leader_that_does_not_commit_in_time),
+        cmocka_unit_test(check_waits_until_a_new_leader_lists_its_readers),
         cmocka_unit_test(view_forgets_a_learner_that_a_sole_founder_has_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
