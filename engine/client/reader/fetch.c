@@ -521,7 +521,14 @@ static uint32_t poll_stream(struct fetch *fetch)
                             fetch->offset < fetch->range_end;
         return work + (may_continue ? read_stream_poll(stream, point_of(fetch), fetch->now_ns) : 0);
     }
-    if (stream->client_id != client_id(fetch->client) || changes_source(fetch)) {
+    const bool has_delivered = fetch->source.bytes > 0;
+    if (stream->client_id != client_id(fetch->client)) {
+        work++;
+    } else if (changes_source(fetch)) {
+        /* Each node's turn can end before the stream has lost one frame often enough to doubt. */
+        if (!has_delivered && !fetch->stream_has_failed) {
+            client_doubt_path(fetch->client, stream->node, fetch->now_ns);
+        }
         work++;
     } else if (read_stream_is_silent(stream, fetch->now_ns)) {
         client_recheck_version(fetch->client, stream->node);

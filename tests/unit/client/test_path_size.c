@@ -1,6 +1,7 @@
 /* test_path_size.c: the search for a frame size, and clients whose path carries less than their
  * port. */
 #include "engine/base/level.h"
+#include "engine/base/time/units.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/writer/writer_internal.h"
 #include "engine/wire/layout.h"
@@ -137,6 +138,42 @@ static void reader_loses_nothing_when_its_path_shrinks(void **state)
     }
 }
 
+static void count_record(void *context, const struct fetch_record *record)
+{
+    assert_int_equal(record->offset, (*(uint64_t *)context)++);
+}
+
+/* Heavy loss has left the reader with a long round trip and a pace. Its turn at each node then ends
+ * before it has lost one frame often enough. */
+static void reader_that_changes_nodes_finds_that_its_paths_are_narrow(void **state)
+{
+    (void)state;
+    struct client_world *c = client_world_open_watching(world_open(FRAME_BYTES_USUAL, 0), 1);
+    client_world_append(c, 600, 5000);
+    uint64_t count = 0;
+    struct fetch fetch;
+    const struct fetch_config config = {
+        .receive = count_record, .context = &count, .old_records = 100};
+    fetch_init(&fetch, &c->clients[0].mem, c->clients[0].client, &config, c->w->now_ns);
+    fetch_until(c, &fetch, 0);
+    struct send_control *control = &fetch.stream.control;
+    control->trip = (struct round_trip){NS_PER_SEC, NS_PER_SEC / 2};
+    control->window.state = WINDOW_THROTTLED;
+    control->window.bytes = control->window.limits.bytes_min;
+    control->window.period_ns = 2 * NS_PER_SEC;
+    control->window.has_grown_paced = true;
+    c->to_clients_bytes = NARROW_BYTES;
+
+    fetch_range(&fetch, 0, 600);
+    for (const uint64_t end_ns = c->w->now_ns + 20 * NS_PER_SEC; count == 0;) {
+        assert_true(c->w->now_ns < end_ns);
+        c->w->now_ns += WORLD_MS;
+        client_world_step(c);
+        (void)fetch_poll(&fetch, c->w->now_ns);
+    }
+    client_world_close(c);
+}
+
 static void writer_needs_no_probe_at_an_older_leader(void **state)
 {
     (void)state;
@@ -221,6 +258,7 @@ int main(void)
         cmocka_unit_test(writer_follows_a_path_that_shrinks_and_grows),
         cmocka_unit_test(silence_shrinks_no_frames),
         cmocka_unit_test(reader_loses_nothing_when_its_path_shrinks),
+        cmocka_unit_test(reader_that_changes_nodes_finds_that_its_paths_are_narrow),
         cmocka_unit_test(writer_needs_no_probe_at_an_older_leader),
         cmocka_unit_test(
             interrupted_fragments_with_a_condition_become_one_frame_for_an_older_leader),
