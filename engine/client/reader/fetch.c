@@ -525,7 +525,7 @@ static uint32_t poll_stream(struct fetch *fetch)
     if (stream->client_id != client_id(fetch->client)) {
         work++;
     } else if (changes_source(fetch)) {
-        /* Each node's turn can end before the stream has lost one frame often enough to doubt. */
+        /* The reader may leave every node before a stream has lost enough to doubt its path. */
         if (!has_delivered && !fetch->stream_has_failed) {
             client_doubt_path(fetch->client, stream->node, fetch->now_ns);
         }
