@@ -228,7 +228,7 @@ static bool quorum_is_possible(const struct sim *sim, bool with_snapshots)
         able |= (uint64_t)is_able(sim, i, with_snapshots) << i;
         all_are_able = all_are_able && ((able >> i & 1) != 0 || !members_include(sim, i));
     }
-    return members_allow_quorum(sim, able) && !members_learner_blocks_election(sim, able) &&
+    return members_allow_quorum(sim, able) && !members_election_is_blocked(sim, able) &&
            (all_are_able || first_commit_is_known(sim));
 }
 
