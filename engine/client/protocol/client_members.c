@@ -228,13 +228,15 @@ static void note_own_address(struct client *client, const struct log_report *rep
     }
 }
 
-/* The client has reached the leader at its address in the log, so it is not behind the forwarded
- * ports of a test bed. A silent node that gave another address for itself may then have run on a
- * copy of the member's disk. Forget that address, so that the client looks for the member there. */
-static void forget_own_addresses(struct client *client)
+/* The client has reached a node at its address in the log, so it is not behind the forwarded ports
+ * of a test bed. A silent node that gave another address for itself may then have run on a copy of
+ * the member's disk. Forget that address, so that the client looks for the member there. A leader
+ * shows this for all members, and a follower for its leader. */
+static void forget_own_addresses(struct client *client, uint8_t reached, uint8_t leader)
 {
     for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
-        if (!set_has(client->members.heard, client->config.nodes[slot].id)) {
+        const uint8_t node = client->config.nodes[slot].id;
+        if ((reached == leader || node == leader) && !set_has(client->members.heard, node)) {
             client->members.own[slot] = (struct nic_address){0};
         }
     }
@@ -256,8 +258,8 @@ static void accept_report(struct client *client,
         nic_address_equal(from, client->config.nodes[slot].address)) {
         note_own_address(client, report, slot);
     }
-    if (is_newest && leader == node && nic_address_equal(from, report->logged)) {
-        forget_own_addresses(client);
+    if (is_newest && nic_address_equal(from, report->logged)) {
+        forget_own_addresses(client, node, leader);
     }
     if (is_newest) {
         accept_list(client, report);

@@ -293,14 +293,13 @@ static void client_keeps_a_forwarded_port_also_while_the_node_is_silent(void **s
 }
 
 /* The node at host 3 looks like a forwarded port of host 5, but runs on a copy of the disk. */
-static void client_leaves_a_silent_copy_if_the_leader_runs_where_its_log_expects_it(void **state)
+static void leave_silent_copy(uint8_t leader)
 {
-    (void)state;
     char text[NIC_ADDRESS_BYTES];
     hosts[3] = 5;
     reply(3, 3);
     search();
-    list.leader = 1;
+    list.leader = leader;
     logged = nic_address_text(nic_of(1)->self, text);
     reply(1, 1);
     search();
@@ -308,6 +307,18 @@ static void client_leaves_a_silent_copy_if_the_leader_runs_where_its_log_expects
     logged = nic_address_text(nic_of(5)->self, text);
     reply(3, 5);
     assert_true(is_at(3, 5));
+}
+
+static void client_leaves_a_silent_copy_if_the_leader_runs_where_its_log_expects_it(void **state)
+{
+    (void)state;
+    leave_silent_copy(1);
+}
+
+static void client_leaves_a_silent_copy_of_the_leader_that_a_follower_names(void **state)
+{
+    (void)state;
+    leave_silent_copy(3);
 }
 
 static void client_does_not_presume_a_removed_node_to_lead(void **state)
@@ -537,6 +548,9 @@ int main(void)
                                         open_confirmed, close_client),
         cmocka_unit_test_setup_teardown(
             client_leaves_a_silent_copy_if_the_leader_runs_where_its_log_expects_it, open_confirmed,
+            close_client),
+        cmocka_unit_test_setup_teardown(
+            client_leaves_a_silent_copy_of_the_leader_that_a_follower_names, open_confirmed,
             close_client),
         cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead,
                                         open_confirmed, close_client),
