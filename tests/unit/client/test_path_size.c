@@ -165,7 +165,8 @@ static void reader_that_changes_nodes_finds_that_its_paths_are_narrow(void **sta
     c->to_clients_bytes = NARROW_BYTES;
 
     fetch_range(&fetch, 0, 600);
-    for (const uint64_t end_ns = c->w->now_ns + 20 * NS_PER_SEC; count < 600;) {
+    const uint64_t end_ns = c->w->now_ns + 20 * NS_PER_SEC;
+    while (count < 600) {
         assert_true(c->w->now_ns < end_ns);
         c->w->now_ns += WORLD_MS;
         client_world_step(c);
