@@ -105,7 +105,7 @@ static const char *reply_fault(struct sim *sim, uint32_t leader, const struct pr
     if (promise->voters == set_of((uint8_t)(leader + 1))) {
         return "it is the only voter";
     }
-    if (raft_configuration(raft)->index > sim->commit_index) {
+    if (members_at_answer(sim, raft, promise->entry.index)->index > sim->commit_index) {
         return "its configuration is uncommitted";
     }
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
@@ -122,11 +122,11 @@ static const char *reply_fault(struct sim *sim, uint32_t leader, const struct pr
 void early_check_reply(struct sim *sim, uint32_t number, const struct wire_reply *reply)
 {
     const struct replica *leader = sim->nodes[number].replica;
-    const struct raft_configuration *members = raft_configuration(leader->raft);
+    const struct entry_id entry = entry_with(&leader->log, reply->first_offset);
+    const struct raft_configuration *members = members_at_answer(sim, leader->raft, entry.index);
     ASSERT(promise_count < PROMISES_MAX);
     struct promise *promise = &promises[promise_count++];
-    *promise = (struct promise){*reply, entry_with(&leader->log, reply->first_offset),
-                                members->voters | members->outgoing};
+    *promise = (struct promise){*reply, entry, members->voters | members->outgoing};
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         promise->stores[i] = sim->nodes[i].store;
     }
