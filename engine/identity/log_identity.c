@@ -183,6 +183,17 @@ static void admit(struct log_identity *identity, raft_set nodes)
     }
 }
 
+/* The index of the newest committed configuration of this log that any node has claimed. */
+static uint64_t find_committed_index(const struct log_identity *identity, uint64_t log_id)
+{
+    uint64_t index = 0;
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        const struct committed_claim *claim = &identity->committed[node];
+        index = claim->log_id == log_id && claim->index > index ? claim->index : index;
+    }
+    return index;
+}
+
 static void use_log(struct log_identity *identity, raft_set group)
 {
     if (!are_undecided(identity, group)) {
@@ -190,6 +201,7 @@ static void use_log(struct log_identity *identity, raft_set group)
         identity->number++;
         identity->log =
             (struct log_claim){.log_id = claim->log_id, .voters = claim->voters, .has_log = true};
+        identity->log.index = find_committed_index(identity, claim->log_id);
         identity->list_index = 0;
         identity->highest_index = 0;
         identity->members = 0;
@@ -238,6 +250,7 @@ void log_identity_accept_outdated(struct log_identity *identity)
     for (raft_set rest = identity->own & ~answering; rest != 0; rest &= rest - 1) {
         identity->claims[set_first(rest)] = (struct log_claim){0};
     }
+    memset(identity->committed, 0, sizeof identity->committed);
     identity->log.index = 0;
     identity->list_index = 0;
     identity->highest_index = 0;
@@ -290,6 +303,11 @@ static bool may_be_member(const struct log_identity *identity, uint8_t node)
 static void note_claim(struct log_identity *identity, uint8_t node, const struct log_claim *claim)
 {
     ASSERT(node >= 1 && node <= NODE_ID_MAX);
+    struct committed_claim *known = &identity->committed[node];
+    if (claim->has_log && claim->committed &&
+        (claim->log_id != known->log_id || claim->index > known->index)) {
+        *known = (struct committed_claim){claim->log_id, claim->index};
+    }
     identity->claims[node] = *claim;
     if (find_log(identity, node) == LOG_CURRENT && may_be_member(identity, node)) {
         identity->waited_ns = 0;

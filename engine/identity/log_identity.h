@@ -56,6 +56,12 @@ struct log_claim {
     uint8_t leader; /* The node that it follows, or itself; 0: none. */
 };
 
+/* The newest committed configuration that a node has claimed. */
+struct committed_claim {
+    uint64_t log_id;
+    uint64_t index;
+};
+
 struct log_identity {
     raft_set listed;    /* The nodes of the file. */
     raft_set elsewhere; /* Set by the caller: members that may run at another address. */
@@ -71,6 +77,8 @@ struct log_identity {
     raft_set members;
     uint64_t stores[NODE_ID_MAX + 1]; /* By node; 0: any store. */
     struct log_claim claims[NODE_ID_MAX + 1];
+    /* By node. A claim may be dropped or replaced before its log is chosen, but this stays. */
+    struct committed_claim committed[NODE_ID_MAX + 1];
 };
 
 /* A MEMBERS_REPLY. */

@@ -239,6 +239,38 @@ static void node_with_an_older_configuration_than_a_committed_one_may_not_lead(v
     assert_false(report(1, OURS));
 }
 
+/* Node 2 then loses its log, or reports an uncommitted configuration. Node 1 runs on an old disk.
+ */
+static void committed_configuration_counts_although_it_came_before_the_choice(void **state)
+{
+    for (uint32_t loses_log = 0; loses_log < 2; loses_log++) {
+        (void)begin(state);
+        list.index = 7;
+        assert_false(report(2, OURS));
+        list.index = 8;
+        list.committed = false;
+        if (loses_log) {
+            (void)log_identity_check(&identity, (struct log_sender){2, 77, 1});
+        }
+        (void)report(loses_log ? 3 : 2, OURS);
+        assert_int_equal(identity.number, 0);
+        list.index = 5;
+        list.committed = true;
+        assert_false(report(1, OURS));
+        assert_uses(1, OURS, loses_log ? 0x08 : 0x04);
+    }
+}
+
+static void committed_configuration_of_another_log_outdates_no_node(void **state)
+{
+    (void)state;
+    list.index = 7;
+    assert_false(report(3, THEIRS));
+    list.index = 5;
+    answer(1, OURS, OURS, 0);
+    assert_uses(1, OURS, 0x06);
+}
+
 static void outdated_nodes_are_accepted_on_request_only_if_no_current_one_answers(void **state)
 {
     (void)state;
@@ -355,6 +387,9 @@ int main(void)
         cmocka_unit_test_setup(replaced_or_restarted_node_counts_after_it_has_named_its_log, begin),
         cmocka_unit_test_setup(node_with_an_older_configuration_than_a_committed_one_may_not_lead,
                                begin),
+        cmocka_unit_test_setup(committed_configuration_counts_although_it_came_before_the_choice,
+                               begin),
+        cmocka_unit_test_setup(committed_configuration_of_another_log_outdates_no_node, begin),
         cmocka_unit_test_setup(
             outdated_nodes_are_accepted_on_request_only_if_no_current_one_answers, begin),
         cmocka_unit_test_setup(old_list_of_a_lagging_node_does_not_hide_a_later_voter, begin),
