@@ -77,7 +77,7 @@ struct log_identity {
     raft_set members;
     uint64_t stores[NODE_ID_MAX + 1]; /* By node; 0: any store. */
     struct log_claim claims[NODE_ID_MAX + 1];
-    /* By node. A claim may be dropped or replaced before its log is chosen, but this stays. */
+    /* By node. The index outlasts a claim that is dropped or updated before its log is chosen. */
     struct committed_claim committed[NODE_ID_MAX + 1];
 };
 

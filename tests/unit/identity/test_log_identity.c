@@ -239,8 +239,8 @@ static void node_with_an_older_configuration_than_a_committed_one_may_not_lead(v
     assert_false(report(1, OURS));
 }
 
-/* Node 2 then loses its log, or reports an uncommitted configuration. Node 1 runs on an old disk.
- */
+/* Node 2 reports a committed configuration. It then loses its log, or reports an uncommitted one.
+ * Node 1 runs on an old disk. */
 static void committed_configuration_counts_although_it_came_before_the_choice(void **state)
 {
     for (uint32_t loses_log = 0; loses_log < 2; loses_log++) {
