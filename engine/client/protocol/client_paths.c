@@ -12,7 +12,8 @@
 #include "engine/base/min_max.h"
 
 /* With an older node the base size lasts for a time, and then for this many polls that use it. The
- * time alone could pass before a client that polls seldom has sent one small frame. */
+ * time alone could pass before a client that polls seldom has sent one small frame. Readers may
+ * take turns, so each further lane adds a poll. */
 #define BASE_POLLS 16u
 
 static void note_size(struct client_path *path)
@@ -99,7 +100,7 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
         send_pairs(client, slot, 1);
     } else if (client->versions[slot].is_known) {
         begin_at(path, ENTRY_FRAME_BYTES_MIN, now_ns + PATH_PROBE_MAX_NS);
-        path->base_polls = BASE_POLLS;
+        path->base_polls = BASE_POLLS + client->self.lane_max;
         client->counters.frames_shrunk++;
     }
 }

@@ -25,6 +25,7 @@ static struct fixture {
     struct thole *client;
     uint64_t now_ns;
     uint64_t gap_ns;
+    uint64_t step_ns;      /* Between the polls of the nodes. */
     uint32_t port_frames;  /* Further frames to the client are lost. */
     uint32_t path_bytes;   /* So are larger ones. */
     uint32_t leader_bytes; /* Larger frames to the leader are lost; 0: none is. */
@@ -74,8 +75,10 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
 /* `*state`: the feature levels of the nodes, or NULL. */
 static int open_world(void **state)
 {
-    f = (struct fixture){
-        .now_ns = NS_PER_SEC, .port_frames = LOOP_FRAMES_MAX, .path_bytes = FRAME_BYTES_USUAL};
+    f = (struct fixture){.now_ns = NS_PER_SEC,
+                         .step_ns = WORLD_STEP_NS,
+                         .port_frames = LOOP_FRAMES_MAX,
+                         .path_bytes = FRAME_BYTES_USUAL};
     f.world = *state != NULL ? world_open_levels(*state) : world_open(FRAME_BYTES_USUAL, 0);
     (void)world_wait_leader(f.world);
     f.port = &f.world->net.ports[WORLD_NODES];
@@ -114,7 +117,7 @@ static void poll_times(uint32_t count)
             assert_int_equal(done.outcome, THOLE_COMMITTED);
         }
         for (uint32_t i = 0; i < 100 * WORLD_NODES; i++) {
-            f.world->now_ns += WORLD_STEP_NS;
+            f.world->now_ns += f.step_ns;
             (void)replica_poll(f.world->replica[i % WORLD_NODES], f.world->now_ns);
         }
         f.now_ns += f.gap_ns;
@@ -441,6 +444,30 @@ static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void
     assert_int_equal(next_record(tail), 1);
 }
 
+/* The other readers are at the end of the log, so they get only small frames. */
+static void reader_of_older_nodes_gets_a_small_frame_in_its_next_turn(void **state)
+{
+    (void)state;
+    static const uint8_t record[FRAME_BYTES_USUAL];
+    open_client(0, SELDOM_MS);
+    assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
+    poll_times(POLLS);
+    f.path_bytes = ENTRY_FRAME_BYTES_MIN;
+    f.step_ns = READ_HOLD_NS / 200; /* A node answers a waiting READ before the next poll. */
+    f.port->nic.rx_buffer_bytes = 12 * FRAME_BYTES_USUAL; /* For two readers in each poll. */
+    for (uint32_t i = 0; i < TAILS; i++) {
+        const struct thole_range range = {.size = sizeof range, .from = THOLE_END, .follow = true};
+        struct thole_reader *other;
+        assert_int_equal(thole_reader_open(f.client, &range, &other), 0);
+        assert_int_equal(next_record(other), -EINPROGRESS);
+    }
+    struct thole_reader *reader = open_tail();
+    for (uint32_t polls = 0; next_record(reader) != 1; polls++) {
+        assert_true(polls < 8 * TAILS);
+        poll_times(1);
+    }
+}
+
 static bool advises_a_start(const char *text)
 {
     return strstr(text, "thole start") != NULL;
@@ -613,6 +640,9 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(
             reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls, open_world,
             close_world, older),
+        cmocka_unit_test_prestate_setup_teardown(
+            reader_of_older_nodes_gets_a_small_frame_in_its_next_turn, open_world, close_world,
+            older),
         cmocka_unit_test_setup_teardown(
             reader_passes_a_narrow_path_although_the_node_forgets_its_stream, open_world,
             close_world),
