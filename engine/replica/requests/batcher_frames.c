@@ -144,11 +144,26 @@ static bool is_placeable(const struct batcher *batcher,
            batcher->staging.placed == NULL && !batcher_holds_requests(batcher);
 }
 
+/* Whether an earlier request of the same session is held. After WIRE_GAP the client would repeat
+ * both requests at once, for as long as the earlier one waits. */
+__attribute__((noinline)) static bool follows_held_request(const struct batcher *batcher,
+                                                           const struct replica_context *context,
+                                                           const struct client_request *request)
+{
+    const struct ordering ordering = ordering_of(context, request);
+    return ordering.order == ORDER_AHEAD &&
+           staging_received_end(&batcher->staging, request, ordering.next_sequence) >=
+               request->head.first_sequence;
+}
+
 /* Whether a request of an older client must wait behind others. */
-static bool is_behind(const struct batcher *batcher, const struct wire_request *head)
+static bool is_behind(const struct batcher *batcher,
+                      const struct replica_context *context,
+                      const struct client_request *request)
 {
     return batcher_holds_requests(batcher) &&
-           !batcher_has_room(batcher, batcher_request_need(head));
+           (!batcher_has_room(batcher, batcher_request_need(&request->head)) ||
+            follows_held_request(batcher, context, request));
 }
 
 /* Find or allocate the staging slot of the request. Returns NULL if no slot is free, or if the
@@ -203,7 +218,7 @@ static void stage(struct batcher *batcher,
         staging_remove(staging, staged);
         return;
     }
-    if (completes && !head->pipelined && !is_behind(batcher, head)) {
+    if (completes && !head->pipelined && !is_behind(batcher, context, request)) {
         staging_remove(staging, staged);
         batcher_decide(batcher, context, request, staged->bytes);
         return;
@@ -250,7 +265,7 @@ static void receive_plain(struct batcher *batcher,
                           const struct wire_frame *frame)
 {
     if (frame->payload_bytes == request->head.request_bytes &&
-        !is_behind(batcher, &request->head)) {
+        !is_behind(batcher, context, request)) {
         batcher_decide(batcher, context, request, frame->payload);
         return;
     }

@@ -47,7 +47,7 @@ static void send_fragments(struct batcher_fixture *f, uint32_t client, uint32_t 
     struct wire_frame frame = requests[client];
     const struct record_header header = {.bytes = frame.request.request_bytes - RECORD_HEADER_BYTES,
                                          .session = frame.request.session,
-                                         .sequence = 1};
+                                         .sequence = frame.request.first_sequence};
     memcpy(record, &header, sizeof header);
     for (uint32_t i = first; i < end; i++) {
         frame.request.offset = i * FRAGMENT_BYTES;
@@ -193,6 +193,28 @@ static void small_requests_pass_a_batch_and_others_wait_for_its_end(void **state
     assert_reply(f, 1, WIRE_OK, 3);
 }
 
+/* WIRE_GAP would make that client repeat both requests at once, for as long as the first waits. */
+static void request_of_an_older_client_waits_behind_its_held_one(void **state)
+{
+    struct batcher_fixture *f = *state;
+    send_fragments(f, 0, 0, FRAGMENTS);
+    batcher_begin_iteration(&f->batcher);
+    (void)!batcher_release(&f->batcher, &f->context);
+    assert_true(batcher_is_open(&f->batcher)); /* With the first portion. */
+    requests[1].request.pipelined = false;
+    requests[1].header.term = 0;
+    send_small(f, 1, 5104);
+    requests[1].request.first_sequence++;
+    requests[1].header.token = CLIENTS;
+    send_small(f, 1, 64);
+    assert_portions(f, PORTIONS);
+    assert_reply(f, 0, WIRE_OK, 0);
+    for (struct wire_frame frame; batcher_fixture_reply(f, &frame);) {
+        assert_int_equal(frame.reply.status, WIRE_OK);
+    }
+    assert_int_equal(f->log.next_offset, 3);
+}
+
 static void conditional_batch_loses_against_a_record_that_passes_it(void **state)
 {
     struct batcher_fixture *f = *state;
@@ -289,6 +311,8 @@ int main(void)
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(small_requests_pass_a_batch_and_others_wait_for_its_end,
                                         setup, batcher_teardown),
+        cmocka_unit_test_setup_teardown(request_of_an_older_client_waits_behind_its_held_one, setup,
+                                        batcher_teardown),
         cmocka_unit_test_setup_teardown(conditional_batch_loses_against_a_record_that_passes_it,
                                         setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(batch_begins_only_after_an_entry_that_is_not_joined, setup,
