@@ -81,6 +81,15 @@ uint32_t client_use_path(struct client *client, uint8_t node, uint64_t now_ns)
     return client->paths[slot].size.current_bytes;
 }
 
+static uint32_t count_further_lanes(const struct client *client)
+{
+    uint32_t count = 0;
+    for (const struct read_lane *lane = client->lanes.next; lane != NULL; lane = lane->next) {
+        count++;
+    }
+    return count;
+}
+
 void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
 {
     uint32_t slot = client_slot(client, node);
@@ -100,7 +109,7 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
         send_pairs(client, slot, 1);
     } else if (client->versions[slot].is_known) {
         begin_at(path, ENTRY_FRAME_BYTES_MIN, now_ns + PATH_PROBE_MAX_NS);
-        path->base_polls = BASE_POLLS + client->self.lane_max;
+        path->base_polls = BASE_POLLS + count_further_lanes(client);
         client->counters.frames_shrunk++;
     }
 }

@@ -2,8 +2,9 @@
  *
  * A pipelined request is held while its session lacks earlier requests or the open entry has no
  * room, so its client sends each frame once unless the network loses it. A request of an older
- * client is held only behind others, which would otherwise take all the room. An OPEN or END is
- * held while the open entry has no room. To the session a held request is like a late datagram.
+ * client is held only behind others: those of its session, or those that would otherwise take all
+ * the room. An OPEN or END is held while the open entry has no room. To the session a held request
+ * is like a late datagram.
  *
  * A request of several frames that would begin the next entry is placed in that entry's slot of the
  * log (staging.h). Invariant: a request is placed only while no entry is open, and every other use
@@ -419,7 +420,8 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             staging_park_next(staging);
             continue;
         }
-        if (order == ORDER_AHEAD) {
+        /* An older client gets no receipts, so only an answer tells it of a gap. */
+        if (order == ORDER_AHEAD && request->head.pipelined) {
             staging_defer_next(staging);
             continue;
         }

@@ -193,26 +193,45 @@ static void small_requests_pass_a_batch_and_others_wait_for_its_end(void **state
     assert_reply(f, 1, WIRE_OK, 3);
 }
 
-/* WIRE_GAP would make that client repeat both requests at once, for as long as the first waits. */
-static void request_of_an_older_client_waits_behind_its_held_one(void **state)
+/* The first request does not fit beside the portions of a batch, and the second one does. */
+static void send_two_older_requests_during_a_batch(struct batcher_fixture *f)
 {
-    struct batcher_fixture *f = *state;
     send_fragments(f, 0, 0, FRAGMENTS);
     batcher_begin_iteration(&f->batcher);
     (void)!batcher_release(&f->batcher, &f->context);
-    assert_true(batcher_is_open(&f->batcher)); /* With the first portion. */
+    assert_true(batcher_is_open(&f->batcher));
     requests[1].request.pipelined = false;
     requests[1].header.term = 0;
     send_small(f, 1, 5104);
     requests[1].request.first_sequence++;
     requests[1].header.token = CLIENTS;
     send_small(f, 1, 64);
+}
+
+/* WIRE_GAP would make that client repeat both requests at once, for as long as the first waits. */
+static void request_of_an_older_client_waits_behind_its_held_one(void **state)
+{
+    struct batcher_fixture *f = *state;
+    send_two_older_requests_during_a_batch(f);
     assert_portions(f, PORTIONS);
     assert_reply(f, 0, WIRE_OK, 0);
     for (struct wire_frame frame; batcher_fixture_reply(f, &frame);) {
         assert_int_equal(frame.reply.status, WIRE_OK);
     }
     assert_int_equal(f->log.next_offset, 3);
+}
+
+static void request_of_an_older_client_is_answered_after_a_refusal_of_its_held_one(void **state)
+{
+    struct batcher_fixture *f = *state;
+    send_two_older_requests_during_a_batch(f);
+    assert_non_null(iterate(f));
+    f->context.refuses_appends = true;
+    assert_null(iterate(f));
+    assert_reply(f, 0, WIRE_BUSY, 0);
+    assert_reply(f, 1, WIRE_BUSY, 0);
+    assert_reply(f, CLIENTS, WIRE_BUSY, 0);
+    assert_int_equal(f->batcher.staging.count, 0);
 }
 
 static void conditional_batch_loses_against_a_record_that_passes_it(void **state)
@@ -313,6 +332,9 @@ int main(void)
                                         setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(request_of_an_older_client_waits_behind_its_held_one, setup,
                                         batcher_teardown),
+        cmocka_unit_test_setup_teardown(
+            request_of_an_older_client_is_answered_after_a_refusal_of_its_held_one, setup,
+            batcher_teardown),
         cmocka_unit_test_setup_teardown(conditional_batch_loses_against_a_record_that_passes_it,
                                         setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(batch_begins_only_after_an_entry_that_is_not_joined, setup,
