@@ -82,6 +82,18 @@ static void count_lost(struct writer *writer, struct writer_request *request)
     }
 }
 
+/* Time the receipt for the fragments before `end`, unless another one is being timed. */
+static void begin_timing(struct writer *writer, const struct writer_request *request, uint32_t end)
+{
+    struct writer_uploads *uploads = &writer->uploads;
+    if (uploads->timed_token == 0) {
+        uploads->timed_token = request->token;
+        uploads->timed_ns = writer->now_ns;
+        uploads->timed_end = end;
+        uploads->times_repair = end < request->upload.sent;
+    }
+}
+
 static void repeat_lost(struct writer *writer, struct writer_request *request)
 {
     struct writer_upload *upload = &request->upload;
@@ -94,6 +106,10 @@ static void repeat_lost(struct writer *writer, struct writer_request *request)
         if (writer_flush_burst(writer, 1) == 0) {
             return;
         }
+        /* Only timed receipts speed up a paced window, and a repair may fill many windows. */
+        if (others == 0 && number + 1 < upload->sent && window_is_paced(&writer->control.window)) {
+            begin_timing(writer, request, number + 1);
+        }
         upload->lost = others;
         upload->repeated = (uint16_t)(number + 1);
         writer->counters.frames_repeated++;
@@ -103,7 +119,6 @@ static void repeat_lost(struct writer *writer, struct writer_request *request)
 static void send_new_bursts(struct writer *writer, struct writer_request *request)
 {
     struct writer_upload *upload = &request->upload;
-    struct writer_uploads *uploads = &writer->uploads;
     const uint32_t limit = window_end(writer, request);
     client_flush(writer->client);
     uint32_t count;
@@ -111,11 +126,7 @@ static void send_new_bursts(struct writer *writer, struct writer_request *reques
         uint32_t end = min_u32(upload->sent + count, limit);
         send_burst(writer, request, upload->sent, end, true);
         end = upload->sent + writer_flush_burst(writer, end - upload->sent);
-        if (uploads->timed_token == 0) {
-            uploads->timed_token = request->token;
-            uploads->timed_ns = writer->now_ns;
-            uploads->timed_end = end;
-        }
+        begin_timing(writer, request, end);
         upload->sent = (uint16_t)end;
     }
     if (limit < writer_fragment_count(request)) {
@@ -148,8 +159,11 @@ static void measure(struct writer *writer, const struct writer_request *request,
 {
     struct writer_uploads *uploads = &writer->uploads;
     if (uploads->timed_token == request->token && asked_end >= uploads->timed_end) {
-        round_trip_add(&uploads->trip, writer->now_ns - uploads->timed_ns);
-        window_answered(&writer->control.window, uploads->timed_ns, writer->now_ns);
+        /* A receipt for later fragments may have been requested before the repair. */
+        if (!uploads->times_repair || asked_end == uploads->timed_end) {
+            round_trip_add(&uploads->trip, writer->now_ns - uploads->timed_ns);
+            window_answered(&writer->control.window, uploads->timed_ns, writer->now_ns);
+        }
         uploads->timed_token = 0;
     } else if ((int64_t)(request->token - uploads->timed_token) > 0) {
         uploads->timed_token = 0; /* The receipt of that earlier request was lost. */

@@ -84,6 +84,32 @@ static void only_lost_fragments_are_repeated(void **state)
     client_world_close(c);
 }
 
+/* A whole window is lost. Its repair at the throttled rate would take a hundred periods. */
+static void throttled_upload_speeds_up_during_a_long_repair(void **state)
+{
+    (void)state;
+    const uint64_t period_ns = 2 * WORLD_MS;
+    struct client_world *c = open_world(0);
+    struct window *window = &c->clients[0].writer->control.window;
+    client_world_append(c, 1, BYTES);
+    window->bytes = window->limits.bytes_max;
+    c->loss_ppm = 1000000;
+    client_world_offer(c, 2, BYTES);
+    for (uint32_t steps = 0; c->lost_frames < 350; steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+    }
+    c->loss_ppm = 0;
+    window->state = WINDOW_THROTTLED;
+    window->bytes = window->limits.bytes_min;
+    window->period_ns = period_ns;
+
+    const uint64_t begun_ns = c->w->now_ns;
+    client_world_append(c, 2, BYTES);
+    assert_in_range(c->w->now_ns - begun_ns, 0, 50 * period_ns);
+    client_world_close(c);
+}
+
 static void path_may_shrink_during_and_after_an_upload(void **state)
 {
     (void)state;
@@ -367,6 +393,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_lost_fragments_are_repeated),
+        cmocka_unit_test(throttled_upload_speeds_up_during_a_long_repair),
         cmocka_unit_test(path_may_shrink_during_and_after_an_upload),
         cmocka_unit_test(batch_that_a_transfer_or_restart_interrupts_is_appended_once),
         cmocka_unit_test(longest_retention_in_small_segments_keeps_whole_records),
