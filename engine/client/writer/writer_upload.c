@@ -94,6 +94,14 @@ static void begin_timing(struct writer *writer, const struct writer_request *req
     }
 }
 
+/* Only timed receipts speed up a paced window, and a repair may fill many small windows. Its
+ * receipt may be for an earlier copy. A large window would keep that short time as the path's round
+ * trip. */
+static bool needs_timed_repairs(const struct window *window)
+{
+    return window_is_paced(window) && window->bytes <= window->limits.bytes_first;
+}
+
 static void repeat_lost(struct writer *writer, struct writer_request *request)
 {
     struct writer_upload *upload = &request->upload;
@@ -106,8 +114,8 @@ static void repeat_lost(struct writer *writer, struct writer_request *request)
         if (writer_flush_burst(writer, 1) == 0) {
             return;
         }
-        /* Only timed receipts speed up a paced window, and a repair may fill many windows. */
-        if (others == 0 && number + 1 < upload->sent && window_is_paced(&writer->control.window)) {
+        bool is_like_probe = number + 1 == upload->sent; /* Their receipts look the same. */
+        if (others == 0 && !is_like_probe && needs_timed_repairs(&writer->control.window)) {
             begin_timing(writer, request, number + 1);
         }
         upload->lost = others;
