@@ -45,15 +45,14 @@ void successor_begin(struct successor_head *head,
     head->prefix_crc = crc32c(0, head->bytes, is_entry ? ENTRY_OFFSET_AT : REQUEST_OFFSET_AT);
 }
 
-/* Write the next head to `out`. The CRC stays 0 without `has_crc`. */
+/* Turn the copy of an earlier head in `out` into the next one. Without `has_crc` its CRC is 0. */
 __attribute__((always_inline)) static inline void
-write_next(struct successor_head *head, const uint8_t *payload, bool has_crc, uint8_t *out)
+advance_head(struct successor_head *head, const uint8_t *payload, bool has_crc, uint8_t *out)
 {
     const uint32_t offset = head->offset += head->payload_bytes;
     uint32_t crc = 0;
     if (head->kind == WIRE_ENTRY) {
         const size_t rest_at = ENTRY_OFFSET_AT + sizeof offset;
-        memcpy(out, head->bytes, ENTRY_HEAD_BYTES);
         memcpy(out + ENTRY_OFFSET_AT, &offset, sizeof offset);
         if (has_crc) {
             crc = crc32c(head->prefix_crc, &offset, sizeof offset);
@@ -63,7 +62,6 @@ write_next(struct successor_head *head, const uint8_t *payload, bool has_crc, ui
         ASSERT(offset <= UINT16_MAX);
         const uint16_t short_offset = (uint16_t)offset;
         const size_t rest_at = REQUEST_OFFSET_AT + sizeof short_offset;
-        memcpy(out, head->bytes, REQUEST_HEAD_BYTES);
         memcpy(out + REQUEST_OFFSET_AT, &short_offset, sizeof short_offset);
         if (has_crc) {
             crc = crc32c(head->prefix_crc, &short_offset, sizeof short_offset);
@@ -76,7 +74,12 @@ write_next(struct successor_head *head, const uint8_t *payload, bool has_crc, ui
 
 void successor_encode(struct successor_head *head, const uint8_t *payload, uint8_t *out)
 {
-    write_next(head, payload, true, out);
+    if (head->kind == WIRE_ENTRY) {
+        memcpy(out, head->bytes, ENTRY_HEAD_BYTES);
+    } else {
+        memcpy(out, head->bytes, REQUEST_HEAD_BYTES);
+    }
+    advance_head(head, payload, true, out);
 }
 
 /* Whether the port says the same about both frames. */
@@ -101,9 +104,10 @@ void successors_receive(struct wire_frame *frame,
     const struct nic_frame *next = received + 1;
     struct successor_head head;
     successor_begin(&head, frame, received->data);
+    uint8_t expected[WIRE_HEAD_BYTES_MAX];
+    memcpy(expected, head.bytes, head_bytes);
     for (; next <= received + count_max && arrived_alike(received, next); next++) {
-        uint8_t expected[WIRE_HEAD_BYTES_MAX];
-        write_next(&head, next->data + head_bytes, !next->was_sealed, expected);
+        advance_head(&head, next->data + head_bytes, !next->was_sealed, expected);
         if (memcmp(next->data, expected, head_bytes) != 0) {
             break;
         }
