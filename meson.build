@@ -3,7 +3,7 @@ project(
   version: '0.9.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=c11', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=false'],
+  default_options: ['c_std=c2x', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=false'],
 )
 
 # Warnings are errors only in the builds of tests/runner, because another compiler has other warnings. A subproject
@@ -11,13 +11,27 @@ project(
 # compiled for the compiler's default CPU; on x86 the program needs SSE4.2, as DPDK does.
 client_only = get_option('client_only') or get_option('wheel') or meson.is_subproject()
 
+# The sources are C23, which Meson before 1.4 knows only as c2x. The installed headers remain C11.
 cc = meson.get_compiler('c')
+compiler_version_min = {'gcc': '16', 'clang': '22'}.get(cc.get_id(), '0')
+if cc.version().version_compare('<' + compiler_version_min)
+  error(
+    'thole needs GCC 16 or clang 22, or a later version, but this build has', cc.get_id(), cc.version() + '.',
+    'Remove the build folder, and name a newer compiler in CC.',
+  )
+elif not (get_option('c_std').startswith('c2') or get_option('c_std').startswith('gnu2'))
+  error(
+    'thole is C23, but this build has c_std=' + get_option('c_std') + '.',
+    'Remove the build folder, or set -D' + (meson.is_subproject() ? 'thole:' : '') + 'c_std=c2x.',
+  )
+endif
 add_project_arguments(
   cc.get_supported_arguments(
     client_only ? [] : '-march=x86-64-v2', meson.is_subproject() ? '-Wno-error' : [],
     '-Wconversion', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla', '-Wundef',
     '-Wimplicit-fallthrough', '-Wcast-qual', '-Wno-missing-field-initializers',
     '-fno-strict-aliasing', '-fno-math-errno',
+    '-fzero-init-padding-bits=unions', # Otherwise gcc's {0} clears only the first member of a union.
     '-ffp-contract=off', # Fused operations would round differently on other CPUs.
     '-fno-semantic-interposition', # Otherwise gcc inlines no public function of a library into its own file.
   ),
@@ -32,13 +46,14 @@ if get_option('buildtype') == 'debugoptimized' and not get_option('debug_variabl
   add_project_link_arguments('-g1', language: 'c')
 endif
 
-# A commit passes through some hundred small functions in seven libraries, so gcc optimizes them
-# together with -O3; bench/cost counts the result. The last two flags avoid `rep movs` for short
+# A commit passes through some hundred small functions in seven libraries, so the compiler optimizes them
+# together with -O3; bench/cost counts the result. gcc's last two flags avoid `rep movs` for short
 # copies, and wide loads of fields that were just stored one by one; both stall the CPU.
 commit_path_args = []
 commit_path_link_args = []
-optimizes_commit_path = (cc.get_id() == 'gcc' and not get_option('b_lto')
-  and get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none')
+can_optimize = (not get_option('b_lto') and get_option('optimization') in ['2', '3']
+  and get_option('b_sanitize') == 'none')
+optimizes_commit_path = can_optimize and cc.get_id() == 'gcc'
 if optimizes_commit_path
   commit_path_args = cc.get_supported_arguments(
     '-flto', '-O3', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
@@ -46,6 +61,10 @@ if optimizes_commit_path
   # Only the plain -flto cancels -fno-lto. The last flag leaves a proof that survives `strip`.
   commit_path_link_args = ['-flto', '-flto=auto', '-frecord-gcc-switches']
   add_project_link_arguments(get_option('tests') ? '-fno-lto' : '-flto=auto', language: 'c')
+elif can_optimize and cc.get_id() == 'clang' and not get_option('tests')
+  # With machine code in the objects, an older `ar` can index them. The last flag is clang's proof.
+  commit_path_args = ['-flto', '-ffat-lto-objects', '-O3']
+  commit_path_link_args = commit_path_args + ['-Wl,-plugin-opt=-stack-size-section']
 endif
 
 # With -flto gcc leaves the machine code out of an object. The test programs need it to link quickly, and
@@ -55,9 +74,9 @@ if cc.get_id() == 'gcc' and (get_option('tests') or not optimizes_commit_path)
 endif
 
 # One static library a layer, in the order of the layers; a layer links only what stands before it.
-# DPDK's and liburing's headers need GNU extensions; the rest of the program stays strict C11.
+# DPDK's and liburing's headers need GNU extensions; the rest of the program stays strict C23.
 isal = dependency('libisal')
-gnu11 = ['c_std=gnu11']
+gnu23 = ['c_std=gnu2x']
 if not client_only
   dpdk = dependency('libdpdk', version: '>=22.11').as_system()
   uring = dependency('liburing', version: '>=2.3')

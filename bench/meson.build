@@ -1,7 +1,7 @@
 # The benchmark: its commands, the load, the floor and the verifier. Only floor_disk needs liburing.
 bench_uring_lib = static_library(
   'bench_uring', 'floor/floor_disk.c',
-  include_directories: root, dependencies: [base, uring], override_options: gnu11,
+  include_directories: root, dependencies: [base, uring], override_options: gnu23,
 )
 bench_sources = files(
   'result/cost.c', 'result/hlog.c', 'result/intervals.c', 'result/out_folder.c', 'result/pauses.c', 'result/report.c',

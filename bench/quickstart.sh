@@ -43,6 +43,7 @@ show_progress() {
 echo "building into build/" >&2
 SECONDS=0
 if [ ! -f build/build.ninja ]; then
+    packages_choose_compiler
     rm -f build/meson-private/coredata.dat # After an interrupted setup Meson would do nothing.
     meson setup build >"$log" 2>&1 || fail
 fi

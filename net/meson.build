@@ -15,7 +15,7 @@ net_socket_lib = static_library(
   'kernel/address.c', 'kernel/filter.c', 'kernel/neighbour_table.c', 'kernel/route.c',
   'udp/nic_socket.c', 'udp/nic_socket_receive.c', 'udp/nic_socket_send.c', 'udp/nic_socket_sender.c',
   'udp/nic_socket_clients.c', 'udp/nic_socket_mtu.c', 'udp/sources.c',
-  include_directories: root, dependencies: base, override_options: gnu11,
+  include_directories: root, dependencies: base, override_options: gnu23,
 )
 net_socket = declare_dependency(
   link_with: [net_socket_lib, net_pure_lib], include_directories: root, dependencies: base,
@@ -49,7 +49,7 @@ net_lib = static_library(
   'kernel/capture_file.c', 'kernel/pci_nic.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
   'kernel/link_socket.c', 'kernel/packet_ring.c', 'kernel/survey.c', 'kernel/xdp.c', 'kernel/xdp_program.c',
   'kernel/driver_socket.c', 'kernel/shared_nic.c', 'kernel/static_neighbours.c', 'kernel/xdp_mode.c', pcapng_sources,
-  include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,
+  include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu23,
   c_args: commit_path_args,
 )
 install_data(

@@ -13,7 +13,6 @@
 #include "engine/base/limits.h"
 #include "engine/base/report/table.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -138,7 +137,7 @@ static inline uint32_t nic_tx_burst(struct nic *nic, const struct nic_send *send
 /* The frames of a burst from `first` to before `end`, as in nic->tx_refused. */
 static inline uint32_t nic_frames_between(uint32_t first, uint32_t end)
 {
-    _Static_assert(TX_BURST_MAX <= 32, "a set of a burst's frames is one word");
+    static_assert(TX_BURST_MAX <= 32, "a set of a burst's frames is one word");
     return (uint32_t)((1ull << end) - (1ull << first));
 }
 

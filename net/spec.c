@@ -9,7 +9,7 @@
 #define NUMBER_MAX 100000u
 #define VLAN_MAX   4094u /* IEEE 802.1Q reserves 0 and 4095. */
 
-_Static_assert(NIC_DEVICE_BYTES == 64, "the form names it");
+static_assert(NIC_DEVICE_BYTES == 64, "the form names it");
 
 static const struct {
     const char *name;

@@ -19,7 +19,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NIC_SPEC_BYTES       96u

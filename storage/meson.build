@@ -21,7 +21,7 @@ storage_uring_lib = static_library(
   'disks/disk_posix.c', 'disks/disk_uring.c',
   'kernel/disk_content.c', 'kernel/disk_file.c', 'kernel/disk_lock.c', 'kernel/disk_survey.c', 'kernel/durability.c',
   'kernel/disk_replace.c', 'kernel/filesystem.c',
-  include_directories: root, dependencies: [base, uring, threads], override_options: gnu11,
+  include_directories: root, dependencies: [base, uring, threads], override_options: gnu23,
 )
 storage = declare_dependency(
   link_with: [storage_lib, storage_uring_lib], include_directories: root,

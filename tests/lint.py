@@ -23,6 +23,7 @@ import subprocess
 import sys
 import tempfile
 
+CLANG_FORMAT, CLANG_TIDY = "clang-format-22", "clang-tidy-22"
 COLUMNS_MAX = 100
 CRATE = os.path.join("engine", "rust")
 GO_MODULE = os.path.join("engine", "go")
@@ -144,7 +145,7 @@ def lint_c(files, build, options):
     with tempfile.TemporaryDirectory() as folder:
         with open(os.path.join(folder, "compile_commands.json"), "w", encoding="utf-8") as file:
             json.dump(list(units.values()), file)
-        command = ["clang-tidy", "--quiet", "-p", folder, *options]
+        command = [CLANG_TIDY, "--quiet", "-p", folder, *options]
 
         def check(path):
             done = subprocess.run([*command, path], stdout=subprocess.PIPE,
@@ -157,7 +158,7 @@ def lint_c(files, build, options):
 
 def analyzer_options(mode):
     """Choose those checks of .clang-tidy that belong to the analyzer."""
-    enabled = subprocess.check_output(["clang-tidy", "--list-checks"], text=True)
+    enabled = subprocess.check_output([CLANG_TIDY, "--list-checks"], text=True)
     checks = ",".join(["-*", *re.findall(r"clang-analyzer-\S+", enabled)])
     return [f"--checks={checks}", *(f"--extra-arg={word}" for word in
                                     ["-Xclang", "-analyzer-config", "-Xclang", f"mode={mode}"])]
@@ -193,7 +194,7 @@ def main():
     if arguments.what == "javascript":
         return lint_javascript(found["javascript"])
     if arguments.what == "clang-format":
-        return run([(["clang-format", "--dry-run", "-Werror"], found["c"])])
+        return run([([CLANG_FORMAT, "--dry-run", "-Werror"], found["c"])])
     options = (["--checks=-clang-analyzer-*"] if arguments.what == "clang-tidy" else
                analyzer_options("shallow" if arguments.shallow else "deep"))
     return lint_c(set(found["c"]), arguments.build, options)

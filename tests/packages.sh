@@ -1,5 +1,5 @@
 # packages.sh: the Debian packages that thole needs, and how they come. Sourced, not run, by
-# tests/run.sh, bench/quickstart.sh and bench/peers.
+# the scripts that build thole.
 
 # shellcheck shell=bash disable=SC2034
 
@@ -24,7 +24,7 @@ packages_package=(build-essential debhelper default-jdk-headless dh-python git)
 packages_package_test=(debootstrap lintian mypy nftables python3-yaml)
 
 # What each part of tests/run.sh needs beside the first two groups.
-packages_clang=(clang libclang-rt-dev)
+packages_clang=(clang-22 libclang-rt-22-dev)
 packages_processes=(e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
 packages_part_default=("${packages_processes[@]}" patch python3-dissononce)
 packages_part_ci=(
@@ -32,8 +32,8 @@ packages_part_ci=(
     cargo default-jdk-headless git golang-go valgrind
 )
 packages_part_lint=(
-    "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
-    cargo default-jdk-headless golang-go rust-clippy rustfmt
+    "${packages_clang[@]}" clang-format-22 clang-tidy-22 eslint flake8 mypy node-typescript
+    shellcheck cargo default-jdk-headless golang-go rust-clippy rustfmt
 )
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}" xfsprogs)
@@ -56,16 +56,18 @@ packages_part_peers=(
     "${packages_processes[@]}"
 )
 packages_part_release=("${packages_processes[@]}")
-packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)
+packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm-22)
 packages_part_compilers=("${packages_clang[@]}")
-packages_part_analyzer=("${packages_clang[@]}" clang-tidy)
+packages_part_analyzer=("${packages_clang[@]}" clang-tidy-22)
 packages_part_shallow_analyzer=("${packages_part_analyzer[@]}")
 packages_part_sim=()
 packages_part_modes=()
 packages_part_mutants=(mount patch util-linux)
 packages_part_packages=("${packages_package[@]}" "${packages_package_test[@]}")
 packages_part_vm=("${packages_vm[@]}")
-packages_part_platforms=(debootstrap gcc-aarch64-linux-gnu git iproute2 musl-tools qemu-user)
+packages_part_platforms=(
+    "${packages_clang[@]}" debootstrap gcc-aarch64-linux-gnu git iproute2 musl-tools qemu-user
+)
 
 # Install what is missing of the named packages; return 3 when that cannot be done.
 packages_install() {
@@ -107,6 +109,29 @@ packages_install() {
         return 3
     fi
     rm -f "$log"
+}
+
+# Whether the command $1 is at least GCC 16 or clang 22, as meson.build requires.
+packages_is_new_compiler() {
+    "$1" -E -x c - >/dev/null 2>&1 <<END
+#if __GNUC__ < 16 && __clang_major__ < 22
+#error
+#endif
+END
+}
+
+# Debian 12 and 13 have no GCC 16, but they have clang 22. Unless the user has named a compiler or
+# `cc` is new enough, install that clang and export it as CC; return 3 when that cannot be done.
+packages_choose_compiler() {
+    if [ -n "${CC-}" ] || packages_is_new_compiler cc; then
+        return 0
+    fi
+    echo "packages: cc is older than GCC 16, so the build uses clang 22" >&2
+    if ! packages_install clang-22 || ! packages_is_new_compiler clang-22; then
+        echo "packages: install GCC 16 or clang 22, and name it in CC" >&2
+        return 3
+    fi
+    export CC=clang-22
 }
 
 # Fetch apt's lists of packages; return 3 when that cannot be done.

@@ -107,7 +107,7 @@ FOLDER_USES = {
 INSTALLED_HEADER = 'engine/client/thole.h'  # It includes only thole_compat.h.
 
 PURE_FOLDER = 'engine/raft/'
-PURE_INCLUDES = ['stdbool.h', 'stddef.h', 'stdint.h', 'string.h']
+PURE_INCLUDES = ['stddef.h', 'stdint.h', 'string.h']
 PURE_CALLS = (r'malloc|calloc|realloc|free|clock_gettime|gettimeofday|time|printf|fprintf|snprintf|'
               r'puts|rand|random|srand|getenv|open|read|write|close|sleep|nanosleep|exit|abort')
 
@@ -352,7 +352,7 @@ def check_pure_state(tree):
             continue
         for at, text in file_scope_statements(source.bare):
             words = text.split()
-            if not words or words[0] in ('typedef', 'extern', '_Static_assert'):
+            if not words or words[0] in ('typedef', 'extern', 'static_assert'):
                 continue
             head = text.split('=', 1)[0]
             aggregate = re.match(r'(static\s+|const\s+)*(struct|union|enum)\s+\w+\s*$', head)

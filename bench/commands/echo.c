@@ -7,7 +7,7 @@
 #define WAIT_NS 10000000u  /* Longest wait of a loop, which a command to stop cannot wake. */
 #define LOST_NS 100000000u /* A frame is lost if its answer takes longer. */
 
-_Static_assert(FLOOR_ECHOES_MAX <= TX_BURST_MAX, "all frames in flight fit one burst");
+static_assert(FLOOR_ECHOES_MAX <= TX_BURST_MAX, "all frames in flight fit one burst");
 
 static const uint8_t payload[FRAME_BYTES_MAX];
 

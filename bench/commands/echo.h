@@ -15,7 +15,6 @@
 #include "engine/node/poll_loop.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct echo_server {

@@ -9,7 +9,6 @@
 #include "bench/options/options.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct floor_options {

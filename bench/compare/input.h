@@ -10,7 +10,6 @@
 #include "engine/base/fault.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #define BENCH_COMPARE_METRICS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define METRIC_COUNT         26u

@@ -369,8 +369,8 @@ static json_t *comparison_json(const struct findings *findings, enum saved_kind 
 
 int findings_print_json(const struct findings *findings)
 {
-    static const char *const keys[SAVED_KINDS] = {
-        [SAVED_SWEEP] = "sweeps", [SAVED_FAILOVER] = "failovers"};
+    static const char *const keys[SAVED_KINDS] = {[SAVED_SWEEP] = "sweeps",
+                                                  [SAVED_FAILOVER] = "failovers"};
     json_t *object = json_pack("{s:s, s:b, s:b}", "schema", "thole-compare-1", "passed",
                                findings->passed, "significant", findings->significant);
     json_t *unpaired = json_array();

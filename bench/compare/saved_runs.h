@@ -13,7 +13,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define SAVED_FILES_MAX   STATISTICS_VALUES_MAX /* Results and summaries together. */

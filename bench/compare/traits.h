@@ -46,7 +46,7 @@ enum trait {
     TRAIT_COUNT
 };
 
-_Static_assert(TRAIT_COUNT <= 32, "a set of traits is one word");
+static_assert(TRAIT_COUNT <= 32, "a set of traits is one word");
 
 /* Sets of traits, one bit for each. */
 #define TRAITS_SYSTEM ((1u << TRAIT_LOOP) - 1)

@@ -29,7 +29,6 @@
 #include "engine/node/poll_loop.h"
 #include "net/nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FLOOR_REQUESTS_MAX LOAD_OUTSTANDING_MAX

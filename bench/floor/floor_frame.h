@@ -7,7 +7,6 @@
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FLOOR_MAGIC           0x4c464854u /* "THFL" */
@@ -57,7 +56,7 @@ struct floor_frame {
     uint32_t bytes; /* Payload of all fragments together. */
 };
 
-_Static_assert(sizeof(struct floor_frame) == FLOOR_FRAME_BYTES_MIN, "the shortest frame is a head");
+static_assert(sizeof(struct floor_frame) == FLOOR_FRAME_BYTES_MIN, "the shortest frame is a head");
 
 /* A port of the commit floor. Each of its frames has the cluster's id behind the head. */
 struct floor_link {

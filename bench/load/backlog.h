@@ -11,7 +11,6 @@
 #ifndef BENCH_LOAD_BACKLOG_H
 #define BENCH_LOAD_BACKLOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BACKLOG_PARTS        20u

@@ -23,7 +23,6 @@
 #include "engine/base/prng.h"
 #include "engine/wire/wire.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LOAD_RATE_MAX   100000000u /* Records a second. */

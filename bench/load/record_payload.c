@@ -6,7 +6,7 @@
 /* The id is stored scrambled, so that a system that compresses gains nothing from it. */
 #define SCRAMBLE   0x9e3779b97f4a7c15ull
 #define UNSCRAMBLE 0xf1de83e19937733dull
-_Static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
+static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
 
 /* One register of SSE2 or NEON. */
 typedef uint64_t word_pair __attribute__((vector_size(16)));

@@ -13,7 +13,6 @@
 #include "engine/config/group.h"
 
 #include <signal.h>
-#include <stdbool.h>
 
 #define OPTIONS_NODES "1 to 7; an even number outlives no more failures than one fewer"
 
@@ -80,11 +79,17 @@ struct options {
 };
 
 #define OPTIONS_DEFAULT                                                                            \
-    {                                                                                              \
-        .nodes = 3, .rate_per_s = 50000, .size_bytes = 256, .duration_ns = 5 * NS_PER_SEC,         \
-        .warmup_ns = NS_PER_SEC, .idle = IDLE_AUTO, .log_bytes = LOG_SIZE_MIN_BYTES,               \
-        .outstanding = 1024, .clients = 1, .writers = 1, .seed = 1                                 \
-    }
+    {.nodes = 3,                                                                                   \
+     .rate_per_s = 50000,                                                                          \
+     .size_bytes = 256,                                                                            \
+     .duration_ns = 5 * NS_PER_SEC,                                                                \
+     .warmup_ns = NS_PER_SEC,                                                                      \
+     .idle = IDLE_AUTO,                                                                            \
+     .log_bytes = LOG_SIZE_MIN_BYTES,                                                              \
+     .outstanding = 1024,                                                                          \
+     .clients = 1,                                                                                 \
+     .writers = 1,                                                                                 \
+     .seed = 1}
 
 /* The flags of `demo`, and those of them that mean the same in a sweep. */
 extern const struct option_row options_demo_table[];

@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
-_Static_assert(OPTIONS_READERS_MAX == 8 && OPTIONS_NAME_BYTES_MAX == 80, "the help names them");
-_Static_assert(LOAD_WRITERS_MAX == 2048, "the help names it");
+static_assert(OPTIONS_READERS_MAX == 8 && OPTIONS_NAME_BYTES_MAX == 80, "the help names them");
+static_assert(LOAD_WRITERS_MAX == 2048, "the help names it");
 
 /* ---- One flag. ---- */
 

@@ -4,12 +4,32 @@
  */
 #include "bench/page/page.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #define JSON_DIGITS 12
+
+/* It has a {{name}} for each part. */
+static const unsigned char page_template[] = {
+#embed "page.html" suffix(, '\0')
+};
+
+static const unsigned char page_style[] = {
+#embed "page.css" suffix(, '\0')
+};
+
+/* The scripts run in this order. */
+static const unsigned char page_script[] = {
+#embed "format.js" suffix(, '\n', )
+#embed "elements.js" suffix(, '\n', )
+#embed "plot.js" suffix(, '\n', )
+#embed "charts.js" suffix(, '\n', )
+#embed "tables.js" suffix(, '\n', )
+#embed "sweep.js" suffix(, '\n', )
+#embed "failover.js" suffix(, '\n', )
+#embed "main.js" suffix(, '\0')
+};
 
 /* In JSON a < stands only within a string, where \u003c means the same. */
 static void write_data(FILE *out, const json_t *data)

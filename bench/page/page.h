@@ -6,11 +6,6 @@
 
 #include <stdio.h>
 
-/* The page's own files as terminated texts. embed.py makes them during the build. */
-extern const unsigned char page_template[]; /* page.html, with a {{name}} for each part. */
-extern const unsigned char page_style[];
-extern const unsigned char page_script[];
-
 /* ---- run_files.c ---- */
 
 /* Add `response`, `floor`, `intervals` and `machine` to `object`, as page_data.d.ts describes them.

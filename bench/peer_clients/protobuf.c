@@ -1,7 +1,6 @@
 /* protobuf.c: see protobuf.h. */
 #include "bench/peer_clients/protobuf.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 /* A tag is the field's number, followed by one of these in the lowest three bits. */

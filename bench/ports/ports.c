@@ -28,8 +28,8 @@
 #define NUMBER_MARK     "%d"
 #define OWN_NICS        ":p" NUMBER_MARK
 
-_Static_assert(VOTERS_MAX + 1 <= VETH_COUNT_MAX, "every port has an interface");
-_Static_assert(CLIENT_HOST > VOTERS_MAX, "the client's address is not a node's");
+static_assert(VOTERS_MAX + 1 <= VETH_COUNT_MAX, "every port has an interface");
+static_assert(CLIENT_HOST > VOTERS_MAX, "the client's address is not a node's");
 
 static uint32_t dpdk_port_count; /* Open in this process. Only the main thread opens such ports. */
 

@@ -18,7 +18,6 @@
 #include "net/nic.h"
 #include "net/spec.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PORTS_FORM                                                                                 \

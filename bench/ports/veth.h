@@ -16,7 +16,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define VETH_COUNT_MAX 16u

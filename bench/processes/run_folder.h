@@ -8,8 +8,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#include <stdbool.h>
-
 #define RUN_FOLDER_PATH_BYTES 1024u /* Leaves room for the names below it in PATH_MAX. */
 
 struct run_folder {

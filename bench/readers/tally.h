@@ -9,7 +9,6 @@
 
 #include "bench/load/record_payload.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct tally_record {

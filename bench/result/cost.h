@@ -11,7 +11,6 @@
 #include "engine/base/limits.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -20,7 +20,6 @@
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A pause counts from this length on; the second bound is for a sender that shares its CPUs with
@@ -47,8 +46,8 @@
 #define PAUSES_RECENT        1024u  /* Pauses that a record is compared with. */
 #define PAUSES_RECORDS_MAX   65536u /* Waiting records, or groups that were due together. */
 
-_Static_assert((PAUSES_RECENT & (PAUSES_RECENT - 1)) == 0, "slot = number & (max - 1)");
-_Static_assert((PAUSES_RECORDS_MAX & (PAUSES_RECORDS_MAX - 1)) == 0, "slot = number & (max - 1)");
+static_assert((PAUSES_RECENT & (PAUSES_RECENT - 1)) == 0, "slot = number & (max - 1)");
+static_assert((PAUSES_RECORDS_MAX & (PAUSES_RECORDS_MAX - 1)) == 0, "slot = number & (max - 1)");
 
 struct pauses_span {
     uint64_t begin_ns;

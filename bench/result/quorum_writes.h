@@ -10,8 +10,6 @@
 
 #include "engine/base/latency.h"
 
-#include <stdbool.h>
-
 /* One voter during the load. */
 struct voter_writes {
     bool is_known; /* Otherwise it was down or has not reported, and counts as slow. */

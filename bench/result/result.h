@@ -18,7 +18,6 @@
 #include "storage/kernel/disk_survey.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -194,8 +194,8 @@ static json_t *stages_by_records_json(const struct result *result)
 
 static json_t *tail_json(const struct stages_tail *tail)
 {
-    static const char *const stalls[] = {
-        [STAGES_DISK] = "disk", [STAGES_DISK_OR_NODE] = "disk_or_node"};
+    static const char *const stalls[] = {[STAGES_DISK] = "disk",
+                                         [STAGES_DISK_OR_NODE] = "disk_or_node"};
     char words[STAGES_TEXT_BYTES];
     if (!tail->is_found) {
         return json_null();

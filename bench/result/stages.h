@@ -10,7 +10,6 @@
 #include "engine/base/histogram.h"
 #include "engine/replica/replica.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STAGES_TEXT_BYTES 192u

@@ -73,7 +73,7 @@ static void rank(const struct sample *a, const struct sample *b, uint32_t *ranks
  * mean sum. ways[k][sum] counts the choices of k ranks; it stays below 2^53, so it is exact. */
 static double exact_p(const uint32_t *ranks, uint32_t count, uint32_t chosen_count, double distance)
 {
-    double(*ways)[RANK_SUM_MAX + 1] = calloc(chosen_count + 1, sizeof(*ways));
+    double (*ways)[RANK_SUM_MAX + 1] = calloc(chosen_count + 1, sizeof(*ways));
     ASSERT(ways != NULL);
     uint32_t sum_max = count * (count + 1);
     ways[0][0] = 1;

@@ -3,7 +3,6 @@
 #define BENCH_RESULT_STATISTICS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STATISTICS_VALUES_MAX   2000u /* Of one sample. */

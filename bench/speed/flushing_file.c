@@ -42,7 +42,7 @@ struct request {
     };
     uint8_t data[(WRITE_PAGES_MAX + 1) * PAGE_BYTES]; /* Of a write. */
 };
-_Static_assert(sizeof(struct fuse_read_in) == sizeof(struct fuse_write_in), "data follows a write");
+static_assert(sizeof(struct fuse_read_in) == sizeof(struct fuse_write_in), "data follows a write");
 
 static void require(bool holds, const char *action)
 {

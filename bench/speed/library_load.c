@@ -57,7 +57,7 @@ static void close_members(void)
     }
 }
 
-static _Noreturn void fail(const char *text)
+[[noreturn]] static void fail(const char *text)
 {
     fprintf(stderr, "library-load: %s\n", text);
     exit(1);

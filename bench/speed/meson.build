@@ -22,14 +22,14 @@ speed_programs = [
     build_by_default: get_option('tests'),
   ),
   executable(
-    'xdp-sockets', 'xdp_sockets.c', include_directories: root, dependencies: net, override_options: gnu11,
+    'xdp-sockets', 'xdp_sockets.c', include_directories: root, dependencies: net, override_options: gnu23,
     build_by_default: get_option('tests'),
   ),
 ]
 
 floor_probe = executable(
   'floor-probe', '../floor/floor_probe.c', include_directories: root, dependencies: [base, uring],
-  link_with: bench_uring_lib, override_options: gnu11, build_by_default: get_option('tests'),
+  link_with: bench_uring_lib, override_options: gnu23, build_by_default: get_option('tests'),
 )
 
 # The program of bench/cost. It is linked like thole and libthole.so, so it runs the same code.

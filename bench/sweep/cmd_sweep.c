@@ -3,7 +3,7 @@
 #include "bench/sweep/sweep.h"
 #include "bench/workloads/workload.h"
 
-_Static_assert(PLAN_RUNS_MAX == 1000 && PLAN_VALUES_MAX == 64, "the help names them");
+static_assert(PLAN_RUNS_MAX == 1000 && PLAN_VALUES_MAX == 64, "the help names them");
 
 static struct plan plan = {.options = OPTIONS_DEFAULT};
 

@@ -11,7 +11,6 @@
 #include "engine/base/fault.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MEASUREMENT_RUNS_MAX 100u /* Of one median. */

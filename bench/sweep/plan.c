@@ -14,9 +14,9 @@
 #define SEARCH_SAMPLES_MIN 100u
 #define SAMPLES_MARGIN     1.2 /* Arrivals are random, so a run may have fewer than the mean. */
 
-_Static_assert(MEASUREMENT_RUNS_MAX == 100, "the help of --repeat names it");
+static_assert(MEASUREMENT_RUNS_MAX == 100, "the help of --repeat names it");
 
-_Static_assert(offsetof(struct plan, options) == 0, "the rows of a run describe a plan too");
+static_assert(offsetof(struct plan, options) == 0, "the rows of a run describe a plan too");
 
 static int
 read_objective(const struct option_row *row, const char *text, void *objective, struct fault *fault)

@@ -3,7 +3,6 @@
 #ifndef BENCH_SWEEP_PROGRESS_H
 #define BENCH_SWEEP_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct progress {

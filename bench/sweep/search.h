@@ -15,7 +15,6 @@
 
 #include "engine/base/text/units.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SEARCH_RATES_MAX     48u  /* From 1 to LOAD_RATE_MAX are 28 rates; two bisections follow. */

@@ -13,7 +13,7 @@
 #define LIBRARY_BYTES (2u * 1024u * 1024u) /* Above what the library needs without records. */
 #define STATE_BYTES   256u                 /* Above what the library keeps for each record. */
 
-_Static_assert(LOAD_OUTSTANDING_MAX <= WRITER_RECORDS_MAX, "one writer accepts every load");
+static_assert(LOAD_OUTSTANDING_MAX <= WRITER_RECORDS_MAX, "one writer accepts every load");
 
 static void list_writer(struct client_sender *sender, uint32_t writer)
 {

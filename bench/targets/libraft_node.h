@@ -39,6 +39,6 @@ void libraft_node_start(struct libraft_node *node,
 bool libraft_node_is_ready(struct libraft_node *node);
 
 /* Print "thole-libraft: WHAT: WHY" to stderr, and exit with 1. */
-_Noreturn void libraft_fail(const char *what, const char *why);
+[[noreturn]] void libraft_fail(const char *what, const char *why);
 
 #endif

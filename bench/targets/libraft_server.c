@@ -234,7 +234,7 @@ static void listen_if_ready(uv_timer_t *timer)
     check(uv_prepare_start(&server.before_poll, propose), "prepare");
 }
 
-static _Noreturn void fail_usage(void)
+[[noreturn]] static void fail_usage(void)
 {
     libraft_fail("usage",
                  "this is a server of `thole bench run --target libraft`, which starts it");
@@ -252,7 +252,7 @@ static uint16_t read_number(const char *text, unsigned long max)
 
 int main(int argc, char **argv)
 {
-    _Static_assert(RECORD_BYTES_MAX <= UINT16_MAX, "read_number() returns 16 bits");
+    static_assert(RECORD_BYTES_MAX <= UINT16_MAX, "read_number() returns 16 bits");
     if (argc <= FIRST_PORT_ARGUMENT || argc > FIRST_PORT_ARGUMENT + (int)VOTERS_MAX) {
         fail_usage();
     }

@@ -61,6 +61,6 @@ void line_answers_add(struct line_answers *answers, struct line_answers more);
 void line_answers_flush(struct line_answers *answers);
 
 /* End the run and this program with a message. */
-_Noreturn void line_fail(const char *what, const char *why);
+[[noreturn]] void line_fail(const char *what, const char *why);
 
 #endif

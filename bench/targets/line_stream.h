@@ -7,7 +7,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define LINE_STREAM_LINE_BYTES_MAX 1024u /* Of a line from the program, without its end. */

@@ -11,7 +11,6 @@
 #include "engine/base/limits.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -19,7 +18,7 @@
 #define TARGET_COUNT_UNKNOWN UINT64_MAX /* From count(): this time the system cannot tell. */
 
 #define TARGET_BATCH_BYTES_MAX 65536u /* Of the payloads of one batch. */
-_Static_assert(TARGET_BATCH_BYTES_MAX >= RECORD_BYTES_MAX, "a batch holds any record");
+static_assert(TARGET_BATCH_BYTES_MAX >= RECORD_BYTES_MAX, "a batch holds any record");
 
 /* Consecutive records. Sequences count up from 0. */
 struct target_range {

@@ -180,7 +180,7 @@ int verifier_open(struct verifier **out,
     uint32_t runs_max = verify_runs_max(&config->verify);
     uint64_t bytes = verify_logs_memory_bytes(&config->verify) +
                      runs_max * sizeof(struct verify_acks) + PAGE_BYTES;
-    struct verifier *verifier = aligned_alloc(_Alignof(struct verifier), sizeof(*verifier));
+    struct verifier *verifier = aligned_alloc(alignof(struct verifier), sizeof(*verifier));
     *out = verifier;
     if (verifier != NULL) {
         *verifier = (struct verifier){.config = *config};

@@ -29,7 +29,6 @@
 #include "storage/disk.h"
 #include "storage/recovery/scan.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define VERIFY_CHUNK_BYTES (1024u * 1024u)

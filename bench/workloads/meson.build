@@ -1,8 +1,4 @@
 # The program has the shipped workloads built in. The installed files are for users to copy.
 workloads = files('latency.ini', 'steady.ini', 'throughput.ini')
 bench_sources += files('flags.c', 'workload.c')
-bench_sources += custom_target(
-  'workloads', command: [find_program('python3'), '@INPUT@'],
-  input: ['embed.py', workloads], output: 'shipped.c', capture: true,
-)
 install_data(workloads, install_dir: get_option('datadir') / 'thole' / 'workloads', install_tag: 'runtime')

@@ -13,6 +13,18 @@
 #define QUOTED_BYTES   64u /* Of the file's text in a message. */
 #define OVERRIDDEN_MAX 12u
 
+static const unsigned char workload_latency[] = {
+#embed "latency.ini" suffix(, '\0')
+};
+
+static const unsigned char workload_steady[] = {
+#embed "steady.ini" suffix(, '\0')
+};
+
+static const unsigned char workload_throughput[] = {
+#embed "throughput.ini" suffix(, '\0')
+};
+
 /* A flag on the command line overrides the key of its own name, and these. */
 static const struct {
     const char *flag;

@@ -11,9 +11,6 @@
 #define WORKLOAD_BYTES_MAX (64u * 1024u)
 #define WORKLOAD_NAMES     "latency, steady or throughput"
 
-/* The files *.ini of this folder as terminated texts. embed.py makes them during the build. */
-extern const unsigned char workload_latency[], workload_steady[], workload_throughput[];
-
 /* If `flags` has --workload, replace it by the workload's flags, without those that the command
  * line overrides. `table` is the command's. One call a process: the values are static.
  *

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void assert_fail(const char *expression, const char *file, int line)
+[[noreturn]] void assert_fail(const char *expression, const char *file, int line)
 {
     /* stderr is unbuffered, so the message is written before the core dump begins. */
     fprintf(stderr, "thole: assertion failed: %s (%s:%d)\n", expression, file, line);

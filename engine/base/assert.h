@@ -7,8 +7,6 @@
 #ifndef ENGINE_BASE_ASSERT_H
 #define ENGINE_BASE_ASSERT_H
 
-#include <stdbool.h>
-
 #define LIKELY(c)   __builtin_expect(!!(c), 1)
 #define UNLIKELY(c) __builtin_expect(!!(c), 0)
 #define MUST_USE    __attribute__((warn_unused_result))
@@ -24,6 +22,6 @@
 
 /* Print the expression and abort. Unit tests link tests/support/assert_mock.c instead, which
  * returns to the test. So the tests run the same object files that ship. */
-_Noreturn void assert_fail(const char *expression, const char *file, int line);
+[[noreturn]] void assert_fail(const char *expression, const char *file, int line);
 
 #endif

@@ -57,7 +57,7 @@ struct entry_header {
     uint64_t time_ns __attribute__((packed, aligned(4)));
     uint32_t crc; /* CRC-32C of the 92 bytes before it. */
 };
-_Static_assert(sizeof(struct entry_header) == ENTRY_HEADER_BYTES, "96 bytes on disk and wire");
+static_assert(sizeof(struct entry_header) == ENTRY_HEADER_BYTES, "96 bytes on disk and wire");
 
 /* At offset 0 of the first page. Each node writes its own. */
 struct node_header {
@@ -71,7 +71,7 @@ struct node_header {
     uint8_t reserved[20];      /* Zero. */
     uint32_t crc;              /* CRC-32C of the 60 bytes before it. */
 };
-_Static_assert(sizeof(struct node_header) == NODE_HEADER_BYTES, "64 bytes on disk");
+static_assert(sizeof(struct node_header) == NODE_HEADER_BYTES, "64 bytes on disk");
 
 /* The last 16 bytes of every page. */
 struct page_mark {
@@ -82,7 +82,7 @@ struct page_mark {
     /* CRC-32C of the cluster id and of the page up to here, without the node header. */
     uint32_t crc;
 };
-_Static_assert(sizeof(struct page_mark) == PAGE_MARK_BYTES, "16 bytes on disk and wire");
+static_assert(sizeof(struct page_mark) == PAGE_MARK_BYTES, "16 bytes on disk and wire");
 
 /* Appended records have an offset, also those within portions. The other kinds change client
  * sessions (docs/reference/wire.md). */
@@ -105,7 +105,7 @@ struct record_header {
     uint64_t session;  /* 0: none. */
     uint64_t sequence; /* The number that the client gave to the record. */
 };
-_Static_assert(sizeof(struct record_header) == RECORD_HEADER_BYTES, "24 bytes in a body");
+static_assert(sizeof(struct record_header) == RECORD_HEADER_BYTES, "24 bytes in a body");
 
 /* Adjacent appended records of one session with consecutive sequence numbers, or one record of
  * another kind. */

@@ -5,7 +5,6 @@
 
 #include "engine/base/entry_id.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hard_state {

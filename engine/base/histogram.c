@@ -20,8 +20,8 @@
 #define HGRM_TICKS_PER_HALF 5.0
 #define HGRM_LEVEL_MAX      (100.0 - 1e-10) /* Finer steps are lost to rounding. */
 
-_Static_assert(1u << HALF_BITS == HALF_COUNT, "the half count is a power of two");
-_Static_assert(HISTOGRAM_VALUE_MAX >> (HISTOGRAM_BUCKETS + HALF_BITS) == 0, "the highest fits");
+static_assert(1u << HALF_BITS == HALF_COUNT, "the half count is a power of two");
+static_assert(HISTOGRAM_VALUE_MAX >> (HISTOGRAM_BUCKETS + HALF_BITS) == 0, "the highest fits");
 
 uint32_t histogram_counter(uint64_t value_ns)
 {

@@ -21,7 +21,6 @@
 
 #include "engine/base/siphash.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define IPV6_ANY        0xe0000000u /* The alias of `::`, ... */

@@ -28,7 +28,7 @@ struct kept_members {
     uint64_t all_voters;       /* ... and the voters of all of them. */
     struct kept_member members[NODES_MAX];
 };
-_Static_assert(sizeof(struct kept_members) == 328, "no padding");
+static_assert(sizeof(struct kept_members) == 328, "no padding");
 
 /* The addresses of the members that have IPv6, by their slot in kept_members.members. Such a member
  * has neither address nor port there. Versions before 0.9.0 write zeros. */
@@ -36,6 +36,6 @@ struct kept_ipv6 {
     struct ipv6 addresses[NODES_MAX];
     uint16_t ports[NODES_MAX];
 };
-_Static_assert(sizeof(struct kept_ipv6) == 288, "no padding");
+static_assert(sizeof(struct kept_ipv6) == 288, "no padding");
 
 #endif

@@ -558,42 +558,42 @@
 
 /* ---- How the limits depend on each other ---- */
 
-_Static_assert((1u << PAGE_SHIFT) == PAGE_BYTES, "a page is a power of two");
-_Static_assert(PAGE_BYTES / PAGE_MARK_BYTES > ENTRY_PAGES_MAX, "the page number fits the mark");
-_Static_assert(ENTRY_BODY_OFFSET + RECORD_HEADER_BYTES + RECORD_BYTES_MAX +
-                       ENTRY_PAGES_MAX * PAGE_MARK_BYTES <=
-                   ENTRY_BYTES_MAX,
-               "the largest record fits an entry of its own");
-_Static_assert(SNAPSHOT_BYTES_MAX / SNAPSHOT_PART_BYTES < 64, "a set of parts is one word");
-_Static_assert(SNAPSHOT_PARTS_PER_ACK <= STREAM_FRAGMENTS_PER_DRAIN,
-               "a peer gets parts instead of fragments, and no more of them");
-_Static_assert(FRAGMENTS_MAX *FRAGMENT_BYTES_MIN >= ENTRY_BYTES_MAX,
-               "the fragments of an entry fit its bitmap");
-_Static_assert(ENTRY_RECORDS_MAX *RECORD_HEADER_BYTES <= ENTRY_BYTES_MAX, "records fit an entry");
-_Static_assert((STREAM_ENTRIES_MAX & (STREAM_ENTRIES_MAX - 1)) == 0, "slot = index & (max - 1)");
-_Static_assert((REASSEMBLY_MAX & (REASSEMBLY_MAX - 1)) == 0, "slot = index & (max - 1)");
-_Static_assert(LOG_MEMORY_MIN >= 8 * ENTRY_BYTES_MAX,
-               "the uncommitted entries and the reserve fit in memory");
-_Static_assert(2 * (UNCOMMITTED_USUAL * ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= LOG_MEMORY_MIN,
-               "the smallest memory allows the usual depth");
-_Static_assert(LOG_TRIM_RESERVE_BYTES < LOG_RESERVE_BYTES, "elections can use some of the reserve");
-_Static_assert(SEGMENT_BYTES_MIN >= 2 * ENTRY_BYTES_MAX,
-               "an entry crosses at most one segment boundary");
-_Static_assert(WRITE_WINDOW_BYTES >= WRITE_BYTES_MAX, "one write fits the window");
-_Static_assert(DISK_QUEUE_MAX >= WRITES_MAX, "every log write has a place in the queue");
-_Static_assert(1ull * DISK_LOCK_TRIES_EXITED * DISK_LOCK_WAIT_NS >= DISK_DEAD_NS,
-               "the writes of a process that has exited end before the last attempt");
-_Static_assert((LOAD_OUTSTANDING_MAX & (LOAD_OUTSTANDING_MAX - 1)) == 0,
-               "slot = number & (max - 1)");
-_Static_assert((VERIFY_RUNS_MAX & (VERIFY_RUNS_MAX - 1)) == 0, "slot = number & (max - 1)");
-_Static_assert(CLUSTER_FRAMES_MAX <= LOAD_OUTSTANDING_MAX, "the load accepts every --outstanding");
-_Static_assert(CLUSTER_SLOTS_MAX <= NIC_RING_SLOTS_MAX, "a port can have this many slots");
-_Static_assert(SESSION_REQUESTS_MAX < SESSION_RUNS_MAX, "a repeated request finds its answer");
-_Static_assert(REQUEST_RECORDS_MAX <= ENTRY_SESSION_RECORDS_MAX, "a request fits an entry");
-_Static_assert(READ_BLOCK_BYTES / PAGE_BYTES <= 64, "a set of a block's pages is one word");
-_Static_assert(READ_FIRST_BYTES <= READ_BLOCK_BYTES, "the first read fits a block");
-_Static_assert(2 * READ_HOLD_NS <= CLIENT_READ_TIMEOUT_NS,
-               "a READ that waits is answered before the client repeats it");
-_Static_assert(NODE_ID_MAX < 64, "a set of nodes is one 64-bit word");
+static_assert((1u << PAGE_SHIFT) == PAGE_BYTES, "a page is a power of two");
+static_assert(PAGE_BYTES / PAGE_MARK_BYTES > ENTRY_PAGES_MAX, "the page number fits the mark");
+static_assert(ENTRY_BODY_OFFSET + RECORD_HEADER_BYTES + RECORD_BYTES_MAX +
+                      ENTRY_PAGES_MAX * PAGE_MARK_BYTES <=
+                  ENTRY_BYTES_MAX,
+              "the largest record fits an entry of its own");
+static_assert(SNAPSHOT_BYTES_MAX / SNAPSHOT_PART_BYTES < 64, "a set of parts is one word");
+static_assert(SNAPSHOT_PARTS_PER_ACK <= STREAM_FRAGMENTS_PER_DRAIN,
+              "a peer gets parts instead of fragments, and no more of them");
+static_assert(FRAGMENTS_MAX * FRAGMENT_BYTES_MIN >= ENTRY_BYTES_MAX,
+              "the fragments of an entry fit its bitmap");
+static_assert(ENTRY_RECORDS_MAX * RECORD_HEADER_BYTES <= ENTRY_BYTES_MAX, "records fit an entry");
+static_assert((STREAM_ENTRIES_MAX & (STREAM_ENTRIES_MAX - 1)) == 0, "slot = index & (max - 1)");
+static_assert((REASSEMBLY_MAX & (REASSEMBLY_MAX - 1)) == 0, "slot = index & (max - 1)");
+static_assert(LOG_MEMORY_MIN >= 8 * ENTRY_BYTES_MAX,
+              "the uncommitted entries and the reserve fit in memory");
+static_assert(2 * (UNCOMMITTED_USUAL * ENTRY_BYTES_MAX + LOG_RESERVE_BYTES) <= LOG_MEMORY_MIN,
+              "the smallest memory allows the usual depth");
+static_assert(LOG_TRIM_RESERVE_BYTES < LOG_RESERVE_BYTES, "elections can use some of the reserve");
+static_assert(SEGMENT_BYTES_MIN >= 2 * ENTRY_BYTES_MAX,
+              "an entry crosses at most one segment boundary");
+static_assert(WRITE_WINDOW_BYTES >= WRITE_BYTES_MAX, "one write fits the window");
+static_assert(DISK_QUEUE_MAX >= WRITES_MAX, "every log write has a place in the queue");
+static_assert(1ull * DISK_LOCK_TRIES_EXITED * DISK_LOCK_WAIT_NS >= DISK_DEAD_NS,
+              "the writes of a process that has exited end before the last attempt");
+static_assert((LOAD_OUTSTANDING_MAX & (LOAD_OUTSTANDING_MAX - 1)) == 0,
+              "slot = number & (max - 1)");
+static_assert((VERIFY_RUNS_MAX & (VERIFY_RUNS_MAX - 1)) == 0, "slot = number & (max - 1)");
+static_assert(CLUSTER_FRAMES_MAX <= LOAD_OUTSTANDING_MAX, "the load accepts every --outstanding");
+static_assert(CLUSTER_SLOTS_MAX <= NIC_RING_SLOTS_MAX, "a port can have this many slots");
+static_assert(SESSION_REQUESTS_MAX < SESSION_RUNS_MAX, "a repeated request finds its answer");
+static_assert(REQUEST_RECORDS_MAX <= ENTRY_SESSION_RECORDS_MAX, "a request fits an entry");
+static_assert(READ_BLOCK_BYTES / PAGE_BYTES <= 64, "a set of a block's pages is one word");
+static_assert(READ_FIRST_BYTES <= READ_BLOCK_BYTES, "the first read fits a block");
+static_assert(2 * READ_HOLD_NS <= CLIENT_READ_TIMEOUT_NS,
+              "a READ that waits is answered before the client repeats it");
+static_assert(NODE_ID_MAX < 64, "a set of nodes is one 64-bit word");
 
 #endif

@@ -10,8 +10,8 @@
 #define PORTION_TAKEN_BYTES_MIN                                                                    \
     (PORTION_BODY_BYTES_MAX - PORTION_SLICES_OFFSET - 2 * RECORD_HEADER_BYTES)
 
-_Static_assert(ENTRY_BODY_OFFSET + PORTION_SLICES_OFFSET <= PAGE_BYTES - PAGE_MARK_BYTES,
-               "the head of a portion lies in the first page");
+static_assert(ENTRY_BODY_OFFSET + PORTION_SLICES_OFFSET <= PAGE_BYTES - PAGE_MARK_BYTES,
+              "the head of a portion lies in the first page");
 
 /* ---- Validation ---- */
 

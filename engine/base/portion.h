@@ -12,7 +12,6 @@
 
 #include "engine/base/entry.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* A place in a batch. */
@@ -30,7 +29,7 @@ struct portion {
     uint32_t count; /* In the last portion the records of the batch; otherwise 0. */
     uint32_t reserved;
 };
-_Static_assert(sizeof(struct portion) == 40, "40 bytes in a body");
+static_assert(sizeof(struct portion) == 40, "40 bytes in a body");
 
 /* Where the slices begin in the body, and where they end at the latest. */
 #define PORTION_SLICES_OFFSET  (RECORD_HEADER_BYTES + (uint32_t)sizeof(struct portion))

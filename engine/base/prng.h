@@ -5,7 +5,6 @@
 #ifndef ENGINE_BASE_PRNG_H
 #define ENGINE_BASE_PRNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct prng {

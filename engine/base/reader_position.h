@@ -5,7 +5,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -13,7 +12,7 @@ struct reader_position {
     uint64_t offset;               /* Of the first record that the reader still needs. */
     uint8_t name[READER_NAME_MAX]; /* Any bytes but zero, padded with zeros. */
 };
-_Static_assert(sizeof(struct reader_position) == 48, "no padding");
+static_assert(sizeof(struct reader_position) == 48, "no padding");
 
 static inline uint32_t reader_name_bytes(const struct reader_position *reader)
 {

@@ -15,8 +15,8 @@ struct ring {
     uint8_t *slots;
     uint32_t capacity; /* A power of two. */
     uint32_t slot_bytes;
-    _Alignas(64) _Atomic uint32_t head; /* The next slot to write. Only the producer changes it. */
-    _Alignas(64) _Atomic uint32_t tail; /* The next slot to read. Only the consumer changes it. */
+    alignas(64) _Atomic uint32_t head; /* The next slot to write. Only the producer changes it. */
+    alignas(64) _Atomic uint32_t tail; /* The next slot to read. Only the consumer changes it. */
 };
 
 void ring_init(struct ring *ring, struct mem *mem, uint32_t capacity, uint32_t slot_bytes);

@@ -21,6 +21,7 @@ $compiler -r -nostdlib -o "$scratch/all.o" \
     -Wl,--whole-archive "$first" -Wl,--no-whole-archive -Wl,--start-group "$@" -Wl,--end-group
 sed -n 's/^ *\(thole_[a-z_]*\);$/\1/p' "$symbols" >"$scratch/names"
 objcopy --remove-section='.gnu.lto_*' --remove-section='.gnu.debuglto_*' \
-    --keep-global-symbols="$scratch/names" "$scratch/all.o" "$scratch/thole.o"
+    --remove-section=.llvm.lto --keep-global-symbols="$scratch/names" \
+    "$scratch/all.o" "$scratch/thole.o"
 rm -f "$output"
 ar rcs "$output" "$scratch/thole.o"

@@ -24,7 +24,7 @@ bool thole_lookup_is_due(const struct thole *client)
 
 static bool begin(struct thole *client, struct thole_lookup *lookup)
 {
-    _Static_assert(sizeof lookup->hosts[0] == CONFIG_HOST_BYTES, "a lookup holds any name");
+    static_assert(sizeof lookup->hosts[0] == CONFIG_HOST_BYTES, "a lookup holds any name");
     if (!thole_lookup_is_due(client)) {
         return false;
     }

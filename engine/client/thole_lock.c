@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-_Static_assert(THOLE_LOCK_NAME_MAX == LOCK_NAME_MAX, "both session names fit");
+static_assert(THOLE_LOCK_NAME_MAX == LOCK_NAME_MAX, "both session names fit");
 
 static const char *name_of(const struct lock *lock)
 {

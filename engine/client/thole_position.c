@@ -5,7 +5,7 @@
 
 #include <errno.h>
 
-_Static_assert(THOLE_READER_NAME_MAX == READER_NAME_MAX, "the header says what a name takes");
+static_assert(THOLE_READER_NAME_MAX == READER_NAME_MAX, "the header says what a name takes");
 
 static int check_outcome(struct thole *client, const struct wire_position_reply *reply)
 {

@@ -8,8 +8,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
-_Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what a session takes");
-_Static_assert(THOLE_UNCOMPARED == WRITER_UNCOMPARED, "the program gets the writer's detail");
+static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what a session takes");
+static_assert(THOLE_UNCOMPARED == WRITER_UNCOMPARED, "the program gets the writer's detail");
 
 enum thole_reason thole_stop_reason(const struct thole *client)
 {

@@ -10,14 +10,14 @@
 #define STRUCT_BYTES_MAX 4096u
 
 /* A caller need not zero padding, and a later version would find a new member there. */
-_Static_assert(sizeof(struct thole_settings) ==
-                   offsetof(struct thole_settings, touch_memory) + sizeof(uint64_t),
-               "the settings end without padding");
+static_assert(sizeof(struct thole_settings) ==
+                  offsetof(struct thole_settings, touch_memory) + sizeof(uint64_t),
+              "the settings end without padding");
 
-_Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,
-               "a range ends without padding");
-_Static_assert(sizeof(struct thole_query) == offsetof(struct thole_query, reserved) + 4,
-               "a query ends without padding");
+static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,
+              "a range ends without padding");
+static_assert(sizeof(struct thole_query) == offsetof(struct thole_query, reserved) + 4,
+              "a query ends without padding");
 
 /* Refuse a struct whose first member cannot be its size. */
 static int check_size(const char *name, const void *given, struct fault *fault)
@@ -96,7 +96,7 @@ struct thole *thole_client_open(const struct thole_settings *settings, struct th
         client->repeats.reason = known.size <= repeats_at ? THOLE_UNSUPPORTED : THOLE_DIFFERS;
     }
     if (error != NULL) {
-        _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
+        static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
         error->code = -result;
         (void)snprintf(error->text, sizeof error->text, "%s", fault.text);
     }

@@ -5,9 +5,9 @@
 
 #include <errno.h>
 
-_Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
-_Static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
-_Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
+static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
+static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
+static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
 
 static struct thole_node make_node(const struct client_node *node,
                                    const struct survey_answer *answer)
@@ -33,7 +33,7 @@ static struct thole_node make_node(const struct client_node *node,
 
 int thole_node_address(const struct thole *client, uint8_t id, char text[THOLE_NODE_ADDRESS_BYTES])
 {
-    _Static_assert(THOLE_NODE_ADDRESS_BYTES >= NIC_ADDRESS_BYTES, "it holds any address");
+    static_assert(THOLE_NODE_ADDRESS_BYTES >= NIC_ADDRESS_BYTES, "it holds any address");
     text[0] = '\0';
     if (!client_has_node(client->core, id)) {
         return -ENOENT;

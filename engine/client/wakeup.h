@@ -13,7 +13,6 @@
 #define ENGINE_CLIENT_WAKEUP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Without an eventfd the owner sleeps at most this long before it looks for a wake. That delays

@@ -36,7 +36,7 @@
 #define PIPE_WAIT_MS   5000
 #define PIPE_WAITS_MAX 24
 
-_Static_assert(NODE_ID_MAX == 63, "ALLOWED_SECTIONS contains the number");
+static_assert(NODE_ID_MAX == 63, "ALLOWED_SECTIONS contains the number");
 
 struct parse {
     struct config *config;

@@ -12,7 +12,7 @@
 #define DATA_SUFFIX_MAX "/group63"
 #define JUMP_MULTIPLIER 2862933555777941757ull
 
-_Static_assert(GROUPS_MAX == 64, "DATA_SUFFIX_MAX contains the last number");
+static_assert(GROUPS_MAX == 64, "DATA_SUFFIX_MAX contains the last number");
 
 static void move_port(uint16_t *port, uint32_t group)
 {

@@ -119,17 +119,17 @@ static const struct {
                                 .max = "8760h", .form = "a duration from 10ms to 8760h, e.g. 1h"},
 };
 
-_Static_assert(GROUPS_MAX == 64, "the form of `groups` names it");
-_Static_assert(CONFIG_PATH_BYTES == 512, "the form of `data` names it");
-_Static_assert(SEGMENT_BYTES_MIN == 256u << 10, "the row of `segment` has it");
-_Static_assert(SEGMENT_BYTES_DEFAULT == 16u << 20, "the same");
-_Static_assert(SEGMENT_BYTES_MAX == 1ull << 40, "the same");
-_Static_assert(CONFIG_KEY_COUNT <= 32, "a set of keys is one 32-bit word");
+static_assert(GROUPS_MAX == 64, "the form of `groups` names it");
+static_assert(CONFIG_PATH_BYTES == 512, "the form of `data` names it");
+static_assert(SEGMENT_BYTES_MIN == 256u << 10, "the row of `segment` has it");
+static_assert(SEGMENT_BYTES_DEFAULT == 16u << 20, "the same");
+static_assert(SEGMENT_BYTES_MAX == 1ull << 40, "the same");
+static_assert(CONFIG_KEY_COUNT <= 32, "a set of keys is one 32-bit word");
 
 const char *config_section_name(enum config_section section)
 {
     static const char *const names[] = {"", "cluster", "node", "net", "storage", "raft"};
-    _Static_assert(sizeof names / sizeof names[0] == CONFIG_SECTION_COUNT, "all have a name");
+    static_assert(sizeof names / sizeof names[0] == CONFIG_SECTION_COUNT, "all have a name");
     return names[section];
 }
 

@@ -1,6 +1,6 @@
 // threads.cpp: many threads append through one client, so that their records share commits.
 //
-//     c++ -std=c++20 -pthread threads.cpp $(pkg-config --cflags --libs libthole) -o threads
+//     c++ -std=c++23 -pthread threads.cpp $(pkg-config --cflags --libs libthole) -o threads
 //     ./threads CONFIG THREADS COUNT
 //
 // It prints OFFSET RECORD for each acknowledged record. A thread ends at a record that is refused
@@ -9,12 +9,13 @@
 
 #include <atomic>
 #include <cerrno>
-#include <cinttypes>
 #include <cstdio>
 #include <deque>
+#include <format>
 #include <future>
 #include <memory>
 #include <mutex>
+#include <print>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -96,7 +97,7 @@ class SharedLog
             result = thole_flush(client.get());
         } while (result == -EINTR);
         if (result != 0) {
-            std::fprintf(stderr, "threads: %s\n", thole_error_text(client.get()));
+            std::println(stderr, "threads: {}", thole_error_text(client.get()));
             has_failed = true;
         }
     }
@@ -133,7 +134,7 @@ class SharedLog
     void fail(std::promise<uint64_t> &offset, thole_outcome outcome)
     {
         auto text =
-            thole_outcome_name(outcome) + std::string(": ") + thole_error_text(client.get());
+            std::format("{}: {}", thole_outcome_name(outcome), thole_error_text(client.get()));
         has_failed = true;
         offset.set_exception(outcome == THOLE_UNKNOWN
                                  ? std::make_exception_ptr(UnknownOutcome(text))
@@ -152,13 +153,15 @@ class SharedLog
 static void write_records(SharedLog &log, int thread, int count)
 {
     for (int i = 0; i < count; i++) {
-        std::string record = std::to_string(thread) + "-" + std::to_string(i);
+        std::string record = std::format("{}-{}", thread, i);
+        uint64_t offset;
         try {
-            std::printf("%" PRIu64 " %s\n", log.append(record).get(), record.c_str());
+            offset = log.append(record).get();
         } catch (const std::runtime_error &error) {
-            std::fprintf(stderr, "threads: record %s is %s\n", record.c_str(), error.what());
+            std::println(stderr, "threads: record {} is {}", record, error.what());
             return;
         }
+        std::println("{} {}", offset, record);
     }
 }
 
@@ -169,7 +172,7 @@ int main(int argc, char **argv)
     char rest;
     if (argc != 4 || std::sscanf(argv[2], "%9d%c", &threads, &rest) != 1 ||
         std::sscanf(argv[3], "%9d%c", &count, &rest) != 1 || threads < 0 || count < 0) {
-        std::fputs("usage: threads CONFIG THREADS COUNT\n", stderr);
+        std::println(stderr, "usage: threads CONFIG THREADS COUNT");
         return 2;
     }
     std::setvbuf(stdout, nullptr, _IOLBF, 0);
@@ -185,7 +188,7 @@ int main(int argc, char **argv)
         }
         return log.close() ? 0 : 1;
     } catch (const std::exception &error) {
-        std::fprintf(stderr, "threads: %s\n", error.what());
+        std::println(stderr, "threads: {}", error.what());
         return 1;
     }
 }

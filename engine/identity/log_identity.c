@@ -11,8 +11,8 @@
 
 #define DESCRIPTION_BYTES (NODE_ID_MAX * 48u)
 
-_Static_assert(4ull * IDENTITY_WAIT_MAX_NS <= IDENTITY_PATIENCE_NS,
-               "one lost frame decides nothing");
+static_assert(4ull * IDENTITY_WAIT_MAX_NS <= IDENTITY_PATIENCE_NS,
+              "one lost frame decides nothing");
 
 void log_identity_init(struct log_identity *identity, raft_set listed)
 {

@@ -25,7 +25,6 @@
 
 #include "engine/wire/wire.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What a node is for the log in use. */

@@ -287,9 +287,9 @@ jint Java_thole_Native_append(
 jint Java_thole_Native_appendBatch(
     JNIEnv *env, jclass type, jlong client, jbyteArray joined, jlongArray layout, jlong offset)
 {
-    _Static_assert(sizeof(struct thole_data) == 2 * sizeof(jlong) &&
-                       offsetof(struct thole_data, bytes) == sizeof(jlong),
-                   "the layout serves as the list of records");
+    static_assert(sizeof(struct thole_data) == 2 * sizeof(jlong) &&
+                      offsetof(struct thole_data, bytes) == sizeof(jlong),
+                  "the layout serves as the list of records");
     size_t count = (size_t)(*env)->GetArrayLength(env, layout) / 2;
     struct thole_data *list = (*env)->GetPrimitiveArrayCritical(env, layout, NULL);
     if (list == NULL) {

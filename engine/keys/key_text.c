@@ -10,7 +10,7 @@
 
 #define WORDS_MAX 4u /* One more than a valid line has. */
 
-_Static_assert(KEY_NAME_MAX == 40, "KEY_NAME_FORM names it");
+static_assert(KEY_NAME_MAX == 40, "KEY_NAME_FORM names it");
 
 const char *const key_role_names[] = {
     [NIC_ROLE_NONE] = "none",   [NIC_ROLE_READER] = "reader", [NIC_ROLE_WRITER] = "writer",

@@ -21,7 +21,7 @@ struct fixed_layout {
     uint32_t level; /* 0: LEVEL_FIRST. */
     struct member_layout members[NODES_MAX];
 };
-_Static_assert(sizeof(struct fixed_layout) == CONFIGURATION_FIXED_BYTES, "no padding");
+static_assert(sizeof(struct fixed_layout) == CONFIGURATION_FIXED_BYTES, "no padding");
 
 /* From LEVEL_MEMBERS on. The addresses follow, each after its length in two bytes, and then from
  * LEVEL_RETENTION on the retention. */

@@ -11,7 +11,6 @@
 #include "engine/base/level.h"
 #include "engine/raft/raft.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Below LEVEL_MEMBERS there is only the fixed part. */

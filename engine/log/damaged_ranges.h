@@ -12,7 +12,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct damaged_range {

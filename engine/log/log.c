@@ -101,7 +101,7 @@ uint8_t *log_reserve(struct log *log, uint64_t position, uint32_t bytes, uint64_
 /* A stride is a power of two, and a division takes up to 90 cycles. */
 static uint64_t stride_of(const struct log *log, uint64_t position)
 {
-    _Static_assert((ENTRY_BYTES_MAX & (ENTRY_BYTES_MAX - 1)) == 0, "the shortest stride is one");
+    static_assert((ENTRY_BYTES_MAX & (ENTRY_BYTES_MAX - 1)) == 0, "the shortest stride is one");
     return position >> __builtin_ctzll(log->stride_bytes);
 }
 

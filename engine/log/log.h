@@ -19,7 +19,6 @@
 #include "engine/base/mem.h"
 #include "storage/recovery/recover.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What the log knows of an entry without its bytes. */

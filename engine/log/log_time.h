@@ -16,6 +16,8 @@
 #include "engine/base/min_max.h"
 #include "engine/log/log.h"
 
+#include <stdckdint.h>
+
 struct log_time {
     uint64_t term;              /* The rest is valid while this node leads in this term. */
     int64_t offset_ns;          /* The time that a quorum confirms, minus the monotonic clock. */
@@ -28,7 +30,7 @@ struct log_time {
 static inline uint64_t log_time_at(int64_t offset_ns, uint64_t now_ns)
 {
     int64_t time_ns;
-    if (__builtin_add_overflow(offset_ns, now_ns, &time_ns)) {
+    if (ckd_add(&time_ns, offset_ns, now_ns)) {
         return TIME_NS_MAX;
     }
     return time_ns > 0 ? (uint64_t)time_ns : 1;

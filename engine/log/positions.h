@@ -9,7 +9,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/reader_position.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define POSITIONS_BYTES_MAX (READERS_MAX * (uint32_t)sizeof(struct reader_position))

@@ -21,7 +21,6 @@
 #include "engine/raft/raft.h"
 #include "storage/recovery/recover.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REPLICATED_TRIMS_MAX          16u /* Appended, but not applied. */
@@ -30,8 +29,8 @@
 #define SNAPSHOT_BYTES                (CONFIGURATION_FIXED_BYTES + SESSIONS_FIRST_BYTES_MAX)
 #define SNAPSHOTS_PENDING_MAX         16u /* Applied, but not written to disk. */
 
-_Static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_BYTES,
-               "a snapshot with sessions is the largest one");
+static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_BYTES,
+              "a snapshot with sessions is the largest one");
 
 struct replicated_trim {
     uint64_t index;

@@ -16,7 +16,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct retention {

@@ -22,7 +22,6 @@
 #include "engine/log/session_scan.h"
 #include "engine/log/session_table.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum session_note_kind {

@@ -10,7 +10,6 @@
 #include "engine/base/entry.h"
 #include "engine/log/session_table.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Bodies of the records that are not appends. */
@@ -24,7 +23,7 @@ struct session_register {
     uint8_t reserved[3];
     uint8_t name[SESSION_NAME_MAX]; /* Padded with zeros. */
 };
-_Static_assert(sizeof(struct session_register) == 64, "64 bytes in a body");
+static_assert(sizeof(struct session_register) == 64, "64 bytes in a body");
 
 struct session_refused {
     uint64_t tail_offset; /* The end of the log, which the condition did not expect. */
@@ -32,7 +31,7 @@ struct session_refused {
     uint32_t count;
     uint32_t reserved;
 };
-_Static_assert(sizeof(struct session_refused) == 16, "16 bytes in a body");
+static_assert(sizeof(struct session_refused) == 16, "16 bytes in a body");
 
 #define SESSION_FIXED_BYTES 80u
 #define SESSION_RUN_BYTES   12u

@@ -9,7 +9,6 @@
 
 #include "engine/log/session.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A client that uses a session. The functions ignore it unless it owns an unnamed one. */

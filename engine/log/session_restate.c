@@ -14,17 +14,17 @@
 #define BODY_BYTES         (ENTRY_PAGES * (PAGE_BYTES - PAGE_MARK_BYTES) - ENTRY_BODY_OFFSET)
 #define RESTATED_BYTES_MAX (RECORD_HEADER_BYTES + SESSION_BYTES_MAX)
 
-_Static_assert(BODY_BYTES / RESTATED_BYTES_MAX * SESSIONS_RESTATED_ENTRY_BYTES >=
-                   SESSIONS_RESTATED_MAX * ENTRY_PAGES * PAGE_BYTES,
-               "a session takes no more of the log than the reserve has for it");
+static_assert(BODY_BYTES / RESTATED_BYTES_MAX * SESSIONS_RESTATED_ENTRY_BYTES >=
+                  SESSIONS_RESTATED_MAX * ENTRY_PAGES * PAGE_BYTES,
+              "a session takes no more of the log than the reserve has for it");
 
-_Static_assert(ENTRY_BODY_OFFSET + SESSIONS_RESTATED_BYTES + 5 * PAGE_MARK_BYTES <=
-                   SESSIONS_RESTATED_ENTRY_BYTES,
-               "this many pages hold them");
-_Static_assert(SEGMENT_BYTES_MIN *SEGMENTS_MIN / RING_SHARE / SESSIONS_RESTATED_ENTRY_BYTES *
-                       SESSIONS_RESTATED_MAX >=
-                   SESSIONS_FIRST_MAX + SESSIONS_UNNAMED_MIN,
-               "the smallest log holds what one of feature level 1 brings");
+static_assert(ENTRY_BODY_OFFSET + SESSIONS_RESTATED_BYTES + 5 * PAGE_MARK_BYTES <=
+                  SESSIONS_RESTATED_ENTRY_BYTES,
+              "this many pages hold them");
+static_assert(SEGMENT_BYTES_MIN * SEGMENTS_MIN / RING_SHARE / SESSIONS_RESTATED_ENTRY_BYTES *
+                      SESSIONS_RESTATED_MAX >=
+                  SESSIONS_FIRST_MAX + SESSIONS_UNNAMED_MIN,
+              "the smallest log holds what one of feature level 1 brings");
 
 uint64_t sessions_restore_index(const struct sessions *sessions)
 {

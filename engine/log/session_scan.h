@@ -11,7 +11,6 @@
 
 #include "engine/log/session_table.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SESSION_SCAN_WORD_BITS 64u

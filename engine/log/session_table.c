@@ -10,9 +10,9 @@
 
 #include <string.h>
 
-_Static_assert((SESSION_CHAINS & (SESSION_CHAINS - 1)) == 0, "chain = hash & (max - 1)");
-_Static_assert(SESSION_SLOTS < UINT16_MAX, "a link names a slot");
-_Static_assert(SESSIONS_MAX % SESSION_BLOCK_SLOTS == 0, "a block has one kind of sessions");
+static_assert((SESSION_CHAINS & (SESSION_CHAINS - 1)) == 0, "chain = hash & (max - 1)");
+static_assert(SESSION_SLOTS < UINT16_MAX, "a link names a slot");
+static_assert(SESSIONS_MAX % SESSION_BLOCK_SLOTS == 0, "a block has one kind of sessions");
 
 static uint32_t chain_of_id(uint64_t id)
 {

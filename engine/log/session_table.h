@@ -12,7 +12,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SESSION_SLOTS  (SESSIONS_MAX + SESSIONS_UNNAMED_MAX)

@@ -8,7 +8,6 @@
 #ifndef ENGINE_NODE_CPU_BUDGET_H
 #define ENGINE_NODE_CPU_BUDGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CPU_BUDGET_NONE UINT32_MAX /* In place of thousandths of a CPU: no limit. */

@@ -10,7 +10,6 @@
 #ifndef ENGINE_NODE_CPU_OWNERSHIP_H
 #define ENGINE_NODE_CPU_OWNERSHIP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* If this many checks in a row find another thread, the loop gives up ownership for this time. */

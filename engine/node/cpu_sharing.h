@@ -15,7 +15,6 @@
 #ifndef ENGINE_NODE_CPU_SHARING_H
 #define ENGINE_NODE_CPU_SHARING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A host that is only busy takes a CPU for a few milliseconds, and sharing one does not prevent

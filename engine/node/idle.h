@@ -49,8 +49,8 @@
 
 #define IDLE_SHORT_NAP_NS 50000u /* A sleep between commits, if a device has no descriptor. */
 
-_Static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,
-               "the time that the thread waited is known before a step is late");
+static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,
+              "the time that the thread waited is known before a step is late");
 
 enum idle_mode {
     /* Spin on a CPU of its own. Elsewhere yield while there is work for clients, then block. Where

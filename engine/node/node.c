@@ -21,8 +21,8 @@
 #define FAILED_WAKE_NS        10000000u
 #define CHORES_NS             50000000u
 
-_Static_assert(NODE_LOG_MEMORY_BYTES >= LOG_MEMORY_MIN, "the log's slots fit");
-_Static_assert(NODE_LOG_MEMORY_BYTES <= LOG_MEMORY_MAX, "the log's slots are bounded");
+static_assert(NODE_LOG_MEMORY_BYTES >= LOG_MEMORY_MIN, "the log's slots fit");
+static_assert(NODE_LOG_MEMORY_BYTES <= LOG_MEMORY_MAX, "the log's slots are bounded");
 
 /* ---- The task of the poll loop, on its thread. ---- */
 

@@ -26,7 +26,6 @@
 #include "storage/disks/disk_slow.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -85,8 +84,8 @@ struct node_opening {
 };
 
 struct node {
-    _Alignas(PAGE_BYTES) struct node_config config; /* No two groups share a page. */
-    uint32_t loop_count;                            /* The groups that this process runs. */
+    alignas(PAGE_BYTES) struct node_config config; /* No two groups share a page. */
+    uint32_t loop_count;                           /* The groups that this process runs. */
     struct node_shared *shared;
     bool has_begun; /* This group counts in shared->begun_count. */
     struct mem mem;

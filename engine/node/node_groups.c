@@ -124,7 +124,7 @@ int node_groups_start(struct node_groups *groups,
 
 bool node_groups_watch(struct node_groups *groups)
 {
-    _Static_assert(GROUPS_MAX <= 64, "each group has a bit");
+    static_assert(GROUPS_MAX <= 64, "each group has a bit");
     uint64_t stopped = 0;
     bool lacks_keys = false;
     for (uint32_t i = 0; i < groups->count; i++) {

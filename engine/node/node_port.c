@@ -141,7 +141,7 @@ static void unmark_port(struct node *node)
 /* One device, with a queue for each group. */
 static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
 {
-    _Static_assert(GROUPS_MAX <= PORT_QUEUES_MAX, "each group has a queue");
+    static_assert(GROUPS_MAX <= PORT_QUEUES_MAX, "each group has a queue");
     struct nic_queue_config queues[GROUPS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
         if (nodes->config.spec->kind != NIC_TAP) { /* A tap is itself a path from the kernel. */

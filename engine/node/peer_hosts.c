@@ -7,7 +7,7 @@
 #define HURRY_NS   100000000u /* For this long after a rate has risen, ... */
 #define COLLECT_NS 2000000u   /* ... results are collected this often. */
 
-_Static_assert(NODE_ID_MAX == 63, "each bit of a set but the first is a node");
+static_assert(NODE_ID_MAX == 63, "each bit of a set but the first is a node");
 
 static const enum host_watch_rate rates[] = {
     [REPLICA_DOUBTED] = HOST_WATCH_URGENT,

@@ -28,14 +28,14 @@ struct attributes {
 };
 
 /* The CPUs that this thread was allowed last. If they differ now, the user has changed them. */
-static _Thread_local cpu_set_t cpus;
+static thread_local cpu_set_t cpus;
 
 /* The CPUs that it was allowed before polling_thread_move(). */
-static _Thread_local cpu_set_t cpus_before;
-static _Thread_local bool has_moved;
+static thread_local cpu_set_t cpus_before;
+static thread_local bool has_moved;
 
 /* A file with the CPU times of the thread. */
-static _Thread_local int times_file = -1;
+static thread_local int times_file = -1;
 
 static void request_short_slices(void)
 {

@@ -7,7 +7,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Request exact timers and short time slices, so that sleeps end in time and threads that share a

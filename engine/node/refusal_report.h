@@ -6,7 +6,6 @@
 #ifndef ENGINE_NODE_REFUSAL_REPORT_H
 #define ENGINE_NODE_REFUSAL_REPORT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -11,7 +11,6 @@
 #include "engine/base/fault.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -7,7 +7,6 @@
 #include "engine/base/fault.h"
 
 #include <cpuid.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 

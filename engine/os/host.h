@@ -10,7 +10,6 @@
 #include "engine/base/assert.h"
 #include "engine/os/quota.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HOST_TEXT_BYTES     160u

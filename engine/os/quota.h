@@ -12,7 +12,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define QUOTA_PATH_BYTES 512u

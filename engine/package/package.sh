@@ -21,6 +21,7 @@ fi
 source tests/packages.sh
 
 packages_install "${packages_build[@]}" "${packages_package[@]}"
+packages_choose_compiler
 if [ -n "$(git status --porcelain --untracked-files=no)" ]; then
     echo "package: changes that are not committed are left out" >&2
 fi

@@ -36,7 +36,6 @@
 #include "engine/base/limits.h"
 #include "engine/base/report/table.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RAFT_NO_NODE 0u /* Node ids begin at 1. */

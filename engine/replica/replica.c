@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-_Static_assert(WIRE_COMMIT_LIMIT <= LAYOUT_POSITION_LIMIT,
-               "a superblock holds every vote threshold");
+static_assert(WIRE_COMMIT_LIMIT <= LAYOUT_POSITION_LIMIT,
+              "a superblock holds every vote threshold");
 
 uint64_t replica_memory_bytes(const struct replica_config *config)
 {

@@ -24,7 +24,6 @@
 #include "storage/disk.h"
 #include "storage/wal/wal.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica; /* Allocated by replica_create(). */

@@ -8,8 +8,8 @@
 
 #define LIBRARY_NAME (IMB_VERSION_NUM < 0x20000 ? "libIPSec_MB.so.1" : "libIPSec_MB.so.2")
 
-_Static_assert(sizeof(struct gcm_key_data) <= BULK_AES_STATE_BYTES, "a cipher holds the key");
-_Static_assert(sizeof(struct gcm_context_data) <= sizeof(struct bulk_aes_context), "it has room");
+static_assert(sizeof(struct gcm_key_data) <= BULK_AES_STATE_BYTES, "a cipher holds the key");
+static_assert(sizeof(struct gcm_context_data) <= sizeof(struct bulk_aes_context), "it has room");
 
 /* The manager has the functions for this CPU. Its layout may change with each minor version. */
 static struct bulk_aes find_functions(void *library)

@@ -23,7 +23,7 @@ typedef void bulk_aes_function(const struct gcm_key_data *key, struct gcm_contex
 
 /* Room for a struct gcm_context_data. */
 struct bulk_aes_context {
-    _Alignas(16) uint8_t bytes[128];
+    alignas(16) uint8_t bytes[128];
 };
 
 struct bulk_aes {

@@ -10,7 +10,6 @@
 #include "engine/base/fault.h"
 #include "engine/seal/bulk_aes.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -18,12 +17,12 @@
 #define CRYPTO_TAG_BYTES 16u
 
 /* The compiler checks each pointer against the declaration in the library's header. */
-#define CRYPTO_FIND(library, name) (__extension__(__typeof__(&(name))) dlsym(library, #name))
+#define CRYPTO_FIND(library, name) (__extension__(typeof(&(name))) dlsym(library, #name))
 
 /* The numbers are those in a HELLO. */
 enum suite { SUITE_AESGCM = 1, SUITE_CHACHAPOLY };
 
-struct crypto_aead_aes256gcm_state_;
+struct crypto_aead_aes256gcm_state_; /* NOLINT(readability-identifier-naming): libsodium's. */
 
 /* clang-format off */
 struct sodium {
@@ -61,7 +60,7 @@ void crypto_unload(struct sodium *sodium);
 
 /* A key that is ready for use: expanded by the library that computes AES, or as it is. */
 struct cipher {
-    _Alignas(64) uint8_t state[BULK_AES_STATE_BYTES];
+    alignas(64) uint8_t state[BULK_AES_STATE_BYTES];
     enum suite suite;
 };
 

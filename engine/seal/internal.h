@@ -19,8 +19,8 @@
 
 #define CHANNEL_SLOTS_MAX 65536u /* The lower half of a channel's number is its slot. */
 
-_Static_assert(offsetof(struct hello_layout, message) == NOISE_PROLOGUE_BYTES,
-               "all of a HELLO is authenticated");
+static_assert(offsetof(struct hello_layout, message) == NOISE_PROLOGUE_BYTES,
+              "all of a HELLO is authenticated");
 
 enum channel_state {
     CHANNEL_FREE,

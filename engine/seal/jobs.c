@@ -11,9 +11,9 @@
 /* The layer looks for results at this interval, which is about the time of one job. */
 #define JOB_POLL_NS 100000u
 
-_Static_assert((JOBS_MAX & (JOBS_MAX - 1)) == 0, "the counts may wrap");
-_Static_assert(SEAL_DESTINATIONS + NODES_MAX + JOBS_BEFORE_ANSWERING <= JOBS_MAX,
-               "there is room for a WELCOME from each peer");
+static_assert((JOBS_MAX & (JOBS_MAX - 1)) == 0, "the counts may wrap");
+static_assert(SEAL_DESTINATIONS + NODES_MAX + JOBS_BEFORE_ANSWERING <= JOBS_MAX,
+              "there is room for a WELCOME from each peer");
 
 static void compute(const struct sodium *sodium, struct job *job)
 {

@@ -8,7 +8,6 @@
 #include "engine/base/limits.h"
 #include "net/nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define KEY_SECRET_BYTES 32u

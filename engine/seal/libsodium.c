@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <sodium.h>
 
-_Static_assert(sizeof(crypto_aead_aes256gcm_state) <= sizeof((struct cipher){0}.state),
-               "a cipher holds an expanded key");
+static_assert(sizeof(crypto_aead_aes256gcm_state) <= sizeof((struct cipher){0}.state),
+              "a cipher holds an expanded key");
 
 static bool find_functions(struct sodium *sodium, void *library)
 {

@@ -111,7 +111,7 @@ void noise_init(const struct sodium *sodium,
 {
     static const uint8_t aes[] = "Noise_NNpsk0_25519_AESGCM_SHA256";
     static const uint8_t chacha[] = "Noise_NNpsk0_25519_ChaChaPoly_SHA256";
-    _Static_assert(sizeof aes - 1 == CRYPTO_KEY_BYTES, "only a longer name is hashed");
+    static_assert(sizeof aes - 1 == CRYPTO_KEY_BYTES, "only a longer name is hashed");
     *noise = (struct noise){.suite = suite};
     if (suite == SUITE_AESGCM) {
         memcpy(noise->hash, aes, CRYPTO_KEY_BYTES);

@@ -7,7 +7,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REPLAY_WORDS (SEAL_WINDOW_FRAMES / 64 + 1)

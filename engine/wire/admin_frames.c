@@ -7,10 +7,10 @@
 
 #include <string.h>
 
-_Static_assert(WIRE_HEADER_BYTES + sizeof(struct wire_position_reply) +
-                       WIRE_READERS_MAX * sizeof(struct reader_position) <=
-                   ENTRY_FRAME_BYTES_MIN,
-               "every port accepts a list of readers");
+static_assert(WIRE_HEADER_BYTES + sizeof(struct wire_position_reply) +
+                      WIRE_READERS_MAX * sizeof(struct reader_position) <=
+                  ENTRY_FRAME_BYTES_MIN,
+              "every port accepts a list of readers");
 
 struct reader_position wire_reader_at(const struct wire_frame *reply, uint32_t at)
 {

@@ -11,7 +11,6 @@
 #include "engine/raft/raft.h"
 #include "net/nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* UPGRADE: raise the feature level of the cluster (engine/base/level.h), which never falls. */
@@ -117,7 +116,7 @@ struct wire_member {
     uint64_t missing_entries; /* Committed ones that the member has not acknowledged. */
     uint64_t missing_bytes;
 };
-_Static_assert(sizeof(struct wire_member) == 32, "no padding");
+static_assert(sizeof(struct wire_member) == 32, "no padding");
 
 static inline struct nic_address wire_member_address(const struct wire_member *member)
 {

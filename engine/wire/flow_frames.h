@@ -9,7 +9,6 @@
 
 #include "engine/base/entry.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* RECEIPT: which frames of the request header.token the leader has. It answers a REQUEST with

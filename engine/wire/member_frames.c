@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-_Static_assert(WIRE_HEADER_BYTES + sizeof(struct members_reply_layout) + WIRE_MEMBERS_BYTES_MAX <=
-                   ENTRY_FRAME_BYTES_MIN,
-               "every port accepts a list of members");
+static_assert(WIRE_HEADER_BYTES + sizeof(struct members_reply_layout) + WIRE_MEMBERS_BYTES_MAX <=
+                  ENTRY_FRAME_BYTES_MIN,
+              "every port accepts a list of members");
 
 /* Decoding names no address, because the receiver may not accept the frame. */
 static struct wire_member member_as_sent(const struct wire_frame *reply, uint32_t at)

@@ -12,7 +12,6 @@
 #ifndef ENGINE_WIRE_PATH_SIZE_H
 #define ENGINE_WIRE_PATH_SIZE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct path_size {

@@ -11,7 +11,6 @@
 
 #include "engine/wire/successors.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* An entry of which fragments are arriving. */

@@ -22,7 +22,7 @@ const struct report_row report_follower_rows[FOLLOWER_ITEMS] = {
                           .help = "The round trip to the peer without its disk."},
 };
 
-_Static_assert(STATS_NAME_MAX < REPORT_NAME_BYTES, "a list holds every name");
+static_assert(STATS_NAME_MAX < REPORT_NAME_BYTES, "a list holds every name");
 
 enum report_item report_item_named(const char *name)
 {

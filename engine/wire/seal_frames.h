@@ -82,11 +82,11 @@ struct refused_layout {
     uint8_t reserved[62];
 };
 
-_Static_assert(offsetof(struct prefix_layout, channel) == offsetof(struct header_layout, crc) &&
-                   sizeof(struct prefix_layout) == offsetof(struct header_layout, from_store),
-               "a prefix is the start of a header");
-_Static_assert(sizeof(struct hello_layout) == 104, "no padding");
-_Static_assert(sizeof(struct welcome_layout) == FRAME_BYTES_MIN, "no longer than a HELLO");
-_Static_assert(sizeof(struct refused_layout) == FRAME_BYTES_MIN, "no longer than any frame");
+static_assert(offsetof(struct prefix_layout, channel) == offsetof(struct header_layout, crc) &&
+                  sizeof(struct prefix_layout) == offsetof(struct header_layout, from_store),
+              "a prefix is the start of a header");
+static_assert(sizeof(struct hello_layout) == 104, "no padding");
+static_assert(sizeof(struct welcome_layout) == FRAME_BYTES_MIN, "no longer than a HELLO");
+static_assert(sizeof(struct refused_layout) == FRAME_BYTES_MIN, "no longer than any frame");
 
 #endif

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-_Static_assert(WIRE_SESSIONS_MAX >= 1, "a list of sessions comes to its end");
+static_assert(WIRE_SESSIONS_MAX >= 1, "a list of sessions comes to its end");
 
 static struct wire_session session_at(const uint8_t *sessions, uint32_t at)
 {

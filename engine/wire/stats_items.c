@@ -9,11 +9,11 @@
 
 #define ITEM_ALIGN 8u
 
-_Static_assert(sizeof(struct item_layout) == 16, "no padding");
-_Static_assert(STATS_NAME_MAX <= UINT8_MAX, "a name's length is one byte");
-_Static_assert(STATS_TEXT_MAX <= UINT8_MAX, "a text's length is one byte");
-_Static_assert(sizeof(struct item_layout) + STATS_NAME_MAX + STATS_TEXT_MAX <= STATS_BYTES_MAX,
-               "every answer has room for one item");
+static_assert(sizeof(struct item_layout) == 16, "no padding");
+static_assert(STATS_NAME_MAX <= UINT8_MAX, "a name's length is one byte");
+static_assert(STATS_TEXT_MAX <= UINT8_MAX, "a text's length is one byte");
+static_assert(sizeof(struct item_layout) + STATS_NAME_MAX + STATS_TEXT_MAX <= STATS_BYTES_MAX,
+              "every answer has room for one item");
 
 static uint32_t item_bytes(uint32_t name_bytes, uint32_t text_bytes)
 {

@@ -18,7 +18,7 @@
 #define STATS_LATENCY_FIRST_BUCKET 2u
 #define STATS_LATENCY_ITEMS        (STATS_LATENCY_FIRST_BUCKET + LATENCY_BUCKETS)
 
-_Static_assert(STATS_LATENCY_ITEMS <= STATS_ITEMS_MAX, "a histogram is one list");
+static_assert(STATS_LATENCY_ITEMS <= STATS_ITEMS_MAX, "a histogram is one list");
 
 /* Write the items from number `first` on, as many as fit, and describe them in `reply`. Returns the
  * number of bytes written. */

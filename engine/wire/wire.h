@@ -454,7 +454,7 @@ struct wire_session {
     uint8_t reserved[3];
     uint8_t name[SESSION_NAME_MAX];
 };
-_Static_assert(sizeof(struct wire_session) == 72, "no padding");
+static_assert(sizeof(struct wire_session) == 72, "no padding");
 
 #define WIRE_SESSIONS_FIXED_BYTES 16u /* The size of the fixed part of a SESSIONS_REPLY. */
 /* How many fit a frame that every path carries. */

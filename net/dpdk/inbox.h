@@ -10,7 +10,6 @@
 #include "engine/base/assert.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define INBOX_ALIGN 64u
@@ -29,9 +28,9 @@ struct inbox {
     uint32_t packet_bytes_max;
     int event_fd; /* Readable while packets wait; -1: the owner waits for no descriptor. */
     _Atomic uint64_t drop_count;
-    _Alignas(INBOX_ALIGN) _Atomic uint32_t head; /* The next position to fill. */
-    _Alignas(INBOX_ALIGN) _Atomic bool is_signalled;
-    _Alignas(INBOX_ALIGN) uint32_t tail; /* The next position to read. Only for the owner. */
+    alignas(INBOX_ALIGN) _Atomic uint32_t head; /* The next position to fill. */
+    alignas(INBOX_ALIGN) _Atomic bool is_signalled;
+    alignas(INBOX_ALIGN) uint32_t tail; /* The next position to read. Only for the owner. */
 };
 
 uint64_t inbox_memory_bytes(uint32_t slot_count, uint32_t packet_bytes_max);

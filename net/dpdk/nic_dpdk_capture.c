@@ -35,11 +35,11 @@
 #define SOCKET_PORT       "net_ring_udp" /* As rte_eth_from_rings("udp") names it. */
 #define NAP_NS            1000000
 
-_Static_assert((int)PCAPNG_UNKNOWN == (int)RTE_PCAPNG_DIRECTION_UNKNOWN &&
-                   (int)PCAPNG_IN == (int)RTE_PCAPNG_DIRECTION_IN &&
-                   (int)PCAPNG_OUT == (int)RTE_PCAPNG_DIRECTION_OUT,
-               "the directions are those of the library");
-_Static_assert((CAPTURE_BUFFERS & (CAPTURE_BUFFERS - 1)) == 0, "a ring holds them all");
+static_assert((int)PCAPNG_UNKNOWN == (int)RTE_PCAPNG_DIRECTION_UNKNOWN &&
+                  (int)PCAPNG_IN == (int)RTE_PCAPNG_DIRECTION_IN &&
+                  (int)PCAPNG_OUT == (int)RTE_PCAPNG_DIRECTION_OUT,
+              "the directions are those of the library");
+static_assert((CAPTURE_BUFFERS & (CAPTURE_BUFFERS - 1)) == 0, "a ring holds them all");
 
 /* A packet on its way to the writer. */
 struct queued {

@@ -10,7 +10,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The arguments after `--`. */

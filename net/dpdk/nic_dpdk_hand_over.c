@@ -13,7 +13,7 @@
 #define TO_ALL UINT32_MAX
 #define TO_ANY (UINT32_MAX - 1)
 
-_Static_assert(PORT_QUEUES_MAX <= 64, "a set of queues fits into 64 bits");
+static_assert(PORT_QUEUES_MAX <= 64, "a set of queues fits into 64 bits");
 
 /* ---- Sorting ---- */
 

@@ -28,7 +28,7 @@
 /* The payload begins on a cache line, after 42 bytes of headers. */
 #define PAYLOAD_OFFSET 192u
 #define DATA_OFFSET    (PAYLOAD_OFFSET - HEADERS_BYTES)
-_Static_assert(DATA_OFFSET >= RTE_PKTMBUF_HEADROOM, "a driver's headroom stays free");
+static_assert(DATA_OFFSET >= RTE_PKTMBUF_HEADROOM, "a driver's headroom stays free");
 
 #define CACHE_LINE        64u
 #define POOL_CACHE_MAX    128u

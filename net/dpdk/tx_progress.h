@@ -9,7 +9,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Packets since the port was opened. */

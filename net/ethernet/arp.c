@@ -14,7 +14,7 @@
 #define HARDWARE_ETHERNET 1u
 #define LENGTHS           0x0604u /* Bytes of a MAC address, bytes of an IPv4 address. */
 
-_Static_assert(ARP_END <= ETHERNET_PACKET_MIN, "the shortest packet can hold it");
+static_assert(ARP_END <= ETHERNET_PACKET_MIN, "the shortest packet can hold it");
 
 bool arp_read(const uint8_t *packet, uint32_t packet_bytes, struct arp_packet *found)
 {

@@ -3,8 +3,8 @@
 
 #define NEIGHBOUR_SETS (NEIGHBOURS_MAX / NEIGHBOUR_WAYS)
 
-_Static_assert(NEIGHBOURS_MAX % NEIGHBOUR_WAYS == 0, "all sets are full size");
-_Static_assert((NEIGHBOUR_SETS & (NEIGHBOUR_SETS - 1)) == 0, "a mask selects the set");
+static_assert(NEIGHBOURS_MAX % NEIGHBOUR_WAYS == 0, "all sets are full size");
+static_assert((NEIGHBOUR_SETS & (NEIGHBOUR_SETS - 1)) == 0, "a mask selects the set");
 
 uint32_t neighbour_list_find(const struct neighbour_list *list, uint32_t ipv4)
 {

@@ -7,7 +7,6 @@
 #include "engine/base/fault.h"
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CAPTURE_PATH_BYTES 1024u

@@ -6,7 +6,6 @@
 #ifndef NET_KERNEL_DRIVER_SOCKET_H
 #define NET_KERNEL_DRIVER_SOCKET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DRIVER_FDS_MAX (1u << 20) /* The kernel's default limit, fs.nr_open. */

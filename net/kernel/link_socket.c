@@ -95,7 +95,7 @@ int link_socket_describe(const struct nic_spec *spec,
 static int connection_error(const char *path, int type)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    _Static_assert(sizeof address.sun_path == LINK_PATH_BYTES, "every path fits");
+    static_assert(sizeof address.sun_path == LINK_PATH_BYTES, "every path fits");
     memcpy(address.sun_path, path, strlen(path));
     int fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {

@@ -2,8 +2,6 @@
 #ifndef NET_KERNEL_NEIGHBOUR_TABLE_H
 #define NET_KERNEL_NEIGHBOUR_TABLE_H
 
-#include <stdbool.h>
-
 /* Whether every neighbour in the calling thread's network namespace has answered ARP, or with
  * AF_INET6 also neighbour discovery. False also if the ARP table cannot be read. The table of IPv6
  * needs netlink, and counts as resolved where a sandbox forbids that. It allocates nothing. */

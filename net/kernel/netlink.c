@@ -21,14 +21,14 @@
 #define NETDEV_ATTR_INTERFACE    1u
 #define NETDEV_ATTR_XDP_FEATURES 3u
 
-_Static_assert(sizeof(struct netlink_statistics) == offsetof(struct rtnl_link_stats64, multicast),
-               "the kernel's statistics begin with these members, in this order");
+static_assert(sizeof(struct netlink_statistics) == offsetof(struct rtnl_link_stats64, multicast),
+              "the kernel's statistics begin with these members, in this order");
 
 /* Send a request to the kernel and pass its reply to `parse`, unless it is an error. The kernel has
  * queued the reply when sendto() returns, so the socket need not block. */
 static void kernel_request(int bus, struct nlmsghdr *request, mnl_cb_t parse, void *found)
 {
-    _Alignas(struct nlmsghdr) uint8_t reply[REPLY_BYTES];
+    alignas(struct nlmsghdr) uint8_t reply[REPLY_BYTES];
     struct mnl_socket *kernel = mnl_socket_open2(bus, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (kernel == NULL) {
         return;
@@ -116,7 +116,7 @@ int netlink_link_parse(const struct nlmsghdr *reply, void *context)
 
 void netlink_link_read(uint32_t index, struct netlink_link *found)
 {
-    _Alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
+    alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
     struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
     request->nlmsg_type = RTM_GETLINK;
     struct ifinfomsg *link = mnl_nlmsg_put_extra_header(request, sizeof(*link));
@@ -183,7 +183,7 @@ static int features_parse(const struct nlmsghdr *reply, void *context)
 bool netlink_xdp_features_read(uint32_t index, uint64_t *features)
 {
     struct features found = {0};
-    _Alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
+    alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
     uint16_t family = 0; /* The kernel numbers the families as it registers them. */
     struct nlmsghdr *request = generic_begin(buffer, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
     mnl_attr_put_strz(request, CTRL_ATTR_FAMILY_NAME, NETDEV_FAMILY);

@@ -8,7 +8,6 @@
 
 #include "net/ethernet/headers.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NETLINK_KIND_BYTES 32u

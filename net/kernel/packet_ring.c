@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <linux/if_packet.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/mman.h>
 #include <sys/socket.h>

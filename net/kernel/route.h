@@ -2,7 +2,6 @@
 #ifndef NET_KERNEL_ROUTE_H
 #define NET_KERNEL_ROUTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* For some minutes after an ICMP message, IP_MTU reports the size in that message. If that is so

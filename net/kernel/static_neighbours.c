@@ -65,7 +65,7 @@ static bool apply(struct static_neighbours *statics, const struct nlmsghdr *mess
 
 bool static_neighbours_read(struct static_neighbours *statics)
 {
-    _Alignas(struct nlmsghdr) uint8_t datagram[DATAGRAM_BYTES];
+    alignas(struct nlmsghdr) uint8_t datagram[DATAGRAM_BYTES];
     bool has_changed = false;
     for (uint32_t i = 0; i < DATAGRAMS_MAX && statics->fd >= 0; i++) {
         ssize_t bytes = recv(statics->fd, datagram, sizeof datagram, 0);

@@ -8,7 +8,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct interface;

@@ -28,7 +28,7 @@
 
 /* Where a copy of the headers begins on the stack. Loads from there must be aligned. */
 #define COPY_OFFSET (-62)
-_Static_assert((COPY_OFFSET + (int)OFFSET_IPV4_TO) % 4 == 0, "the destination is aligned");
+static_assert((COPY_OFFSET + (int)OFFSET_IPV4_TO) % 4 == 0, "the destination is aligned");
 
 /* ---- The assembler ---- */
 
@@ -180,7 +180,7 @@ static void redirect(struct code *code, int map_fd)
 static void
 assemble(struct code *code, const struct xdp_match *match, int map_fd, bool accepts_fragments)
 {
-    _Static_assert(OFFSET_ARP_TARGET_IPV4 + 4 == HEADERS_BYTES, "one length fits ARP and UDP");
+    static_assert(OFFSET_ARP_TARGET_IPV4 + 4 == HEADERS_BYTES, "one length fits ARP and UDP");
     emit(code, (struct bpf_insn){BPF_ALU64 | BPF_MOV | BPF_X, CONTEXT, BPF_REG_1});
     find_headers(code, HEADERS_BYTES + (match->vlan != 0 ? VLAN_TAG_BYTES : 0), accepts_fragments);
     if (match->vlan != 0) {

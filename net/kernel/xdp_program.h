@@ -9,7 +9,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What is addressed to the port. */

@@ -3,10 +3,10 @@
 
 #define TRUSTED_HALVINGS (JOINING_TRUSTED_FRAMES / (JOINING_RECENT_FRAMES / 2))
 
-_Static_assert(JOINING_RECENT_FRAMES + TX_BURST_MAX <= UINT16_MAX, "the counts have 16 bits");
-_Static_assert(TRUSTED_HALVINGS <= UINT16_MAX, "the halvings have 16 bits");
-_Static_assert((uint64_t)JOINING_PAUSE_FRAMES << JOINING_DOUBLINGS_MAX <= UINT32_MAX,
-               "the longest pause has 32 bits");
+static_assert(JOINING_RECENT_FRAMES + TX_BURST_MAX <= UINT16_MAX, "the counts have 16 bits");
+static_assert(TRUSTED_HALVINGS <= UINT16_MAX, "the halvings have 16 bits");
+static_assert((uint64_t)JOINING_PAUSE_FRAMES << JOINING_DOUBLINGS_MAX <= UINT32_MAX,
+              "the longest pause has 32 bits");
 
 static struct joining_destination *find(struct joining *joining, struct nic_address address)
 {

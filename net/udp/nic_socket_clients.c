@@ -26,7 +26,7 @@
  * from sleeping. So one in this many empty fills is followed by a look at it. */
 #define EMPTY_FILLS 256u
 
-_Static_assert(RX_BURST_MAX < 64, "diverted_slots has a bit for each slot");
+static_assert(RX_BURST_MAX < 64, "diverted_slots has a bit for each slot");
 
 static bool divert(const struct nic_socket *udp)
 {

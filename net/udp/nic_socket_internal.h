@@ -39,7 +39,7 @@ struct socket_rx {
 struct socket_sources {
     struct sources table;
     /* These replace those of struct socket_tx. */
-    _Alignas(size_t) uint8_t controls[TX_BURST_MAX][SEGMENT_CONTROL_BYTES + SOURCE_CONTROL_BYTES];
+    alignas(size_t) uint8_t controls[TX_BURST_MAX][SEGMENT_CONTROL_BYTES + SOURCE_CONTROL_BYTES];
 };
 
 struct socket_tx {
@@ -48,7 +48,7 @@ struct socket_tx {
     struct mmsghdr messages[TX_BURST_MAX];
     /* What the messages point to. */
     union kernel_address names[TX_BURST_MAX];
-    _Alignas(size_t) uint8_t controls[TX_BURST_MAX][SEGMENT_CONTROL_BYTES];
+    alignas(size_t) uint8_t controls[TX_BURST_MAX][SEGMENT_CONTROL_BYTES];
     struct iovec parts[2 * TX_BURST_MAX]; /* Head and body of each frame. */
 };
 

@@ -14,11 +14,11 @@
 #define RUN_BUFFER_BYTES 65536u
 #define RECEIVE_TRIES    3u /* One receive may fail with the error of an earlier send. */
 
-_Static_assert(FRAME_BYTES_MAX % CACHE_LINE == 0, "every receive buffer starts on a cache line");
+static_assert(FRAME_BYTES_MAX % CACHE_LINE == 0, "every receive buffer starts on a cache line");
 
 struct socket_slot {
     /* For SO_RXQ_OVFL, UDP_GRO and IP_PKTINFO; aligned like struct cmsghdr. */
-    _Alignas(size_t) uint8_t
+    alignas(size_t) uint8_t
         control[CMSG_SPACE(sizeof(uint32_t)) + CMSG_SPACE(sizeof(int)) + SOURCE_CONTROL_BYTES];
     struct iovec buffer;
     union kernel_address name;
@@ -58,7 +58,7 @@ void nic_socket_rx_init(struct nic_socket *udp,
     struct socket_rx *rx = &udp->rx;
     *rx = (struct socket_rx){.accept = config->accept, .slot_count = count};
     rx->messages = mem_alloc(mem, "socket messages", count, sizeof(*rx->messages), CACHE_LINE);
-    rx->slots = mem_alloc(mem, "socket slots", count, sizeof(*rx->slots), _Alignof(size_t));
+    rx->slots = mem_alloc(mem, "socket slots", count, sizeof(*rx->slots), alignof(size_t));
     uint8_t *buffers = mem_alloc(mem, "socket receive buffers", count, bytes, CACHE_LINE);
     for (uint32_t i = 0; i < count; i++) {
         struct socket_slot *slot = &rx->slots[i];

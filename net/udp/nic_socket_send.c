@@ -16,8 +16,8 @@
 #define COPY_BYTES_MAX 1500u
 #define SEND_FLAGS     (MSG_DONTWAIT | MSG_NOSIGNAL)
 
-_Static_assert(FRAME_BYTES_MAX <= RUN_BYTES_MAX, "one IPv4 datagram holds a frame");
-_Static_assert(TX_BURST_MAX <= 64, "every kernel with UDP_SEGMENT accepts 64 frames in a run");
+static_assert(FRAME_BYTES_MAX <= RUN_BYTES_MAX, "one IPv4 datagram holds a frame");
+static_assert(TX_BURST_MAX <= 64, "every kernel with UDP_SEGMENT accepts 64 frames in a run");
 
 /* The progress of one burst. */
 struct burst {

@@ -28,7 +28,7 @@ struct disk_posix {
     struct ring requests; /* Of struct disk_io. A request without bytes ends the thread. */
     struct ring results;  /* Of struct disk_done. */
 };
-_Static_assert((DISK_QUEUE_MAX & (DISK_QUEUE_MAX - 1)) == 0, "the rings wrap by a mask");
+static_assert((DISK_QUEUE_MAX & (DISK_QUEUE_MAX - 1)) == 0, "the rings wrap by a mask");
 
 static struct disk_posix *of_disk(struct disk *disk)
 {

@@ -37,7 +37,7 @@ struct disk_slow {
     uint32_t held_count;
     struct held held[DISK_QUEUE_MAX];
 };
-_Static_assert((DISK_QUEUE_MAX & (DISK_QUEUE_MAX - 1)) == 0, "the ring wraps by a mask");
+static_assert((DISK_QUEUE_MAX & (DISK_QUEUE_MAX - 1)) == 0, "the ring wraps by a mask");
 
 static struct disk_slow *of_disk(struct disk *disk)
 {

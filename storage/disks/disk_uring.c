@@ -47,8 +47,8 @@ struct disk_uring {
     uint8_t free[DISK_QUEUE_MAX]; /* Numbers of the free slots. */
     struct slot slots[DISK_QUEUE_MAX];
 };
-_Static_assert(DISK_QUEUE_MAX <= UINT8_MAX, "a slot's number fits its byte");
-_Static_assert(sizeof(struct disk_uring) <= PAGE_BYTES, "fits the memory that is allocated");
+static_assert(DISK_QUEUE_MAX <= UINT8_MAX, "a slot's number fits its byte");
+static_assert(sizeof(struct disk_uring) <= PAGE_BYTES, "fits the memory that is allocated");
 
 static struct disk_uring *of_disk(struct disk *disk)
 {

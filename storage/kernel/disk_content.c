@@ -83,7 +83,7 @@ int disk_content_identify(const struct disk_file *file,
                           const char **name,
                           struct fault *fault)
 {
-    static _Alignas(PAGE_BYTES) uint8_t bytes[DISK_CONTENT_BYTES];
+    static alignas(PAGE_BYTES) uint8_t bytes[DISK_CONTENT_BYTES];
     ASSERT(file->bytes >= PAGE_BYTES);
     uint64_t count = min_u64(file->bytes, DISK_CONTENT_BYTES);
     bool empty = false;

@@ -9,7 +9,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What the caller wants to do. */

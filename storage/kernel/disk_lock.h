@@ -12,7 +12,6 @@
 #include "storage/kernel/disk_file.h"
 
 #include <errno.h>
-#include <stdbool.h>
 
 /* Lock the open file at `path` for `access`. Blocks: a lock of a running process is refused after
  * DISK_LOCK_TRIES, any other after DISK_LOCK_TRIES_EXITED.

@@ -13,7 +13,6 @@
 #include "storage/kernel/durability.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DISK_SURVEY_NAME_BYTES  64u

@@ -15,7 +15,6 @@
 #include "engine/base/fault.h"
 #include "storage/kernel/filesystem.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DURABILITY_NAME_BYTES 64u

@@ -6,7 +6,6 @@
 #include "engine/base/fault.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FILESYSTEM_KIND_BYTES 64u

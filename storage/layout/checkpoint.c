@@ -9,9 +9,9 @@
 #define FRONT_BYTES    (LAYOUT_CHECKPOINT_BYTES - PAGE_BYTES) /* Behind the header's page. */
 #define SLOT_END_BYTES (SNAPSHOT_SLOT_BYTES - PAGE_BYTES - SNAPSHOT_SHORT_BYTES)
 
-_Static_assert(CHECKPOINT_AREAS == SNAPSHOT_COPIES, "each area uses the slots of one copy");
-_Static_assert(CHECKPOINT_AREAS == 2, "one comparison sorts the headers");
-_Static_assert(SLOT_END_BYTES % PAGE_BYTES == 0, "the end of a slot is whole pages");
+static_assert(CHECKPOINT_AREAS == SNAPSHOT_COPIES, "each area uses the slots of one copy");
+static_assert(CHECKPOINT_AREAS == 2, "one comparison sorts the headers");
+static_assert(SLOT_END_BYTES % PAGE_BYTES == 0, "the end of a slot is whole pages");
 
 uint64_t checkpoint_room_bytes(uint64_t slot_count)
 {

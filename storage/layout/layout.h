@@ -20,7 +20,6 @@
 #include "engine/base/level.h"
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -89,7 +88,7 @@ struct superblock {
     uint64_t diverged_index; /* A leader lacked this entry (rule M8); 0: none did. */
     struct kept_ipv6 members_ipv6;
 };
-_Static_assert(sizeof(struct superblock) == 816, "no padding in the superblock");
+static_assert(sizeof(struct superblock) == 816, "no padding in the superblock");
 
 /* Says that everything below `position` was durable. */
 struct watermark {
@@ -104,7 +103,7 @@ struct watermark {
     uint64_t last_term; /* Of the last entry below the position. */
     uint64_t last_index;
 };
-_Static_assert(sizeof(struct watermark) == 64, "no padding in a watermark");
+static_assert(sizeof(struct watermark) == 64, "no padding in a watermark");
 
 /* Replaces the last superblock copy while a restore fills the log. */
 struct unfinished {
@@ -112,7 +111,7 @@ struct unfinished {
     uint16_t version;
     uint16_t reserved;
 };
-_Static_assert(sizeof(struct unfinished) == 8, "no padding in the mark of an unfinished log");
+static_assert(sizeof(struct unfinished) == 8, "no padding in the mark of an unfinished log");
 
 /* The first page of a snapshot. Its bytes follow in the next pages, padded with zeros. */
 struct snapshot_header {
@@ -129,7 +128,7 @@ struct snapshot_header {
     uint32_t byte_count;
     uint32_t bytes_crc;
 };
-_Static_assert(sizeof(struct snapshot_header) == 72, "no padding in a snapshot header");
+static_assert(sizeof(struct snapshot_header) == 72, "no padding in a snapshot header");
 
 /* The first page of a checkpoint's area. */
 struct checkpoint_header {
@@ -146,19 +145,19 @@ struct checkpoint_header {
     uint32_t byte_count;
     uint32_t pages_crc; /* Of the CRCs of all pages that hold these bytes. */
 };
-_Static_assert(sizeof(struct checkpoint_header) == 72, "no padding in a checkpoint header");
+static_assert(sizeof(struct checkpoint_header) == 72, "no padding in a checkpoint header");
 
 #define LAYOUT_CRC_AT (PAGE_BYTES - 4u)
 
-_Static_assert(LAYOUT_WATERMARKS_AT + WATERMARK_PAGES * LAYOUT_STEP_BYTES <= LAYOUT_CHECKPOINTS_AT,
-               "superblock and watermarks end before the checkpoints");
-_Static_assert(LAYOUT_CHECKPOINTS_AT + CHECKPOINT_AREAS * LAYOUT_CHECKPOINT_BYTES <=
-                   LAYOUT_SNAPSHOTS_AT,
-               "these end before the snapshots");
-_Static_assert(sizeof(struct superblock) <= LAYOUT_CRC_AT, "the superblock fits its page");
-_Static_assert(SEGMENTS_MAX <= LAYOUT_POSITION_LIMIT / SEGMENT_BYTES_MAX / 2,
-               "the largest ring is below the limit of positions");
-_Static_assert(SNAPSHOT_SLOT_BYTES % PAGE_BYTES == 0, "a snapshot slot is whole pages");
+static_assert(LAYOUT_WATERMARKS_AT + WATERMARK_PAGES * LAYOUT_STEP_BYTES <= LAYOUT_CHECKPOINTS_AT,
+              "superblock and watermarks end before the checkpoints");
+static_assert(LAYOUT_CHECKPOINTS_AT + CHECKPOINT_AREAS * LAYOUT_CHECKPOINT_BYTES <=
+                  LAYOUT_SNAPSHOTS_AT,
+              "these end before the snapshots");
+static_assert(sizeof(struct superblock) <= LAYOUT_CRC_AT, "the superblock fits its page");
+static_assert(SEGMENTS_MAX <= LAYOUT_POSITION_LIMIT / SEGMENT_BYTES_MAX / 2,
+              "the largest ring is below the limit of positions");
+static_assert(SNAPSHOT_SLOT_BYTES % PAGE_BYTES == 0, "a snapshot slot is whole pages");
 
 /* Fills a page that the disk could not read, and fails every check. */
 #define UNREADABLE_BYTE 0xeeu

@@ -13,7 +13,6 @@
 #include "engine/base/assert.h"
 #include "storage/layout/layout.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct geometry {

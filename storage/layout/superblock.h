@@ -14,7 +14,6 @@
 #include "storage/disk.h"
 #include "storage/layout/layout.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REPLACE_LOG_ADVICE                                                                         \

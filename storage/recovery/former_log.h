@@ -12,7 +12,6 @@
 #include "engine/base/fault.h"
 #include "storage/disk.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The log that the disk held. */

@@ -57,7 +57,7 @@ static void entry_copy(void *context, const uint8_t *entry)
 /* Write zeros to everything but the entries. */
 static void unused_zero(struct copy *copy, const struct recovery *found)
 {
-    _Static_assert(LAYOUT_RING_ALIGN % WRITE_BYTES_MAX == 0, "whole writes reach the ring");
+    static_assert(LAYOUT_RING_ALIGN % WRITE_BYTES_MAX == 0, "whole writes reach the ring");
     const struct geometry *geometry = &copy->config->geometry;
     uint64_t limit = found->start.position + geometry->ring_bytes;
     memset(copy->pages, 0, WRITE_BYTES_MAX);

@@ -19,7 +19,6 @@
 #include "storage/recovery/recover.h"
 #include "storage/recovery/scan.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum log_repair_state {

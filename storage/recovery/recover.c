@@ -29,8 +29,8 @@
 #include <stdio.h>
 #include <string.h>
 
-_Static_assert(SNAPSHOT_COPIES *SNAPSHOT_SLOT_BYTES <= RECOVER_BUFFER_BYTES,
-               "both copies of a snapshot are read at once");
+static_assert(SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES <= RECOVER_BUFFER_BYTES,
+              "both copies of a snapshot are read at once");
 
 const char *recover_kind_name(enum recover_kind kind)
 {

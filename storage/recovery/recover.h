@@ -17,7 +17,6 @@
 #include "engine/base/kept_members.h"
 #include "storage/disk.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A segment boundary. The log begins at one of them. */
@@ -151,7 +150,7 @@ static inline bool recover_snapshot_is_bad(const struct recovery *found)
 {
     return found->snapshot_errors[0] != NULL || found->snapshot_errors[1] != NULL;
 }
-_Static_assert(SNAPSHOT_COPIES == 2, "both copies are examined");
+static_assert(SNAPSHOT_COPIES == 2, "both copies are examined");
 
 /* Clean or torn: a node starts with such a log as it is. */
 static inline bool recover_is_whole(const struct recovery *found)

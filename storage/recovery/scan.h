@@ -15,7 +15,6 @@
 #include "storage/layout/segment.h"
 #include "storage/recovery/recover.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The log to read. At or above truncate_position an entry counts only if it has `epoch`, below it

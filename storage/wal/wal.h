@@ -34,7 +34,6 @@
 #include "storage/disk.h"
 #include "storage/recovery/recover.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct wal; /* Allocated by wal_create(). */

@@ -17,8 +17,8 @@
 #define REFRESH_EVERY 16u /* Checkpoints. */
 #define REFRESH_PAGES 8u
 
-_Static_assert(CHECKPOINT_HEAD_BYTES < LAYOUT_CHECKPOINT_BYTES, "they follow it on the disk");
-_Static_assert(CHECKPOINT_PAGES_MAX % REFRESH_PAGES == 0, "a refresh ends within the pages");
+static_assert(CHECKPOINT_HEAD_BYTES < LAYOUT_CHECKPOINT_BYTES, "they follow it on the disk");
+static_assert(CHECKPOINT_PAGES_MAX % REFRESH_PAGES == 0, "a refresh ends within the pages");
 
 static uint32_t head_page_count(const struct checkpoint_job *job)
 {

@@ -15,7 +15,7 @@
 #define WRITE_IOS_MAX (WRITES_MAX + 5u + CHECKPOINT_WRITES_MAX)
 #define READ_IOS_MAX  (DISK_QUEUE_MAX - WRITE_IOS_MAX)
 #define READ_SLOTS    READ_IOS_MAX
-_Static_assert(DISK_QUEUE_MAX > WRITE_IOS_MAX, "reads have a place in the queue");
+static_assert(DISK_QUEUE_MAX > WRITE_IOS_MAX, "reads have a place in the queue");
 
 enum io_kind {
     IO_LOG,
@@ -167,7 +167,7 @@ struct wal {
     struct checkpoint_job checkpoint;
 };
 
-_Static_assert(WRITES_MAX <= 256, "a slot number fits its place in a cookie");
+static_assert(WRITES_MAX <= 256, "a slot number fits its place in a cookie");
 
 /* The cookie of a disk request: its kind, and the slot of the log write or read, or the number of
  * the copy. */

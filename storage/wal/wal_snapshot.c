@@ -154,7 +154,7 @@ static void copy_checked(struct wal *wal, const char *wrong)
         job->work = SNAPSHOT_NONE; /* Both are valid, or both bad. */
     }
 }
-_Static_assert(SNAPSHOT_COPIES == 2, "a copy has one other");
+static_assert(SNAPSHOT_COPIES == 2, "a copy has one other");
 
 void wal_snapshot_read_done(struct wal *wal, int32_t result)
 {

@@ -13,7 +13,6 @@
 #include "storage/recovery/recover.h"
 #include "storage/recovery/scan.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum walk_status {

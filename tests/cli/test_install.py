@@ -4,6 +4,7 @@ import errno
 import glob
 import json
 import os
+import pathlib
 import re
 import shlex
 import shutil
@@ -399,6 +400,16 @@ class Source(CommandCase):
         self.assertEqual(done.returncode, 1, "a build without tests must not pass them")
         self.assertIn("-Dtests=true", done.stdout)
 
+    def test_an_old_standard_is_refused_with_the_remedy(self):
+        with self.assertRaisesRegex(AssertionError, "thole is C23.* set -Dc_std=c2x"):
+            self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "-Dc_std=c11")
+
+    def test_an_old_compiler_is_refused_with_the_remedy(self):
+        harness.need_programs("gcc-12")
+        pathlib.Path(self.path("old.ini")).write_text("[binaries]\nc = 'gcc-12'\n")
+        with self.assertRaisesRegex(AssertionError, "needs GCC 16 .* has gcc 12.* in CC"):
+            self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "--native-file=old.ini")
+
     def test_a_program_has_it_as_a_subproject_from_a_git_url(self):
         os.makedirs(self.path("subprojects"))
         for name, text in {
@@ -406,7 +417,7 @@ class Source(CommandCase):
                     f"[wrap-git]\nurl = file://{self.repository()}\nrevision = head\n"
                     "[provide]\ndependency_names = libthole\n",
                 "meson.build":
-                    "project('user', 'c')\n"
+                    "project('user', 'c', default_options: 'c_std=c11')\n"
                     "foreach name, is_static : {'shared': false, 'static': true}\n"
                     "  executable(name, 'user.c',\n"
                     "    dependencies: dependency('libthole', static: is_static))\n"
@@ -417,6 +428,8 @@ class Source(CommandCase):
             with open(self.path(name), "w", encoding="ascii") as out:
                 out.write(text)
         self.meson("build", "--wrap-mode=forcefallback")
+        self.assertEqual(*["no_bulk_aes.c" in pathlib.Path(folder, "build.ninja").read_text()
+                           for folder in (self.path("build"), BUILD)])
         subprocess.run(["ninja", "-C", self.path("build"), "shared", "static"], check=True,
                        capture_output=True, timeout=200)
         for name, is_linked in [("shared", True), ("static", False)]:

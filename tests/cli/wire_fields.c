@@ -2,7 +2,6 @@
 #include "tests/cli/wire_fields.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 
 static FILE *json;
 static bool json_begun;

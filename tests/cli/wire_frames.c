@@ -422,7 +422,7 @@ static void frame_add(struct prng *prng, enum wire_kind kind, bool broken, FILE 
 {
     static uint8_t payload[FRAME_BYTES_MAX];
     static uint8_t bytes[FRAME_BYTES_MAX];
-    static _Alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
+    static alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
     struct wire_frame frame;
     frame_random(prng, kind, &frame, payload);
     if (prng_chance(prng, 500000)) {

@@ -1,6 +1,6 @@
 # Real processes over loopback or in network namespaces, started, killed, paused and cut off by the
 # tests.
-storm = executable('storm', 'net/storm.c', dependencies: [engine, models], override_options: gnu11)
+storm = executable('storm', 'net/storm.c', dependencies: [engine, models], override_options: gnu23)
 example_kv = executable(
   'example_kv', '../../engine/examples/example_kv.c',
   include_directories: include_directories('../../engine/client'), link_with: libthole,
@@ -12,10 +12,10 @@ forks = executable(
   'forks', 'client/forks.c', include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
 usual_send_buffer = shared_module(
-  'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],
+  'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu23 + ['b_sanitize=none'],
 )
 clock_ahead = shared_module(
-  'clock_ahead', 'tools/clock_ahead.c', name_prefix: '', override_options: gnu11 + ['b_sanitize=none'],
+  'clock_ahead', 'tools/clock_ahead.c', name_prefix: '', override_options: gnu23 + ['b_sanitize=none'],
 )
 
 # tests/meson.build explains a row. A file that runs loads, waits for faults or changes members is not in `default`,

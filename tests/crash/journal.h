@@ -35,7 +35,7 @@ struct journal_event {
     uint32_t bytes;
     uint32_t reserved_too;
 };
-_Static_assert(sizeof(struct journal_event) == 32, "no padding in an event");
+static_assert(sizeof(struct journal_event) == 32, "no padding in an event");
 
 /* An acknowledgement: the record `sequence` is at `offset`. The writer read `clock` after it
  * arrived. */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static inline _Noreturn void replay_fail(const char *what, const char *path)
+[[noreturn]] static inline void replay_fail(const char *what, const char *path)
 {
     fprintf(stderr, "replay: %s: %s\n", what, path);
     exit(3);

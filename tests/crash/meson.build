@@ -2,7 +2,7 @@
 # could have struck them.
 crash_recorder = executable(
   'crash_recorder', 'recorder.c',
-  include_directories: root, dependencies: base, override_options: gnu11,
+  include_directories: root, dependencies: base, override_options: gnu23,
 )
 crash_writer = executable(
   'crash_writer', 'writer.c',
@@ -10,7 +10,7 @@ crash_writer = executable(
 )
 crash_replay = executable(
   'crash_replay', 'recorded_disk.c', 'replay.c', 'verdict.c',
-  include_directories: root, dependencies: [storage, models], override_options: gnu11,
+  include_directories: root, dependencies: [storage, models], override_options: gnu23,
 )
 crash_rig = [crash_recorder, crash_writer, crash_replay]
 python_tests += {

@@ -5,7 +5,6 @@
 
 #include "engine/base/prng.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -23,7 +23,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +78,7 @@ static void stop(int signal_number)
     stopped = 1;
 }
 
-static _Noreturn void die(const char *what)
+[[noreturn]] static void die(const char *what)
 {
     fprintf(stderr, "recorder: %s: %s\n", what, strerror(errno));
     exit(1);
@@ -337,7 +336,7 @@ static void request_handle(const struct fuse_in_header *request)
 /* Handle all requests that have arrived. False: the filesystem was unmounted. */
 static bool requests_handle(void)
 {
-    static _Alignas(8) uint8_t request[REQUEST_BYTES];
+    static alignas(8) uint8_t request[REQUEST_BYTES];
     while (true) {
         ssize_t bytes = read(rig.device, request, sizeof request);
         if (bytes >= (ssize_t)sizeof(struct fuse_in_header)) {

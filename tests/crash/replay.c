@@ -167,7 +167,7 @@ static void ignore_progress(void *context, enum log_copy_step step, uint64_t byt
  * then look beyond that window, and find all that the log had. */
 static const char *judge_hole(struct disk_model *model, const struct recovery *whole)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     const struct scan_log log = scan_log_from(&model->disk, whole);
     uint64_t begin = whole->start.position;
     uint64_t hole_bytes = (whole->end_position - begin) / 2;
@@ -202,7 +202,7 @@ static const char *judge_hole(struct disk_model *model, const struct recovery *w
 /* Resize the log as the power cut has left it. Its copy takes its place among the findings. */
 static const char *judge_resizing(uint32_t disk, struct finding *findings)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[LOG_COPY_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[LOG_COPY_BUFFER_BYTES];
     const struct recovery old = findings[disk].recovery;
     struct disk_model larger;
     struct log_copy_config config = {.from = &rig.disks[disk].model.disk,

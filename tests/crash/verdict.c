@@ -129,7 +129,7 @@ static int recover_once(struct disk_model *model,
                         struct reading *reading,
                         struct recovery *recovery)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     struct fault fault = {0};
     const struct recover_visitor visitor = {.entry = entry_check_records, .context = reading};
     const struct recover_config config = {

@@ -13,7 +13,6 @@
 #include "tests/crash/journal.h"
 #include "tests/support/storage/disk_model.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define VERDICT_OFFSETS_MAX 200000u

@@ -40,7 +40,7 @@ static struct thole_settings settings = {.size = sizeof settings};
 static struct journal_ack unflushed[UNFLUSHED_MAX];
 static uint32_t unflushed_count;
 
-static _Noreturn void die(const char *what, const char *why)
+[[noreturn]] static void die(const char *what, const char *why)
 {
     fprintf(stderr, "writer: %s: %s\n", what, why);
     exit(1);

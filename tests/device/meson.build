@@ -40,7 +40,7 @@ foreach name, parts : device_tests
       ['test_' + name + '.c'] + parts[1],
       include_directories: root,
       dependencies: parts[0] + [base, cmocka],
-      override_options: gnu11 + unoptimized,
+      override_options: gnu23 + unoptimized,
     ),
     suite: ['default', 'asan'] + (name in device_with_threads ? ['tsan'] : []),
     timeout: 120,
@@ -52,7 +52,7 @@ test(
   'shared_port',
   executable(
     'test_shared_port', 'test_shared_port.c', include_directories: root, dependencies: [engine, net, threads, cmocka],
-    link_with: thole_objects, override_options: gnu11 + unoptimized,
+    link_with: thole_objects, override_options: gnu23 + unoptimized,
     link_args: [
       '-Wl,--wrap=nic_dpdk_port_open,--wrap=nic_dpdk_port_facts,--wrap=nic_dpdk_port_failure',
       '-Wl,--wrap=nic_dpdk_port_destination,--wrap=nic_dpdk_port_set_source,--wrap=eventfd_write,--wrap=poll',
@@ -67,7 +67,7 @@ foreach name, wrapped : {'nic_hosts': 'rte_hypervisor_get', 'xdp_program': 'bpf_
     name,
     executable(
       'test_' + name, 'test_' + name + '.c', include_directories: root, dependencies: [net, cmocka],
-      override_options: gnu11 + unoptimized, link_args: '-Wl,--wrap=' + wrapped,
+      override_options: gnu23 + unoptimized, link_args: '-Wl,--wrap=' + wrapped,
     ),
     suite: ['network'],
   )
@@ -78,7 +78,7 @@ nic_port = executable(
   'test_nic_port',
   'test_nic_port.c', 'nic_cases.c', 'nic_entries.c', 'nic_queues.c', 'nic_rig.c', 'nic_segment.c',
   'segment.c', '../../bench/ports/veth.c',
-  include_directories: root, dependencies: [net, engine, dpdk, threads, base, cmocka], override_options: gnu11,
+  include_directories: root, dependencies: [net, engine, dpdk, threads, base, cmocka], override_options: gnu23,
   link_args: '-Wl,--wrap=rte_eth_stats_get,--wrap=rte_eth_dev_mac_addr_add',
 )
 foreach driver : ['af_packet', 'af_xdp', 'tap', 'vhost']
@@ -95,7 +95,7 @@ test(
   'nic_socket_dead',
   executable(
     'test_nic_socket_dead', 'test_nic_socket_dead.c', 'segment.c', '../../bench/ports/veth.c',
-    include_directories: root, dependencies: [net, engine, base, cmocka], override_options: gnu11,
+    include_directories: root, dependencies: [net, engine, base, cmocka], override_options: gnu23,
   ),
   suite: ['network', 'asan'], timeout: 120,
 )

@@ -90,7 +90,7 @@ void nic_case_connect(const struct nic_cases *cases)
 
 static void frame_exchange(const struct nic_cases *cases, uint32_t bytes)
 {
-    static _Alignas(PAGE_BYTES) uint8_t sent[FRAME_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t sent[FRAME_BYTES_MAX];
     struct nic *to = cases->nics[bytes % ports(cases)];
     uint32_t sender = bytes / ports(cases) % ports(cases);
     if (cases->not_to_itself && sender == bytes % ports(cases)) {

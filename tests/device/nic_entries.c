@@ -10,8 +10,8 @@
 #define RECORD_BYTES (FRAGMENT_BYTES_MIN - RECORD_HEADER_BYTES)
 #define TERM         3u
 
-static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
-static _Alignas(PAGE_BYTES) uint8_t received[ENTRY_BYTES_MAX];
+static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+static alignas(PAGE_BYTES) uint8_t received[ENTRY_BYTES_MAX];
 
 /* Build an entry of `record_count` records. Each has the size of the smallest fragment, so the
  * entry has one fragment more than records. */

@@ -6,7 +6,6 @@
 #include "net/dpdk/nic_dpdk_port.h"
 #include "tests/device/nic_cases.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RIG_PORT       7000u /* Of all addresses. */

@@ -7,7 +7,6 @@
 #ifndef TESTS_DEVICE_SEGMENT_H
 #define TESTS_DEVICE_SEGMENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SEGMENT_KERNEL_IPV4 0x0a090064u

@@ -215,7 +215,7 @@ static void a_create_refuses_an_existing_file_and_too_little_space(void **state)
 }
 
 /* In a child process: forbid io_uring_setup() and open with both disks. */
-static _Noreturn void forbidden_open(int error, int out)
+[[noreturn]] static void forbidden_open(int error, int out)
 {
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),

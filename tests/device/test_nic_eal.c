@@ -44,7 +44,7 @@ static void limits_set(const struct child *child)
     }
 }
 
-static _Noreturn void child_run(const struct child *child, int out)
+[[noreturn]] static void child_run(const struct child *child, int out)
 {
     (void)dup2(out, STDOUT_FILENO);
     (void)dup2(out, STDERR_FILENO);

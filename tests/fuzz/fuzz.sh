@@ -5,8 +5,8 @@
 #     tests/fuzz/fuzz.sh merge NAME                  what adds coverage goes to the corpus
 #     tests/fuzz/fuzz.sh check                       build every target, and run its corpus once
 #
-# NAME is that of a fuzz_NAME.c beside this script; RUNS is ten million. Needs clang. It builds in
-# build-clang, and keeps inputs found and the log below build-clang/fuzz. An input that fails is
+# NAME is that of a fuzz_NAME.c beside this script; RUNS is ten million. Needs clang 22. It builds
+# in build-clang, and keeps inputs found and the log below build-clang/fuzz. An input that fails is
 # left there as NAME-crash-...: mend the code, then save it with corpus.py under a telling name.
 set -u -o pipefail
 cd "$(dirname "$0")/../.." || exit 3
@@ -30,7 +30,7 @@ folder=tests/fuzz
 target=$folder/fuzz_$name
 [ -f "$target.c" ] || usage
 if [ ! -f build-clang/build.ninja ]; then
-    CC=clang meson setup build-clang -Dtests=true || exit 3
+    CC=clang-22 meson setup build-clang -Dtests=true || exit 3
 fi
 ninja -C build-clang "$target" || exit 3
 found=build-clang/fuzz/$name

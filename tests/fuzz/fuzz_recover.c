@@ -62,7 +62,7 @@ static uint64_t choose_file_offset(void)
 
 static void entry_write(struct entry_header *header, const struct node_header *node)
 {
-    static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     memset(entry, 0, (uint64_t)entry_pages(header->body_bytes) * PAGE_BYTES);
     header->cluster = CLUSTER;
     header->kind = header->body_bytes == 0 ? ENTRY_NOOP : ENTRY_CONFIGURATION;
@@ -169,7 +169,7 @@ static void operation(void)
     case 7:
         disk_model_unreadable(&image->model, choose_file_offset());
         break;
-    case 8: {
+    default: {
         uint8_t *page = disk_model_page(&image->model, choose_file_offset());
         uint64_t at = next_number(2) % (PAGE_BYTES - 8);
         uint64_t value = next_number(8);
@@ -182,7 +182,7 @@ static void operation(void)
 /* Format the log, and save it as the checkpoint. */
 static void image_create(void)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     recover_buffer = buffer;
     uint64_t head_bytes = (sizeof *image + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
     uint64_t disk_bytes = disk_model_memory_bytes(DISK_BYTES);

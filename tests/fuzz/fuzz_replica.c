@@ -372,7 +372,7 @@ static void comparison_answer(uint8_t peer)
 
 static void operation_entry(void)
 {
-    static _Alignas(PAGE_BYTES) uint8_t entry[2 * ENTRY_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t entry[2 * ENTRY_BYTES_MAX];
     uint8_t peer = choose_peer();
     uint64_t term = choose_term();
     uint64_t index = tweak(program.world->status.last_index + 1);

@@ -256,7 +256,7 @@ static struct replica_config config_of(uint8_t node, uint32_t node_count)
 static struct replica *replica_start(
     struct mem *mem, uint8_t node, uint32_t node_count, struct nic *nic, struct disk *disk)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     const struct replica_config config = config_of(node, node_count);
     const struct format_config format = {.cluster = FUZZ_CLUSTER,
                                          .store = 1000u + node,
@@ -631,7 +631,7 @@ void fuzz_world_poll(struct fuzz_world *world)
 
 static void check_promises(struct fuzz_world *world)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     struct prng prng;
     prng_init(&prng, world->now_ns);
     disk_model_crash(&world->disk, &prng, 0);

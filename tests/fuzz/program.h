@@ -9,7 +9,6 @@
 
 #include "engine/base/prng.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

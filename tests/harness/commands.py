@@ -48,10 +48,10 @@ def assert_searches_at_worst_late(case, process, sweep, capacity_per_s):
 
 
 def is_optimized_at_link_time(program):
-    """gcc calls the language of such code GIMPLE. meson.build has it record that."""
-    switches = subprocess.run(["readelf", "--string-dump=.GCC.command.line", program], text=True,
-                              capture_output=True, check=True)
-    return "GNU GIMPLE" in switches.stdout
+    """meson.build has gcc record the language of such code, and clang the sizes of its stacks."""
+    said = subprocess.run(["readelf", "--sections", "--string-dump=.GCC.command.line", program],
+                          text=True, capture_output=True, check=True).stdout
+    return "GNU GIMPLE" in said or ".stack_sizes" in said
 
 
 class CommandCase(Case):

@@ -16,11 +16,12 @@ from harness.platforms.debian_packages import output
 REPOSITORY = pathlib.Path(harness.REPOSITORY)
 BUILD = REPOSITORY / "build-aarch64"
 X86_ONLY = "libipsec-mb-dev"
-COMPILER = "aarch64-linux-gnu-gcc"
+# Debian's cross gcc is too old for C23. It provides only the linker and the run-time library.
+COMPILER = ["clang-22", "--target=aarch64-linux-gnu", "--gcc-toolchain=/usr"]
 MODES = ["", "--members", "--mistakes", "--back", "--full", "--rot"]
 
 CROSS_FILE = """[binaries]
-c = '{compiler}'
+c = {compiler}
 ar = 'aarch64-linux-gnu-gcc-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'
@@ -52,7 +53,7 @@ def libraries():
 class Aarch64(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        harness.need_programs(COMPILER, "qemu-aarch64")
+        harness.need_programs(COMPILER[0], "aarch64-linux-gnu-gcc", "qemu-aarch64")
         root = debian_packages.unpack(
             debian_packages.Selection((debian_packages.own_release(),), libraries(), "arm64"))
         cls.emulator = ["qemu-aarch64", "-cpu", "neoverse-n1", "-L", str(root)]

@@ -63,4 +63,5 @@ class Musl(cluster.Light):
 
 
 if __name__ == "__main__":
+    os.environ["REALGCC"] = "gcc"  # Otherwise musl-gcc runs Debian's, which is too old for C23.
     harness.main()

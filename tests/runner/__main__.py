@@ -73,6 +73,9 @@ def install(parts):
     before = installed_when()
     if subprocess.run(["bash", "-c", script], cwd=ROOT, check=False).returncode != 0:
         raise Failure(3, "the tests need the packages that are named above")
+    script = "source tests/packages.sh && packages_is_new_compiler gcc"
+    if subprocess.run(["bash", "-c", script], cwd=ROOT, check=False).returncode != 0:
+        raise Failure(3, "the tests need GCC 16 or later as `gcc`; see docs/internals/testing.md")
     return installed_when() != before
 
 

@@ -16,6 +16,12 @@ def introspect(build, what):
         return json.load(file)
 
 
+def uses_clang(build):
+    return any("clang" in os.path.basename(word) for target in introspect(build, "targets")
+               for sources in target["target_sources"] if sources.get("language") == "c"
+               for word in sources["compiler"])
+
+
 def configure_command(build):
     """The shell command that gives the folder its tests and brings its description up to date."""
     folder = shlex.quote(build.path)
@@ -26,6 +32,9 @@ def configure_command(build):
         return (f"test -f {folder}/{CONFIGURED[0]} -a -f {folder}/{CONFIGURED[1]} || "
                 f"{{ rm -f {folder}/meson-private/coredata.dat && CC={build.compiler}{linker} "
                 f"meson setup {folder} {shlex.quote(ROOT)} {options}; }}")
+    if build.compiler == "gcc" and uses_clang(build):  # bench/quickstart.sh may have chosen it.
+        remedy = f"{build.folder}/ uses clang, but the tests need gcc there. Remove that folder."
+        return f"{{ echo {shlex.quote(remedy)}; false; }}"
     # bench/quickstart.sh configures without both options. And an optional package may have come.
     values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
     targets = {one["name"] for one in introspect(build, "targets")}

@@ -27,7 +27,7 @@ def sanitized(name, sanitizer):
     # clang's sanitizer of undefined behaviour sees more than gcc's. b_lundef is off because the
     # symbols of a sanitizer come with the executable. lld links the 120 test programs five times as
     # fast as the default linker. The last three flags shorten the build.
-    return Build(name, f"build-{name}", "clang", sanitizer=sanitizer, linker="lld", options=(
+    return Build(name, f"build-{name}", "clang-22", sanitizer=sanitizer, linker="lld", options=(
         f"-Db_sanitize={sanitizer}", "-Db_lundef=false", "-Ddebug=false",
         "-Dc_args=-fno-sanitize-recover=all -gline-tables-only -fno-unroll-loops -fno-vectorize "
         "-fno-slp-vectorize"))
@@ -39,7 +39,7 @@ DEV = Build("dev", "build-dev", "gcc", linker="lld", options=(
 SHIPPED = Build("shipped", "build", "gcc")
 ASAN = sanitized("asan", "address,undefined")
 TSAN = sanitized("tsan", "thread")
-CLANG = Build("clang", "build-clang", "clang")
+CLANG = Build("clang", "build-clang", "clang-22")
 RELEASE = Build("release", "build-release", "gcc", options=("--buildtype=release",))
 BUILDS = [DEV, SHIPPED, ASAN, TSAN, CLANG, RELEASE]
 

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-_Noreturn void assert_fail(const char *expression, const char *file, int line)
+[[noreturn]] void assert_fail(const char *expression, const char *file, int line)
 {
     mock_assert(0, expression, file, line);
     abort(); /* mock_assert(0) does not return. */

@@ -6,7 +6,6 @@
 #include "engine/base/prng.h"
 #include "engine/wire/wire.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 extern const enum wire_kind frame_kinds[];

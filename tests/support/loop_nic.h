@@ -6,7 +6,6 @@
 #include "engine/base/prng.h"
 #include "net/nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LOOP_PORTS_MAX  8u

@@ -10,7 +10,6 @@
 #include "engine/replica/replication/stream.h"
 #include "tests/support/loop_nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PAIR_CLUSTER     0x9f3c0a4e5b6d7788ull

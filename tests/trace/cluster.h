@@ -11,7 +11,6 @@
 
 #include "engine/raft/raft.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CLUSTER_NODES_MAX          8u

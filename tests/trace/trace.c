@@ -10,7 +10,6 @@
 #include "tests/trace/trace.h"
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +26,7 @@ static struct text output; /* Of the current command. */
 static struct text result; /* The file with the new output. */
 static const char *file_name;
 
-_Noreturn void trace_stop(const char *why, const char *what)
+[[noreturn]] void trace_stop(const char *why, const char *what)
 {
     fprintf(stderr, "%s: %s: %s\n", file_name, why, what);
     exit(2);

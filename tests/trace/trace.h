@@ -12,7 +12,7 @@
 __attribute__((format(printf, 1, 2))) void trace_print(const char *format, ...);
 
 /* Print why the script cannot be run, and exit with 2. */
-_Noreturn void trace_stop(const char *why, const char *what);
+[[noreturn]] void trace_stop(const char *why, const char *what);
 
 /* Run one command. Changes `line`. */
 void commands_run(char *line);

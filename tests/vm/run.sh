@@ -8,6 +8,7 @@ source tests/packages.sh
 build_program() {
     local output
     [ -x build/thole ] || echo "building into build/" >&2
+    [ -f build/build.ninja ] || packages_choose_compiler || return
     if ! output=$({ [ -f build/build.ninja ] || meson setup build; } &&
         meson compile -C build thole:executable thole:shared_library thole-dpdk); then
         tail -n 50 <<<"$output" >&2

@@ -11,7 +11,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* It begins with a seed that differs between clients, and zeros. */

@@ -8,7 +8,6 @@
 
 #include "engine/base/min_max.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct pacer {

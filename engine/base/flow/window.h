@@ -14,7 +14,6 @@
 #include "engine/base/flow/pacer.h"
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum window_state {

@@ -3,6 +3,7 @@
 
 #include "engine/base/text/ascii.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -191,7 +192,7 @@ static bool parse_plain_duration(const char *text, uint64_t *ns)
         uint64_t scale = 0;
         const char *from = text;
         if (!next_quantity(&text, &durations, &part, &scale) || scale >= scale_before ||
-            __builtin_add_overflow(sum, part, &sum)) {
+            ckd_add(&sum, sum, part)) {
             return false;
         }
         while (from < text && !is_letter(*from)) {

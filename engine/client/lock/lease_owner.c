@@ -25,7 +25,7 @@ uint32_t lease_class_of(uint64_t lease_ns)
 
 uint64_t lease_owner(struct lease_renewal renewal)
 {
-    _Static_assert(LEASE_CLASSES < 64, "a class fits in 6 bits");
+    static_assert(LEASE_CLASSES < 64, "a class fits in 6 bits");
     /* The highest bits of lock_epoch are lost. Holders that are so far apart do not meet. */
     return (uint64_t)renewal.lock_epoch << 39 | (uint64_t)renewal.lease_epoch << 7 |
            (renewal.lease_class + 1) << 1;

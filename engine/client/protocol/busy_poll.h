@@ -10,7 +10,6 @@
 #ifndef ENGINE_CLIENT_PROTOCOL_BUSY_POLL_H
 #define ENGINE_CLIENT_PROTOCOL_BUSY_POLL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BUSY_POLL_NS          100000u /* A client polls at most this long in one wait. */

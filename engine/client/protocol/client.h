@@ -18,7 +18,6 @@
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client_node {

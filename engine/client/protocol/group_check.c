@@ -8,7 +8,7 @@
 /* Early enough that no request waits for the answer. */
 #define GROUPS_RENEWAL_NS (GROUPS_VALID_NS / 2)
 
-_Static_assert(GROUPS_MAX <= 64, "each number has a bit");
+static_assert(GROUPS_MAX <= 64, "each number has a bit");
 
 static uint32_t reported_count(const struct report *report, enum report_item item)
 {

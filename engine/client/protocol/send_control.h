@@ -17,7 +17,6 @@
 #include "engine/base/flow/round_trip.h"
 #include "engine/base/flow/window.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct send_control {

@@ -6,7 +6,6 @@
 #include "engine/config/config.h"
 #include "engine/identity/log_identity.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct unavailable {

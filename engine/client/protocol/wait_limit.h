@@ -16,7 +16,6 @@
 #ifndef ENGINE_CLIENT_PROTOCOL_WAIT_LIMIT_H
 #define ENGINE_CLIENT_PROTOCOL_WAIT_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WAIT_STEPS       16u

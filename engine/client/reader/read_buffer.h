@@ -9,7 +9,6 @@
 #include "engine/base/mem.h"
 #include "engine/wire/wire.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Byte `skip` of the payload of the record at `offset`. */

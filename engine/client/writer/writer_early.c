@@ -75,8 +75,9 @@ __attribute__((noinline)) bool writer_has_early(const struct writer *writer)
     return next_early(writer) != NULL;
 }
 
-__attribute__((noinline)) uint32_t
-writer_report_early(struct writer *writer, writer_done done, void *context)
+__attribute__((noinline)) uint32_t writer_report_early(struct writer *writer,
+                                                       writer_done done,
+                                                       void *context)
 {
     uint32_t outcomes = 0;
     writer->looked_ns = writer->now_ns;

@@ -2,8 +2,8 @@
  * turns to another node. */
 #include "engine/client/writer/writer_internal.h"
 
-_Static_assert(WRITER_RETRY_MIN_NS <= CLIENT_RETRY_FIRST_NS, "retry times are in order");
-_Static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in order");
+static_assert(WRITER_RETRY_MIN_NS <= CLIENT_RETRY_FIRST_NS, "retry times are in order");
+static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in order");
 
 /* ---- Times. ---- */
 

@@ -6,7 +6,6 @@
 #ifndef ENGINE_NODE_LEADERS_BALANCE_H
 #define ENGINE_NODE_LEADERS_BALANCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct balance_group {

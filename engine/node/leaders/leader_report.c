@@ -29,7 +29,8 @@ static const char *
 find_cause(const struct leader_report *report, const struct leader_sample *sample, uint64_t now_ns)
 {
     const struct leader_sample *before = &report->latest;
-    switch (sample->fitness != FITNESS_FIT ? sample->fitness : before->fitness) {
+    enum fitness fitness = sample->fitness != FITNESS_FIT ? sample->fitness : before->fitness;
+    switch (fitness) {
     case FITNESS_STALLED:
         return "its disk stalled";
     case FITNESS_LACKS_SESSIONS:

@@ -5,7 +5,7 @@
  * leader still serves meanwhile. */
 #define SUCCESSOR_WAIT_NS 500000000u
 
-_Static_assert(GROUPS_MAX <= 64, "a set of groups fits into 64 bits");
+static_assert(GROUPS_MAX <= 64, "a set of groups fits into 64 bits");
 
 void successors_init(struct successors *all)
 {

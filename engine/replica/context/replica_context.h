@@ -14,7 +14,6 @@
 #include "engine/replica/context/replica_counters.h"
 #include "engine/wire/outbox.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica_peer {

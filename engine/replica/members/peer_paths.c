@@ -14,7 +14,7 @@
 
 #include "engine/base/min_max.h"
 
-_Static_assert(PATH_TRIES_OWN < UINT8_MAX, "a client's wait is one byte");
+static_assert(PATH_TRIES_OWN < UINT8_MAX, "a client's wait is one byte");
 
 /* PATH_CLIENTS_MAX: the client has begun no test recently. */
 static uint32_t client_slot(const struct peer_paths *paths, struct nic_address client)

@@ -294,8 +294,8 @@ void replica_hold_addresses(struct replica *r)
                                           known->member,
                                           known->reported,
                                           known->kept};
-        _Static_assert(sizeof all / sizeof *all == sizeof known->held / sizeof *known->held,
-                       "each address has a hold");
+        static_assert(sizeof all / sizeof *all == sizeof known->held / sizeof *known->held,
+                      "each address has a hold");
         for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
             ipv6_hold_instead(&known->held[i], all[i].ipv4);
         }

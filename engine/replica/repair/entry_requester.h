@@ -16,7 +16,6 @@
 #include "engine/wire/reassembly.h"
 #include "storage/recovery/log_repair.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct entry_requester {

@@ -18,7 +18,6 @@
 #include "engine/replica/repair/entry_requester.h"
 #include "storage/recovery/log_repair.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum repair_job_state { REPAIR_FREE, REPAIR_WANTED, REPAIR_READING, REPAIR_READY };

@@ -23,7 +23,6 @@
 #include "engine/replica/repair/entry_requester.h"
 #include "storage/recovery/scan.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum scrub_state {

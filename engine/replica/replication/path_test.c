@@ -6,7 +6,7 @@
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
-_Static_assert(PATH_PAIRS_MAX <= 32, "each pair has a bit in small_pairs");
+static_assert(PATH_PAIRS_MAX <= 32, "each pair has a bit in small_pairs");
 
 void stream_out_test_path(struct stream_out *out, const struct replica_context *context)
 {

@@ -25,7 +25,6 @@
 #include "engine/wire/reassembly.h"
 #include "engine/wire/wire.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum stream_fetch_state { FETCH_NONE, FETCH_WANTED, FETCH_READING, FETCH_READY };

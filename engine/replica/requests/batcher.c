@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-_Static_assert((CLIENT_RUNS_MAX & (CLIENT_RUNS_MAX - 1)) == 0, "run = number & (max - 1)");
+static_assert((CLIENT_RUNS_MAX & (CLIENT_RUNS_MAX - 1)) == 0, "run = number & (max - 1)");
 
 uint64_t batcher_memory_bytes(void)
 {

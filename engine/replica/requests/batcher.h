@@ -29,7 +29,6 @@
 #include "engine/replica/requests/staging.h"
 #include "engine/wire/outbox.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Adjacent records of one request that get one reply, or the reply to an OPEN or END. */

@@ -29,11 +29,10 @@
 #include "engine/base/limits.h"
 #include "engine/replica/requests/gathering.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GATE_TIMED_MAX 32u /* A power of two. */
-_Static_assert(GATE_TIMED_MAX >= UNCOMMITTED_CLIENT_MAX, "the gate times each client entry");
+static_assert(GATE_TIMED_MAX >= UNCOMMITTED_CLIENT_MAX, "the gate times each client entry");
 
 /* The uncommitted entries, and their limits. */
 struct pipeline {

@@ -11,7 +11,6 @@
 #ifndef ENGINE_REPLICA_REQUESTS_GATHERING_H
 #define ENGINE_REPLICA_REQUESTS_GATHERING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The trust rises by one with each round of waiting clients. The gate gathers from this value on.

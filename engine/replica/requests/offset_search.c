@@ -60,7 +60,7 @@ static uint64_t estimate_bytes(const struct offset_search *search)
  * entry. */
 static uint64_t estimate_time_bytes(const struct offset_search *search)
 {
-    _Static_assert(READ_FIRST_BYTES >= 2 * ENTRY_BYTES_MAX, "the bounds leave room for that");
+    static_assert(READ_FIRST_BYTES >= 2 * ENTRY_BYTES_MAX, "the bounds leave room for that");
     uint64_t all_bytes = search->high.position - search->low.position;
     if (search->low_time_ns == 0 || search->high_time_ns < search->time_ns) {
         return all_bytes / 2;

@@ -14,7 +14,6 @@
 
 #include "engine/base/entry.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A boundary between entries, and the offset of the first record behind it. */

@@ -15,7 +15,6 @@
 #include "engine/raft/raft.h"
 #include "engine/replica/requests/reader.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct pending_read {

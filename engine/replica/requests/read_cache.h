@@ -16,7 +16,6 @@
 #include "engine/replica/context/replica_context.h"
 #include "engine/replica/requests/offset_search.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define READ_CACHE_IOS (READ_BLOCKS + READ_SEARCHES)

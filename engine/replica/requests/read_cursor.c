@@ -8,7 +8,7 @@
 
 /* A header, a time and the shortest part of a record. */
 #define PART_BYTES_MIN (RECORD_HEADER_BYTES + 16u)
-_Static_assert(PART_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
+static_assert(PART_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
 
 /* One call of read_cursor_pack(). */
 struct pack_call {

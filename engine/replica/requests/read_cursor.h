@@ -10,7 +10,6 @@
 
 #include "engine/replica/requests/read_cache.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The large batch through whose portions a cursor walks. A search finds only its last portion,

@@ -10,7 +10,6 @@
 
 #include "engine/replica/requests/read_cursor.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

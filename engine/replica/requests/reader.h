@@ -15,7 +15,6 @@
 #include "engine/base/siphash.h"
 #include "engine/replica/requests/read_table.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A frame of kind READ and its sender. */

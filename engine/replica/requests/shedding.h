@@ -8,7 +8,6 @@
 #ifndef ENGINE_REPLICA_REQUESTS_SHEDDING_H
 #define ENGINE_REPLICA_REQUESTS_SHEDDING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Fewer frames in a row show no full queue, however long the node has needed for them. */

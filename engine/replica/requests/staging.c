@@ -10,7 +10,7 @@
 #define BUCKET_REQUESTS_MAX 128u
 
 #define SLOT_BYTES_MIN FRAME_BYTES_USUAL
-_Static_assert(sizeof(struct wire_frame) <= SLOT_BYTES_MIN, "an OPEN fits the smallest slot");
+static_assert(sizeof(struct wire_frame) <= SLOT_BYTES_MIN, "an OPEN fits the smallest slot");
 
 static const struct {
     uint32_t bytes;

@@ -22,10 +22,10 @@
 /* Releases leave only this much, because each may need the no-op of a new leader first. */
 #define RELEASES_LEAVE_BYTES (LOG_TRIM_RESERVE_BYTES / 2)
 
-_Static_assert(CLOCK_LEAVES_BYTES > LOG_TRIM_RESERVE_BYTES, "elections keep a part of the reserve");
-_Static_assert(POSITIONS_WITH_AGE_LEAVE_BYTES + RELEASES_IN_RESERVE_BYTES <= LOG_RESERVE_BYTES,
-               "a log that accepts records also accepts positions");
-_Static_assert(ENTRY_BODY_OFFSET + POSITIONS_BYTES_MAX < PAGE_BYTES, "a release takes one page");
+static_assert(CLOCK_LEAVES_BYTES > LOG_TRIM_RESERVE_BYTES, "elections keep a part of the reserve");
+static_assert(POSITIONS_WITH_AGE_LEAVE_BYTES + RELEASES_IN_RESERVE_BYTES <= LOG_RESERVE_BYTES,
+              "a log that accepts records also accepts positions");
+static_assert(ENTRY_BODY_OFFSET + POSITIONS_BYTES_MAX < PAGE_BYTES, "a release takes one page");
 
 uint64_t replica_space_memory_bytes(void)
 {

@@ -4,9 +4,9 @@
 #include "engine/base/min_max.h"
 #include "engine/seal/seal.h"
 
-_Static_assert(REPLICA_HISTOGRAM_COMMIT == STATS_LATENCY_COMMIT, "clients know this number");
-_Static_assert(REPLICA_HISTOGRAM_DISK_WRITE == STATS_LATENCY_DISK_WRITE, "the same");
-_Static_assert(REPLICA_HISTOGRAM_ITERATION == STATS_LATENCY_ITERATION, "the same");
+static_assert(REPLICA_HISTOGRAM_COMMIT == STATS_LATENCY_COMMIT, "clients know this number");
+static_assert(REPLICA_HISTOGRAM_DISK_WRITE == STATS_LATENCY_DISK_WRITE, "the same");
+static_assert(REPLICA_HISTOGRAM_ITERATION == STATS_LATENCY_ITERATION, "the same");
 
 /* Nodes that need entries which this leader has trimmed. */
 static raft_set left_behind(const struct replica *r)

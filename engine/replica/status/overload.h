@@ -7,7 +7,6 @@
 #ifndef ENGINE_REPLICA_STATUS_OVERLOAD_H
 #define ENGINE_REPLICA_STATUS_OVERLOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define OVERLOAD_INTERVAL_NS 250000000u

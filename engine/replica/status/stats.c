@@ -113,8 +113,8 @@ uint32_t stats_write_keys(const struct nic *nic,
                           uint8_t out[STATS_BYTES_MAX],
                           struct wire_stats_reply *reply)
 {
-    _Static_assert(KEYS_MAX <= STATS_ITEMS_MAX, "the keys are one list");
-    _Static_assert(KEY_NAME_MAX + sizeof " reader 18446744073709" <= STATS_TEXT_MAX, "a key fits");
+    static_assert(KEYS_MAX <= STATS_ITEMS_MAX, "the keys are one list");
+    static_assert(KEY_NAME_MAX + sizeof " reader 18446744073709" <= STATS_TEXT_MAX, "a key fits");
     struct page page = {.out = out, .reply.first = request.first};
     uint32_t count = seal_facts(nic).key_count;
     for (uint32_t i = 0; i < count; i++) {

@@ -102,7 +102,7 @@ void replica_sessions(const struct replica *r, struct replica_sessions *sessions
 
 uint32_t replica_sessions_encode(const struct replica *r, uint8_t *bytes)
 {
-    _Static_assert(SESSIONS_BYTES_MAX == REPLICA_SESSIONS_BYTES_MAX, "the table fits");
+    static_assert(SESSIONS_BYTES_MAX == REPLICA_SESSIONS_BYTES_MAX, "the table fits");
     return sessions_encode(&r->replicated.sessions, bytes);
 }
 

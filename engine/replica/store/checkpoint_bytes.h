@@ -26,12 +26,12 @@ struct checkpoint_summary {
     uint32_t reader_count;
     uint32_t session_count;
 };
-_Static_assert(sizeof(struct checkpoint_summary) == 104, "no padding in the summary");
+static_assert(sizeof(struct checkpoint_summary) == 104, "no padding in the summary");
 
 #define CHECKPOINT_ROW_BYTES 32u
 
-_Static_assert(sizeof(struct log_cursor) == CHECKPOINT_ROW_BYTES, "a row of the index");
-_Static_assert(sizeof(struct log_start) == CHECKPOINT_ROW_BYTES, "a row of the boundaries");
+static_assert(sizeof(struct log_cursor) == CHECKPOINT_ROW_BYTES, "a row of the index");
+static_assert(sizeof(struct log_start) == CHECKPOINT_ROW_BYTES, "a row of the boundaries");
 
 /* The rows of the entries in a range of positions: those of the index, then the boundaries. */
 struct checkpoint_rows {

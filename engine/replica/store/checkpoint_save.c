@@ -27,14 +27,13 @@
     (sizeof(struct checkpoint_summary) + REPLICATED_CONFIGURATIONS_MAX * CONFIGURATION_BYTES_MAX + \
      POSITIONS_BYTES_MAX + RECENT_ROWS_MAX * CHECKPOINT_ROW_BYTES)
 
-_Static_assert(CHECKPOINT_HEAD_BYTES +
-                       (LOG_STRIDES_MAX + SEGMENTS_MAX + 2u) * CHECKPOINT_ROW_BYTES +
-                       STATE_BASE_BYTES_MAX + sizeof(struct terms) +
-                       SESSION_SLOTS * SAVED_SESSION_BYTES_MAX <=
-                   CHECKPOINT_BYTES_MAX,
-               "the largest checkpoint fits its memory");
-_Static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_SHORT_BYTES,
-               "a snapshot without sessions leaves the end of its slot to the checkpoints");
+static_assert(CHECKPOINT_HEAD_BYTES + (LOG_STRIDES_MAX + SEGMENTS_MAX + 2u) * CHECKPOINT_ROW_BYTES +
+                      STATE_BASE_BYTES_MAX + sizeof(struct terms) +
+                      SESSION_SLOTS * SAVED_SESSION_BYTES_MAX <=
+                  CHECKPOINT_BYTES_MAX,
+              "the largest checkpoint fits its memory");
+static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_SHORT_BYTES,
+              "a snapshot without sessions leaves the end of its slot to the checkpoints");
 
 static void count_work(struct replica *r, uint32_t bytes)
 {
@@ -205,8 +204,8 @@ static bool save_next_session(struct replica *r)
 static const void *bytes_of(const struct checkpoints *checkpoints, struct checkpoint_row row)
 {
     static const uint8_t none[CHECKPOINT_ROW_BYTES];
-    _Static_assert(offsetof(struct log_cursor, position) == 0, "a row begins with its position");
-    _Static_assert(offsetof(struct log_start, position) == 0, "the same");
+    static_assert(offsetof(struct log_cursor, position) == 0, "a row begins with its position");
+    static_assert(offsetof(struct log_start, position) == 0, "the same");
     uint64_t position;
     memcpy(&position, row.memory, sizeof position);
     return position <= checkpoints->end_position ? row.memory : none;

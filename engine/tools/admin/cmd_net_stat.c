@@ -12,7 +12,7 @@
 #define STAT_NAME_WIDTH  29
 #define STAT_VALUE_WIDTH 24
 
-_Static_assert(NODES_MAX < 64, "nodes of a configuration fit a set");
+static_assert(NODES_MAX < 64, "nodes of a configuration fit a set");
 
 struct net_stat {
     struct cluster_flags flags;

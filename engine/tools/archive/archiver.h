@@ -13,7 +13,6 @@
 #include "engine/base/fault.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* If this signal is blocked and pending, the archiver ends after its current round. */

@@ -4,8 +4,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
-
 /* Check every piece and every joint, and name each problem. Prints a line for each group that has
  * none. Returns an exit code. */
 MUST_USE int archive_verify(const char *folder, bool json);

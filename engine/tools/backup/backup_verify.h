@@ -4,8 +4,6 @@
 
 #include "engine/tools/common/option.h"
 
-#include <stdbool.h>
-
 /* Check the file or the set of each name, or stdin for "-", and print a line for each file. It
  * reads a file once, so that may be a pipe. Returns the highest exit code. */
 MUST_USE int backup_verify(struct option_texts names, bool json);

@@ -11,7 +11,7 @@
 
 /* The positions of digits and dashes. */
 static const char form[] = "xxxxxxxxxxxxxxxx-xxxxxxxx-xxxxxxxx";
-_Static_assert(sizeof form <= RESTORE_ID_BYTES, "the text must fit");
+static_assert(sizeof form <= RESTORE_ID_BYTES, "the text must fit");
 
 static uint32_t add(uint32_t crc, uint64_t word)
 {

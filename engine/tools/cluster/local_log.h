@@ -9,8 +9,6 @@
 #include "engine/tools/health/answer.h"
 #include "storage/layout/superblock.h"
 
-#include <stdbool.h>
-
 /* Read the newest superblock of the log at `path`, also while a process has it open. Returns false
  * when none can be read. */
 MUST_USE bool local_log_superblock(const char *path, struct superblock *superblock);

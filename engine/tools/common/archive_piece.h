@@ -12,7 +12,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ARCHIVE_NAME_BYTES 96u

@@ -19,7 +19,6 @@
 #include "engine/base/limits.h"
 #include "engine/tools/common/backup_state.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -51,7 +50,7 @@ struct backup_header {
     uint8_t more[12];
     uint32_t crc; /* Of the 60 bytes before. */
 };
-_Static_assert(sizeof(struct backup_header) == 64, "no padding in the header of a backup");
+static_assert(sizeof(struct backup_header) == 64, "no padding in the header of a backup");
 
 struct backup_record {
     uint32_t magic;
@@ -60,7 +59,7 @@ struct backup_record {
     uint32_t payload_crc; /* From format 2 of the time and the payload. */
     uint32_t crc;         /* Of the 20 bytes before. */
 };
-_Static_assert(sizeof(struct backup_record) == 24, "no padding in the header of a record");
+static_assert(sizeof(struct backup_record) == 24, "no padding in the header of a record");
 
 struct backup_trailer {
     uint8_t magic[8];
@@ -71,7 +70,7 @@ struct backup_trailer {
     uint32_t file_crc; /* Of those bytes. */
     uint32_t crc;      /* Of the 44 bytes before. */
 };
-_Static_assert(sizeof(struct backup_trailer) == 48, "no padding in the trailer of a backup");
+static_assert(sizeof(struct backup_trailer) == 48, "no padding in the trailer of a backup");
 
 /* After a failed write `error` is its errno, and nothing more is written. */
 struct backup_writer {

@@ -23,7 +23,7 @@ struct backup_state_header {
     uint32_t session_bytes;
     uint32_t is_partial; /* 1: state from before the first offset may be missing. */
 };
-_Static_assert(sizeof(struct backup_state_header) == 24, "no padding in the header of the state");
+static_assert(sizeof(struct backup_state_header) == 24, "no padding in the header of the state");
 
 /* Large: declare it static. A zeroed header means that there is no state. */
 struct backup_state {

@@ -9,7 +9,6 @@
 #include "engine/base/fault.h"
 #include "engine/tools/common/option.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -9,7 +9,6 @@
 #include "engine/base/fault.h"
 #include "storage/layout/format.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

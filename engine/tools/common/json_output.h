@@ -6,7 +6,6 @@
 #include "engine/base/reader_position.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define OUTPUT_BASE64_BYTES ((LARGE_RECORD_BYTES_MAX + 2u) / 3u * 4u + 1u)

@@ -43,7 +43,7 @@ bool option_is_word(const char *text, const char *word)
 
 static int store(const struct option_row *row, uint64_t number, void *member)
 {
-    _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the low bytes come first");
+    static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the low bytes come first");
     ASSERT(row->bytes == sizeof number || number >> (8 * row->bytes) == 0);
     memcpy(member, &number, row->bytes);
     return 0;

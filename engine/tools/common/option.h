@@ -17,7 +17,6 @@
 #include "engine/base/fault.h"
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -107,40 +106,28 @@ struct option_texts {
 
 /* ---- Whole rows. ---- */
 
-#define OPTION_REST(type, member)                                                                  \
-    {                                                                                              \
-        .kind = OPTION_KIND_REST, .at = offsetof(type, member)                                     \
-    }
-#define OPTION_HEADING(text)                                                                       \
-    {                                                                                              \
-        .kind = OPTION_KIND_HEADING, .help = (text)                                                \
-    }
+#define OPTION_REST(type, member) {.kind = OPTION_KIND_REST, .at = offsetof(type, member)}
+#define OPTION_HEADING(text)      {.kind = OPTION_KIND_HEADING, .help = (text)}
 
 /* The rows of a table that describes the struct in `member`, or else the same struct. */
 #define OPTION_TABLE_IN(type, member, rows)                                                        \
-    {                                                                                              \
-        .kind = OPTION_KIND_TABLE, .table = (rows), .at = offsetof(type, member)                   \
-    }
-#define OPTION_TABLE(rows)                                                                         \
-    {                                                                                              \
-        .kind = OPTION_KIND_TABLE, .table = (rows)                                                 \
-    }
+    {.kind = OPTION_KIND_TABLE, .table = (rows), .at = offsetof(type, member)}
+#define OPTION_TABLE(rows) {.kind = OPTION_KIND_TABLE, .table = (rows)}
 
 #define OPTION_JSON(type, member)                                                                  \
-    {                                                                                              \
-        "json", NULL, "Print one JSON object", OPTION_SWITCH(type, member), .letter = 'j'          \
-    }
+    {"json", NULL, "Print one JSON object", OPTION_SWITCH(type, member), .letter = 'j'}
 
 /* Without `-c FILE` a command reads the configuration that this variable names, else the file of
  * this name in the current folder. */
 #define CONFIG_VARIABLE     "THOLE_CONFIG"
 #define CONFIG_FILE_DEFAULT "cluster.ini"
 #define OPTION_CONFIG(type, member)                                                                \
-    {                                                                                              \
-        "config", "FILE",                                                                          \
-            "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")",    \
-            OPTION_TEXT(type, member), .letter = 'c', .if_absent = option_default_config           \
-    }
+    {"config",                                                                                     \
+     "FILE",                                                                                       \
+     "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")",           \
+     OPTION_TEXT(type, member),                                                                    \
+     .letter = 'c',                                                                                \
+     .if_absent = option_default_config}
 
 option_reader option_read_constant, option_read_text, option_read_texts, option_read_number,
     option_read_duration, option_read_size, option_read_rate, option_read_percent,

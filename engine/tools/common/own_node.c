@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-_Static_assert(NODE_AUTO > NODE_ID_MAX, "it is no id");
+static_assert(NODE_AUTO > NODE_ID_MAX, "it is no id");
 
 int own_node_read(const struct option_row *row, const char *text, void *member, struct fault *fault)
 {

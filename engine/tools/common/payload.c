@@ -4,7 +4,6 @@
 #include "engine/base/min_max.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

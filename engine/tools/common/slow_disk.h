@@ -11,7 +11,6 @@
 #include "engine/base/fault.h"
 #include "storage/disks/disk_slow.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

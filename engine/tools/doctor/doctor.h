@@ -18,7 +18,6 @@
 #include "storage/kernel/filesystem.h"
 #include "storage/recovery/recover.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DOCTOR_ROWS_MAX   48u

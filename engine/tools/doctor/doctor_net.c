@@ -187,7 +187,7 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
         [INTERFACE_PINNED] = {"memory of the port", "can be locked", "it can, or need not be"},
         [INTERFACE_QUEUES] = {"queues", "for af_xdp one, or `q=` in the spec", "as required"},
     };
-    _Static_assert(INTERFACE_MTU + 1 == INTERFACE_REQUIREMENTS, "judge_link() adds the last row");
+    static_assert(INTERFACE_MTU + 1 == INTERFACE_REQUIREMENTS, "judge_link() adds the last row");
     uint32_t count = facts->port.exists ? INTERFACE_MTU : INTERFACE_STATE + 1u;
     for (uint32_t i = 0; i < count; i++) {
         if (i == INTERFACE_ADDRESS &&

@@ -9,7 +9,6 @@
 #include "engine/tools/health/answer.h"
 #include "engine/tools/health/findings.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HEALTH_NOTES_MAX    (13u * NODES_MAX + 24u)

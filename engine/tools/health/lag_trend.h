@@ -8,7 +8,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The leader has this many entries in flight, so a follower that keeps up may lack them. */

@@ -17,7 +17,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The first member of a command's struct. */

@@ -40,7 +40,6 @@
 #include "net/spec.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LAB_NAME_BYTES      INTERFACE_NAME_BYTES /* A host's port of the bridge has its name. */

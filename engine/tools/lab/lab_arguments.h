@@ -5,7 +5,6 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/lab/lab.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The first member of every command's arguments. */

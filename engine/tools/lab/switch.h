@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-_Static_assert(LAB_HOSTS_MAX <= 64, "a set of hosts is one word");
+static_assert(LAB_HOSTS_MAX <= 64, "a set of hosts is one word");
 
 /* Create the network, and wait until the bridge forwards between all hosts. The kernel of each host
  * gets the host's address, or in `without_address` LAB_KERNEL_ADDRESS. This and the functions below

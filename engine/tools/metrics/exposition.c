@@ -5,7 +5,6 @@
 #include "engine/base/time/units.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define NUMBER_BYTES 32u

@@ -23,18 +23,18 @@
 #define PORT_BYTES      sizeof "65535"
 
 /* The compiler checks each pointer against the declaration in microhttpd.h. */
-#define FIND(library, name) (__extension__(__typeof__(&(name))) dlsym(library, #name))
+#define FIND(library, name) (__extension__(typeof(&(name))) dlsym(library, #name))
 
 struct server {
     const struct http_page *page;
     struct fault *fault;
-    __typeof__(&MHD_start_daemon) start;
-    __typeof__(&MHD_run_wait) run;
-    __typeof__(&MHD_stop_daemon) stop;
-    __typeof__(&MHD_create_response_from_buffer) create_response;
-    __typeof__(&MHD_add_response_header) add_header;
-    __typeof__(&MHD_queue_response) queue_response;
-    __typeof__(&MHD_destroy_response) destroy_response;
+    typeof(&MHD_start_daemon) start;
+    typeof(&MHD_run_wait) run;
+    typeof(&MHD_stop_daemon) stop;
+    typeof(&MHD_create_response_from_buffer) create_response;
+    typeof(&MHD_add_response_header) add_header;
+    typeof(&MHD_queue_response) queue_response;
+    typeof(&MHD_destroy_response) destroy_response;
 };
 
 /* Returns false with the fault set. */

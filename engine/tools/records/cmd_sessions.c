@@ -19,7 +19,7 @@
 
 #define SESSIONS_TIMEOUT_S 5u /* For one answer of a leader. */
 
-_Static_assert(SESSION_NAME_MAX <= OUTPUT_NAME_MAX, "a name can be printed");
+static_assert(SESSION_NAME_MAX <= OUTPUT_NAME_MAX, "a name can be printed");
 
 /* A pass over all sessions. It begins as zeros. */
 struct listing {

@@ -30,7 +30,7 @@ static bool send_order(const struct job *job, pid_t group, uint64_t deadline_ns)
     return send(job->watchdog_fd, &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
 }
 
-static _Noreturn void run_watchdog(int fd)
+[[noreturn]] static void run_watchdog(int fd)
 {
     struct order order = {0};
     uint64_t deadline_ns = 0;
@@ -50,7 +50,7 @@ static _Noreturn void run_watchdog(int fd)
 }
 
 /* The child registers with the watchdog itself, because its parent may die at any time. */
-static _Noreturn void run_command(const struct job *job, char **argv, int output_fd)
+[[noreturn]] static void run_command(const struct job *job, char **argv, int output_fd)
 {
     /* In a background group these signals would stop the command when it uses the terminal. */
     (void)signal(SIGTTIN, SIG_IGN);

@@ -10,7 +10,6 @@
 #include "engine/base/fault.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

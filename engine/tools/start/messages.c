@@ -26,9 +26,8 @@
 #define LINE_BYTES_MAX   4096u /* PIPE_BUF: a pipe accepts it whole. */
 #define POLL_INTERVAL_NS 1000000u
 
-_Static_assert((MESSAGES_QUEUE_BYTES & (MESSAGES_QUEUE_BYTES - 1)) == 0,
-               "positions wrap by a mask");
-_Static_assert(MESSAGES_QUEUE_BYTES >= LINE_BYTES_MAX, "a line must fit");
+static_assert((MESSAGES_QUEUE_BYTES & (MESSAGES_QUEUE_BYTES - 1)) == 0, "positions wrap by a mask");
+static_assert(MESSAGES_QUEUE_BYTES >= LINE_BYTES_MAX, "a line must fit");
 
 static struct {
     int fd;

@@ -6,7 +6,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Whether a service manager has started this process. */

@@ -30,7 +30,7 @@ static struct {
     bool is_active; /* The interrupt thread is in the callback, or holds the mutex. */
 } guard = {.mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
-static _Thread_local bool is_interrupt_thread;
+static thread_local bool is_interrupt_thread;
 
 /* If a peer has left before the listening driver greets it, the driver closes the connection but
  * leaves it registered, and EAL panics. So the greeting is lost here without an error, and the

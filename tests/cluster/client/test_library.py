@@ -117,7 +117,7 @@ class FromC(Light):
         harness.need_programs("cmake")
         build = os.path.join(self.made.folder, "cmake")
         with open(os.path.join(self.made.folder, "CMakeLists.txt"), "w", encoding="utf-8") as out:
-            out.write("cmake_minimum_required(VERSION 3.13)\nproject(user C)\n"
+            out.write("cmake_minimum_required(VERSION 4.4)\nproject(user C)\n"
                       f'find_package(thole 0.4 REQUIRED)\nadd_executable(user "{self.example}")\n'
                       "target_link_libraries(user PRIVATE thole::thole)\n")
         run("cmake", "-GNinja", "-S", self.made.folder, "-B", build,

@@ -387,7 +387,7 @@ static void register_apply(struct sim *sim, const uint8_t *entry, uint32_t paylo
                       body.session);
     }
     bool new = body.epoch == 1;
-    if (new &&body.session != header->position + payload_offset - RECORD_HEADER_BYTES) {
+    if (new && body.session != header->position + payload_offset - RECORD_HEADER_BYTES) {
         sim_violation(sim, "the id of session %" PRIu64 " is not its position in the log",
                       body.session);
     }

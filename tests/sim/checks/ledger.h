@@ -10,7 +10,6 @@
 
 #include "engine/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SIM_STREAMS_MAX      4096u
@@ -29,7 +28,7 @@
 #define SIM_LENGTH_SHIFT   40u
 #define SIM_PAYLOAD_LENGTH (SIM_PAYLOAD_MANY - (1ull << SIM_LENGTH_SHIFT))
 #define SIM_PAYLOAD_LARGE  (SIM_PAYLOAD_HUGE | SIM_PAYLOAD_MANY | SIM_PAYLOAD_LENGTH)
-_Static_assert(LARGE_RECORD_BYTES_MAX <= SIM_PAYLOAD_LENGTH >> SIM_LENGTH_SHIFT, "any length fits");
+static_assert(LARGE_RECORD_BYTES_MAX <= SIM_PAYLOAD_LENGTH >> SIM_LENGTH_SHIFT, "any length fits");
 
 /* What the log decided about a record. */
 enum sim_outcome { SIM_UNDECIDED, SIM_APPENDED, SIM_REFUSED_RECORD };

@@ -236,7 +236,7 @@ static bool quorum_is_possible(const struct sim *sim, bool with_snapshots)
  * asks a member within reach that has it. */
 static bool is_lost(const struct sim *sim, uint64_t index)
 {
-    static _Alignas(8) uint8_t bytes[ENTRY_BYTES_MAX];
+    static alignas(8) uint8_t bytes[ENTRY_BYTES_MAX];
     uint64_t corrupt = 0;
     uint64_t asking = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {

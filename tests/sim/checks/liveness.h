@@ -2,7 +2,6 @@
 #ifndef TESTS_SIM_CHECKS_LIVENESS_H
 #define TESTS_SIM_CHECKS_LIVENESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sim;

@@ -66,7 +66,7 @@ static uint64_t find_first_token(struct client *client)
 
 static void start(struct sim *sim)
 {
-    static _Alignas(PAGE_BYTES) uint8_t memory[MEMORY_BYTES];
+    static alignas(PAGE_BYTES) uint8_t memory[MEMORY_BYTES];
     static struct mem mem;
     static struct config file;
     struct client_config config;

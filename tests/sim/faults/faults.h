@@ -15,8 +15,6 @@
 #include "engine/base/prng.h"
 #include "engine/raft/raft.h"
 
-#include <stdbool.h>
-
 struct client;
 struct nic_frame;
 struct nic_send;
@@ -67,7 +65,7 @@ enum sim_fault_kind {
     FAULT_KINDS
 };
 
-_Static_assert(FAULT_KINDS <= 64, "a set of faults has one bit for each");
+static_assert(FAULT_KINDS <= 64, "a set of faults has one bit for each");
 
 /* A weight is the mean number of actions in one period. */
 enum sim_period {

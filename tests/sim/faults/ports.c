@@ -9,8 +9,8 @@
 
 #define LONG_BURST_FACTOR 4u /* A burst of several frames is refused so much more often. */
 
-__typeof__(port_backlog_put) real_put __asm__("__real_port_backlog_put");
-__typeof__(port_backlog_put) checked_put __asm__("__wrap_port_backlog_put");
+typeof(port_backlog_put) real_put __asm__("__real_port_backlog_put");
+typeof(port_backlog_put) checked_put __asm__("__wrap_port_backlog_put");
 
 void checked_put(struct port_backlog *backlog, struct nic *nic, const struct nic_send *send)
 {

@@ -131,7 +131,7 @@ static void forge_body(struct world *world,
     for (uint32_t page = 1; page < header->pages; page++) {
         uint64_t position = header->position + (uint64_t)page * PAGE_BYTES;
         uint8_t *at = entry + (size_t)page * PAGE_BYTES;
-        _Alignas(8) static uint8_t forged[PAGE_BYTES];
+        alignas(8) static uint8_t forged[PAGE_BYTES];
         struct entry_header false_header = {
             .kind = ENTRY_NOOP,
             .cluster = CLUSTER,
@@ -575,7 +575,7 @@ void world_reset(struct world *world, uint64_t seed)
         .window_bytes = WINDOW_PAGES * PAGE_BYTES,
         .small = true,
     };
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct fault fault = {0};
     int result = storage_format(&world->model.disk, &config, page, &world->geometry, &fault);
     ASSERT(result == 0);
@@ -584,7 +584,7 @@ void world_reset(struct world *world, uint64_t seed)
 
 bool world_log_is_whole(struct world *world)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     const struct recover_config any = {.buffer = buffer};
     struct recovery found;
     struct fault fault = {0};

@@ -16,7 +16,6 @@
 #include "storage/wal/wal.h"
 #include "tests/support/storage/disk_model.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CLUSTER       0x9f3c0a4e5b6d7788ull

@@ -13,7 +13,6 @@
 #include "engine/base/prng.h"
 #include "storage/disk.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DISK_MODEL_SECTOR_BYTES 512u

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-_Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
 uint8_t payload[RECORD_BYTES_MAX];
 
 struct entry_header header_make(enum entry_kind kind)

@@ -8,7 +8,7 @@
 #define POSITION (5 * (uint64_t)PAGE_BYTES)
 #define TERM     0x0000000700000003ull
 
-extern _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+extern alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
 extern uint8_t payload[RECORD_BYTES_MAX];
 
 struct entry_header header_make(enum entry_kind kind);

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define WRONG_COUNT "entry record count wrong"
-static _Alignas(PAGE_BYTES) uint8_t copy[ENTRY_BYTES_MAX];
+static alignas(PAGE_BYTES) uint8_t copy[ENTRY_BYTES_MAX];
 
 /* Compute all CRCs again, so that a check finds the wrong field and not a wrong CRC. */
 static void crcs_recompute(uint8_t *bytes, uint32_t pages)

@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-static _Alignas(PAGE_BYTES) uint8_t region[4 * PAGE_BYTES];
+static alignas(PAGE_BYTES) uint8_t region[4 * PAGE_BYTES];
 
 static void allocations_are_zeroed_aligned_and_disjoint(void **state)
 {

@@ -9,7 +9,7 @@
 #define PORTIONS_MAX 28u
 
 static uint8_t batch[LARGE_BATCH_BYTES_MAX];
-static _Alignas(8) uint8_t entries[PORTIONS_MAX][ENTRY_BYTES_MAX];
+static alignas(8) uint8_t entries[PORTIONS_MAX][ENTRY_BYTES_MAX];
 static struct portion_cutter cutter;
 static struct record_scan scan;
 

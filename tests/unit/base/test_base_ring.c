@@ -16,7 +16,7 @@ struct element {
     uint64_t filler;
 };
 
-static _Alignas(PAGE_BYTES) uint8_t region[PAGE_BYTES];
+static alignas(PAGE_BYTES) uint8_t region[PAGE_BYTES];
 
 static void ring_make(struct ring *ring)
 {

@@ -8,7 +8,7 @@
 #define CLUSTER 7u
 #define SEEDS   200u
 
-static _Alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
+static alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
 static struct entry_runs runs;
 
 /* Fill the entry with records of random lengths. Now and then kind, session or sequence jumps. */

@@ -20,7 +20,7 @@ static struct world *w;
 static struct thole *client;
 static uint32_t leader;
 static uint32_t follower;
-static _Alignas(PAGE_BYTES) uint8_t disk_copies[WORLD_NODES * WORLD_DISK_BYTES];
+static alignas(PAGE_BYTES) uint8_t disk_copies[WORLD_NODES * WORLD_DISK_BYTES];
 static const uint8_t payload[2 * RECORD_BYTES_MAX];
 
 static void step_nodes(void)

@@ -263,7 +263,7 @@ static void lower_level_refuses_at_once_and_an_upgrade_counts_at_once(void **sta
 static void upgrade_reveals_a_new_version_under_the_same_incarnation(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
+    static alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
     const uint32_t levels[WORLD_NODES] = {LEVEL_BATCHES, LEVEL_BATCHES, LEVEL_BATCHES};
     struct world *w = world_open_levels(levels);
     world_run_by(w, 1000, WORLD_MS);

@@ -147,7 +147,7 @@ static void address_that_is_too_long_or_not_printable_is_refused(void **state)
 
 static bool read_entry(uint32_t body_bytes)
 {
-    static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     const struct entry_header header = {.kind = ENTRY_CONFIGURATION,
                                         .cluster = 1,
                                         .term = 1,

@@ -13,7 +13,7 @@
 
 /* A reply about a veth interface. */
 struct reply {
-    _Alignas(struct nlmsghdr) uint8_t bytes[512];
+    alignas(struct nlmsghdr) uint8_t bytes[512];
     struct nlmsghdr *message;
     struct nlattr *rx_queues;
     struct nlattr *info;

@@ -112,7 +112,7 @@ static void read_page(struct world *w, uint32_t node, uint64_t position, uint8_t
 
 static void flip_bit(struct world *w, uint32_t node, uint64_t position, uint32_t byte)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     read_page(w, node, position, page);
     page[byte] ^= 1;
     struct disk_io io = {
@@ -122,7 +122,7 @@ static void flip_bit(struct world *w, uint32_t node, uint64_t position, uint32_t
 
 static bool page_equals(struct world *w, uint32_t node, uint32_t other, uint64_t position)
 {
-    static _Alignas(PAGE_BYTES) uint8_t pages[2][PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t pages[2][PAGE_BYTES];
     read_page(w, node, position, pages[0]);
     read_page(w, other, position, pages[1]);
     return memcmp(pages[0] + NODE_HEADER_BYTES, pages[1] + NODE_HEADER_BYTES,
@@ -193,7 +193,7 @@ static void damaged_entries_are_restored_from_memory_without_requests(void **sta
  * take turns in reading it, for ever. */
 static void no_read_begins_on_a_page_that_waits_for_its_repair(void **state)
 {
-    static _Alignas(PAGE_BYTES) uint8_t entry[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t entry[PAGE_BYTES];
     (void)state;
     uint32_t leader;
     struct world *w = world_of_records(&leader);
@@ -302,7 +302,7 @@ static struct world *world_of_large_records(uint32_t *leader, uint64_t every_ns,
 
 static struct entry_header read_header(struct world *w, uint32_t node, uint64_t index)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     uint64_t position = 0;
     for (uint64_t i = 1;; i++) {
         read_page(w, node, position, page);
@@ -508,7 +508,7 @@ static void read_snapshot(struct world *w, uint32_t node, uint32_t copy, uint8_t
 
 static void overwrite_snapshot(struct world *w, uint32_t node, uint32_t copy)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct disk_io io = {.op = DISK_WRITE,
                          .bytes = PAGE_BYTES,
                          .offset = snapshot_disk_offset(w, node, copy),
@@ -519,8 +519,8 @@ static void overwrite_snapshot(struct world *w, uint32_t node, uint32_t copy)
 static void a_pass_repairs_a_damaged_copy_of_the_snapshot(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t intact_page[PAGE_BYTES];
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t intact_page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open(8192, 1u << 20); /* Passes are 100 ms apart. */
     uint32_t leader = world_wait_leader(w);
     send_large(w, leader);

@@ -14,7 +14,7 @@
 struct consumer {
     struct span_request request;
     bool waits;
-    _Alignas(PAGE_BYTES) uint8_t buffer[READ_CHUNK_BYTES];
+    alignas(PAGE_BYTES) uint8_t buffer[READ_CHUNK_BYTES];
 };
 
 static struct fixture {
@@ -64,7 +64,7 @@ static void finish(void *owner, uint32_t number)
 
 static int setup(void **state)
 {
-    static _Alignas(PAGE_BYTES) uint8_t memory[(READ_CHUNKS + 1) * CHUNK];
+    static alignas(PAGE_BYTES) uint8_t memory[(READ_CHUNKS + 1) * CHUNK];
     static struct mem mem;
     (void)state;
     memset(&f, 0, sizeof f);

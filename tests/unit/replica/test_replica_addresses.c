@@ -115,7 +115,7 @@ static void loopback_address_of_the_own_name_changes_nothing(void **state)
 static void repair_reaches_a_peer_that_has_missed_its_own_move(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
+    static alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
     struct world *w = world_open(FRAME_BYTES_USUAL, 0);
     struct nic_address *moving = &w->net.ports[MOVING - 1].nic.self;
     const struct nic_address old = *moving;
@@ -190,7 +190,7 @@ static void old_machine_makes_no_stranger_of_a_member_that_is_heard(void **state
 static void repair_reaches_a_member_that_a_stale_report_lacks(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
+    static alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
     const raft_set files[WORLD_NODES] = {0x2, 0x6, 0xa};
     struct world *w = world_open_members(files);
     isolate(w, 0);

@@ -7,7 +7,7 @@
 
 #define THIRD 2u
 
-static _Alignas(PAGE_BYTES) uint8_t copies[2][WORLD_DISK_BYTES];
+static alignas(PAGE_BYTES) uint8_t copies[2][WORLD_DISK_BYTES];
 
 struct history {
     uint32_t records;

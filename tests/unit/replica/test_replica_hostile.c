@@ -359,7 +359,7 @@ static void configuration_send(struct world *w,
                                uint32_t node,
                                const struct raft_configuration *configuration)
 {
-    static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     uint8_t body[CONFIGURATION_BYTES_MAX];
     const struct configuration whole = {.core = *configuration};
     uint32_t body_bytes = configuration_encode(&whole, body);

@@ -12,7 +12,7 @@
 
 #define PATIENCE_MS (IDENTITY_PATIENCE_NS / WORLD_MS)
 
-static _Alignas(PAGE_BYTES) uint8_t old_disk[WORLD_DISK_BYTES];
+static alignas(PAGE_BYTES) uint8_t old_disk[WORLD_DISK_BYTES];
 
 /* Frames between the nodes since node 1 has its old disk. */
 static struct traffic {
@@ -140,7 +140,7 @@ static void learner_whose_uncommitted_members_lack_the_only_voter_is_never_led(v
 /* Overwrite the first page of an entry on node 2's disk. */
 static void damage_second(struct world *w, uint64_t index)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     const struct entry_header *header = entry_header_of(page);
     struct disk_io io = {.op = DISK_READ, .buffer = page, .bytes = PAGE_BYTES};
     struct disk_done done;
@@ -170,8 +170,8 @@ static void learner_whose_damage_hides_later_members_is_not_led(void **state)
  * but not the entry. */
 static void lose_committed_change(struct world *w)
 {
-    static _Alignas(PAGE_BYTES) uint8_t before[WORLD_DISK_BYTES];
-    static _Alignas(PAGE_BYTES) uint8_t after[WORLD_DISK_BYTES];
+    static alignas(PAGE_BYTES) uint8_t before[WORLD_DISK_BYTES];
+    static alignas(PAGE_BYTES) uint8_t after[WORLD_DISK_BYTES];
     world_copy_disk(w, 1, DISK_READ, before);
     world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
     world_copy_disk(w, 1, DISK_READ, after);

@@ -154,7 +154,7 @@ static void stream_that_retention_overtakes_gets_trimmed(void **state)
 static void damage_that_a_stream_finds_is_repaired_and_then_read(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open_scrub(FRAME_BYTES_MAX, SCRUB_BYTES_PER_S, SCRUB_EVERY_NS);
     struct stream stream = stream_at(world_wait_leader(w), 0);
     append_large(w, stream.node, 0, RECORDS);

@@ -67,7 +67,7 @@ lose_third(void *context, struct nic_address from, struct nic_address to, const 
 static void two_whole_logs_elect_a_leader_though_free_space_is_damaged(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open(8192, 0);
     append(w, 10, 100);
     uint64_t end = status_of(w, 1).log_durable_position;
@@ -87,7 +87,7 @@ static void two_whole_logs_elect_a_leader_though_free_space_is_damaged(void **st
 static void a_large_entry_torn_on_two_disks_does_not_exclude_the_third(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open(8192, 0);
     append(w, 10, 100);
     uint32_t leader = world_leader(w);
@@ -135,7 +135,7 @@ lose_isolated(void *context, struct nic_address from, struct nic_address to, con
 static void repair_gives_up_an_entry_that_was_never_committed(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open(8192, 0);
     append(w, 10, 100);
     isolated = world_leader(w);
@@ -167,7 +167,7 @@ static void repair_gives_up_an_entry_that_was_never_committed(void **state)
 static void a_damaged_node_accepts_repairs_only_with_the_role_node(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open(8192, 0);
     append(w, 10, 100);
     memset(page, 0x5a, PAGE_BYTES);
@@ -186,7 +186,7 @@ static void a_damaged_node_accepts_repairs_only_with_the_role_node(void **state)
 static void a_node_whose_first_entry_is_damaged_reports_no_level(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct world *w = world_open(8192, 0);
     append(w, 1, 100);
     isolated = 1;
@@ -206,7 +206,7 @@ static void a_node_whose_first_entry_is_damaged_reports_no_level(void **state)
 /* As if the node had lost its last entry and got it back, but had seen no commit since. */
 static void store_threshold(struct world *w, uint32_t node)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     struct superblock_set set;
     struct hard_state hard;
     struct fault fault = {0};

@@ -140,7 +140,7 @@ static void parts_of_two_leaders_make_one_snapshot_after_an_upgrade(void **state
 /* Make the second entry of node 2 unreadable. */
 static void damage(struct world *w)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     memset(page, 0x5a, sizeof page);
     uint64_t offset = geometry_of(WORLD_DISK_BYTES).ring_offset + PAGE_BYTES;
     while (w->inner[1]->in_flight > 0) {

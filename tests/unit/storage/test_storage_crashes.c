@@ -258,7 +258,7 @@ static int recover_once(struct world *world, struct recovery *found, struct faul
 {
     const struct recover_visitor visitor = {
         .entry = visit_entry, .snapshot = visit_snapshot, .known = visit_known, .context = world};
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     const struct recover_config expected = {
         .cluster = CLUSTER, .node = NODE, .buffer = buffer, .visitor = &visitor};
     world->prefix_count = 0;
@@ -271,7 +271,7 @@ static int recover_once(struct world *world, struct recovery *found, struct faul
 /* Whether both copies of a slot are corrupt. A crash alone never causes a refusal. */
 static bool refusal_is_justified(struct world *world)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct superblock_set set;
     struct fault fault;
     if (superblock_load(&world->model.disk, page, &set, &fault) == 0) {
@@ -320,7 +320,7 @@ static enum check check_recovery(struct world *world)
     wrong = entry_id_compare(world->found.hard.vote_threshold, world->truncated_ack) < 0
                 ? "7 the vote threshold is below a truncated acknowledged entry"
                 : check_prefix(world);
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     wrong = wrong != NULL ? wrong : walk_check(&world->model.disk, &world->found, buffer);
     bool healthy = world->found.kind == RECOVER_CLEAN || world->found.kind == RECOVER_TORN;
     if (wrong == NULL && !healthy) {
@@ -353,7 +353,7 @@ static void wal_make(struct world *world)
 /* The writes that make the superblock's copies equal. */
 static uint32_t copies_unequal(struct world *world)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct superblock_set set;
     struct fault fault;
     uint32_t count = 0;
@@ -443,7 +443,7 @@ static enum check open_with_threshold(struct world *world, struct log_repair *lo
 /* Give the repair the entries that it requests, if any node had them. */
 static enum check repair_entries(struct world *world, struct log_repair *log_repair)
 {
-    static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     struct fault fault = {0};
     for (uint32_t i = 0; i < 4 * ENTRIES_MAX && log_repair->state == LOG_REPAIR_WANTS; i++) {
         if (i > 0 && world->model.writes_until_death > 0 && world_log_is_whole(world)) {
@@ -486,7 +486,7 @@ static enum check repair_entries(struct world *world, struct log_repair *log_rep
 /* Repair a damaged log. A power cut may interrupt that. */
 static enum check repair_log(struct world *world)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     static struct log_repair log_repair;
     struct fault fault = {0};
     const struct log_repair_config config = {

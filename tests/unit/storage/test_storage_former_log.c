@@ -54,7 +54,7 @@ static const struct disk_ops sparse_ops = {
 
 static struct log_fixture fixture;
 static struct sparse sparse;
-static _Alignas(PAGE_BYTES) uint8_t buffer[FORMER_LOG_READ_BYTES];
+static alignas(PAGE_BYTES) uint8_t buffer[FORMER_LOG_READ_BYTES];
 
 static int fixture_open(void **state)
 {

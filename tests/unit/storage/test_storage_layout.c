@@ -87,7 +87,7 @@ static void snapshots_of_a_full_ring_do_not_overlap(void **state)
 static void a_snapshot_check_detects_another_log_boundary_or_content(void **state)
 {
     (void)state;
-    static _Alignas(PAGE_BYTES) uint8_t pages[SNAPSHOT_SLOT_BYTES];
+    static alignas(PAGE_BYTES) uint8_t pages[SNAPSHOT_SLOT_BYTES];
     const struct snapshot_id id = {.cluster = 1, .store = 2, .segment = 3};
     const struct log_start boundary = {
         .position = 3 * PAGE_BYTES, .last = {.term = 4, .index = 5}, .offset = 6};
@@ -111,7 +111,7 @@ static void a_snapshot_check_detects_another_log_boundary_or_content(void **stat
 
 static int load(struct log_fixture *log, struct superblock_set *set, struct fault *fault)
 {
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     memset(fault, 0, sizeof *fault);
     return superblock_load(&log->model.disk, page, set, fault);
 }
@@ -183,7 +183,7 @@ static void foreign_bytes_are_not_a_log(void **state)
 static void an_unfinished_log_is_refused_until_its_last_superblock_is_written(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     const struct format_config config = {.cluster = 1,
                                          .store = 2,
                                          .node = 1,
@@ -271,7 +271,7 @@ static void an_unreadable_superblock_copy_is_invalid(void **state)
 static void the_newest_sequence_counts_even_with_one_copy_and_repair_makes_two(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
     struct superblock_set set;
     struct fault fault;
     assert_int_equal(load(log, &set, &fault), 0);

@@ -51,7 +51,7 @@ static void recover_finds_a_clean_log_whole(void **state)
 static void recover_refuses_the_log_of_another_cluster_or_node(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     const struct recover_config cluster = {.cluster = 5, .buffer = buffer};
     assert_true(recover(&log->model.disk, &cluster, &found, &fault) < 0);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
@@ -397,7 +397,7 @@ static void an_entry_that_contradicts_itself_is_bad_despite_valid_marks(void **s
 
 static void live_scan_init(struct scan *scan, struct log_fixture *log)
 {
-    static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+    static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
     const struct scan_log live = {
         .disk = &log->model.disk,
         .geometry = log->geometry,

@@ -62,7 +62,7 @@ static void a_repaired_log_is_whole(void **state)
 static void reads_and_repairs_never_overlap(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t bytes[4 * PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t bytes[4 * PAGE_BYTES];
     uint64_t position = entry_header_of(entry_at(log, 5))->position;
     uint32_t cookie = 0;
     log->model.automatic = false;

@@ -14,8 +14,8 @@ static struct log_fixture fixture;
 static struct recovery found;
 static struct fault fault;
 static struct log_repair repair;
-static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
-static _Alignas(PAGE_BYTES) uint8_t checkpoint[CHECKPOINT_BYTES_MAX];
+static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+static alignas(PAGE_BYTES) uint8_t checkpoint[CHECKPOINT_BYTES_MAX];
 
 static void append(uint32_t count)
 {

@@ -469,8 +469,8 @@ static void a_failed_write_is_fatal_and_nothing_follows_it(void **state)
 static void reads_end_with_their_cookies_also_across_the_rings_end(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t a[4 * PAGE_BYTES];
-    static _Alignas(PAGE_BYTES) uint8_t b[4 * PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t a[4 * PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t b[4 * PAGE_BYTES];
     log_append(log, 1, 4);
     uint64_t ring = log->geometry.ring_bytes;
     assert_true(wal_read(log->wal, 0, 4 * PAGE_BYTES, a, 77));
@@ -489,7 +489,7 @@ static void reads_end_with_their_cookies_also_across_the_rings_end(void **state)
 static void a_write_waits_for_a_read_of_what_was_trimmed_in_its_place(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t bytes[4 * PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t bytes[4 * PAGE_BYTES];
     for (uint32_t i = 0; i < LOG_SEGMENTS * LOG_SEGMENT_PAGES / 4; i++) {
         log_append(log, 1, 4);
     }
@@ -515,7 +515,7 @@ static void a_write_waits_for_a_read_of_what_was_trimmed_in_its_place(void **sta
 static void a_read_is_refused_when_the_queue_is_full(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t bytes[DISK_QUEUE_MAX][PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t bytes[DISK_QUEUE_MAX][PAGE_BYTES];
     log_append(log, 1, 1);
     hold(log);
     uint32_t accepted = 0;
@@ -539,7 +539,7 @@ static void a_read_is_refused_when_the_queue_is_full(void **state)
 static void an_unreadable_page_hides_no_other(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t bytes[4 * PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t bytes[4 * PAGE_BYTES];
     for (uint32_t i = 0; i < 4; i++) {
         log_append(log, 1, 1);
     }
@@ -561,7 +561,7 @@ static void an_unreadable_page_hides_no_other(void **state)
 static void a_write_waits_for_a_read_of_what_was_truncated_in_its_place(void **state)
 {
     struct log_fixture *log = *state;
-    static _Alignas(PAGE_BYTES) uint8_t bytes[PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t bytes[PAGE_BYTES];
     log_append(log, 1, 1);
     log_append(log, 1, 4);
     hold(log);

@@ -19,7 +19,7 @@
 static struct log_fixture fixture;
 static struct recovery found;
 static struct fault fault;
-static _Alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
+static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
 static struct walk_item items[ITEMS_MAX];
 static uint32_t item_count;
 
@@ -185,7 +185,7 @@ static void a_walk_names_pages_of_other_stores_epochs_and_clusters(void **state)
     walk_all(log);
     expect_item(pages(2), WALK_GARBAGE, "an epoch that the superblock does not know");
 
-    static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
+    static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
     struct entry_header header;
     memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);
     for (uint32_t i = 0; i < ENTRY_PAGES; i++) {

@@ -53,7 +53,7 @@ static int set_up(void **state)
         backup_put(&writer, 0, (const uint8_t *)payloads[i], (uint32_t)strlen(payloads[i]), false);
     }
     assert_int_equal(backup_end(&writer), 0);
-    rewind(file);
+    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
     fixture.count = (uint32_t)fread(fixture.bytes, 1, sizeof fixture.bytes, file);
     assert_int_equal(fixture.count, writer.file_bytes);
     assert_int_equal(fclose(file), 0);
@@ -411,7 +411,7 @@ static void write_state(struct fixture *fixture, const char *name, struct sessio
     backup_begin(&writer, fopen(fixture->path, "w+be"), &header);
     backup_put_state(&writer, &state);
     assert_int_equal(backup_end(&writer), 0);
-    rewind(writer.file);
+    assert_int_equal(fseek(writer.file, 0, SEEK_SET), 0);
     fixture->count = (uint32_t)fread(fixture->bytes, 1, sizeof fixture->bytes, writer.file);
     assert_int_equal(fclose(writer.file), 0);
 }

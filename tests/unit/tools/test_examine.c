@@ -15,7 +15,7 @@
 static struct cluster_view view;
 static uint64_t first_commit_ns;
 
-__typeof__(ask_report) answer_at_once __asm__("__wrap_ask_report");
+typeof(ask_report) answer_at_once __asm__("__wrap_ask_report");
 
 /* The leader answers without a network, so the ask never becomes pending. */
 void answer_at_once(struct ask *ask,
@@ -30,7 +30,7 @@ void answer_at_once(struct ask *ask,
     report_set(report, REPORT_commit_inherited, view.resume_ns < first_commit_ns);
 }
 
-__typeof__(ask_positions) list_after_commit __asm__("__wrap_ask_positions");
+typeof(ask_positions) list_after_commit __asm__("__wrap_ask_positions");
 
 void list_after_commit(struct ask *ask,
                        struct ask_target target,
@@ -119,7 +119,7 @@ static void accept_members(uint64_t index, raft_set learners)
 /* An exporter keeps its view. The founder's crash takes the entry that has added node 2. */
 static void view_forgets_a_learner_that_a_sole_founder_has_lost(void **state)
 {
-    static _Alignas(PAGE_BYTES) uint8_t memory[1u << 20];
+    static alignas(PAGE_BYTES) uint8_t memory[1u << 20];
     (void)state;
     struct mem mem;
     struct nic port = {.frame_bytes_max = FRAME_BYTES_USUAL};

@@ -25,7 +25,7 @@ static uint32_t tx_burst(struct nic *base, const struct nic_send *sends, uint32_
     uint32_t accepted_count = count > counting->refused_count ? count - counting->refused_count : 0;
     counting->bursts++;
     for (uint32_t i = 0; i < accepted_count; i++) {
-        static _Alignas(8) uint8_t data[FRAME_BYTES_MAX];
+        static alignas(8) uint8_t data[FRAME_BYTES_MAX];
         struct wire_frame frame;
         struct wire_counters counters = {0};
         memcpy(data, sends[i].head, sends[i].head_bytes);
@@ -148,7 +148,7 @@ static void frame_above_the_limit_of_the_nic_asserts(void **state)
 /* The port is full, and refuses frames 1 and 2. */
 static void begin_backlog(const uint8_t *payload)
 {
-    static _Alignas(8) uint8_t memory[BACKLOG_BYTES];
+    static alignas(8) uint8_t memory[BACKLOG_BYTES];
     outbox.backlog.bytes = memory;
     nic.refused_count = TX_BURST_MAX;
     put(1, payload);

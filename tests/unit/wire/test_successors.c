@@ -12,7 +12,7 @@
 
 static const struct wire_self self = {.cluster = CLUSTER, .node = 2, .peers = 1u << 1};
 static const enum wire_kind kinds[] = {WIRE_ENTRY, WIRE_REQUEST};
-static _Alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
+static alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
 static uint8_t data[COUNT + 1][FRAME_BYTES_USUAL];
 static struct nic_frame frames[COUNT + 1];
 static uint32_t frame_count;

@@ -476,7 +476,7 @@ static void gaps_of_an_ack_must_rise_within_the_window(void **state)
         {3, REASSEMBLY_MAX - 1, 1}, {2, 1, 1}, {3, 0, 1}, {3, 1, 0}, {UINT32_MAX, 2, 1}};
     const struct wire_self self = {.cluster = 7, .incarnation = 1, .node = 2, .peers = 1u << 1};
     for (uint32_t i = 0; i < sizeof seconds / sizeof seconds[0]; i++) {
-        static _Alignas(8) uint8_t data[FRAME_BYTES_MAX];
+        static alignas(8) uint8_t data[FRAME_BYTES_MAX];
         const struct wire_gap gaps[] = {{1, 2, 5}, seconds[i]};
         const struct wire_frame frame = {
             .header = {.kind = WIRE_ACK,
