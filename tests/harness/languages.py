@@ -1,6 +1,7 @@
 """For tests that build programs in other languages against the library of this build."""
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -36,18 +37,21 @@ def first_program(language):
 
 class Language(keys.Case):
     def setUp(self):
-        """As with an installed library, and with Debian's compilers."""
+        """As with an installed library, and with Debian's compilers except that of C++."""
         folder = os.path.dirname(os.environ["THOLE_LIBRARY"])
         Path(self.path("libthole.pc")).write_text(
             f"libdir={folder}\nName: libthole\nDescription: built\nVersion: {thole.version()}\n"
             f"Libs: '-L{folder}' -lthole\nCflags: '-I{CLIENT}'\n")
         os.mkdir(self.path("tmp"))  # Go ignores a go.mod in the temporary folder itself.
+        os.mkdir(self.path("newer"))
+        if shutil.which("c++"):
+            os.symlink(shutil.which("c++"), self.path("newer", "c++"))
         self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "SOURCE": harness.REPOSITORY,
                     "LD_LIBRARY_PATH": f"{folder}:{JAR.parent}", "JAR": str(JAR),
                     "GOPATH": self.path("go"), "GOFLAGS": "-modcacherw -buildvcs=false",
                     "GOPROXY": "off", "GOTOOLCHAIN": "local",
-                    "PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
-                    "THOLE_LIBRARY": "", "TMPDIR": self.path("tmp"),
+                    "PATH": f"{self.path('newer')}:/usr/bin:{os.environ['PATH']}",
+                    "THOLE": harness.THOLE, "THOLE_LIBRARY": "", "TMPDIR": self.path("tmp"),
                     "GOCACHE": self.path("cache"),
                     "CARGO_HOME": self.path("cargo"), "CARGO_TARGET_DIR": self.path("target")}
 
