@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,6 +66,7 @@ void key_file_close(struct key_file *file)
  * can change it there. */
 static bool is_read_only(const char *path)
 {
+    extern char *dirname(char *); /* In C23, libgen.h of musl 1.2.3 conflicts with its string.h. */
     char copy[PATH_MAX];
     struct statvfs mount = {0};
     (void)snprintf(copy, sizeof copy, "%s", path);
