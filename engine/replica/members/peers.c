@@ -394,14 +394,17 @@ void replica_peers_update(struct replica *r)
     }
     const struct raft_report *report = replica_newer_report(r);
     /* A damaged log may have lost newer configurations. */
-    raft_set helpers = r->opened ? 0
-                                 : replica_listed_nodes(r) |
-                                       (recover_is_whole(&r->found) ? 0 : use_kept_members(r));
+    const raft_set kept = r->opened || recover_is_whole(&r->found) ? 0 : use_kept_members(r);
+    const raft_set helpers = r->opened ? 0 : replica_listed_nodes(r) | kept;
     if (r->opened && r->log.last.index == 0) {
         replica_set_peers(r, replica_listed_nodes(r), 0);
     } else if (report != NULL) {
-        replica_set_peers(r, configuration_members(&report->configuration),
-                          report->configuration.learners);
+        const raft_set reported = configuration_members(&report->configuration);
+        /* Members that a stale report lacks may have the damaged entries. They count as learners,
+         * because the entry that adds them may have been truncated. */
+        const raft_set later =
+            report->configuration.index < r->members->kept.index ? kept & ~reported : 0;
+        replica_set_peers(r, reported | later, report->configuration.learners | later);
     } else if (r->begun) {
         const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
         replica_set_peers(r, configuration_members(last) | helpers,

@@ -1,7 +1,10 @@
 /* test_replica_addresses.c: which address of a member counts if file, log and reports differ. The
  * tests stand in for the thread that looks up host names. */
 #include "engine/replica/members/peer_address.h"
+#include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
+
+#include <string.h>
 
 #define STEP_NS (WORLD_MS / 10)
 #define STEPS   10000u /* A leader compares the addresses several times in these. */
@@ -267,6 +270,58 @@ static void replacement_gets_the_frames_although_its_old_machine_is_heard(void *
     world_close(w);
 }
 
+/* Node 3 does not get the entry `lost_index`. While `apart` names it, its repairs are lost too. */
+static bool
+lose_for_learner(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)from;
+    const struct world *w = context;
+    struct head_layout head;
+    memcpy(&head.header, data, sizeof head.header);
+    if (head.header.kind != WIRE_ENTRY || !nic_address_equal(to, w->net.ports[2].nic.self)) {
+        return head.header.kind == WIRE_REPAIR_ENTRY && w->apart == 2;
+    }
+    memcpy(&head, data, sizeof head.header + sizeof head.entry);
+    return head.entry.index == w->lost_index;
+}
+
+/* Node 3 has the damaged entry, but not the later one that adds it. So its own report lacks it. */
+static void repair_reaches_a_learner_that_does_not_know_of_its_addition(void **state)
+{
+    (void)state;
+    static alignas(PAGE_BYTES) uint8_t disk[WORLD_DISK_BYTES];
+    const raft_set files[WORLD_NODES] = {0x2, 0x6, 0xa};
+    struct world *w = world_open_members(files);
+    isolate(w, 0);
+    (void)world_wait_leader(w);
+    isolate(w, WORLD_NODES);
+    world_run_by(w, STEPS, STEP_NS);
+    const uint64_t position = status_of(w, 0).log_durable_position;
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
+    world_change(w, (struct raft_change){RAFT_REMOVE, .node = 2});
+    w->lost_index = world_commit_index(w, 0) + 1;
+    w->apart = 2;
+    w->net.lose = lose_for_learner;
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    assert_int_equal(status_of(w, 2).last_index, w->lost_index - 1);
+
+    world_copy_disk(w, 0, DISK_READ, disk);
+    disk[geometry_of(WORLD_DISK_BYTES).ring_offset + position + NODE_HEADER_BYTES] ^= 1;
+    world_copy_disk(w, 0, DISK_WRITE, disk);
+    world_restart_one(w, 0);
+    world_run_by(w, STEPS, STEP_NS);
+    struct replica_repair repair;
+    replica_repair_progress(w->replica[0], &repair);
+    assert_true(repair.active);
+
+    w->apart = WORLD_NODES;
+    world_run_by(w, 2 * STEPS, STEP_NS);
+    replica_repair_progress(w->replica[0], &repair);
+    assert_false(repair.active);
+    assert_int_equal(repair.entries, 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +339,7 @@ int main(void)
                                         restart_with_host_names, close_world),
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
         cmocka_unit_test(repair_reaches_a_member_that_a_stale_report_lacks),
+        cmocka_unit_test(repair_reaches_a_learner_that_does_not_know_of_its_addition),
         cmocka_unit_test(old_machine_makes_no_stranger_of_a_member_that_is_heard),
         cmocka_unit_test(replacement_gets_the_frames_although_its_old_machine_is_heard),
     };
