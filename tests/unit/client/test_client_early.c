@@ -7,6 +7,7 @@
 #include "engine/replica/shared/shared.h"
 #include "engine/wire/layout.h"
 #include "tests/support/cmocka.h"
+#include "tests/support/emulator.h"
 #include "tests/support/replica_world.h"
 
 #include <errno.h>
@@ -538,6 +539,9 @@ static void timeout_is_ordinary_only_without_an_unconfirmed_record(void **state)
 static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **state)
 {
     (void)state;
+    if (emulator_lacks_socket_options()) {
+        skip();
+    }
     struct thole_settings settings = {.addresses = "127.0.0.1:1", .cluster = 1};
     for (size_t bytes = 0; bytes <= sizeof settings.reserved; bytes += sizeof settings.reserved) {
         settings.size = offsetof(struct thole_settings, reserved) + bytes;

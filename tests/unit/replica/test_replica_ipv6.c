@@ -5,6 +5,7 @@
 #include "engine/replica/members/peer_address.h"
 #include "net/udp/nic_socket.h"
 #include "tests/support/cmocka.h"
+#include "tests/support/emulator.h"
 #include "tests/support/replica_world.h"
 
 #include <errno.h>
@@ -68,7 +69,7 @@ static void client_holds_the_addresses_of_its_nodes_until_it_closes(void **state
 {
     (void)state;
     static const char address[] = "[fdff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:7001";
-    if (!nic_socket_has_ipv6()) {
+    if (!nic_socket_has_ipv6() || emulator_lacks_socket_options()) {
         skip();
     }
     const struct thole_settings settings = {
