@@ -62,7 +62,8 @@ if optimizes_commit_path
   commit_path_link_args = ['-flto', '-flto=auto', '-frecord-gcc-switches']
   add_project_link_arguments(get_option('tests') ? '-fno-lto' : '-flto=auto', language: 'c')
 elif can_optimize and cc.get_id() == 'clang' and not get_option('tests')
-  # With machine code in the objects, an older `ar` can index them. The last flag is clang's proof.
+  # With machine code in the objects, an older `ar` can index them.
+  # The last flag adds a section by which a test sees that the optimization has happened.
   commit_path_args = ['-flto', '-ffat-lto-objects', '-O3']
   commit_path_link_args = commit_path_args + ['-Wl,-plugin-opt=-stack-size-section']
 endif
