@@ -52,14 +52,16 @@ static struct sim_stream *own_stream(const struct library *library)
 
 /* Only a recovery writes records without a session, as far as the library knows, and it gives the
  * sessions low ids. The scripted clients write such records too, which the library cannot tell from
- * recovered ones. */
-static bool looks_recovered(const struct sim *sim, const struct sim_stream *stream)
+ * recovered ones. A session that does not exist yet can get a low id while the log is short, and
+ * another program with its name may use its numbers first. */
+static bool may_look_recovered(const struct sim *sim, const struct sim_stream *stream)
 {
     bool has_plain = sim->swarm.plain_ppm > 0;
     for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++) {
         has_plain |= sim->ledger.streams[i].sent_end > 0;
     }
-    return has_plain && stream != NULL && stream->session <= SESSION_RECOVERED_MAX;
+    const uint64_t lowest_id = stream != NULL ? stream->session : sim->applied_index * PAGE_BYTES;
+    return has_plain && lowest_id <= SESSION_RECOVERED_MAX;
 }
 
 void repeats_start(struct library *library)
@@ -74,7 +76,7 @@ void repeats_start(struct library *library)
         return;
     }
     const struct sim_stream *stream = own_stream(library);
-    if (repeats->setting != THOLE_REPEATS_ACCEPT && looks_recovered(library->sim, stream)) {
+    if (repeats->setting != THOLE_REPEATS_ACCEPT && may_look_recovered(library->sim, stream)) {
         return;
     }
     /* The program's own number may be beyond a session that has ended since. */
