@@ -566,7 +566,8 @@ local function add_marks(tree, tvb, at, last, first)
     end
 end
 
--- Add the head of a piece, if the body begins with one. Returns where its slices or the records begin.
+-- Add the head of a portion, if the body begins with one. Returns where its slices or the records begin.
+-- The released fields call a portion `piece`.
 local function add_piece(tree, tvb, at, last)
     if at + 24 + PIECE_HEAD_BYTES > last or tvb(at + 4, 1):uint() ~= PIECE_KIND then
         return at

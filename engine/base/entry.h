@@ -115,7 +115,7 @@ struct record_run {
     uint32_t count;
 };
 
-/* All runs of one entry. They spare its later readers a walk over each record. */
+/* All runs of one entry. They spare its later readers a pass over each record. */
 struct entry_runs {
     uint32_t count;
     struct record_run runs[ENTRY_RECORDS_MAX];

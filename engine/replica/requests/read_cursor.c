@@ -57,7 +57,7 @@ static bool seek_to(struct read_cursor *cursor, struct log_point entry)
     cursor->is_near = true;
     cursor->entry = entry;
     cursor->body_offset = 0;
-    cursor->walked_bytes = 0;
+    cursor->passed_bytes = 0;
     return true;
 }
 
@@ -71,7 +71,7 @@ static struct offset_search bounded_search(const struct read_cursor *cursor,
         .offset = cursor->offset,
         .low = {indexed.position, indexed.first_offset},
         .high = {replica_context_settled_position(context), context->committed_offset},
-        .may_estimate = cursor->walked_bytes <= READ_BLOCK_BYTES,
+        .may_estimate = cursor->passed_bytes <= READ_BLOCK_BYTES,
     };
     search.low = cursor->entry.position > search.low.position ? cursor->entry : search.low;
     if (log_next_cursor(log, search.low.position, &indexed) &&
@@ -259,8 +259,8 @@ static bool find_entry(struct pack_call *call)
         const struct entry_header *header = entry_header_of(call->entry);
         if (by_time ? header->time_ns < cursor->time_ns
                     : cursor->offset >= header->first_offset + header->record_count) {
-            cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
-            cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
+            cursor->passed_bytes += (uint32_t)header->pages * PAGE_BYTES;
+            cursor->is_near = cursor->passed_bytes <= READ_BLOCK_BYTES;
             cursor->seeks_last_portion = !cursor->is_near && cursor->offset == header->first_offset;
             pass_entry(call);
             continue;
@@ -268,7 +268,7 @@ static bool find_entry(struct pack_call *call)
         if (!is_intact(call)) {
             return stop_at_damage(call);
         }
-        cursor->walked_bytes = 0;
+        cursor->passed_bytes = 0;
         cursor->seeks_last_portion = false;
         return true;
     }

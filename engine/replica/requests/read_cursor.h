@@ -12,7 +12,7 @@
 
 #include <stdint.h>
 
-/* The large batch through whose portions a cursor walks. A search finds only its last portion,
+/* The large batch whose portions a cursor passes. A search finds only its last portion,
  * which names the first one. */
 struct read_batch {
     uint64_t offset;
@@ -32,7 +32,7 @@ struct read_cursor {
     struct log_point entry;    /* An entry at or before the one with the record. */
     uint32_t entry_crc;        /* Of its header, if body_offset is not 0. */
     uint32_t body_offset;      /* The cursor of entry_append_next() before the record, or 0. */
-    uint32_t walked_bytes;     /* Of the entries passed since the last record or search. */
+    uint32_t passed_bytes;     /* Of the entries passed since the last record or search. */
     bool has_passed_block;     /* The read is long, so it gets larger blocks. */
     bool seeks_last_portion;   /* It has begun a search after a block of portions. */
     uint64_t damaged_position; /* Of the last damaged header that it met; UINT64_MAX: none. */

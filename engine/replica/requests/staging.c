@@ -5,8 +5,8 @@
 
 #define BUCKET_BITS 11u
 
-/* Bounds the walk of a bucket. A client of the library has at most SESSION_REQUESTS_MAX requests.
- */
+/* Bounds the search in a bucket. A client of the library has at most SESSION_REQUESTS_MAX
+ * requests. */
 #define BUCKET_REQUESTS_MAX 128u
 
 #define SLOT_BYTES_MIN FRAME_BYTES_USUAL

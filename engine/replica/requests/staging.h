@@ -15,7 +15,7 @@
  * A large request is reassembled in one of a few buffers. Requests stand in line for these, in the
  * order of their first frames. While one is *cut*, those that cannot pass it are *parked*.
  *
- * No call walks all requests: a hash table finds those of a client, and a heap has their order.
+ * No call visits all requests: a hash table finds those of a client, and a heap has their order.
  *
  * Must not know what the leader does with a request.
  */

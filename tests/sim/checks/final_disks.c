@@ -8,7 +8,7 @@
 
 static uint8_t recover_buffer[RECOVER_BUFFER_BYTES] __attribute__((aligned(PAGE_BYTES)));
 
-struct end_walk {
+struct end_check {
     struct sim *sim;
     uint64_t last_index;
     uint32_t node;
@@ -16,14 +16,14 @@ struct end_walk {
 
 static void end_entry(void *context, const uint8_t *entry)
 {
-    struct end_walk *walk = context;
-    struct sim *sim = walk->sim;
+    struct end_check *check = context;
+    struct sim *sim = check->sim;
     uint64_t index = entry_header_of(entry)->index;
-    walk->last_index = index;
+    check->last_index = index;
     /* Above its commit index a node that was partitioned may hold other entries. */
-    if (index <= sim->nodes[walk->node].commit_index &&
+    if (index <= sim->nodes[check->node].commit_index &&
         sim->committed[index].crc != check_entry_crc(entry)) {
-        sim_violation(sim, "the disk of node %u holds other bytes as entry %lu", walk->node + 1,
+        sim_violation(sim, "the disk of node %u holds other bytes as entry %lu", check->node + 1,
                       index);
     }
 }
@@ -40,8 +40,8 @@ void check_end(struct sim *sim)
         }
         node_crash(sim, i, 1);
         for (uint32_t turn = 0; turn < 2; turn++) {
-            struct end_walk walk = {.sim = sim, .node = i};
-            const struct recover_visitor visitor = {.entry = end_entry, .context = &walk};
+            struct end_check check = {.sim = sim, .node = i};
+            const struct recover_visitor visitor = {.entry = end_entry, .context = &check};
             const struct recover_config expected = {
                 .cluster = SIM_CLUSTER,
                 .node = (uint8_t)(i + 1),
