@@ -5,6 +5,8 @@
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
 
+#include <string.h>
+
 #define RECORDS   5000u /* More than the log in memory holds. */
 #define STEPS_MAX 1000000u
 
@@ -176,6 +178,50 @@ static void fetch_continues_at_an_older_leader(void **state)
     client_world_close(r.c);
 }
 
+static void note_time(void *context, const struct fetch_record *record)
+{
+    *(uint64_t *)context = record->time_ns;
+}
+
+/* The node repeats an incarnation, so only the members show that its version has changed. */
+static void reader_gets_times_one_refresh_after_the_upgrade_of_a_node_on_an_old_disk(void **state)
+{
+    (void)state;
+    static alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
+    struct world *w = world_open_levels((uint32_t[]){LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS});
+    world_run_by(w, 1000, WORLD_MS);
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        world_copy_disk(w, i, DISK_READ, copies[i]);
+    }
+    world_restart(w, 0);
+    struct reading r = {.c = client_world_open_watching(w, 1)};
+    client_world_append(r.c, 1, 100);
+    const uint32_t node = (world_leader(w) + 1) % WORLD_NODES;
+    uint64_t time_ns = 0;
+    const struct fetch_config config = {
+        .node = (uint8_t)(node + 1), .receive = note_time, .context = &time_ns};
+    fetch_init(&r.fetch, &r.c->clients[0].mem, r.c->clients[0].client, &config, w->now_ns);
+    finish(&r);
+    fetch_range(&r.fetch, 0, 1);
+    finish(&r);
+
+    world_copy_disk(w, node, DISK_WRITE, copies[node]);
+    memset(w->levels, 0, sizeof w->levels);
+    world_restart(w, 0);
+    while (world_ask_upgrade(w, world_wait_leader(w), LEVEL_NEWEST).outcome != WIRE_UPGRADE_DONE) {
+        world_run_by(w, 10, WORLD_MS);
+    }
+    assert_true(client_node_is_older(r.fetch.client, config.node));
+    for (uint32_t i = 0; i < (MEMBERS_REFRESH_NS + WORLD_MS) / WORLD_STEP_NS; i++) {
+        step(&r);
+    }
+    client_world_append(r.c, 2, 100);
+    fetch_range(&r.fetch, 1, 2);
+    finish(&r);
+    assert_true(time_ns > WORLD_DATE_NS);
+    client_world_close(r.c);
+}
+
 static void stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks(void **state)
 {
     (void)state;
@@ -284,6 +330,7 @@ int main(void)
         cmocka_unit_test(paused_fetch_continues_without_reading_again),
         cmocka_unit_test(tailing_fetch_gets_records_without_asking_for_each),
         cmocka_unit_test(fetch_continues_at_an_older_leader),
+        cmocka_unit_test(reader_gets_times_one_refresh_after_the_upgrade_of_a_node_on_an_old_disk),
         cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
         cmocka_unit_test(frames_that_overtake_their_neighbors_do_not_shrink_the_window),
         cmocka_unit_test(reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones),
