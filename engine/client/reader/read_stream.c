@@ -11,6 +11,8 @@
 #define REPAIR_PART 8u
 /* A flow of records has stopped after this many of its usual gaps. */
 #define STOPPED_GAPS 4u
+/* Congestion explains the lack of full frames for at most this long. */
+#define CONGESTED_NS 2000000000u
 
 static uint32_t numbers_after(uint32_t number, uint32_t before)
 {
@@ -127,6 +129,7 @@ void read_stream_open(
         .end = min_u64(end, CLIENT_OFFSET_MAX),
         .sent = from,
         .heard_ns = now_ns,
+        .full_ns = now_ns,
         .repair_ns = UINT64_MAX,
     };
     if (stream->lane->read.trip.smoothed_ns > CLIENT_RETRY_FIRST_NS / 2 &&
@@ -309,6 +312,9 @@ void read_stream_put(struct read_stream *stream,
         read_point_is_before((struct read_point){stream->end, 0}, frame.end)) {
         return; /* No correct node sends that. */
     }
+    if (wire_head_bytes(WIRE_READ_REPLY) + result->records_bytes >= stream->frame_bytes / 8 * 8) {
+        stream->full_ns = result->now_ns;
+    }
     bool is_repair = result->token != stream->token;
     bool is_late = !is_repair && frame.record_count > 0 &&
                    numbers_after(result->reply.number, stream->received) == 0;
@@ -364,13 +370,23 @@ static bool awaits_late(struct read_stream *stream, struct read_hole *hole, uint
     return false;
 }
 
+/* Whether a hole that has timed out suggests that full frames are too large for the path. Heavy
+ * loss raises the estimate of the round trip, so a few timeouts alone may take many seconds. */
+static bool suggests_narrow_path(const struct read_stream *stream,
+                                 const struct read_hole *hole,
+                                 uint64_t now_ns)
+{
+    return hole->timeouts >= window_losses_explained(&stream->control.window) ||
+           now_ns - stream->full_ns >= CONGESTED_NS;
+}
+
 /* Count the frames that are requested for a hole, or give them up. */
 static void watch_hole(struct read_stream *stream, struct read_hole *hole, uint64_t now_ns)
 {
     uint32_t awaited = (uint32_t)(hole->requested - hole->received);
     if (awaited > 0 && now_ns >= hole_overdue_ns(stream, hole)) {
         note_lost(stream, hole, awaited, now_ns);
-        if (hole->timeouts >= window_losses_explained(&stream->control.window)) {
+        if (suggests_narrow_path(stream, hole, now_ns)) {
             client_doubt_path(stream->client, stream->node, now_ns);
         }
         hole->timeouts = (uint8_t)min_u32(hole->timeouts + 1u, UINT8_MAX);

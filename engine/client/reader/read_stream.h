@@ -36,6 +36,7 @@ struct read_stream {
     uint64_t heard_ns;
     uint64_t records_ns;    /* When the last new records came; 0: none have. */
     uint64_t gap_ns;        /* The smoothed time between such frames. */
+    uint64_t full_ns;       /* When the last full frame came, or the stream was opened. */
     uint64_t asked_ns;      /* When the first question without a reply was sent. */
     uint32_t asks;          /* Questions without a reply. */
     uint32_t timeouts;      /* Since the last progress. */

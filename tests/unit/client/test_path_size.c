@@ -143,21 +143,20 @@ static void count_record(void *context, const struct fetch_record *record)
     assert_int_equal(record->offset, (*(uint64_t *)context)++);
 }
 
-/* Heavy loss has left the reader with a long round trip and a pace. Its turn at each node then ends
- * before it has lost one frame often enough. */
-static void reader_that_changes_nodes_finds_that_its_paths_are_narrow(void **state)
+/* Heavy loss has left the reader with a long round trip and a pace, and then its paths narrow.
+ * Returns how long it takes to read the log. */
+static uint64_t reading_ns(uint8_t node, uint64_t trip_ns)
 {
-    (void)state;
     struct client_world *c = client_world_open_watching(world_open(FRAME_BYTES_USUAL, 0), 1);
     client_world_append(c, 600, 5000);
     uint64_t count = 0;
     struct fetch fetch;
     const struct fetch_config config = {
-        .receive = count_record, .context = &count, .old_records = 100};
+        .receive = count_record, .context = &count, .old_records = 100, .node = node};
     fetch_init(&fetch, &c->clients[0].mem, c->clients[0].client, &config, c->w->now_ns);
     fetch_until(c, &fetch, 0);
     struct send_control *control = &fetch.stream.control;
-    control->trip = (struct round_trip){NS_PER_SEC, NS_PER_SEC / 2};
+    control->trip = (struct round_trip){trip_ns, trip_ns / 2};
     control->window.state = WINDOW_THROTTLED;
     control->window.bytes = control->window.limits.bytes_min;
     control->window.period_ns = 2 * NS_PER_SEC;
@@ -165,13 +164,54 @@ static void reader_that_changes_nodes_finds_that_its_paths_are_narrow(void **sta
     c->to_clients_bytes = NARROW_BYTES;
 
     fetch_range(&fetch, 0, 600);
-    const uint64_t end_ns = c->w->now_ns + 20 * NS_PER_SEC;
-    while (count < 600) {
-        assert_true(c->w->now_ns < end_ns);
+    const uint64_t begun_ns = c->w->now_ns;
+    while (count < 600 && c->w->now_ns < begun_ns + 60 * NS_PER_SEC) {
         c->w->now_ns += WORLD_MS;
         client_world_step(c);
         (void)fetch_poll(&fetch, c->w->now_ns);
     }
+    const uint64_t took_ns = c->w->now_ns - begun_ns;
+    client_world_close(c);
+    return took_ns;
+}
+
+/* Its turn at each node ends before it has lost one frame often enough. */
+static void reader_that_changes_nodes_finds_that_its_paths_are_narrow(void **state)
+{
+    (void)state;
+    assert_in_range(reading_ns(0, NS_PER_SEC), 1, 20 * NS_PER_SEC);
+}
+
+/* Each of its timeouts takes over a second, so it must not wait for five of them. */
+static void slow_reader_doubts_its_path_within_seconds(void **state)
+{
+    (void)state;
+    assert_in_range(reading_ns(2, NS_PER_SEC / 2), 1, 5 * NS_PER_SEC);
+}
+
+static void next_doubt_completes_a_test_that_has_lost_its_pairs(void **state)
+{
+    (void)state;
+    struct client_world *c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 1);
+    struct client *client = c->clients[0].client;
+    client_world_append(c, 1, 100);
+    c->to_clients_bytes = NARROW_BYTES;
+    client_doubt_path(client, client_leader(client), c->w->now_ns);
+    for (uint32_t steps = 0; client_counters(client)->path_probes == 2; steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+    }
+    c->loss_ppm = 1000000;
+    for (uint32_t i = 0; i < CLIENT_RETRY_MAX_NS / WORLD_STEP_NS; i++) {
+        client_world_step(c);
+    }
+    c->loss_ppm = 0;
+    assert_int_equal(client_counters(client)->frames_shrunk, 0);
+    client_doubt_path(client, client_leader(client), c->w->now_ns);
+    for (uint32_t i = 0; i < WORLD_MS / WORLD_STEP_NS; i++) {
+        client_world_step(c);
+    }
+    assert_int_equal(client_counters(client)->frames_shrunk, 1);
     client_world_close(c);
 }
 
@@ -260,6 +300,8 @@ int main(void)
         cmocka_unit_test(silence_shrinks_no_frames),
         cmocka_unit_test(reader_loses_nothing_when_its_path_shrinks),
         cmocka_unit_test(reader_that_changes_nodes_finds_that_its_paths_are_narrow),
+        cmocka_unit_test(slow_reader_doubts_its_path_within_seconds),
+        cmocka_unit_test(next_doubt_completes_a_test_that_has_lost_its_pairs),
         cmocka_unit_test(writer_needs_no_probe_at_an_older_leader),
         cmocka_unit_test(
             interrupted_fragments_with_a_condition_become_one_frame_for_an_older_leader),
