@@ -106,7 +106,7 @@ void client_doubt_path(struct client *client, uint8_t node, uint64_t now_ns)
         }
         uint64_t wait_ns = min_u64((now_ns - path->doubted_since_ns) / 2, PATH_DOUBT_MAX_NS);
         path->next_doubt_ns = client_repeat_ns(client, now_ns, max_u64(wait_ns, PATH_PROBE_MIN_NS));
-        /* After a first small reply, the pairs that were to complete the test are lost. */
+        /* After a first small reply, the pairs that were to complete the test may be lost. */
         send_pairs(client, slot,
                    path->small_replies == 0 ? 1 : PATH_LOSSES_MAX - path->small_replies);
     } else if (client->versions[slot].is_known) {

@@ -371,7 +371,8 @@ static bool awaits_late(struct read_stream *stream, struct read_hole *hole, uint
 }
 
 /* Whether a hole that has timed out suggests that full frames are too large for the path. Heavy
- * loss raises the estimate of the round trip, so a few timeouts alone may take many seconds. */
+ * loss raises the estimate of the round trip, so a few timeouts alone may take many seconds. A
+ * reader of small records gets no full frames either, which costs it only probes. */
 static bool suggests_narrow_path(const struct read_stream *stream,
                                  const struct read_hole *hole,
                                  uint64_t now_ns)

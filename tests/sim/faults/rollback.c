@@ -126,7 +126,7 @@ static const struct raft *settled_leader(const struct sim *sim, uint32_t number)
     return members_allow_quorum(sim, followers) ? leader : NULL;
 }
 
-/* Whether the node could repeat an incarnation of an old version with the new one. Its readers
+/* Whether the upgraded node could reuse an incarnation in which it ran the old version. Its readers
  * would then lack times and batches until their next refresh of the members. */
 static bool copy_may_hide_upgrade(const struct sim *sim)
 {

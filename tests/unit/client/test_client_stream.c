@@ -178,17 +178,24 @@ static void fetch_continues_at_an_older_leader(void **state)
     client_world_close(r.c);
 }
 
+static void step_for(struct reading *r, uint64_t duration_ns)
+{
+    for (uint64_t i = 0; i < duration_ns / WORLD_STEP_NS; i++) {
+        step(r);
+    }
+}
+
 static void note_time(void *context, const struct fetch_record *record)
 {
     *(uint64_t *)context = record->time_ns;
 }
 
-/* The node repeats an incarnation, so only the members show that its version has changed. */
-static void reader_gets_times_one_refresh_after_the_upgrade_of_a_node_on_an_old_disk(void **state)
+/* A reader follows a node of this level, which returns upgraded on an old disk. The node repeats an
+ * incarnation, so only the members show that its version has changed. */
+static void follow_through_hidden_upgrade(uint32_t level)
 {
-    (void)state;
     static alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
-    struct world *w = world_open_levels((uint32_t[]){LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS});
+    struct world *w = world_open_levels((uint32_t[]){level, level, level});
     world_run_by(w, 1000, WORLD_MS);
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
         world_copy_disk(w, i, DISK_READ, copies[i]);
@@ -202,24 +209,38 @@ static void reader_gets_times_one_refresh_after_the_upgrade_of_a_node_on_an_old_
         .node = (uint8_t)(node + 1), .receive = note_time, .context = &time_ns};
     fetch_init(&r.fetch, &r.c->clients[0].mem, r.c->clients[0].client, &config, w->now_ns);
     finish(&r);
-    fetch_range(&r.fetch, 0, 1);
-    finish(&r);
+    fetch_range(&r.fetch, 0, FETCH_NO_END);
+    step_for(&r, 10 * WORLD_MS);
 
     world_copy_disk(w, node, DISK_WRITE, copies[node]);
     memset(w->levels, 0, sizeof w->levels);
     world_restart(w, 0);
-    while (world_ask_upgrade(w, world_wait_leader(w), LEVEL_NEWEST).outcome != WIRE_UPGRADE_DONE) {
+    step_for(&r, 2000 * WORLD_MS);
+    for (uint32_t tries = 0;
+         world_ask_upgrade(w, world_wait_leader(w), LEVEL_NEWEST).outcome != WIRE_UPGRADE_DONE;
+         tries++) {
+        assert_true(tries < 100);
         world_run_by(w, 10, WORLD_MS);
     }
-    assert_true(client_node_is_older(r.fetch.client, config.node));
-    for (uint32_t i = 0; i < (MEMBERS_REFRESH_NS + WORLD_MS) / WORLD_STEP_NS; i++) {
-        step(&r);
-    }
+    assert_false(client_node_knows_batches(r.fetch.client, config.node));
+    step_for(&r, BACKOFF_MAX_NS); /* The longest time between two refreshes of the members. */
     client_world_append(r.c, 2, 100);
-    fetch_range(&r.fetch, 1, 2);
-    finish(&r);
-    assert_true(time_ns > WORLD_DATE_NS);
+    step_for(&r, 2 * READ_HOLD_NS);
+    assert_int_equal(r.fetch.offset, 2);
+    assert_true(time_ns > WORLD_DATE_NS && r.fetch.stream.has_batches);
     client_world_close(r.c);
+}
+
+static void reader_gets_times_after_the_upgrade_of_a_node_on_an_old_disk(void **state)
+{
+    (void)state;
+    follow_through_hidden_upgrade(LEVEL_MEMBERS);
+}
+
+static void open_stream_gets_batches_after_the_upgrade_of_a_node_on_an_old_disk(void **state)
+{
+    (void)state;
+    follow_through_hidden_upgrade(LEVEL_TIME);
 }
 
 static void stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks(void **state)
@@ -330,7 +351,8 @@ int main(void)
         cmocka_unit_test(paused_fetch_continues_without_reading_again),
         cmocka_unit_test(tailing_fetch_gets_records_without_asking_for_each),
         cmocka_unit_test(fetch_continues_at_an_older_leader),
-        cmocka_unit_test(reader_gets_times_one_refresh_after_the_upgrade_of_a_node_on_an_old_disk),
+        cmocka_unit_test(reader_gets_times_after_the_upgrade_of_a_node_on_an_old_disk),
+        cmocka_unit_test(open_stream_gets_batches_after_the_upgrade_of_a_node_on_an_old_disk),
         cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
         cmocka_unit_test(frames_that_overtake_their_neighbors_do_not_shrink_the_window),
         cmocka_unit_test(reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones),
