@@ -372,6 +372,13 @@ uint64_t liveness_deadline_ns(const struct sim *sim)
     return sim->now_ns + quota_slowdown(&sim->swarm) * wait_ns;
 }
 
+/* A retention by age keeps the log growing, so a node that lacks CPU time may never reach its end.
+ * It must still get the new record. The next check follows without the quotas. */
+static bool may_outrun_members(const struct sim *sim)
+{
+    return sim->swarm.retention_age_ns != 0 && quota_slowdown(&sim->swarm) > 1;
+}
+
 void liveness_prove(struct sim *sim)
 {
     const struct sim_swarm *swarm = &sim->swarm;
@@ -381,6 +388,7 @@ void liveness_prove(struct sim *sim)
     uint64_t first_probe = client->next_sequence;
     bool full = false;
     bool has_answer = false;
+    uint64_t answered_index = 0; /* The commit index when the new record got its answer. */
     sim->is_live = false;
     sim->totals->covers.liveness_runs++;
     for (uint32_t i = 0; i < swarm->client_count; i++) {
@@ -399,10 +407,11 @@ void liveness_prove(struct sim *sim)
             const struct sim_record *record = ledger_record(sim, ledger_stream(sim, 0, i), i);
             has_answer =
                 record->reply == SIM_REPLY_OK || (full && record->reply == SIM_REPLY_REFUSED);
+            answered_index = sim->commit_index;
         }
         bool is_joint = sim->members.applied.core.outgoing != 0;
         if (has_answer && (full || (all_programs_are_settled(sim) && !is_joint)) &&
-            all_have(sim, sim->commit_index)) {
+            all_have(sim, may_outrun_members(sim) ? answered_index : sim->commit_index)) {
             sim->is_live = !awaits_trim(sim);
             sim->totals->covers.liveness_skipped += !sim->is_live;
             return;
