@@ -162,6 +162,36 @@ static void send_pre_vote(struct world *w, uint32_t from, uint32_t to, uint64_t 
     assert_int_equal(nic_tx_burst(&w->net.ports[from].nic, &send, 1), 1);
 }
 
+/* The leader trusts its file, which has the former address of a member. That member is silent for a
+ * moment, or for long, when a frame from before its move arrives. */
+static void late_frame_does_not_let_the_file_undo_a_move(void **state)
+{
+    struct world *w = *state;
+    struct nic_address *moving = &w->net.ports[MOVING - 1].nic.self;
+    const struct nic_address old = *moving;
+    *moving = elsewhere;
+    world_restart_one(w, MOVING - 1);
+    world_run_by(w, STEPS, STEP_NS);
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
+    check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
+
+    const uint32_t election_steps = (uint32_t)(w->config[0].election_min_ns / STEP_NS);
+    for (uint32_t quarters = 2; quarters < 10; quarters++) {
+        isolate(w, MOVING - 1);
+        world_run_by(w, quarters * election_steps / 4, STEP_NS);
+        w->net.lose = NULL;
+        *moving = old;
+        send_pre_vote(w, MOVING - 1, LEADER - 1, WORLD_FIRST_STORE + MOVING - 1);
+        *moving = elsewhere;
+        isolate(w, MOVING - 1);
+        world_run_by(w, 2 * election_steps, STEP_NS);
+        assert_true(nic_address_equal(replica_peer_address(leader_of(w), MOVING), old));
+        isolate(w, WORLD_NODES);
+        check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
+        assert_true(nic_address_equal(replica_peer_address(leader_of(w), MOVING), elsewhere));
+    }
+}
+
 /* Whether the leader reports another store for a member after a PRE_VOTE of its old machine. */
 static bool is_stranger_after_old_machine(struct world *w, uint32_t leader, uint32_t member)
 {
@@ -336,6 +366,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(failed_lookups_do_not_let_an_outdated_file_undo_moves,
                                         restart_with_host_names, close_world),
         cmocka_unit_test_setup_teardown(loopback_address_of_the_own_name_changes_nothing,
+                                        restart_with_host_names, close_world),
+        cmocka_unit_test_setup_teardown(late_frame_does_not_let_the_file_undo_a_move,
                                         restart_with_host_names, close_world),
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
         cmocka_unit_test(repair_reaches_a_member_that_a_stale_report_lacks),
