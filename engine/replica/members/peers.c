@@ -240,12 +240,14 @@ raft_set replica_members_at(const struct replica *r, struct nic_address address,
 }
 
 /* Whether the node has answered this leader since its frames go to the current address. A frame
- * that merely comes from there may have been sent before the node moved. */
+ * that merely comes from there may have been sent before the node moved. A new leader counts no
+ * member as silent, but it replicates only to one that has answered. */
 static bool answers_at_current_address(const struct replica *r, uint8_t node)
 {
     const uint64_t within_ns = r->config.election_min_ns;
     return node == r->config.self ||
            (r->context.now_ns - r->members->addresses[node].used_ns >= within_ns &&
+            raft_replication(r->raft, node).active &&
             !set_has(raft_silent_members(r->raft, within_ns), node));
 }
 

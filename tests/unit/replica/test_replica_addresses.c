@@ -162,34 +162,64 @@ static void send_pre_vote(struct world *w, uint32_t from, uint32_t to, uint64_t 
     assert_int_equal(nic_tx_burst(&w->net.ports[from].nic, &send, 1), 1);
 }
 
-/* The leader trusts its file, which has the former address of a member. That member is silent for a
- * moment, or for long, when a frame from before its move arrives. */
-static void late_frame_does_not_let_the_file_undo_a_move(void **state)
+/* Afterwards the leader trusts its file, which has the former address of MOVING. Returns that. */
+static struct nic_address move_behind_the_file(struct world *w)
 {
-    struct world *w = *state;
-    struct nic_address *moving = &w->net.ports[MOVING - 1].nic.self;
-    const struct nic_address old = *moving;
-    *moving = elsewhere;
+    const struct nic_address old = listed_address(w, MOVING);
+    w->net.ports[MOVING - 1].nic.self = elsewhere;
     world_restart_one(w, MOVING - 1);
     world_run_by(w, STEPS, STEP_NS);
     replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
     check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
+    return old;
+}
 
+/* LEADER gets a frame that MOVING has sent before its move. MOVING is cut off afterwards. */
+static void deliver_late_frame(struct world *w, struct nic_address old)
+{
+    w->net.lose = NULL;
+    w->net.ports[MOVING - 1].nic.self = old;
+    send_pre_vote(w, MOVING - 1, LEADER - 1, WORLD_FIRST_STORE + MOVING - 1);
+    w->net.ports[MOVING - 1].nic.self = elsewhere;
+    isolate(w, MOVING - 1);
+}
+
+/* The member is silent for a moment, or for long, when the frame arrives. */
+static void late_frame_does_not_let_the_file_undo_a_move(void **state)
+{
+    struct world *w = *state;
+    const struct nic_address old = move_behind_the_file(w);
     const uint32_t election_steps = (uint32_t)(w->config[0].election_min_ns / STEP_NS);
     for (uint32_t quarters = 2; quarters < 10; quarters++) {
         isolate(w, MOVING - 1);
         world_run_by(w, quarters * election_steps / 4, STEP_NS);
-        w->net.lose = NULL;
-        *moving = old;
-        send_pre_vote(w, MOVING - 1, LEADER - 1, WORLD_FIRST_STORE + MOVING - 1);
-        *moving = elsewhere;
-        isolate(w, MOVING - 1);
+        deliver_late_frame(w, old);
         world_run_by(w, 2 * election_steps, STEP_NS);
         assert_true(nic_address_equal(replica_peer_address(leader_of(w), MOVING), old));
         isolate(w, WORLD_NODES);
         check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
         assert_true(nic_address_equal(replica_peer_address(leader_of(w), MOVING), elsewhere));
     }
+}
+
+/* A new leader counts no member as silent for an election timeout. */
+static void late_frames_do_not_let_a_new_leader_undo_a_move(void **state)
+{
+    struct world *w = *state;
+    const struct nic_address old = move_behind_the_file(w);
+    const uint32_t election_steps = (uint32_t)(w->config[0].election_min_ns / STEP_NS);
+    isolate(w, MOVING - 1);
+    for (uint32_t round = 0; round < 4; round++) {
+        const uint32_t from = round % 2 == 0 ? LEADER : NAMED, to = LEADER + NAMED - from;
+        world_begin_transfer(w, from - 1, (uint8_t)to);
+        assert_int_equal(world_other_leader(w, from - 1), to - 1);
+        for (uint32_t quarter = 0; quarter < 8; quarter++) {
+            deliver_late_frame(w, old);
+            world_run_by(w, election_steps / 4, STEP_NS);
+        }
+    }
+    assert_true(nic_address_equal(replica_peer_address(leader_of(w), MOVING), old));
+    check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
 }
 
 /* Whether the leader reports another store for a member after a PRE_VOTE of its old machine. */
@@ -368,6 +398,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(loopback_address_of_the_own_name_changes_nothing,
                                         restart_with_host_names, close_world),
         cmocka_unit_test_setup_teardown(late_frame_does_not_let_the_file_undo_a_move,
+                                        restart_with_host_names, close_world),
+        cmocka_unit_test_setup_teardown(late_frames_do_not_let_a_new_leader_undo_a_move,
                                         restart_with_host_names, close_world),
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
         cmocka_unit_test(repair_reaches_a_member_that_a_stale_report_lacks),
