@@ -71,7 +71,7 @@ struct node_addresses {
     bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
     bool is_own_host;            /* That text names this machine, by a loopback address. */
     bool is_host;                /* That text names a host. */
-    uint64_t used_ns;            /* When `current` was set. */
+    uint64_t earlier_token;      /* The core's newest token when `current` was set. */
     uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
     /* When a frame last came from an unknown address, a test of `current` failed, or the node was
      * added; 0: never since `current` was set. */

@@ -78,7 +78,7 @@ static void use_address(struct replica *r, uint8_t node, struct nic_address addr
         return;
     }
     addresses->current = address;
-    addresses->used_ns = r->context.now_ns;
+    addresses->earlier_token = r->opened ? raft_token(r->raft) : 0;
     addresses->heard_ns = 0;
     addresses->doubted_ns = 0;
     r->self.peers |= set_of(node);
@@ -239,16 +239,12 @@ raft_set replica_members_at(const struct replica *r, struct nic_address address,
     return members;
 }
 
-/* Whether the node has answered this leader since its frames go to the current address. A frame
- * that merely comes from there may have been sent before the node moved. A new leader counts no
- * member as silent, but it replicates only to one that has answered. */
-static bool answers_at_current_address(const struct replica *r, uint8_t node)
+/* Whether the node has answered an APPEND that went to its current address. A frame that merely
+ * comes from there may have been sent before the node moved. */
+static bool has_answered_at_current_address(const struct replica *r, uint8_t node)
 {
-    const uint64_t within_ns = r->config.election_min_ns;
     return node == r->config.self ||
-           (r->context.now_ns - r->members->addresses[node].used_ns >= within_ns &&
-            raft_replication(r->raft, node).active &&
-            !set_has(raft_silent_members(r->raft, within_ns), node));
+           set_has(raft_heard_after(r->raft, r->members->addresses[node].earlier_token), node);
 }
 
 /* The file is not the newer one while a node is still to move after a RAFT_MOVE, even if this node
@@ -257,7 +253,7 @@ bool replica_has_moved_by_file(const struct replica *r, uint8_t node)
 {
     const struct node_addresses *addresses = &r->members->addresses[node];
     if (!replica_file_differs(r, node) || !runs_at(r, node, addresses->listed) ||
-        !answers_at_current_address(r, node)) {
+        !has_answered_at_current_address(r, node)) {
         return false;
     }
     return !addresses->is_newer_than_file &&

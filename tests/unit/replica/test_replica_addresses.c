@@ -222,6 +222,22 @@ static void late_frames_do_not_let_a_new_leader_undo_a_move(void **state)
     check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
 }
 
+/* A leader does not count its own pause as the silence of a member. */
+static void late_frames_do_not_let_a_paused_leader_undo_a_move(void **state)
+{
+    struct world *w = *state;
+    const struct nic_address old = move_behind_the_file(w);
+    const uint64_t election_ns = w->config[0].election_min_ns;
+    isolate(w, MOVING - 1);
+    world_run_by(w, (uint32_t)(election_ns / 3 / STEP_NS), STEP_NS);
+    deliver_late_frame(w, old);
+    world_run_by(w, 1, STEP_NS);
+    deliver_late_frame(w, old);
+    world_run_by(w, 1, election_ns);
+    assert_true(nic_address_equal(replica_peer_address(leader_of(w), MOVING), old));
+    check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
+}
+
 /* Whether the leader reports another store for a member after a PRE_VOTE of its old machine. */
 static bool is_stranger_after_old_machine(struct world *w, uint32_t leader, uint32_t member)
 {
@@ -400,6 +416,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_frame_does_not_let_the_file_undo_a_move,
                                         restart_with_host_names, close_world),
         cmocka_unit_test_setup_teardown(late_frames_do_not_let_a_new_leader_undo_a_move,
+                                        restart_with_host_names, close_world),
+        cmocka_unit_test_setup_teardown(late_frames_do_not_let_a_paused_leader_undo_a_move,
                                         restart_with_host_names, close_world),
         cmocka_unit_test(repair_reaches_a_peer_that_has_missed_its_own_move),
         cmocka_unit_test(repair_reaches_a_member_that_a_stale_report_lacks),
