@@ -1,6 +1,6 @@
 project(
   'thole', 'c',
-  version: '0.9.0',
+  version: '0.10.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=c2x', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=false'],

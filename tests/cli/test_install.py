@@ -18,7 +18,7 @@ from harness.commands import CommandCase, is_optimized_at_link_time
 from harness.help_texts import commands, flags
 from harness.installation import install
 
-VERSION = "0.9.0"
+VERSION = "0.10.0"
 SONAME = "libthole.so.0"
 DPDK_SONAME = "libthole-dpdk.so.0"
 SHELLS = {"bash": "share/bash-completion/completions/thole",
