@@ -2,6 +2,7 @@
 #include "engine/base/fault.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/text/name.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -18,11 +19,8 @@ int fault_set(struct fault *fault, int code, const char *format, ...)
     fault->remedy[0] = '\0';
     va_list arguments;
     va_start(arguments, format);
-    int written = vsnprintf(fault->text, sizeof(fault->text), format, arguments);
+    name_format_line(fault->text, sizeof(fault->text), format, arguments);
     va_end(arguments);
-    if (written < 0) {
-        fault->text[0] = '\0';
-    }
     return fault_errno(fault);
 }
 
@@ -45,12 +43,11 @@ void fault_remedy(struct fault *fault, const char *format, ...)
     char command[FAULT_TEXT_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    int written = vsnprintf(command, sizeof(command), format, arguments);
+    name_format_line(command, sizeof(command), format, arguments);
     va_end(arguments);
-    ASSERT(written >= 0);
     size_t text_bytes = strlen(fault->text);
     (void)snprintf(fault->text + text_bytes, sizeof(fault->text) - text_bytes, " `%s`", command);
-    if ((size_t)written < sizeof(fault->remedy)) {
-        memcpy(fault->remedy, command, (size_t)written + 1);
+    if (strlen(command) < sizeof(fault->remedy)) {
+        memcpy(fault->remedy, command, strlen(command) + 1);
     }
 }

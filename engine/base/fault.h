@@ -1,8 +1,8 @@
 /* fault.h: why an operation failed, as a message for the user. Not for the data path.
  *
  * The function that knows the cause sets the fault, and the command that fails prints it. The text
- * is one line without a newline. It names what failed, the causes that were checked, and the
- * remedy. The function returns -errno, and only the command turns the code into its exit code.
+ * is one line without control characters. It names what failed, the checked causes, and
+ * the remedy. The function returns -errno, and only the command turns the code into its exit code.
  */
 #ifndef ENGINE_BASE_FAULT_H
 #define ENGINE_BASE_FAULT_H

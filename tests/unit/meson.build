@@ -47,6 +47,7 @@ unit_tests = {
     'base_histogram': [base],
     'base_ipv6': [base, threads],
     'base_mem': [base],
+    'base_name': [base],
     'base_prng': [base],
     'base_ring': [base, threads],
     'base_portion': [base],
