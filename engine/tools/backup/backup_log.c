@@ -51,6 +51,14 @@ static bool copy_entry(struct backup_log *backup, const struct walk_item *item)
     return true;
 }
 
+/* A superblock lacks the id until the node has run. */
+static uint64_t find_log_id(const struct backup_log *backup)
+{
+    uint64_t log_id =
+        backup->keeps_state ? replicated_configuration(&backup->replay.replicated)->log_id : 0;
+    return log_id != 0 ? log_id : backup->offline.found.members.log_id;
+}
+
 static struct backup_header describe(const struct backup_log *backup)
 {
     const struct recovery *found = &backup->offline.found;
@@ -60,13 +68,11 @@ static struct backup_header describe(const struct backup_log *backup)
         .cluster = found->cluster,
         .first_offset = found->start.offset,
         .end_offset = found->next_offset,
+        .state = backup_kind_of(&backup->state),
+        .log_id = backup->keeps_state ? find_log_id(backup) : 0,
     };
     uint32_t level = found->version - layout_version(LEVEL_FIRST) + LEVEL_FIRST;
     backup_describe(&header, level, groups_current(), 1);
-    if (!backup_state_is_empty(&backup->state)) {
-        backup_choose_state_format(&header, level);
-        header.protection = (uint8_t)found->protection;
-    }
     return header;
 }
 
@@ -107,7 +113,9 @@ int backup_log_copy(struct backup_log *backup, const char *path, bool replace, s
 {
     const struct recovery *found = &backup->offline.found;
     const struct backup_extent extent = {.cluster = found->cluster,
-                                         .end_offset = found->next_offset};
+                                         .log_id = find_log_id(backup),
+                                         .end_offset = found->next_offset,
+                                         .has_state = backup->keeps_state};
     if (strcmp(path, "-") != 0 && is_at(backup, path)) {
         return fault_set(fault, FAULT_USAGE,
                          "--output: %.200s is the log itself: name another file", path);

@@ -43,7 +43,8 @@ const struct option_row backup_output_options[] = {
     {"output", "FILE", "Write to this file, - for stdout (-)",
      OPTION_TEXT(struct backup_flags, path), .letter = 'o'},
     {"replace", NULL,
-     "Replace FILE even if it holds a backup that reaches further, or one of another cluster",
+     "Replace FILE even if it holds a backup that reaches further, is of another log, or has a "
+     "state that the new one lacks",
      OPTION_SWITCH(struct backup_flags, replace)},
     {"json", NULL, "Print a summary as one JSON object; needs --output FILE",
      OPTION_SWITCH(struct backup_flags, json), .letter = 'j'},
@@ -145,8 +146,8 @@ void backup_describe(struct backup_header *header,
         header->group_count = (uint8_t)group_count;
         header->run_ns = set.run_ns;
     }
-    /* Every version can restore a single log that has never had a record. */
-    bool is_unused = group_count <= 1 && header->end_offset == 0;
+    /* Nodes of every version can run a single log that has never had a record or a state. */
+    bool is_unused = group_count <= 1 && header->end_offset == 0 && !backup_stores_state(header);
     backup_choose_format(header, is_unused ? LEVEL_FIRST : level);
 }
 
@@ -190,6 +191,18 @@ static int check_replaced(const char *path, const struct backup_extent *extent, 
                   "; nothing was copied: this log ends at %" PRIu64
                   ", so it is new or has lost records. Name another file, or give --replace",
                   path, old.header.end_offset, extent->end_offset);
+    } else if (old.header.log_id != extent->log_id && old.header.log_id != 0 &&
+               extent->log_id != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds a backup of log %016" PRIx64
+                  "; nothing was copied: this is log %016" PRIx64
+                  ", so the cluster was formatted anew. Name another file, or give --replace",
+                  path, old.header.log_id, extent->log_id);
+    } else if (backup_stores_state(&old.header) && !extent->has_state) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds a backup with sessions or positions, which the new one would lack; "
+                  "nothing was copied: name another file, or give --replace",
+                  path);
     } else if (groups_is_one_of_many() && old.header.group_count > set.group_count) {
         fault_set(
             fault, FAULT_ENVIRONMENT,

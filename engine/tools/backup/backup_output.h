@@ -2,9 +2,9 @@
  * Until then it is locked, so only one backup at a time writes to a path. The files of several
  * groups get their names together, so a backup that fails leaves the older set whole.
  *
- * An older backup that reaches a higher offset or belongs to another cluster is not replaced unless
- * the caller asks for it: the log may be new or have lost records. Does not know where the records
- * come from.
+ * An older backup that reaches a higher offset, belongs to another log, or has a state that the new
+ * one lacks is not replaced unless the caller asks for it: it may be the last copy. Does not know
+ * where the records come from.
  */
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
@@ -52,7 +52,9 @@ struct backup_output {
 /* The backup that will be written. */
 struct backup_extent {
     uint64_t cluster;
+    uint64_t log_id;     /* 0: not known. */
     uint64_t end_offset; /* Behind the last record. */
+    bool has_state;
 };
 
 /* Open the output, unless an existing backup at `path` must be kept; with `extent` NULL replace

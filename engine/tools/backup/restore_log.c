@@ -208,7 +208,7 @@ static uint32_t encode_configuration(const struct restore *restore,
 static uint64_t find_start_position(const struct restore *restore)
 {
     const struct backup_header *header = &restore->reader.header;
-    bool needs_snapshot = header->version == BACKUP_VERSION_STATE &&
+    bool needs_snapshot = backup_stores_state(header) &&
                           max_u32(backup_level(header), restore->level) < LEVEL_SESSIONS;
     return needs_snapshot ? restore->config->segment_bytes : 0;
 }

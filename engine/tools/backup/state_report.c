@@ -24,11 +24,6 @@ static const char lost_advice[] =
 
 static const char archive_advice[] = "  - An archiver needs a new folder.\n";
 
-static bool is_known(const struct backup_state_header *state)
-{
-    return state->magic[0] != 0;
-}
-
 /* Several groups share one copy of each advice. */
 static void advise(const char *advice, bool *is_printed, FILE *out)
 {
@@ -43,7 +38,7 @@ void state_report_print(const struct backup_state_header *state, FILE *out)
     static bool has_printed_kept;
     static bool has_printed_lost;
     static bool has_printed_archive;
-    if (!is_known(state)) {
+    if (!backup_state_is_known(state)) {
         fprintf(out, "The new log has no sessions, positions or locks of the old one.\n");
         advise(lost_advice, &has_printed_lost, out);
         advise(archive_advice, &has_printed_archive, out);
@@ -65,7 +60,8 @@ void state_report_print(const struct backup_state_header *state, FILE *out)
 void state_report_add(const struct backup_state_header *state, json_t *summary)
 {
     const char *extent = state->is_partial != 0 ? "partial" : "whole";
-    json_object_set_new(summary, "state", json_string(is_known(state) ? extent : "none"));
+    json_object_set_new(summary, "state",
+                        json_string(backup_state_is_known(state) ? extent : "none"));
     json_object_set_new(summary, "sessions", output_number(state->session_count));
     json_object_set_new(summary, "positions", output_number(state->position_count));
 }

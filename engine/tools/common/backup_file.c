@@ -28,21 +28,31 @@ bool backup_allows_large(const struct backup_header *header)
     return header->version >= BACKUP_VERSION_LARGE && header->level >= LEVEL_LARGE;
 }
 
+bool backup_stores_state(const struct backup_header *header)
+{
+    return header->version == BACKUP_VERSION_STATE || header->state == BACKUP_STORES_STATE;
+}
+
+enum backup_state_kind backup_kind_of(const struct backup_state_header *state)
+{
+    if (!backup_state_is_empty(state)) {
+        return BACKUP_STORES_STATE;
+    }
+    return backup_state_is_whole(state) ? BACKUP_EMPTY_STATE : BACKUP_LACKS_STATE;
+}
+
 void backup_choose_format(struct backup_header *header, uint32_t level)
 {
-    if (level >= LEVEL_BATCHES || header->group_count != 0) {
+    if (header->log_id != 0 || header->state != BACKUP_LACKS_STATE) {
+        header->version = BACKUP_VERSION_LOG_ID;
+        header->level = (uint8_t)level;
+    } else if (level >= LEVEL_BATCHES || header->group_count != 0) {
         header->version = level >= LEVEL_LARGE ? BACKUP_VERSION_LARGE : BACKUP_VERSION_BATCHES;
         header->level = (uint8_t)level;
     } else {
         header->version = level >= LEVEL_TIME ? BACKUP_VERSION_TIMES : BACKUP_VERSION;
         header->protection = 0;
     }
-}
-
-void backup_choose_state_format(struct backup_header *header, uint32_t level)
-{
-    header->version = BACKUP_VERSION_STATE;
-    header->level = (uint8_t)level;
 }
 
 /* ---- Writing. ---- */
@@ -70,7 +80,7 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
                                      .end_offset = header->end_offset,
                                      .has_times = header->version >= BACKUP_VERSION_TIMES,
                                      .has_batches = backup_level(header) >= LEVEL_BATCHES,
-                                     .awaits_state = header->version == BACKUP_VERSION_STATE};
+                                     .awaits_state = backup_stores_state(header)};
     struct backup_header sealed = *header;
     sealed.version = writer->has_times ? header->version : BACKUP_VERSION;
     memcpy(sealed.magic, BACKUP_HEADER_MAGIC, sizeof sealed.magic);
@@ -171,7 +181,7 @@ static bool all_zero(const uint8_t *bytes, uint32_t count)
 
 static bool is_known(const struct backup_header *header)
 {
-    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_STATE;
+    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_LOG_ID;
 }
 
 static bool has_valid_set(const struct backup_header *header)
@@ -198,6 +208,13 @@ static bool has_valid_protection(const struct backup_header *header)
             (header->protection == PROTECTION_KEYS || header->protection == PROTECTION_ALL));
 }
 
+static bool has_valid_origin(const struct backup_header *header)
+{
+    return header->version == BACKUP_VERSION_LOG_ID
+               ? header->state <= BACKUP_STORES_STATE
+               : header->state == BACKUP_LACKS_STATE && header->log_id == 0;
+}
+
 static const char *header_check(const struct backup_header *header)
 {
     if (memcmp(header->magic, BACKUP_HEADER_MAGIC, sizeof header->magic) != 0) {
@@ -212,8 +229,8 @@ static const char *header_check(const struct backup_header *header)
     bool good = header->first_offset <= header->end_offset &&
                 header->end_offset < BACKUP_OFFSET_LIMIT && header->node >= 1 &&
                 header->node <= NODE_ID_MAX && header->cluster != 0 && has_valid_set(header) &&
-                has_valid_level(header) && has_valid_protection(header) && header->reserved == 0 &&
-                all_zero(header->more, sizeof header->more);
+                has_valid_level(header) && has_valid_protection(header) &&
+                has_valid_origin(header) && all_zero(header->more, sizeof header->more);
     return good ? NULL : "the header has impossible values";
 }
 
@@ -230,7 +247,7 @@ static int header_read(struct backup_reader *reader, struct fault *fault)
             fault, FAULT_ENVIRONMENT,
             "%.200s is a backup of format %u, and this program reads up to format %u: restore it "
             "with the program that made it",
-            reader->path, reader->header.version, BACKUP_VERSION_STATE);
+            reader->path, reader->header.version, BACKUP_VERSION_LOG_ID);
     }
     reader->next_offset = reader->header.first_offset;
     return fault_errno(fault);
@@ -323,7 +340,10 @@ int backup_next(struct backup_reader *reader, struct fault *fault)
 {
     ASSERT(fault->code == 0);
     if (reader->next_offset == reader->header.end_offset) {
-        if (reader->header.version != BACKUP_VERSION_STATE || state_read(reader, fault) == 0) {
+        if (reader->header.state == BACKUP_EMPTY_STATE) {
+            backup_state_begin(&reader->state, &(struct positions){0}, false);
+        }
+        if (!backup_stores_state(&reader->header) || state_read(reader, fault) == 0) {
             trailer_read(reader, fault);
         }
         return fault_errno(fault);

@@ -1,8 +1,9 @@
 /* backup_file.h: writes and reads the file format of a backup.
  *
- *     header (64)   cluster, node, and the range of offsets; from format 3 the level and the set
+ *     header (64)   cluster, node, and the range of offsets; from format 3 the level and the set;
+ *                   in format 6 the log id
  *     record (24 + payload), one for each offset, in order; from format 2 with a time (8) between
- *     state         only in format 5: sessions and positions at the end (backup_state.h)
+ *     state         from format 5 on: sessions and positions at the end (backup_state.h)
  *     trailer (48)  the number of records, and a checksum of everything before it
  *
  * All integers are little endian, all checksums CRC-32C; see docs/reference/disk-format.md.
@@ -31,7 +32,15 @@
 #define BACKUP_VERSION_BATCHES 3u
 #define BACKUP_VERSION_LARGE   4u /* Like 3, with the limits of large batches. */
 #define BACKUP_VERSION_STATE   5u /* Like 3 or 4, by its level, with the state of clients. */
+#define BACKUP_VERSION_LOG_ID  6u /* Like 5, but it names its log, and may lack the state. */
 #define BACKUP_OFFSET_LIMIT    (1ull << 62) /* As of a log on disk. */
+
+/* What a backup of format 6 has of the state of clients. */
+enum backup_state_kind : uint8_t {
+    BACKUP_LACKS_STATE,
+    BACKUP_EMPTY_STATE, /* The log had no named session and no position. */
+    BACKUP_STORES_STATE,
+};
 
 struct backup_header {
     uint8_t magic[8];
@@ -40,14 +49,15 @@ struct backup_header {
     uint8_t level; /* From format 3 on; see backup_level(). */
     /* From format 3 on, a backup of all groups of a cluster writes a set of files. */
     uint8_t group;
-    uint8_t group_count; /* Of the cluster; 0: the file belongs to no set. */
-    uint8_t protection;  /* From format 3 on: what the node required (PROTECTION_*). */
-    uint8_t reserved;
+    uint8_t group_count;          /* Of the cluster; 0: the file belongs to no set. */
+    uint8_t protection;           /* From format 3 on: what the node required (PROTECTION_*). */
+    enum backup_state_kind state; /* Zero before format 6: see backup_stores_state(). */
     uint64_t cluster;
     uint64_t first_offset;
     uint64_t end_offset; /* Behind the last record. */
     uint64_t run_ns;     /* When the backup of the set began, since 1970. */
-    uint8_t more[12];
+    uint64_t log_id;     /* In format 6; 0: not known. */
+    uint8_t more[4];
     uint32_t crc; /* Of the 60 bytes before. */
 };
 static_assert(sizeof(struct backup_header) == 64, "no padding in the header of a backup");
@@ -93,12 +103,15 @@ uint32_t backup_level(const struct backup_header *header);
 /* Whether its records and batches may be large. */
 bool backup_allows_large(const struct backup_header *header);
 
-/* Give the header the oldest format that has its set and what records of this level contain, so
- * that the cluster's older programs can restore the backup. Formats 1 and 2 lose `protection`. */
-void backup_choose_format(struct backup_header *header, uint32_t level);
+/* Whether sessions or positions follow its records. */
+bool backup_stores_state(const struct backup_header *header);
 
-/* Give the header the format that has a state. Programs up to version 0.7.0 refuse it. */
-void backup_choose_state_format(struct backup_header *header, uint32_t level);
+/* The kind of a backup with this state. One that is partial and empty says nothing. */
+enum backup_state_kind backup_kind_of(const struct backup_state_header *state);
+
+/* Give the header the oldest format that has its log id, its state, its set, and what records of
+ * this level contain. Formats 1 and 2 lose `protection`. */
+void backup_choose_format(struct backup_header *header, uint32_t level);
 
 /* Start a backup in the caller's `file`. Ignores the magic and the checksum of `header`. */
 void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_header *header);
@@ -108,7 +121,7 @@ void backup_put(struct backup_writer *writer,
                 uint32_t bytes,
                 bool continues);
 
-/* After the last record of format 5: write the state, which must not be empty. */
+/* After the last record, if backup_stores_state(): write the state, which must not be empty. */
 void backup_put_state(struct backup_writer *writer, const struct backup_state *state);
 
 /* Write the trailer after the last record, and flush. Returns 0 or -errno. */

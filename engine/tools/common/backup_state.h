@@ -1,5 +1,5 @@
 /* backup_state.h: the state of clients at the end of a backup: named sessions, which include the
- * locks, and the positions of readers. A backup of format 5 has it behind its records.
+ * locks, and the positions of readers. A backup has it behind its records.
  *
  * The sessions are ready for a new log. An id is a position in the old log, so they get the ids 1,
  * 2, 3, from the one that was unused for longest. No client owns them, and all locks are free.
@@ -35,6 +35,16 @@ struct backup_state {
 static inline bool backup_state_is_empty(const struct backup_state_header *header)
 {
     return header->session_count == 0 && header->position_count == 0;
+}
+
+static inline bool backup_state_is_known(const struct backup_state_header *header)
+{
+    return header->magic[0] != 0;
+}
+
+static inline bool backup_state_is_whole(const struct backup_state_header *header)
+{
+    return backup_state_is_known(header) && header->is_partial == 0;
 }
 
 static inline uint32_t backup_state_position_bytes(const struct backup_state *state)

@@ -189,11 +189,11 @@ class Backups(Records):
         self.check_restored(new, wanted)
         other = renamed(self.cluster(), new="00000000000000b8")
         newer = bytearray(whole)
-        newer[8] = 6
+        newer[8] = 7
         newer[60:64] = struct.pack("<I", crc32c(bytes(newer[:60])))
         with open(bad, "wb") as file:
             file.write(newer)
-        self.assert_exit(thole("restore", "-c", other.path, bad), 3, "format 6", "format 5")
+        self.assert_exit(thole("restore", "-c", other.path, bad), 3, "format 7", "format 6")
         self.assert_exit(thole("restore", "-c", made.path, path), 2, cluster.CLUSTER_ID)
 
     def interrupt(self, new, path, number, *more):

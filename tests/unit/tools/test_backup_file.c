@@ -212,12 +212,12 @@ static void other_version_is_no_damage(void **state)
     struct backup_header header;
     struct fault fault;
     memcpy(&header, fixture->bytes, sizeof header);
-    header.version = BACKUP_VERSION_STATE + 1;
+    header.version = BACKUP_VERSION_LOG_ID + 1;
     header.more[0] = 1; /* A later version may use these bytes. */
     header_seal(fixture, &header);
     (void)read_all(fixture->path, &fault);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
-    assert_non_null(strstr(fault.text, "format 5"));
+    assert_non_null(strstr(fault.text, "format 6"));
 }
 
 static void impossible_header_is_refused_despite_a_good_checksum(void **state)
@@ -225,8 +225,8 @@ static void impossible_header_is_refused_despite_a_good_checksum(void **state)
     struct fixture *fixture = *state;
     struct backup_header good;
     memcpy(&good, fixture->bytes, sizeof good);
-    struct backup_header bad[12];
-    for (uint32_t i = 0; i < 12; i++) {
+    struct backup_header bad[14];
+    for (uint32_t i = 0; i < 14; i++) {
         bad[i] = good;
     }
     bad[0].node = 0;
@@ -234,8 +234,8 @@ static void impossible_header_is_refused_despite_a_good_checksum(void **state)
     bad[2].cluster = 0;
     bad[3].end_offset = good.first_offset - 1;
     bad[4].end_offset = BACKUP_OFFSET_LIMIT;
-    bad[5].reserved = 1;
-    bad[6].more[11] = 1;
+    bad[5].state = BACKUP_EMPTY_STATE;
+    bad[6].more[3] = 1;
     bad[7].group_count = 2; /* Format 1 has no sets. */
     backup_choose_format(&bad[8], LEVEL_NEWEST + 1);
     bad[9].group = 2;
@@ -244,7 +244,10 @@ static void impossible_header_is_refused_despite_a_good_checksum(void **state)
     bad[10].protection = PROTECTION_KEYS; /* Format 1 has none. */
     bad[11].protection = PROTECTION_ENCRYPTION;
     backup_choose_format(&bad[11], LEVEL_NEWEST);
-    for (uint32_t i = 0; i < 12; i++) {
+    bad[12].log_id = 1;
+    bad[13].state = BACKUP_STORES_STATE + 1;
+    backup_choose_format(&bad[13], LEVEL_NEWEST);
+    for (uint32_t i = 0; i < 14; i++) {
         struct fault fault;
         header_seal(fixture, &bad[i]);
         assert_int_equal(read_all(fixture->path, &fault), 0);
@@ -355,7 +358,7 @@ static void restore_id_covers_host_names_as_typed(void **state)
 {
     (void)state;
     const struct backup_trailer trailer = {0};
-    for (uint32_t version = BACKUP_VERSION; version <= BACKUP_VERSION_STATE; version++) {
+    for (uint32_t version = BACKUP_VERSION; version <= BACKUP_VERSION_LOG_ID; version++) {
         const struct backup_header header = {.version = (uint16_t)version};
         struct config config = three_nodes();
         struct restore_id own = restore_id_of(1, &config, &header, &trailer);
@@ -407,13 +410,32 @@ static void write_state(struct fixture *fixture, const char *name, struct sessio
     memcpy(session.name, name, session.name_bytes);
     backup_state_begin(&state, &positions, false);
     backup_state_add(&state, &session);
-    backup_choose_state_format(&header, LEVEL_MEMBERS);
+    header.state = backup_kind_of(&state.header);
+    backup_choose_format(&header, LEVEL_MEMBERS);
     backup_begin(&writer, fopen(fixture->path, "w+be"), &header);
     backup_put_state(&writer, &state);
     assert_int_equal(backup_end(&writer), 0);
     assert_int_equal(fseek(writer.file, 0, SEEK_SET), 0);
     fixture->count = (uint32_t)fread(fixture->bytes, 1, sizeof fixture->bytes, writer.file);
     assert_int_equal(fclose(writer.file), 0);
+}
+
+static void backup_names_its_log_and_tells_an_empty_state_from_a_missing_one(void **state)
+{
+    const struct fixture *fixture = *state;
+    for (enum backup_state_kind kind = BACKUP_LACKS_STATE; kind <= BACKUP_EMPTY_STATE; kind++) {
+        struct backup_header header = {.node = 1, .cluster = CLUSTER, .state = kind, .log_id = 77};
+        struct backup_writer writer;
+        struct fault fault;
+        backup_choose_format(&header, LEVEL_FIRST);
+        backup_begin(&writer, fopen(fixture->path, "wbe"), &header);
+        assert_int_equal(backup_end(&writer), 0);
+        assert_int_equal(fclose(writer.file), 0);
+        (void)read_all(fixture->path, &fault);
+        assert_int_equal(fault.code, 0);
+        assert_int_equal(reader.header.log_id, 77);
+        assert_int_equal(backup_kind_of(&reader.state.header), kind);
+    }
 }
 
 static void state_frees_only_held_locks(void **state)
@@ -504,6 +526,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(restore_id_depends_on_what_machines_must_agree_on, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(
+            backup_names_its_log_and_tells_an_empty_state_from_a_missing_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(state_frees_only_held_locks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(state_beyond_the_last_record_is_damage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(every_changed_byte_of_a_state_is_detected, set_up,
