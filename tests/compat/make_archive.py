@@ -16,6 +16,8 @@ snapshot. Level 5 adds a batch, and level 6 a large record and a large batch. Th
                           has a record of the largest size
     recovered/            from 0.8.0 on: the backup and the log that `thole recover` made of the
                           newest level, and the pieces that `thole archive write` made of that log
+    evicted/              of 0.9.0: the untrimmed logs of a cluster at level 1, which has evicted
+                          sessions
     frames.pcap           frames of every kind, as its encoder wrote them
     options.bash          the commands and their options
     thole.h thole[.py]    the library's header and binding, and its examples
@@ -242,6 +244,22 @@ def keep_level(release, level, formatter, folder):
     (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
 
 
+def keep_evicted(release, formatter, folder):
+    """Put the logs and told.json of a cluster at level 1 into a folder. It has had more names than
+    that level keeps, and all of its entries remain, so a new member replays the evictions."""
+    with contextlib.closing(changing.Cluster(0, storage=released.EVICTED_STORAGE)) as made:
+        begin(made, release, 1, formatter)
+        for number in range(NAMES):
+            made.append([f"line {number}"], "--session", f"name{number}")
+            if number == NAMES // 2:  # A later use keeps the oldest name.
+                made.append(["again"], "--session", "name0")
+        told = {words: objects(made.folder, words) for words in ("read", "sessions")}
+        made.stop()
+        for node in made.nodes:
+            shutil.copytree(node.data, folder / f"n{node.number}")
+    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+
+
 def write_keys(folder):
     """A key file for a reader, and one for the nodes. Returns the path of the second."""
     for name, role in (("cluster", "node"), ("reader", "reader")):
@@ -359,6 +377,8 @@ def main():
         if release in released.since(released.V0_8_0):
             keep_recovered(release, folder / released.level_folder(release.level),
                            folder / "recovered")
+        if release is released.V0_9_0:
+            keep_evicted(release, formatter, folder / "evicted")
         refuse_private(folder)
         pack(folder, output)
     print(f"{output}: {os.path.getsize(output)} bytes")

@@ -1,8 +1,9 @@
 """The released versions: their programs, built from the history, and what is kept of them.
 
-Every later version works with their logs, backups, nodes and clients. An archive in this folder,
-named after the commit, has what a release stored, sent and offered, so that the default run needs
-no build of it; make_archive.py makes it. The part `compat` builds each release once.
+Every later version opens the data of all of them, and runs the programs of the newest. An archive
+in this folder, named after the commit, has what a release stored, sent and offered, so that the
+default run needs no build of it; make_archive.py makes it. The part `compat` builds each release
+once.
 
 A new release needs a row in RELEASES, its archive, and its files in test_clients.py.
 """
@@ -31,6 +32,9 @@ RECORD_BYTES_MAX = 1572840  # Of level 6.
 
 # From level 4 on a node with keys, two groups and an age is kept too. Its logs have checkpoints.
 KEYED_STORAGE = {"size": "12MiB", "segment": "1MiB", "retention_age": "7d"}
+
+# Version 0.9.0 also kept an untrimmed cluster of level 1, which has had more names than it keeps.
+EVICTED_STORAGE = {"size": "8MiB", "segment": "256KiB"}
 
 # Commands whose JSON is kept as the kept cluster answered them.
 QUERIES = ("status", "leader show", "net stat")
@@ -190,7 +194,10 @@ V0_8_0 = Release(
     "0.8.0", "bb1d91d907b65e340be0b6ba1ca5239310ca2e88", level=6, frame_kinds=44,
     commands=SINCE_0_2_0 + SINCE_0_5_0 + SINCE_0_8_0 + MEASURE, client_files=V0_7_0.client_files,
     library_file="libthole.so.0.8.0")
-RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0, V0_8_0)
+V0_9_0 = Release(
+    "0.9.0", "7469e45232d69103d612a79540a3ba3d3e6ff6ec", level=6, frame_kinds=44,
+    commands=V0_8_0.commands, client_files=V0_8_0.client_files, library_file="libthole.so.0.9.0")
+RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0, V0_8_0, V0_9_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 
@@ -243,14 +250,6 @@ def each_archive_since(first):
         for release in since(first):
             define(template, release, mark_part=None if release is RELEASES[-1] else "ci")
     return replace
-
-
-def each_interface(template):
-    """Like each_release(), but the default run has only the newest release, and `ci` also the
-    oldest. The newest one offers all that those between them did."""
-    parts = {RELEASES[0]: "ci", RELEASES[-1]: None}
-    for release in RELEASES:
-        define(template, release, mark_part=parts.get(release, "compat"))
 
 
 def each_level(template):

@@ -1,5 +1,5 @@
-"""Programs written for a release work today: against thole.h, with the Python binding, with the
-commands, their options and their JSON, and with the configuration file."""
+"""Programs written for the newest release work today: against thole.h, with the Python binding,
+with the commands, their options and their JSON, and with the configuration file."""
 import json
 import os
 import re
@@ -9,7 +9,6 @@ import sys
 import harness
 import released
 from harness import BUILD, cluster, help_texts
-from harness.records import renamed
 
 LIBRARIES = os.path.join(BUILD, "engine", "client")
 COMPILER = os.environ.get("CC", "cc").split()
@@ -62,7 +61,7 @@ catchup = 64MiB/s
 scrub_every = 1h 30min
 """
 
-# Run by Python with the binding of a release, and with that of today.
+# Run by Python with the binding of the release, and with that of today.
 BINDING = """
 import sys
 import thole
@@ -94,10 +93,6 @@ with thole.Client(path, session="old") as log:
 with thole.Client(path, session="old") as log:
     log.set_first(3)
     assert log.append(b"2") == 2
-"""
-
-# What follows that for the releases since 0.2.0.
-BINDING_OF_0_2_0 = """
     assert log.position("reader") is None
     log.set_position("reader", 7)
     assert log.position("reader") == 7
@@ -106,38 +101,22 @@ with thole.Client(path) as log:
         assert log.lease_left() > 0
         assert log.append(b"101") == 101
     assert log.lease_left() == 0
-"""
-
-# And for those since 0.3.0.
-BINDING_OF_0_3_0 = """
 with thole.Client(path, group=0) as log:
     assert log.append_batch([b"102", b"103"], expect=102) == 102
     time_ns = next(iter(log.read(102))).time_ns
     assert time_ns is None or log.offset_at(time_ns) <= 102
-"""
-
-# And for those since 0.4.0.
-BINDING_OF_0_4_0 = """
     assert [one.continues for one in log.read(102)] == [True, False]
     assert [(a.offset, b.offset) for a, b in zip(log.read(0, 2), log.read(5))] == [(0, 5), (1, 6)]
     assert log.group_count() == 1
     assert log.rewind_position("reader", 3) == 3
     assert log.forget_position("reader") and log.position("reader") is None
     assert log.end_session("old")
-"""
-
-# And for those since 0.5.0.
-BINDING_OF_0_5_0 = """
     largest, longest = b"large" * 314568, [b"%d" % number for number in range(16384)]
     assert log.append(largest) == 104
     assert log.append_batch(longest, expect=105) == 105
     records = list(log.read(104))
     assert [one.data for one in records] == [largest, *longest]
     assert [one.offset for one in records if not one.continues] == [104, 104 + len(longest)]
-"""
-
-# And for those since 0.6.0.
-BINDING_OF_0_6_0 = """
     import errno
     log.set_position("slow", 1)
     try:
@@ -147,19 +126,11 @@ BINDING_OF_0_6_0 = """
     else:
         raise AssertionError("trimmed past a reader")
     assert log.trim(105, force=True) == next(iter(log.read())).offset <= 105
-"""
-
-# And for those since 0.7.0.
-BINDING_OF_0_7_0 = """
     assert log.trim(105, up_to_readers=True) <= 105
 with thole.Client(path, ack="early") as log:
     offset = log.append(b"early")
     log.flush()
     assert [one.data for one in log.read(offset, linearizable=True)] == [b"early"]
-"""
-
-# And for those since 0.8.0.
-BINDING_OF_0_8_0 = """
     previous = thole.fingerprint(next(iter(log.read(offset - 1))))
     assert [one.data for one in log.read(offset, previous=previous)] == [b"early"]
     try:
@@ -169,31 +140,21 @@ BINDING_OF_0_8_0 = """
     else:
         raise AssertionError("another history was read")
     assert "unconfirmed" in thole.REASONS
-"""
-
-# Last for every release: its binding understands an outcome that the session has forgotten.
-FORGOTTEN = """
+for repeats, outcome in (("check", "refused"), ("accept", "committed")):
+    with thole.Client(path, session="checked", repeats=repeats) as log:
+        log.set_first(1)
+        log.append(b"same")
+    with thole.Client(path, session="checked", repeats=repeats) as log:
+        log.set_first(1)
+        append = log.submit(b"other")
+        log.flush(check=False)
+        assert append.outcome == outcome, append.outcome
 for outcome in ("refused", "unknown"):
     with thole.Client(path, session="forgetful") as log:
         log.set_first(1)
         appends = [log.submit(b"x", expect=expect) for expect in (0, None) * 7]
         log.flush()
         assert appends[0].outcome == outcome
-"""
-
-# On a recovered cluster, whose session "old" has the record "a".
-DIFFERS = """
-import sys
-import thole
-
-with thole.Client(sys.argv[1], session="old") as log:
-    log.set_first(1)
-    try:
-        log.append(b"other")
-    except thole.Refused as refused:
-        assert refused.reason in ("unsupported", "fenced"), refused
-    else:
-        raise AssertionError("not refused")
 """
 
 # The functions and members of 0.5.0, which its examples in C do not use.
@@ -239,6 +200,8 @@ int main(int argc, char **argv)
 
 
 class Programs(cluster.Case):
+    release = released.RELEASES[-1]
+
     @classmethod
     def setUpClass(cls):
         cls.folder = cls.release.unpack(cls.addClassCleanup)
@@ -254,7 +217,6 @@ class Programs(cluster.Case):
         return done.stdout
 
 
-@released.each_interface
 class Library(Programs):
     def compile(self, source, header=None):
         """A program against the kept header, or one in another folder, with today's library."""
@@ -267,20 +229,18 @@ class Library(Programs):
         program = self.compile(self.path("example.c"))
         said = self.run_program(program, made.path, "old", "1000", LD_LIBRARY_PATH=LIBRARIES)
         self.assertIn("1000 committed now, 0 not; 1000 found in the log", said)
-        if self.release in released.since(released.V0_5_0):
-            with open(self.path("calls.c"), "w", encoding="ascii") as out:
-                out.write(CALLS_OF_0_5_0)
-            self.run_program(self.compile(out.name), made.path, LD_LIBRARY_PATH=LIBRARIES)
+        with open(self.path("calls.c"), "w", encoding="ascii") as out:
+            out.write(CALLS_OF_0_5_0)
+        self.run_program(self.compile(out.name), made.path, LD_LIBRARY_PATH=LIBRARIES)
         for name in self.release.client_files:
             if name.endswith(".c"):
                 self.run_program(*COMPILER, "-fsyntax-only", "-Wall", "-Werror", self.path(name),
                                  "-I", os.path.join(harness.REPOSITORY, "engine", "client"))
-        if "example_kv.c" in self.release.client_files:
-            made, _ = self.healthy(size="8MiB")
-            said = self.run_program(
-                self.compile(self.path("example_kv.c")), made.path, self.path("state"),
-                stdin="set visits 41\nincr visits\nget visits\n", LD_LIBRARY_PATH=LIBRARIES)
-            self.assertEqual(said.split()[-1], "42")
+        made, _ = self.healthy(size="8MiB")
+        said = self.run_program(
+            self.compile(self.path("example_kv.c")), made.path, self.path("state"),
+            stdin="set visits 41\nincr visits\nget visits\n", LD_LIBRARY_PATH=LIBRARIES)
+        self.assertEqual(said.split()[-1], "42")
 
     def declared(self):
         """The headers without their comments."""
@@ -323,10 +283,7 @@ class Library(Programs):
 
     def run_python(self, binding):
         made, _ = self.healthy(size="8MiB")
-        parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0, BINDING_OF_0_4_0, BINDING_OF_0_5_0,
-                 BINDING_OF_0_6_0, BINDING_OF_0_7_0, BINDING_OF_0_8_0)
-        script = "".join(parts[:released.RELEASES.index(self.release) + 1]) + FORGOTTEN
-        self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
+        self.run_program(sys.executable, "-c", BINDING, made.path, PYTHONPATH=binding,
                          THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
 
     def test_the_binding_of_then_works_with_the_library_of_today(self):
@@ -336,20 +293,6 @@ class Library(Programs):
         self.run_python(os.path.join(harness.REPOSITORY, "engine", "client"))
 
 
-@released.each_interface
-class Repeats(Programs):
-    def test_the_binding_of_then_understands_a_repeat_that_differs(self):
-        old, _ = self.healthy(count=1)
-        old.append(["a"], "--session", "old")
-        old.stop()
-        new = renamed(self.cluster(1))
-        self.assert_exit(thole("recover", "-c", new.path, old[1].data, cwd=new.folder), 0)
-        new.start()
-        self.run_program(sys.executable, "-c", DIFFERS, new.path, PYTHONPATH=self.folder,
-                         THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
-
-
-@released.each_interface
 class Commands(Programs):
     def kept_flags(self):
         """Of each command its flags: (long, short or "", whether it has a value). The release's

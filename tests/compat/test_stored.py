@@ -13,7 +13,7 @@ import struct
 
 import harness
 import released
-from harness import cluster, keys
+from harness import changing, cluster, keys
 from harness.records import renamed
 
 thole = harness.thole
@@ -256,6 +256,41 @@ class Recovered(Stored):
                           self.later["archive read"])
         self.assert_holds(self.objects("backup", "--verify", "archive", cwd=self.folder),
                           self.later["verify"])
+
+
+@harness.part("ci")
+class Evicted(Stored):
+    """With the untrimmed logs of level 1, whose entries have evicted sessions."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = released.V0_9_0.extract(cls.addClassCleanup, "evicted/")
+        with open(os.path.join(cls.folder, "told.json"), encoding="ascii") as file:
+            cls.told = json.load(file)
+
+    def assert_serves_all(self, made):
+        for command, then in (("read", self.told["read"]),
+                              ("sessions", [{"sessions": self.told["sessions"][0]["sessions"]}])):
+            self.assert_holds(self.objects(command, "-c", made.path), then, command)
+
+    def test_a_new_member_replays_them_to_the_same_sessions(self):
+        names = {one["name"] for one in self.told["sessions"][0]["sessions"]}
+        self.assertEqual((len(names), "name0" in names, "name1" in names), (256, True, False))
+        self.assertEqual(self.told["read"][0]["offset"], 0)
+        made = changing.Cluster(storage=released.EVICTED_STORAGE, groups=1)
+        self.addCleanup(made.close)
+        for node in made.nodes:
+            shutil.copytree(os.path.join(self.folder, f"n{node.number}"), node.data)
+        made.start()
+        made.wait_healthy()
+        self.assert_serves_all(made)
+        self.assert_exit(made.command("upgrade", "--yes"), 0)
+        new = made.launch(4)
+        self.assert_exit(made.member("replace", 3, new.argument, "--wait", changing.WAIT), 0)
+        made.forget(made[3])
+        made.enlist(new)
+        made.wait(lambda: made.command("leader", "transfer", 4).returncode == 0, "node 4 leads")
+        self.assert_serves_all(made)
 
 
 class Folders(Stored):
