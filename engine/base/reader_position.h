@@ -1,5 +1,12 @@
 /* reader_position.h: how far a named reader has read. Frames, entries and snapshots have this
- * layout. */
+ * layout.
+ *
+ * The archiver NAME also stores *marks*, which are positions with a prefix before its name:
+ *
+ *     hold:NAME       no retention passes NAME or refused:NAME
+ *     gap:NAME        NAME has passed a gap that no operator has accepted
+ *     refused:NAME    the folder has another history, so nothing is archived from this offset on
+ */
 #ifndef ENGINE_BASE_READER_POSITION_H
 #define ENGINE_BASE_READER_POSITION_H
 
@@ -47,5 +54,38 @@ static inline bool reader_is_valid(const struct reader_position *reader)
     }
     return padding == 0 && reader->offset <= CLIENT_OFFSET_MAX;
 }
+
+/* ---- Marks. ---- */
+
+#define MARK_HOLD    "hold:"
+#define MARK_GAP     "gap:"
+#define MARK_REFUSED "refused:"
+
+/* The offset of every hold mark. It lies beyond all records, so the mark itself needs none. */
+constexpr uint64_t HOLD_MARK_OFFSET = CLIENT_OFFSET_MAX;
+
+/* An archiver is *stalled* when the retention has waited this long for it to advance. That outlasts
+ * the restart of its service, and ends before a writer's default timeout. */
+constexpr uint64_t HOLD_STALL_NS = 20'000'000'000;
+
+static inline bool reader_has_prefix(const struct reader_position *reader, const char *prefix)
+{
+    return memcmp(reader->name, prefix, strlen(prefix)) == 0;
+}
+
+static inline bool reader_is_hold_mark(const struct reader_position *reader)
+{
+    return reader->offset == HOLD_MARK_OFFSET && reader_has_prefix(reader, MARK_HOLD);
+}
+
+/* The mark of `reader` with this prefix. A mark loses the end of a long name. A hold mark then ends
+ * with a hash of the whole name, so that it marks no other reader. */
+struct reader_position reader_mark(const struct reader_position *reader, const char *prefix);
+
+/* Among `count` positions, the lowest one that holds the retention. NULL: none does. For
+ * refused:NAME, `archiver` gets the position NAME, and otherwise the result. */
+const struct reader_position *readers_lowest_hold(const struct reader_position *readers,
+                                                  uint32_t count,
+                                                  const struct reader_position **archiver);
 
 #endif

@@ -60,6 +60,18 @@ enum nic_role wire_kind_role(enum wire_kind kind)
     return NIC_ROLE_NODE;
 }
 
+/* An archiver has a reader's key, and ends its own hold and its own refusal. */
+static bool removes_own_mark(const uint8_t *fixed, uint32_t bytes)
+{
+    struct wire_position request;
+    if (bytes < sizeof request) {
+        return false;
+    }
+    memcpy(&request, fixed, sizeof request);
+    return reader_has_prefix(&request.reader, MARK_HOLD) ||
+           reader_has_prefix(&request.reader, MARK_REFUSED);
+}
+
 enum nic_role wire_role_of(const uint8_t *data, uint32_t bytes)
 {
     ASSERT(bytes >= FRAME_BYTES_MIN);
@@ -70,7 +82,8 @@ enum nic_role wire_role_of(const uint8_t *data, uint32_t bytes)
     }
     if (kind == WIRE_POSITION &&
         fixed[offsetof(struct wire_position, action)] == WIRE_POSITION_REMOVE) {
-        return NIC_ROLE_ADMIN;
+        return removes_own_mark(fixed, bytes - WIRE_HEADER_BYTES) ? NIC_ROLE_READER
+                                                                  : NIC_ROLE_ADMIN;
     }
     return wire_kind_role((enum wire_kind)kind);
 }

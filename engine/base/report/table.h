@@ -132,6 +132,12 @@
  * not 0, so that they usually cost no request. */
 #define RARE_FACTS(X, WORD) \
     X(new_log, permitted, NUMBER, "1 while the file of `--new-log-if` exists.", \
+      .list = STATS_LIST_RARE) \
+    X(hold, waited_ns, NUMBER, \
+      "On a leader: how long the retention has waited for an archiver that has not advanced.", \
+      .list = STATS_LIST_RARE) \
+    X(hold, overdue, NUMBER, \
+      "On a leader: 1 if an archiver holds records beyond twice the retention age.", \
       .list = STATS_LIST_RARE)
 
 #define PORT_COUNTERS(X) \
