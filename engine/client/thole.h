@@ -146,7 +146,7 @@ enum thole_reason {
 
     /* Only with THOLE_ACK_EARLY: the client has given up replicated records, so the log may lack
      * them. `detail` is the offset of the first one whose outcome is not confirmed. Before you
-     * append them again, look for them after the last confirmed record, with a linearizable read.
+     * append them again, look for them after the last confirmed record.
      * This reason replaces the cause of the stop, such as THOLE_TIMED_OUT or THOLE_FULL, unless
      * that is THOLE_FENCED.
      *
@@ -614,13 +614,14 @@ struct thole_range {
     uint64_t until_ns; /* Only records with an earlier time; 0: no limit. */
     uint32_t node;     /* The node to read from; 0: the leader, and a follower for old records. */
     bool follow;       /* Wait for later records, until one has at least the time until_ns. */
-    /* Include every record that was acknowledged to any client before this read began. Otherwise
-     * the read ends where the log of the node ends, which may lack the newest records. */
-    bool linearizable;
+    bool linearizable; /* Names the default, and excludes `stale`. */
     /* The program accepts large records and batches. The reader then maps 4 MiB more, which take
      * memory only as far as they are used. */
     bool large;
-    uint8_t reserved[1];
+    /* Read what one node has, also without a leader. That may lack acknowledged records. */
+    bool stale;
+    bool accept_trimmed; /* Read what remains if a trim has removed a part of the period. */
+    uint8_t reserved[7];
 };
 
 /* A committed record. Later versions add members at the end. */
@@ -651,9 +652,10 @@ struct thole_bounds {
 struct thole_reader;
 
 /* Open a reader, which returns committed records in order, each once, also when nodes restart or
- * the leader changes. The call does not wait: the next poll asks for the bounds. A client can have
- * any number of readers. Each reader after the first takes up to 1.5 MiB in addition to
- * settings.memory_bytes.
+ * the leader changes. The leader confirms where the log ends, so the read includes every record
+ * that was acknowledged to any client before this call. The call does not wait: the next poll asks
+ * for the bounds. A client can have any number of readers. Each reader after the first takes up to
+ * 1.5 MiB in addition to settings.memory_bytes.
  *
  * Returns 0 and sets `reader`; or -EINVAL, -E2BIG or -ENOMEM. */
 int thole_reader_open(struct thole *client,
@@ -685,7 +687,9 @@ int thole_reader_expect(struct thole_reader *reader, uint64_t fingerprint);
  *     -EINPROGRESS   the time has passed
  *     -ETIMEDOUT     there was no progress within settings.timeout_ns
  *     -EACCES, -EINTR, -EBUSY in a callback
- *     -ERANGE        the next record is trimmed, or after the end of the log without `follow`
+ *     -ERANGE        the next record is trimmed, or after the end of the log without `follow`; or
+ *                    the bounds have may_lack_records, and range.accept_trimmed is not set. That
+ *                    error comes after the remaining records, but before them with `follow`
  *     -ESTALE        the cluster was formatted anew since this client has read its log, or the log
  *                    has lost committed records, or has another history: see thole_reader_expect()
  *     -EMSGSIZE      range.large is not set, and the next record is large, or the part of its batch
@@ -885,6 +889,10 @@ const char *thole_error_text(const struct thole *client);
 /* Explains why the nodes have not answered, for a program that has stopped waiting for outcomes
  * after its own limit of `waited_ns`. The result also becomes thole_error_text(). */
 const char *thole_explain_wait(struct thole *client, uint64_t waited_ns);
+
+/* Like thole_explain_wait(), for a reader. Returns NULL if the reader follows the log and has begun
+ * to fetch its records. */
+const char *thole_reader_explain_wait(struct thole_reader *reader, uint64_t waited_ns);
 
 /* The version of the library that the program runs with. */
 const char *thole_version(void);

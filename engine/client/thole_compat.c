@@ -82,8 +82,7 @@ int thole_status(struct thole *client, struct thole_status *status, int timeout_
 
 int thole_offset_at(struct thole *client, uint64_t time_ns, uint64_t *offset)
 {
-    const struct thole_range range = {sizeof range, THOLE_START, .since_ns = time_ns,
-                                      .linearizable = true};
+    const struct thole_range range = {sizeof range, THOLE_START, .since_ns = time_ns};
     struct thole_bounds bounds = {sizeof bounds};
     struct thole_reader *reader = NULL;
     int result = thole_reader_open(client, &range, &reader);
@@ -119,13 +118,16 @@ begin_read(struct thole *client, const struct thole_read *read, const struct tho
         .until_ns = period->until_ns,
         .node = read->node,
         .follow = read->follow,
-        .linearizable = read->linearizable,
     };
     if (client->compat.reader != NULL && !client->compat.reader->is_paused) {
         return thole_fail(client, -EBUSY, "another read is in progress: thole_read_stop() ends it");
     }
     end_read(&client->compat, client->compat.result);
-    return thole_reader_open(client, &range, &client->compat.reader);
+    int result = thole_reader_open(client, &range, &client->compat.reader);
+    if (result == 0) {
+        client->compat.reader->stale_name = "thole_reader_open() and range.stale";
+    }
+    return result;
 }
 
 static struct thole_record record_of(const struct thole_item *item)
@@ -263,6 +265,7 @@ resume(struct thole *client, struct thole_cursor *cursor, const struct thole_per
         return result;
     }
     cursor->number = read->number;
+    read->reader->fails_first = true; /* A cursor that resumes no longer knows its bounds. */
     if (cursor->begun) {
         read->reader->resumes = true;
         read->reader->range.from = cursor->next;

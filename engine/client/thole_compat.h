@@ -47,14 +47,12 @@ struct thole_record {
 typedef bool (*thole_on_record)(void *context, const struct thole_record *record);
 
 struct thole_read {
-    uint64_t from;  /* An offset, THOLE_START or THOLE_END. */
-    uint64_t last;  /* Start this many records earlier, but not before the start of the log. */
-    uint64_t count; /* The maximum number of records; 0: no limit. */
-    bool follow;    /* Continue with records that are committed later. */
-    /* Include every record that was acknowledged to any client before this read began. Otherwise
-     * the read ends where the log of the node ends, which may lack the newest records. */
-    bool linearizable;
-    uint8_t node; /* The node to read from; 0: the leader, and a follower for old records. */
+    uint64_t from;     /* An offset, THOLE_START or THOLE_END. */
+    uint64_t last;     /* Start this many records earlier, but not before the start of the log. */
+    uint64_t count;    /* The maximum number of records; 0: no limit. */
+    bool follow;       /* Continue with records that are committed later. */
+    bool linearizable; /* No effect: a read includes all that was acknowledged before it. */
+    uint8_t node;      /* The node to read from; 0: the leader, and a follower for old records. */
     thole_on_record on_record;
     void *context;
 };
@@ -102,7 +100,8 @@ struct thole_period {
 
 /* thole_read_period_begin() and thole_read_period() work like thole_read_begin() and thole_read(),
  * as if the log had only the records of `period`. With `follow` the read ends when a record behind
- * the period is committed. */
+ * the period is committed. If a trim has removed a part of the period, the read fails with -ERANGE,
+ * like a reader. */
 int thole_read_period_begin(struct thole *client,
                             const struct thole_read *read,
                             const struct thole_period *period);

@@ -135,4 +135,12 @@ const struct mem *thole_memory(const struct thole *client);
 const struct fetch *thole_reader_fetch(const struct thole_reader *reader);
 const struct config *thole_config(const struct thole *client);
 
+/* Say how the user asks for range.stale, for the error of a cluster without a leader. NULL: the
+ * user cannot. `name` must outlive the reader. */
+void thole_reader_name_stale(struct thole_reader *reader, const char *name);
+
+/* If the reader has failed because a trim has removed a part of its period: the start of the log.
+ * Otherwise 0. */
+uint64_t thole_reader_period_trim(const struct thole_reader *reader);
+
 #endif

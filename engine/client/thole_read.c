@@ -130,6 +130,33 @@ static void finish_trimmed(struct thole_reader *reader, uint64_t offset)
     finish(reader, -ERANGE);
 }
 
+bool thole_reader_may_lack(const struct thole_reader *reader)
+{
+    const struct thole_range *range = &reader->range;
+    const struct thole_bounds *bounds = &reader->bounds;
+    const uint64_t from = range->from == THOLE_END ? bounds->period_end : range->from;
+    return bounds->may_lack_records &&
+           (range->until_ns == 0 || range->until_ns > range->since_ns) &&
+           (from == THOLE_START || from < bounds->start || range->last > from - bounds->start);
+}
+
+/* A read from a trimmed offset fails at that offset instead. */
+static bool lacks_period(const struct thole_reader *reader)
+{
+    return thole_reader_may_lack(reader) && !reader->range.accept_trimmed &&
+           reader->range.from >= reader->bounds.start;
+}
+
+static void finish_period_trimmed(struct thole_reader *reader)
+{
+    fault_set(&reader->fault, FAULT_FAILED,
+              "the period begins before the log: the records before offset %" PRIu64
+              " are trimmed. Choose a later time, or set range.accept_trimmed to read what remains",
+              reader->bounds.start);
+    reader->meets_trim = true;
+    finish(reader, -ERANGE);
+}
+
 /* The client's fault explains the error. */
 static void interrupt(struct thole_reader *reader, int error)
 {
@@ -149,7 +176,8 @@ static void begin(struct thole_reader *reader, uint64_t now_ns)
 {
     const struct fetch_config config = {
         .node = (uint8_t)reader->range.node,
-        .linearizable = reader->range.linearizable,
+        .linearizable = !reader->range.stale,
+        .any_node = reader->range.stale && reader->range.node == 0,
         .expected_end =
             max_u64(starts_at_offset(reader) ? reader->range.from : 0, reader->named_end),
         .follows = reader->range.follow,
@@ -177,7 +205,11 @@ static void set_counted_range(struct thole_reader *reader, uint64_t from)
         !(reader->is_open && range->since_ns != 0)) {
         end = from + range->count;
     }
-    set_range(reader, from, end);
+    if (reader->fails_first && lacks_period(reader)) {
+        finish_period_trimmed(reader);
+    } else {
+        set_range(reader, from, end);
+    }
 }
 
 /* Compute the range from the bounds. */
@@ -198,8 +230,8 @@ static void begin_range(struct thole_reader *reader)
                                                : range->from;
     uint64_t before = from > bounds->start ? from - bounds->start : 0;
     from -= min_u64(range->last, before);
-    if (bounds->period_start > bounds->start && from < bounds->period_start) {
-        from = bounds->period_start;
+    if (range->since_ns != 0 && !bounds->may_lack_records) {
+        from = max_u64(from, bounds->period_start);
     }
     set_counted_range(reader, from);
 }
@@ -300,7 +332,8 @@ static void continue_view(struct thole_reader *reader)
         bounds->period_end = fetch->view.committed_offset;
     } else if (reader->state == READING_SINCE) {
         bounds->period_start = fetch->found_offset;
-        bounds->may_lack_records = fetch->found_is_first;
+        /* The node that has searched may have trimmed less than the node of the view. */
+        bounds->may_lack_records = fetch->found_is_first || fetch->found_offset < bounds->start;
         if (fetch->found_is_first) { /* A trim since the view must not pass for an earlier time. */
             bounds->start = max_u64(fetch->found_offset, bounds->start);
         }
@@ -342,7 +375,10 @@ static bool may_start_later(const struct thole_reader *reader)
 static void end_range(struct thole_reader *reader)
 {
     const struct fetch *fetch = &reader->fetch;
-    if (fetch->ended == FETCH_ACTIVE) {
+    if (fetch->ended == FETCH_ACTIVE && lacks_period(reader)) {
+        reader->queue.whole = reader->queue.count;
+        finish_period_trimmed(reader);
+    } else if (fetch->ended == FETCH_ACTIVE) {
         finish(reader, 0);
     } else if (fetch->ended != FETCH_TRIMMED) {
         finish_stale(reader);
@@ -362,12 +398,26 @@ static bool is_recent(const struct fetch *fetch, uint64_t mark)
     return fetch->limit.waited_ns - mark <= fetch->limit.limit_ns / 2;
 }
 
-static void time_out(struct thole_reader *reader)
+/* Some node answers, but no leader has confirmed the end of the log. */
+static void advise_stale(struct thole_reader *reader)
 {
     struct thole *client = reader->client;
-    struct fetch *fetch = &reader->fetch;
+    if (reader->state == READING_VIEW && !reader->range.stale && !reader->is_internal &&
+        reader->stale_name != NULL && log_identity_answering(client_log(client->core)) != 0) {
+        const struct fault cause = client->fault;
+        fault_set(&client->fault, cause.code,
+                  "%.400s. With %s a read needs no leader, but may lack the newest records",
+                  cause.text, reader->stale_name);
+    }
+}
+
+/* Set the client's fault. Returns whether a node could not provide the next record. */
+static bool explain_wait(struct thole_reader *reader, uint64_t waited_ns)
+{
+    struct thole *client = reader->client;
+    const struct fetch *fetch = &reader->fetch;
     struct unavailable unavailable = {
-        .waited_ns = client->timeout_ns,
+        .waited_ns = waited_ns,
         .node = fetch_reads_leader(fetch) ? 0 : fetch->config.node,
         .unknown_leader = fetch->unknown_leader,
         .any_reply = fetch->any_reply,
@@ -379,10 +429,28 @@ static void time_out(struct thole_reader *reader)
         unavailable.address = client_address(client->core, unavailable.node);
         unavailable.is_outsider = !client_is_member(client->core, unavailable.node);
     }
-    reader->meets_damage = unavailable.busy_node != 0;
     thole_fail_unavailable(client, &unavailable);
+    advise_stale(reader);
+    return unavailable.busy_node != 0;
+}
+
+const char *thole_reader_explain_wait(struct thole_reader *reader, uint64_t waited_ns)
+{
+    if (reader->range.follow && reader->state == READING_RANGE) {
+        return NULL;
+    }
+    if (reader->state == READING_NEW) { /* It waits for the commit of its client's records. */
+        return thole_explain_wait(reader->client, waited_ns);
+    }
+    (void)explain_wait(reader, waited_ns);
+    return thole_error_text(reader->client);
+}
+
+static void time_out(struct thole_reader *reader)
+{
+    reader->meets_damage = explain_wait(reader, reader->client->timeout_ns);
     interrupt(reader, -ETIMEDOUT);
-    fetch_renew_timeout(fetch);
+    fetch_renew_timeout(&reader->fetch);
 }
 
 /* A client reads its own records, but nodes serve only committed ones. */

@@ -126,6 +126,9 @@ copy_range(struct thole *client, const struct thole_range *given, struct thole_r
     if (range->from > CLIENT_OFFSET_MAX && range->from < THOLE_END) {
         return thole_fail(client, -EINVAL, "no record has the offset %" PRIu64, range->from);
     }
+    if (range->stale && range->linearizable) {
+        return thole_fail(client, -EINVAL, "range.stale and range.linearizable exclude each other");
+    }
     if (range->node > NODE_ID_MAX ||
         (range->node != 0 && !client_has_node(client->core, (uint8_t)range->node))) {
         return thole_fail(client, -EINVAL, "there is no node %u in %.200s", range->node,
@@ -157,6 +160,8 @@ int thole_reader_open(struct thole *client,
     record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
     opened->client = client;
     opened->range = known;
+    opened->fails_first = known.follow;
+    opened->stale_name = "range.stale";
     opened->early_count = thole_early_count(client);
     opened->log = known.from < THOLE_END ? client->read_log : 0;
     opened->next = client->readers;
@@ -246,11 +251,8 @@ int thole_reader_bounds(struct thole_reader *reader, struct thole_bounds *bounds
     if (result != 0 || reader->bounds.size == 0) {
         return result != 0 ? result : report_error(reader);
     }
-    const struct thole_range *range = &reader->range;
     struct thole_bounds found = reader->bounds;
-    uint64_t from = range->from == THOLE_END ? found.period_end : range->from;
-    found.may_lack_records &=
-        from == THOLE_START || from < found.start || range->last > from - found.start;
+    found.may_lack_records = thole_reader_may_lack(reader);
     return thole_struct_out("bounds", bounds, &found, sizeof found, &reader->client->fault);
 }
 
@@ -329,6 +331,16 @@ int thole_reader_copy(struct thole_reader *reader,
         data += item->bytes;
     }
     return (int)count;
+}
+
+void thole_reader_name_stale(struct thole_reader *reader, const char *name)
+{
+    reader->stale_name = name;
+}
+
+uint64_t thole_reader_period_trim(const struct thole_reader *reader)
+{
+    return reader->meets_trim ? reader->bounds.start : 0;
 }
 
 const struct fetch *thole_reader_fetch(const struct thole_reader *reader)

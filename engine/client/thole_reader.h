@@ -40,16 +40,19 @@ struct thole_reader {
     bool meets_untimed; /* The record of READING_PREVIOUS has no time. */
     bool wants_records;
     bool has_delivered;
-    bool meets_large;     /* Its queue does not take the next batch. */
-    bool meets_damage;    /* It has timed out while a node could not provide the next record. */
-    bool is_internal;     /* The library uses it, so the program must not notice it. */
-    bool is_paused;       /* Between two calls of thole_fetch(). */
-    bool resumes;         /* It needs no bounds: a cursor has set `end` and `log`. */
-    uint32_t log;         /* In which range.from is valid; 0: any. */
-    uint64_t end;         /* Of the range. While the queue is full, fetch.end is lower. */
-    uint64_t early_count; /* It begins when this many early outcomes of its client have ended. */
-    uint64_t named_end;   /* The offset after the named record; 0: there is none. */
-    uint64_t fingerprint; /* Of that record, until the log is known to have it. */
+    bool meets_large;       /* Its queue does not take the next batch. */
+    bool meets_damage;      /* It has timed out while a node could not provide the next record. */
+    bool meets_trim;        /* It has failed because its period lacks records. */
+    bool is_internal;       /* The library uses it, so the program must not notice it. */
+    bool is_paused;         /* Between two calls of thole_fetch(). */
+    bool fails_first;       /* If its period lacks records, it delivers none. */
+    bool resumes;           /* It needs no bounds: a cursor has set `end` and `log`. */
+    uint32_t log;           /* In which range.from is valid; 0: any. */
+    uint64_t end;           /* Of the range. While the queue is full, fetch.end is lower. */
+    uint64_t early_count;   /* It begins when this many early outcomes of its client have ended. */
+    uint64_t named_end;     /* The offset after the named record; 0: there is none. */
+    uint64_t fingerprint;   /* Of that record, until the log is known to have it. */
+    const char *stale_name; /* How its user sets range.stale; NULL: the user cannot. */
 
     /* thole_reader_open() zeroes only what comes before. */
     struct fetch fetch;
@@ -66,6 +69,9 @@ static inline bool thole_reader_has_news(const struct thole_reader *reader)
 {
     return reader->queue.whole > 0 || reader->error != 0 || reader->state == READING_OVER;
 }
+
+/* Once the bounds are known: whether trimmed records may have been in the range. */
+bool thole_reader_may_lack(const struct thole_reader *reader);
 
 /* The program asks for records. Those that it has taken may become invalid. */
 void thole_reader_demand(struct thole_reader *reader);

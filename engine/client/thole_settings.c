@@ -14,7 +14,7 @@ static_assert(sizeof(struct thole_settings) ==
                   offsetof(struct thole_settings, touch_memory) + sizeof(uint64_t),
               "the settings end without padding");
 
-static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 1,
+static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 7,
               "a range ends without padding");
 static_assert(sizeof(struct thole_query) == offsetof(struct thole_query, reserved) + 4,
               "a query ends without padding");

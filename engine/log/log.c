@@ -74,6 +74,7 @@ void log_begin(struct log *log, const struct log_start *start, struct log_disk d
     log->next_offset = start->offset;
     log->last_time_ns = 0;
     log->last_wall_ns = 0;
+    log->trimmed_wall_ns = UINT64_MAX;
     log->known_index = start->last.index + 1;
     log->resident_position = start->position;
 }
@@ -189,6 +190,10 @@ void log_trim(struct log *log, const struct log_start *start)
 {
     ASSERT(start->position >= log->start.position);
     ASSERT(start->position <= log->end_position);
+    if (start->offset > log->start.offset) {
+        const uint8_t *last = log_bytes(log, log_index_of_offset(log, start->offset - 1));
+        log->trimmed_wall_ns = last != NULL ? entry_header_of(last)->time_ns : UINT64_MAX;
+    }
     log->start = *start;
     if (log->known_index <= start->last.index) {
         log->known_index = start->last.index + 1;

@@ -55,6 +55,7 @@ struct log {
     uint64_t next_offset;       /* Of the next client record. */
     uint64_t last_time_ns;      /* leader_time_ns of the entry that was appended last, ... */
     uint64_t last_wall_ns;      /* ... and its time_ns. A truncation keeps both. */
+    uint64_t trimmed_wall_ns;   /* The time of the last trimmed record; UINT64_MAX: not known. */
     uint64_t known_index;       /* `entries` has all entries from this one on. */
     uint64_t resident_position; /* The ring has all bytes from this position on. */
 };

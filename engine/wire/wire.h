@@ -303,7 +303,8 @@ struct wire_read {
     /* At or beyond the committed end, wait for a record at `offset`, for up to READ_HOLD_NS. */
     bool waits;
     /* `offset` is a time. The reply has no records, and the offset of the first one with at least
-     * that time, or the committed end. Only for nodes that know LEVEL_TIME. */
+     * that time, or the committed end. Its start_offset is 0 if the node knows that all trimmed
+     * records are older. Only for nodes that know LEVEL_TIME. */
     bool by_time;
 };
 

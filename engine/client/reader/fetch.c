@@ -10,6 +10,10 @@
 #include <inttypes.h>
 #include <string.h>
 
+/* How long a fetch with `any_node` waits for a leader that the nodes name. It is longer than the
+ * timeout of one READ, so that a single lost frame does not make the read stale. */
+#define NAMED_LEADER_PATIENCE_NS (2 * CLIENT_READ_TIMEOUT_NS)
+
 uint64_t fetch_memory_bytes(void)
 {
     return RECORD_BYTES_MAX + READ_BUFFER_BYTES + PAGE_BYTES;
@@ -286,9 +290,40 @@ void fetch_report_end(const struct fetch *fetch, struct fault *fault)
               fetch->view.end_offset, fetch->committed_max - 1);
 }
 
+/* Whether the sender of a reply has what the fetch asks for next. */
+static bool has_next(const struct fetch *fetch, const struct wire_read_reply *reply)
+{
+    const uint64_t needed_end = !fetch->view_only   ? fetch->offset + 1
+                                : fetch->view.known ? fetch->view.committed_offset
+                                                    : max_u64(fetch->config.expected_end, 1);
+    return reply->committed_offset >= needed_end && reply->status != WIRE_BUSY;
+}
+
+/* A node stands in for the leader only while it has the next record. Then the fetch looks for the
+ * leader again, so a tail never stays at a node that is cut off. */
+static void choose_stand_in(struct fetch *fetch, const struct client_read_result *result)
+{
+    const uint8_t leader = result->reply.leader;
+    const bool lacks_leader =
+        leader == 0 || fetch->config.node != 0 ||
+        fetch->limit.waited_ns - fetch->progress_mark >= NAMED_LEADER_PATIENCE_NS;
+    const bool stands_in = lacks_leader && leader != result->node && result->log != 0 &&
+                           has_next(fetch, &result->reply);
+    fetch->config.node = stands_in ? result->node : 0;
+    fetch->needs_proof &= !stands_in;
+}
+
+static void leave_stand_in(struct fetch *fetch)
+{
+    fetch->config.node = fetch->config.any_node ? 0 : fetch->config.node;
+}
+
 /* Whether a reply is from the right node and log, and has records or says that they are trimmed. */
 static bool is_usable(struct fetch *fetch, const struct client_read_result *result)
 {
+    if (UNLIKELY(fetch->config.any_node)) {
+        choose_stand_in(fetch, result);
+    }
     fetch->any_reply = true;
     fetch->reply_mark = fetch->limit.waited_ns;
     uint8_t leader = result->reply.leader;
@@ -359,6 +394,7 @@ static void receive_read(void *context, const struct client_read_result *result)
     fetch->read_pending = false;
     if (result->outcome == CLIENT_UNANSWERED) {
         fetch->next_read_ns = fetch->now_ns;
+        leave_stand_in(fetch);
         if (fetch->now_ns - fetch->read_sent_ns >= CLIENT_READ_TIMEOUT_NS) {
             retry_later(fetch); /* An earlier end means that the leader has a successor. */
         }
@@ -535,6 +571,7 @@ static uint32_t poll_stream(struct fetch *fetch)
         if (fetch->config.node == 0) {
             client_leader_timed_out(fetch->client, stream->node, fetch->now_ns);
         }
+        leave_stand_in(fetch);
     } else if (!fetch->stream_has_failed) {
         return work + read_stream_poll(stream, point_of(fetch), fetch->now_ns);
     } else if (can_deliver(fetch)) {

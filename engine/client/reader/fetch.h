@@ -10,6 +10,8 @@
  * A linearizable fetch gets the end of the log by a linearizable read, which only the leader
  * answers. Any node can then provide the records; a chosen node may have to receive them first.
  *
+ * Without a leader, a fetch with `any_node` reads from a node that has the next record.
+ *
  * A node may be new, or may not know yet how much is committed. So if it reports an empty log, or
  * one that ends too early, the fetch repeats the question as a linearizable read. The fetch ends if
  * the nodes serve another log than before, or if the log has lost committed records.
@@ -43,6 +45,7 @@ typedef void (*fetch_receive)(void *context, const struct fetch_record *record);
 struct fetch_config {
     uint8_t node; /* The node to read from; 0: the leader. */
     bool linearizable;
+    bool any_node; /* With `node` 0: if no leader answers, the fetch sets `node` for a while. */
     uint64_t expected_end; /* A view that ends below this offset needs a linearizable read. */
     uint64_t timeout_ns;  /* For fetch_has_timed_out(): waiting time (wait_limit.h); 0: no limit. */
     bool follows;         /* For the same: a reply at the log's end counts as progress too. */
@@ -81,7 +84,7 @@ struct fetch {
     bool view_only;     /* fetch_range() was not called yet. */
     uint64_t sought_ns; /* The time of fetch_seek(), until its offset is known. */
     uint64_t found_offset;
-    bool found_is_first; /* The record before it is trimmed, so its time is not known. */
+    bool found_is_first; /* The record before it is trimmed, and may have the sought time too. */
     uint64_t time_ns;    /* Of the record that is being delivered. */
     enum fetch_end ended;
     bool needs_proof; /* The next read must be linearizable, to confirm the end of the log. */

@@ -350,13 +350,18 @@ enum read_stop read_cursor_find_time(struct read_cursor *cursor,
     struct pack_call call = {
         .cursor = cursor, .cache = cache, .context = context, .may_load = may_load};
     uint64_t end_offset = context->committed_offset;
-    if (cursor->time_ns > context->log->last_wall_ns) {
+    const struct log *log = context->log;
+    uint64_t position = log->end_position;
+    if (cursor->time_ns > log->last_wall_ns) {
         cursor->offset = end_offset;
     } else if (find_entry(&call)) {
         cursor->offset = min_u64(cursor->entry.offset, end_offset);
+        position = cursor->entry.position;
     } else {
         return call.stop;
     }
+    /* The search has passed only older entries, and no trimmed record is younger than these. */
+    cursor->misses_none = position > log->start.position || log->trimmed_wall_ns < cursor->time_ns;
     cursor->time_ns = 0;
     return READ_STOP_FRAME;
 }

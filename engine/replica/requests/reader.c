@@ -36,7 +36,7 @@ static struct wire_frame reply_of(const struct replica_context *context,
     frame.read_reply = (struct wire_read_reply){
         .offset = read->cursor.offset,
         .skip = read->cursor.skip,
-        .start_offset = context->log->start.offset,
+        .start_offset = read->cursor.misses_none ? 0 : context->log->start.offset,
         .committed_offset = context->committed_offset,
         .status = WIRE_OK,
         .leader = context->leader,

@@ -77,9 +77,12 @@ static const struct option_row common_options[] = {
      OPTION_READ(struct read_command, reader.range.since_ns, record_read_time)},
     {"until", "TIME", "Only records before this time",
      OPTION_READ(struct read_command, reader.range.until_ns, record_read_time)},
-    {"linearizable", NULL,
-     "Everything that was committed before the call: a leader confirms the end (what the node "
-     "knows)",
+    {"accept-trimmed", NULL, "Print what remains if a trim has removed a part of the period",
+     OPTION_SWITCH(struct read_command, reader.range.accept_trimmed)},
+    {"stale", NULL,
+     "Print what one node has, also without a leader; it may lack the newest records",
+     OPTION_SWITCH(struct read_command, reader.range.stale)},
+    {"linearizable", NULL, "The default: the leader confirms where the log ends",
      OPTION_SWITCH(struct read_command, reader.range.linearizable)},
     {"archive", "FOLDER",
      "Take trimmed records from this archive or backup; the log then starts where that does. May "
@@ -172,13 +175,12 @@ const struct command command_read = {
     .usage = "[-c FILE]",
     .help =
         "Print committed records, each followed by a newline: from the log start or --from, to the "
-        "last one that the node knows to be committed when the command begins, or --count records. "
-        "A follower may know of fewer committed records than the leader, and a leader of fewer "
-        "than its successor. With --linearizable every record is printed that was committed before "
-        "the call: the leader confirms its leadership and says where the log ends, and a node "
-        "given by --node is read up to there once it has these records. " RECORDS_HELP
-        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or --previous "
-        "differs; 4 there is no leader, or no answer.\n\n"
+        "last one that was committed before the call, or --count records. The leader confirms "
+        "where "
+        "the log ends, and a node given by --node is read up to there once it has these "
+        "records. " RECORDS_HELP "\vExit codes: 0 printed; 1 --from or a part of the period is "
+                                 "trimmed, --from is beyond the "
+        "end of the log, or --previous differs; 4 there is no leader, or no answer.\n\n"
         "Examples:\n  thole read -c cluster.ini --from 100 --count 10 --json\n"
         "  thole read -c cluster.ini --since yesterday --until 10min",
     .options = read_options,
@@ -258,11 +260,11 @@ const struct command command_tail = {
         "followed by a newline. With both -n and --from, print at most N records and none "
         "before --from. With -f continue with new records until interrupted, also when nodes "
         "restart or the leader changes; no record is missing or repeated. -n 0 -f prints only "
-        "new records. With --linearizable the command counts from an end that includes every "
-        "record committed before the call; -f then adds records when the node knows that they "
-        "are committed. " RECORDS_HELP
-        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or --previous "
-        "differs, or with -f the nodes serve another log now; 4 there is no leader, or no "
+        "new records. The command counts from an end that includes every record committed before "
+        "the call. " RECORDS_HELP "\vExit codes: 0 printed; 1 --from or a part of the period is "
+                                  "trimmed, --from is beyond the "
+        "end of the log, --previous differs, or with -f the nodes serve another log now; 4 there "
+        "is no leader, or no "
         "answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,

@@ -81,26 +81,11 @@ static bool has_all_accepted(struct record_reader *reader)
     return false;
 }
 
-/* A trim may also pass the start of the period while the first records are on their way. */
-static void warn_trimmed(struct record_reader *reader)
-{
-    struct thole_bounds now = {.size = sizeof now};
-    if (!reader->has_warned && thole_reader_bounds(reader->reader, &now, THOLE_NO_POLL) == 0 &&
-        now.may_lack_records) {
-        reader->has_warned = true;
-        fprintf(stderr,
-                "thole: the period of --since may be incomplete: the records before offset %" PRIu64
-                " are trimmed\n",
-                now.start);
-    }
-}
-
 /* Deliver the records that have arrived. Returns like thole_reader_next(), but never 1. */
 static int deliver(struct record_reader *reader)
 {
     const struct thole_item *item = NULL;
     int result = 0;
-    warn_trimmed(reader);
     while ((result = thole_reader_next(reader->reader, &item, THOLE_NO_POLL)) == 1) {
         if (!reader->on_record(reader->context, item)) {
             return 0;
@@ -207,6 +192,7 @@ static int await_bounds(struct record_reader *reader, struct fault *fault)
 {
     const uint64_t previous = reader->previous;
     reader->previous = THOLE_NO_FINGERPRINT;
+    thole_reader_name_stale(reader->reader, reader->lacks_stale_flag ? NULL : "--stale");
     int result = thole_reader_expect(reader->reader, previous);
     ASSERT(result == 0);
     result = record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault);
@@ -227,6 +213,8 @@ int record_reader_begin(struct record_reader *reader, struct fault *fault)
     int result = thole_reader_open(reader->client, &reader->range, &reader->reader);
     if (result == -ENOMEM) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a reader");
+    } else if (result != 0 && reader->range.stale && reader->range.linearizable) {
+        fault_set(fault, FAULT_USAGE, "give --stale or --linearizable, not both");
     } else if (result != 0) {
         fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->range.node,
                   reader->path);
@@ -244,9 +232,29 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
     return fault_errno(fault);
 }
 
-int record_reader_deliver(struct record_reader *reader, struct fault *fault)
+/* The library's errors about trimmed records name no flags. */
+static void explain_trim(const struct record_reader *reader, struct fault *fault)
 {
     const struct fetch *fetch = thole_reader_fetch(reader->reader);
+    const uint64_t period_trim = thole_reader_period_trim(reader->reader);
+    if (period_trim != 0) {
+        fault_set(fault, FAULT_FAILED,
+                  "the period of --since begins before the log: the records before offset %" PRIu64
+                  " are trimmed. Get them with --archive FOLDER, or give --accept-trimmed to read "
+                  "what remains",
+                  period_trim);
+    } else if (fetch->ended == FETCH_TRIMMED) {
+        fault_set(fault, FAULT_FAILED,
+                  "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
+                  ". Continue there with --from %" PRIu64
+                  ", or get the trimmed records with --archive FOLDER",
+                  fetch->offset, fetch->view.node, fetch->view.start_offset,
+                  fetch->view.start_offset);
+    }
+}
+
+int record_reader_deliver(struct record_reader *reader, struct fault *fault)
+{
     int result = thole_reader_narrow(reader->reader, &reader->range);
     ASSERT(result == 0);
     if (thole_reader_meets_untimed(reader->reader)) {
@@ -257,13 +265,8 @@ int record_reader_deliver(struct record_reader *reader, struct fault *fault)
                 reader->range.since_ns != 0 ? reader->bounds.period_start
                                             : reader->bounds.period_end);
     }
-    if (run(reader, fault) != 0 && fault->code == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
-        fault_set(fault, FAULT_FAILED,
-                  "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
-                  ". Continue there with --from %" PRIu64
-                  ", or get the trimmed records with --archive FOLDER",
-                  fetch->offset, fetch->view.node, fetch->view.start_offset,
-                  fetch->view.start_offset);
+    if (run(reader, fault) != 0 && fault->code == FAULT_FAILED) {
+        explain_trim(reader, fault);
     }
     return fault_errno(fault);
 }

@@ -15,7 +15,8 @@ struct record_reader {
     uint64_t previous; /* For thole_reader_expect(). It counts for the next read that begins. */
     bool (*on_record)(void *context, const struct thole_item *item); /* False ends the read. */
     void *context;
-    uint64_t timeout_ns; /* Without progress; 0: the default. */
+    uint64_t timeout_ns;   /* Without progress; 0: the default. */
+    bool lacks_stale_flag; /* The command has no --stale, so no error advises it. */
 
     struct thole *client;
     struct thole_reader *reader;

@@ -19,7 +19,7 @@ class Reads(Records):
         """Every stream printed the whole log, in order, each record once."""
         made.wait_healthy()
         writer.stop()
-        log = self.read(made, "--linearizable")
+        log = self.read(made)
         self.assertGreaterEqual(len(log), writer.acked)
         self.assertEqual([offset for offset, _ in log], list(range(len(log))))
         for stream in streams:
@@ -83,7 +83,7 @@ class Reads(Records):
 
 
 class Linearizable(Records):
-    def test_a_linearizable_read_holds_what_was_acknowledged_before_on_every_node(self):
+    def test_a_read_holds_what_was_acknowledged_before_on_every_node(self):
         made, _ = self.healthy()
         rng = harness.rng(self)
         expected = []
@@ -93,20 +93,19 @@ class Linearizable(Records):
             expected += lines
             node = rng.randrange(0, 4)
             more = ["--node", str(node)] if node > 0 else []
-            self.assertEqual(self.read(made, "--linearizable", *more), list(enumerate(expected)))
-        done = run("tail", "-c", made.path, "--linearizable")
+            self.assertEqual(self.read(made, *more), list(enumerate(expected)))
+        done = run("tail", "-c", made.path)
         self.assert_ran(done, 0)
         self.assertEqual(done.stdout.splitlines(), expected[-10:])
 
-    def test_a_linearizable_read_survives_a_killed_leader(self):
+    def test_a_read_survives_a_killed_leader(self):
         made, found = self.healthy(raft=cluster.HASTY)  # A read waits only 5 s for a leader.
         self.append(made, b"a\nb\n")
         made[found["leader"]].kill()
         other = found["leader"] % 3 + 1
-        self.assertEqual(self.read(made, "--linearizable", "--node", str(other)),
-                         [(0, b"a"), (1, b"b")])
+        self.assertEqual(self.read(made, "--node", str(other)), [(0, b"a"), (1, b"b")])
 
-    def test_without_a_quorum_no_linearizable_read_is_answered(self):
+    def test_without_a_quorum_only_a_stale_read_is_answered(self):
         made, found = self.healthy()
         self.append(made, b"a\n")
         self.read_everywhere(made, [b"a"])
@@ -114,10 +113,12 @@ class Linearizable(Records):
         for node in made.nodes:
             if node.number != left:
                 node.kill()
-        for done in harness.together(lambda more: run("read", "-c", made.path, *more),
-                                     [["--linearizable"], ["--linearizable", f"--node={left}"]]):
-            self.assert_ran(done, 4, "none of them leads", "majority")
-        self.assertEqual(self.read(made, "--node", str(left)), [(0, b"a")])
+        commands = [["read"], ["read", f"--node={left}"], ["tail", "-f"]]
+        for done in harness.together(lambda words: run(*words, "-c", made.path), commands):
+            self.assert_ran(done, 4, "none of them leads", "majority", "--stale")
+        for done in harness.together(lambda words: run(*words, "-c", made.path, "--stale"),
+                                     commands[:2] + [["tail", "--since=1h"]]):
+            self.assertEqual((done.returncode, done.stdout), (0, b"a\n"), done.stderr)
 
 
 class Alone(Light):
@@ -130,6 +131,7 @@ class Alone(Light):
         self.assertEqual(done.returncode, 0, done.stderr)
         done = run("read", "-c", made.path, "--linearizable")
         self.assertEqual((done.returncode, done.stdout), (0, b"x\n"), done.stderr)
+        self.assertEqual(run("read", "-c", made.path, "--linearizable", "--stale").returncode, 2)
 
 
 if __name__ == "__main__":

@@ -47,6 +47,7 @@ struct library_reader {
     uint64_t log_end; /* Of the log that it has read, if a new one has replaced that; else 0. */
     uint64_t opened_ns;
     bool has_bounds;
+    bool must_fail; /* Its bounds say that its period lacks records, which it does not accept. */
     bool expects_other_record; /* It has named a record that the log does not have. */
     bool has_delivered;
     bool is_in_batch;

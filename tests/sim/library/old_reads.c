@@ -55,6 +55,7 @@ static void draw(struct library *library, struct library_old_read *read)
     range.from =
         sim->offset_end - library_draw(library, min_u64(NEAR_RECORDS, sim->offset_end) + 1);
     range.large = false;
+    range.stale = false;
     if (range.follow && range.node == 0) {
         range.since_ns = draw_later_time(library);
         range.until_ns = draw_later_time(library);
@@ -67,7 +68,6 @@ static void draw(struct library *library, struct library_old_read *read)
     read->timed.cursor.read = (struct thole_read){.from = range.from,
                                                   .count = range.count,
                                                   .follow = range.follow,
-                                                  .linearizable = range.linearizable,
                                                   .node = (uint8_t)range.node};
 }
 
@@ -102,7 +102,7 @@ static void check_result(struct library *library, struct library_old_read *read,
     const struct thole_range *range = &model->range;
     find_offsets(library->sim, &read->model);
     const bool may_end = read->was_stopped || model->next >= model->end ||
-                         (!range->follow && (!range->linearizable || model->next >= model->floor));
+                         (!range->follow && model->next >= model->floor);
     const bool is_trimmed = result == -ERANGE &&
                             range->from < library->sim->clocks.trimmed_offset &&
                             !model->has_delivered;

@@ -35,13 +35,14 @@ struct thole_range readers_draw_range(struct library *library)
     range.last = draw_or_zero(library, NEAR_RECORDS);
     range.count = draw_or_zero(library, NEAR_RECORDS);
     range.follow = library_draw(library, 2) == 0;
-    range.linearizable = library_draw(library, 2) == 0;
+    range.stale = library_draw(library, 2) == 0;
     range.large = sim_has(sim, FAULT_LARGE) && library_draw(library, 3) > 0;
     uint8_t node = (uint8_t)draw_or_zero(library, sim->swarm.node_count + 1);
     range.node = client_has_node(library->program->client, node) ? node : 0;
     if (!range.follow && range.node == 0) {
         range.since_ns = draw_time(library);
         range.until_ns = draw_time(library);
+        range.accept_trimmed = library_draw(library, 2) == 0;
     }
     return range;
 }
@@ -64,7 +65,7 @@ static void resume_reader(struct library *library, struct library_reader *reader
     const struct thole_range drawn = readers_draw_range(library);
     open_reader(library, reader,
                 (struct thole_range){sizeof drawn, library->read_end, .node = drawn.node,
-                                     .follow = drawn.follow, .linearizable = drawn.linearizable,
+                                     .follow = drawn.follow, .stale = drawn.stale,
                                      .large = sim_has(library->sim, FAULT_LARGE)});
     reader->next = library->read_end;
     reader->expects_other_record = library_draw(library, 2) == 0;
@@ -127,7 +128,7 @@ static void check_bounds(struct library *library,
     const struct fetch_view view = {.start_offset = bounds->start,
                                     .committed_offset = bounds->period_end,
                                     .end_offset = bounds->end};
-    uint64_t least = range->linearizable       ? reader->floor
+    uint64_t least = !range->stale             ? reader->floor
                      : range->from < THOLE_END ? min_u64(range->from, reader->floor)
                                                : 0;
     fetching_check_view(library->sim, library->program, &view, least);
@@ -142,11 +143,13 @@ static void check_bounds(struct library *library,
             fetching_check_search(library->sim, library->program, searches[i]);
         }
     }
-    if (bounds->period_start > bounds->start &&
+    const bool claims_all = range->since_ns != 0 && range->from == THOLE_START &&
+                            range->until_ns == 0 && !bounds->may_lack_records;
+    if (bounds->period_start > (claims_all ? 0 : bounds->start) &&
         library->sim->offsets[bounds->period_start - 1].time_ns >= range->since_ns) {
         sim_violation(library->sim, "the bounds of a reader skip records of its period");
     }
-    if (range->until_ns == 0 && (range->linearizable || range->node == 0) &&
+    if (range->until_ns == 0 && (!range->stale || range->node == 0) &&
         bounds->period_end != bounds->end) {
         sim_violation(library->sim, "a read of the library ends before the log does");
     }
@@ -183,7 +186,11 @@ static int find_offsets(struct library *library, struct library_reader *reader)
     bool is_offset = range->from < THOLE_END;
     uint64_t from = is_offset ? range->from : range->from == THOLE_END ? bounds.period_end : 0;
     uint64_t lowest = is_offset ? min_u64(from, bounds.start) : bounds.start;
-    lowest = bounds.period_start > bounds.start ? bounds.period_start : lowest;
+    if (range->since_ns != 0 && !bounds.may_lack_records) {
+        lowest = max_u64(bounds.period_start, lowest);
+    }
+    reader->must_fail =
+        bounds.may_lack_records && !range->accept_trimmed && range->from >= bounds.start;
     reader->next = from > lowest + range->last ? from - range->last : lowest;
     reader->end = min_u64(range->follow ? SIM_NEVER : bounds.period_end,
                           range->count == 0 ? SIM_NEVER : reader->next + range->count);
@@ -240,16 +247,18 @@ bool readers_have_cause(const struct library *library,
     const struct thole_range *range = &reader->range;
     bool may_be_beyond_end = range->from < THOLE_END && range->from > reader->floor &&
                              !range->follow && !reader->has_delivered;
+    const bool has_all = reader->next >= reader->end || has_passed_trimmed_period(library, reader);
     switch (result) {
     case 0:
-        return reader->next >= reader->end || has_passed_trimmed_period(library, reader);
+        return has_all && !reader->must_fail;
     case -EINPROGRESS:
         return true;
     case -ETIMEDOUT:
         return library_may_time_out(library, reader->opened_ns,
                                     library->program->writing.timeout_ns);
     case -ERANGE:
-        return may_be_beyond_end || reader->next < library->sim->clocks.trimmed_offset;
+        return may_be_beyond_end || (has_all && reader->must_fail) ||
+               reader->next < library->sim->clocks.trimmed_offset;
     case -EMSGSIZE:
         library->sim->totals->covers.large_too_large++;
         return !range->large &&
@@ -289,7 +298,8 @@ static void collect(struct library *library, struct library_reader *reader)
     for (bool has_more = result == 0; has_more; has_more = result > 0) {
         result = take(library, reader);
     }
-    if (!readers_have_cause(library, reader, result) || (reader->is_in_batch && result != 0)) {
+    const bool breaks_batch = reader->is_in_batch && result != 0 && reader->next < reader->end;
+    if (!readers_have_cause(library, reader, result) || breaks_batch) {
         sim_violation(library->sim, "a reader of the library returns %d at offset %" PRIu64 "%s",
                       result, reader->next, reader->is_in_batch ? ", within a batch" : "");
     }
