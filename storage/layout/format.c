@@ -64,6 +64,7 @@ int storage_format(struct disk *disk,
         .bootstrapped = config->entry_term != 0,
         .protection = config->protection,
         .format_level = LEVEL_NEWEST,
+        .joins_only = config->joins_only,
     };
     /* Both slots get valid copies. So a slot without one always means damage. */
     for (uint64_t sequence = 2; sequence >= 1; sequence--) {

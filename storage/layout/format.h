@@ -27,6 +27,9 @@ struct format_config {
     uint64_t entry_term;     /* Not 0: the ring already has committed entries of up to this term. */
     uint32_t level;          /* Their feature level; 0: LEVEL_FIRST. */
     uint32_t protection;     /* PROTECTION_* */
+    /* No operator has asked for this log, so it may stand in for a disk that is not mounted. Its
+     * node begins no cluster without a permission. */
+    bool joins_only;
 };
 
 /* Write all four superblock copies through `page` (PAGE_BYTES, page aligned). The ring gets as many

@@ -84,7 +84,8 @@ struct superblock {
     struct kept_members members;
     uint64_t protection; /* PROTECTION_*. Versions before 0.4.0 write 0. */
     /* LEVEL_NEWEST of the program that formatted the log; 0: before 0.5.0. */
-    uint64_t format_level;
+    uint32_t format_level;
+    uint32_t joins_only;     /* 1: see format_config.joins_only. */
     uint64_t diverged_index; /* A leader lacked this entry (rule M8); 0: none did. */
     struct kept_ipv6 members_ipv6;
 };

@@ -71,6 +71,7 @@ static void recovery_init(struct recovery *found, const struct superblock *super
     found->version = superblock->version;
     found->protection = (uint32_t)superblock->protection;
     found->diverged_index = superblock->diverged_index;
+    found->joins_only = superblock->joins_only != 0;
     found->start_incomplete = superblock->start_incomplete != 0;
     found->ring_bytes = superblock->ring_bytes;
     found->segment_bytes = superblock->segment_bytes;

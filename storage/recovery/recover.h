@@ -51,6 +51,7 @@ struct recovery {
     uint16_t version;
     uint32_t protection;     /* PROTECTION_* */
     uint64_t diverged_index; /* As in the superblock. */
+    bool joins_only;         /* Likewise. */
     uint64_t epoch;
     uint64_t truncate_position;
     struct entry_id truncate_last;

@@ -15,7 +15,8 @@ START = ["start", "--node", "auto", "--format", "--join", "--io", "auto", "--idl
 class Case(cluster.Light):
     """Node N runs in the pod `pod-N`. The file lists the first three, until list_nodes()."""
 
-    flags = ()  # Of every start, beside START.
+    # Of every start, beside START. With a file that exists, only survivors prevent a new log.
+    flags = ("--new-log-if", "/dev/null")
 
     def pods(self, count=3, groups=2, **more):
         self.made = made = self.cluster(count, groups=groups, **more)

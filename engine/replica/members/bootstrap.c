@@ -19,8 +19,9 @@
  * delay begins anew with each report of that member, so a short silence is not taken for its end.
  *
  * If no member survives, empty nodes cannot tell a new cluster from one whose volumes are all
- * missing. So a node may need the operator's permission for the first entry. Without it the node
- * does not lead, and keeps querying its peers. When it comes, the first start begins anew.
+ * missing. So a node may need the operator's permission for the first entry, as one always does
+ * that has formatted its disk unattended. Without it the node does not lead, and keeps querying its
+ * peers. When it comes, the first start begins anew.
  *
  * A cluster of one has no peer to query. If nodes that it does not know send to it as to a member,
  * their clients expect more than one disk, so it accepts no appends. From LEVEL_MEMBERS on that
@@ -53,7 +54,8 @@ bool replica_has_permission(const struct replica *r)
 
 static bool lacks_permission(const struct replica *r)
 {
-    return UNLIKELY(r->config.needs_permission) && !replica_has_permission(r);
+    return UNLIKELY(r->config.needs_permission || r->found.joins_only) &&
+           !replica_has_permission(r);
 }
 
 bool replica_awaits_permission(const struct replica *r)

@@ -65,6 +65,15 @@ bool local_log_is_unused(const struct config *config,
            superblock->bootstrapped == 0;
 }
 
+bool local_log_waits_to_join(const struct config *config, uint8_t id)
+{
+    const struct config_node *node = config_node_of(config, id, &(struct fault){});
+    char path[PATH_MAX];
+    struct superblock found;
+    return node != nullptr && log_path(node, path) && is_log_of(config, node, path, &found) &&
+           found.joins_only != 0 && found.entry_term == 0 && found.bootstrapped == 0;
+}
+
 bool local_log_has_family(const struct config *config, const struct config_node *node)
 {
     char path[PATH_MAX];

@@ -19,6 +19,10 @@ MUST_USE bool local_log_is_unused(const struct config *config,
                                   const struct config_node *node,
                                   struct superblock *superblock);
 
+/* Whether the node has a log of this cluster on this machine that only joins, and has never had an
+ * entry. */
+bool local_log_waits_to_join(const struct config *config, uint8_t id);
+
 /* Whether the node has a log on this machine that has committed, and whose members have the family
  * of the node's address. */
 bool local_log_has_family(const struct config *config, const struct config_node *node);

@@ -312,8 +312,8 @@ bool health_note_forbidden_log(struct health *health, const struct health_nodes 
     health_add(health, FINDING_new_log_forbidden,
                "the log of %s is empty, and a new one needs your permission. If the cluster has "
                "served before, check the mounts, and start the nodes on their old volumes. Only "
-               "for a new cluster or group, create the file of `--new-log-if`; in Kubernetes, the "
-               "ConfigMap thole-new-log",
+               "for a new cluster or group, create the file of `--new-log-if` (in Kubernetes, the "
+               "ConfigMap thole-new-log). Without that flag, stop and `thole format` the nodes",
                health_name_nodes(waiting, names));
     return true;
 }

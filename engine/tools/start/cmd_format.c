@@ -1,5 +1,7 @@
 /* cmd_format.c: `thole format`: create the empty logs of one node, one for each group. */
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_logs.h"
+#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
@@ -50,7 +52,8 @@ static void print_formatted(const struct config *config,
     fprintf(stderr,
             "formatted %s, %s, for node %u of cluster %016llx: room for %llu entries of %u KiB, "
             "the smallest size of an entry\n",
-            path, units_format_size(bytes, size), node->id, (unsigned long long)config->cluster,
+            name_shown(path).text, units_format_size(bytes, size), node->id,
+            (unsigned long long)config->cluster,
             (unsigned long long)(segment_room_bytes(geometry.ring_bytes) / PAGE_BYTES),
             PAGE_BYTES >> 10);
     struct stat file;
@@ -73,6 +76,7 @@ int format_node_log(const struct config *group,
         .segment_bytes = group->segment_bytes,
         .quick = flags.quick,
         .protection = key_file_initial_protection(group),
+        .joins_only = flags.joins_only,
     };
     uint64_t bytes = group->size_bytes / PAGE_BYTES * PAGE_BYTES;
     if (disk_durability_check(node->data, group->cache_protected, fault) != 0 ||
@@ -83,11 +87,22 @@ int format_node_log(const struct config *group,
     return 0;
 }
 
+/* A log from `thole start --format` counts as missing while it is empty. */
+static bool has_log(const struct format *format, const struct config *config)
+{
+    return group_logs_has(config, (uint8_t)format->node) &&
+           !local_log_waits_to_join(config, (uint8_t)format->node);
+}
+
+static bool may_replace(const struct format *format, const struct config *config)
+{
+    return format->force || local_log_waits_to_join(config, (uint8_t)format->node);
+}
+
 /* With several groups only the missing logs are created. */
 static bool is_kept(const struct format *format, const struct config *config)
 {
-    return format->keeps && groups_is_one_of_many() &&
-           group_logs_has(config, (uint8_t)format->node);
+    return format->keeps && groups_is_one_of_many() && has_log(format, config);
 }
 
 /* Refuse what format_group() would refuse. Writes nothing. */
@@ -97,7 +112,7 @@ static int check_group(void *arguments)
     const struct format *format = arguments;
     struct fault fault = {0};
     const struct config_node *node = group_logs_node(format->path, format->node, &config, &fault);
-    if (node == NULL || (!is_kept(format, &config) && !format->force &&
+    if (node == NULL || (!is_kept(format, &config) && !may_replace(format, &config) &&
                          create_log_check(node->data, &fault) != 0)) {
         return command_fail(&fault);
     }
@@ -114,10 +129,11 @@ static int format_group(void *arguments)
         return command_fail(&fault);
     }
     if (is_kept(format, &config)) {
-        fprintf(stderr, "kept the log in %s\n", node->data);
+        fprintf(stderr, "kept the log in %s\n", name_shown(node->data).text);
         return 0;
     }
-    const struct format_flags flags = {format->force, format->quick};
+    const struct format_flags flags = {.force = may_replace(format, &config),
+                                       .quick = format->quick};
     return format_node_log(&config, node, flags, &fault) != 0 ? command_fail(&fault) : 0;
 }
 
@@ -126,7 +142,7 @@ static bool lacks_log(const struct format *format)
     static struct config config; /* Large. */
     for (uint32_t group = 0; group < groups_file()->group_count; group++) {
         config_group(groups_file(), group, &config);
-        if (!group_logs_has(&config, (uint8_t)format->node)) {
+        if (!has_log(format, &config)) {
             return true;
         }
     }
@@ -156,7 +172,8 @@ const struct command command_format = {
     .help = "Create the empty log of a node in its data folder. Every block is written once, so "
             "that no later write waits for the filesystem. With --quick a write can take two or "
             "three times as long, until the log has wrapped once. With several groups it creates "
-            "the logs that are missing, also while the node runs; --force replaces all. Run as "
+            "the logs that are missing, also while the node runs; --force replaces all. An empty "
+            "log from `thole start --format` counts as missing. Run as "
             "root, it gives the logs to the owner of their folder."
             "\vExample:\n  thole format -c cluster.ini --node 1",
     .options = format_options,

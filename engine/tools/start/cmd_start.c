@@ -106,14 +106,14 @@ static const struct option_row start_options[] = {
      "name, or else the one with the number at the end of that name, as in thole-2",
      OPTION_READ(struct start, node, own_node_read), .required = true},
     {"format", NULL,
-     "First create the logs that are missing, if their folders or devices are empty. Nothing is "
-     "ever replaced",
+     "First create the logs that are missing, if their folders or devices are empty. They only "
+     "join a cluster, and begin none without --new-log-if",
      OPTION_SWITCH(struct start, formats)},
     {"join", NULL,
      "If the node is new or has lost its log, make it a voter, as `thole member join` does",
      OPTION_SWITCH(struct start, joins)},
     {"new-log-if", "FILE",
-     "Empty nodes begin a new log only while FILE exists (always). Create it for the first start "
+     "Empty nodes begin a new log only while FILE exists. Create it for the first start "
      "and for new groups, and then delete it",
      OPTION_TEXT(struct start, config.permission_path)},
     {"net", "SPEC",
@@ -451,8 +451,7 @@ const struct command command_start = {
             "serves, and stops cleanly on SIGTERM or SIGINT.\n\n"
             "With `groups = N` each group runs on a thread of its own. A disk that fails "
             "stops only its group. The node ends when no group is left.\n\n"
-            "Create the node's log with `thole format` first, or give --format. With `durability = "
-            "memory` there is "
+            "Create the node's log with `thole format` first. With `durability = memory` there is "
             "no log, and a restarted node has lost everything.\n\n"
             "A node with a damaged log first gets the damaged entries from other nodes, and prints "
             "what it waits for."

@@ -17,8 +17,8 @@ MUST_USE int start_find_addresses(struct config *file,
                                   uint64_t wait_ns,
                                   struct fault *fault);
 
-/* --format: create the logs of those of `groups`, a set, whose folders or devices are empty.
- * Returns 0 or -errno. */
+/* --format: create the logs of those of `groups`, a set, whose folders or devices are empty. These
+ * logs only join. Returns 0 or -errno. */
 MUST_USE int
 start_format_missing(const struct node_config *config, uint64_t groups, struct fault *fault);
 
@@ -26,6 +26,7 @@ start_format_missing(const struct node_config *config, uint64_t groups, struct f
 struct format_flags {
     bool force;
     bool quick;
+    bool joins_only; /* See struct format_config. */
 };
 MUST_USE int format_node_log(const struct config *group,
                              const struct config_node *node,

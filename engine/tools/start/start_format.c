@@ -63,7 +63,8 @@ static int format_groups(const struct node_config *config, uint64_t groups, stru
         uint32_t number = (uint32_t)__builtin_ctzll(groups);
         config_group(config->file, number, &group);
         const struct config_node *self = config_node_of(&group, config->self->id, fault);
-        if (self != NULL && format_node_log(&group, self, (struct format_flags){0}, fault) == 0) {
+        const struct format_flags flags = {.joins_only = true};
+        if (self != NULL && format_node_log(&group, self, flags, fault) == 0) {
             found.own |= 1ull << number;
         } else if (found.own == 0) {
             return fault_errno(fault);

@@ -1,4 +1,4 @@
-"""`thole start --new-log-if`: empty nodes begin a log only with the operator's permission."""
+"""`thole start --format` and `--new-log-if`: a log begins only if the operator asks for it."""
 import json
 import os
 import pathlib
@@ -37,6 +37,30 @@ class Permission(cluster.Light):
         made.wait(lambda: str(self.permission) in made[1].said(), "the node warns")
         self.permission.unlink()
         self.wait_findings(made, set())
+
+    @harness.part("ci")
+    def test_only_a_log_from_format_begins_a_cluster_also_after_a_restart(self):
+        made = self.cluster(1, groups=2, raft=cluster.HASTY)
+        formatting = ["format", "-c", made.path, "--node", "1"]
+        for flags in ["--format"], []:
+            made[1].start(*flags)
+            self.wait_findings(made, {"new_log_forbidden"}, group=1)
+            self.assert_exit(thole(*formatting), 3)  # The node has them open.
+            made[1].stop()
+        self.assert_exit(thole(*formatting), 0)
+        made[1].start("--format")
+        made.wait_healthy()
+
+    @harness.part("ci")
+    def test_a_log_from_start_joins_one_from_format_and_is_then_not_replaced(self):
+        made = self.cluster(2, groups=1, raft=cluster.HASTY)
+        made[1].format()
+        made[1].start()
+        made[2].start("--format")
+        made.wait_healthy()
+        self.assertEqual(made.append(["a"]), [0])
+        made.stop()
+        self.assert_exit(thole("format", "-c", made.path, "--node", "2"), 3)
 
     def test_a_waiting_node_and_status_name_both_ways_out(self):
         made = self.waiting(3, groups=1)

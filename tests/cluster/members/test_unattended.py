@@ -68,7 +68,7 @@ class Unattended(pods.Case):
 
     def test_a_lost_volume_joins_without_the_permission_and_three_begin_no_log(self):
         made = self.serving()
-        self.flags = ["--new-log-if", self.path("missing")]
+        self.flags = []
         self.lose_volumes(3)
         self.start(3)
         self.wait_ready(3)
@@ -76,7 +76,7 @@ class Unattended(pods.Case):
         self.lose_volumes(1, 2, 3)
         self.start(1, 2, 3)
         for number in 1, 2, 3:
-            self.wait_said(number, "--new-log-if", len(made.groups))
+            self.wait_said(number, "thole format", len(made.groups))
             self.wait_said(number, "waits to join", len(made.groups))
         self.assertIn("--new-log-if", self.run_in(1, "check").stdout)
 
@@ -332,7 +332,7 @@ class Formatting(pods.Case):
         made = self.cluster(1)
         for place, is_posix in [(harness.HERE, False), (forbidden(), True)]:
             made[1].place = place
-            made[1].start("--format", "--io", "auto")
+            made[1].start("--format", "--io", "auto", *self.flags)
             self.assertEqual(made.wait_healthy()["nodes"][0]["posix_disk"], is_posix)
             self.assertEqual("DEGRADED" in made[1].said(), is_posix)
             made[1].stop()
