@@ -35,38 +35,15 @@ struct reader_position reader_mark(const struct reader_position *reader, const c
     return mark;
 }
 
-static const struct reader_position *find_mark(const struct reader_position *readers,
-                                               uint32_t count,
-                                               const struct reader_position *reader,
-                                               const char *prefix)
+bool readers_is_marked(const struct reader_position *readers,
+                       uint32_t count,
+                       const struct reader_position *reader)
 {
-    const struct reader_position mark = reader_mark(reader, prefix);
+    const struct reader_position mark = reader_mark(reader, MARK_HOLD);
     for (uint32_t i = 0; i < count; i++) {
-        if (reader_compare(&readers[i], &mark) == 0) {
-            return &readers[i];
+        if (reader_is_hold_mark(&readers[i]) && reader_compare(&readers[i], &mark) == 0) {
+            return true;
         }
     }
-    return nullptr;
-}
-
-const struct reader_position *readers_lowest_hold(const struct reader_position *readers,
-                                                  uint32_t count,
-                                                  const struct reader_position **archiver)
-{
-    const struct reader_position *lowest = nullptr;
-    *archiver = nullptr;
-    for (const struct reader_position *reader = readers; reader < readers + count; reader++) {
-        const struct reader_position *mark = find_mark(readers, count, reader, MARK_HOLD);
-        if (mark == nullptr || !reader_is_hold_mark(mark)) {
-            continue;
-        }
-        const struct reader_position *refused = find_mark(readers, count, reader, MARK_REFUSED);
-        const struct reader_position *hold =
-            refused != nullptr && refused->offset < reader->offset ? refused : reader;
-        if (lowest == nullptr || hold->offset < lowest->offset) {
-            lowest = hold;
-            *archiver = reader;
-        }
-    }
-    return lowest;
+    return false;
 }

@@ -3,7 +3,7 @@
  *
  * The archiver NAME also stores *marks*, which are positions with a prefix before its name:
  *
- *     hold:NAME       no retention passes NAME or refused:NAME
+ *     hold:NAME       no retention passes NAME, which may itself be refused:NAME
  *     gap:NAME        NAME has passed a gap that no operator has accepted
  *     refused:NAME    the folder has another history, so nothing is archived from this offset on
  */
@@ -82,10 +82,9 @@ static inline bool reader_is_hold_mark(const struct reader_position *reader)
  * with a hash of the whole name, so that it marks no other reader. */
 struct reader_position reader_mark(const struct reader_position *reader, const char *prefix);
 
-/* Among `count` positions, the lowest one that holds the retention. NULL: none does. For
- * refused:NAME, `archiver` gets the position NAME, and otherwise the result. */
-const struct reader_position *readers_lowest_hold(const struct reader_position *readers,
-                                                  uint32_t count,
-                                                  const struct reader_position **archiver);
+/* Whether these positions have the hold mark of `reader`. */
+bool readers_is_marked(const struct reader_position *readers,
+                       uint32_t count,
+                       const struct reader_position *reader);
 
 #endif
