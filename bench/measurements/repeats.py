@@ -13,7 +13,7 @@ from .table import Figure, Goal, Table, ratios
 LINE_BYTES = 32  # Short lines show the cost of each comparison.
 LOG_MIB = 1536  # Its retention keeps all lines.
 STEPS = {"append": "`thole append` of the lines", "read": "`thole read` of them",
-         "repeat": "their repeat with `--check-repeats`"}
+         "repeat": "their repeat"}
 
 
 def run_s(cluster: Cluster, words: str, source: pathlib.Path, output: str) -> float:
@@ -29,10 +29,10 @@ def run_s(cluster: Cluster, words: str, source: pathlib.Path, output: str) -> fl
 
 def measure_round(setup: Setup, lines: pathlib.Path) -> dict[str, float]:
     cluster = Cluster(setup.build, log_mib=128 if setup.is_quick else LOG_MIB)
-    append = "append --session orders --first 1 --check-repeats"
+    append = "append --session orders --first 1"
     with cluster.serving():
-        found = {step: run_s(cluster, "read --linearizable" if step == "read" else append, lines,
-                             step) for step in STEPS}
+        found = {step: run_s(cluster, "read" if step == "read" else append, lines, step)
+                 for step in STEPS}
     for made, expected in (("read", lines), ("repeat", cluster.folder / "append")):
         if not filecmp.cmp(cluster.folder / made, expected, shallow=False):
             raise Failed(f"the {made} has printed something else than {expected.name}")

@@ -153,9 +153,10 @@ enum thole_reason {
      * A program whose settings.size is that of version 0.7.0 gets THOLE_UNSUPPORTED instead. */
     THOLE_UNCONFIRMED,
 
-    /* A repeated record is not the one that the log has for its number: see thole_set_first(). The
-     * client refuses it with its batch, and all later records, even if the log has equal ones.
-     * `detail` is the offset of the stored record, or THOLE_NO_OFFSET if there is no such record.
+    /* A repeated record is not the one that the log has for its number, or the client cannot tell:
+     * see thole_set_first(). The client refuses a differing record with its batch, and all later
+     * records, even if the log has equal ones. `detail` is the offset of the stored record, or
+     * THOLE_NO_OFFSET. A trimmed repeat is THOLE_UNKNOWN instead, with the detail THOLE_UNCOMPARED.
      *
      * A program whose settings.size is that of version 0.8.0 or older gets THOLE_UNSUPPORTED
      * instead, and one that uses struct thole_options gets THOLE_FENCED. */
@@ -168,7 +169,7 @@ enum thole_reason {
 
 /* A `detail` of THOLE_UNKNOWN, for example with THOLE_TIMED_OUT: the session has stopped before it
  * could compare this repeated record. Its number is used, but that does not show that the log has
- * its bytes. So repeat it again. */
+ * its bytes. Repeat it again, unless the reason is THOLE_DIFFERS. */
 #define THOLE_UNCOMPARED 2u
 
 /* The outcome of one append. */
@@ -205,11 +206,9 @@ enum thole_ack {
 
 /* What happens if a repeated record differs from the stored one: see thole_set_first(). */
 enum thole_repeats {
-    /* The session stops if the stored record comes from a recovery or a restore. The client does
-     * not compare other records. */
-    THOLE_REPEATS_CHECK_RECOVERED,
-    THOLE_REPEATS_CHECK,  /* The session stops. */
-    THOLE_REPEATS_ACCEPT, /* The record counts as committed, and the log keeps the stored one. */
+    THOLE_REPEATS_CHECK_RECOVERED, /* The default: the session stops. */
+    THOLE_REPEATS_CHECK,           /* The same. */
+    THOLE_REPEATS_ACCEPT,          /* A used number counts as committed, whatever the log has. */
 };
 
 /* Set `size`, and leave 0 in every member that you do not need. Later versions add members at the
@@ -291,8 +290,8 @@ struct thole_settings {
     /* Leave it 0. A `size` that includes it shows that the program knows THOLE_UNCONFIRMED. */
     uint64_t reserved;
 
-    /* An enum thole_repeats. Choose THOLE_REPEATS_CHECK, unless the program gives a repeated record
-     * other bytes on purpose, such as a new time. */
+    /* An enum thole_repeats. Set THOLE_REPEATS_ACCEPT if the program gives a repeated record other
+     * bytes on purpose, such as a new time. */
     uint64_t repeats;
 
     /* 1: the client touches all of its memory when it opens, and that of a further reader when the
@@ -409,7 +408,9 @@ uint32_t thole_next(struct thole *client, struct thole_completion *completions, 
  *
  * Returns 0 or -EINTR. With THOLE_ACK_EARLY it returns -EIO if the session has stopped without that
  * confirmation, and thole_error_text() names the first such record. The error lasts until
- * thole_reopen(), and in any case until one flush has returned it. */
+ * thole_reopen(), and in any case until one flush has returned it.
+ *
+ * It also calls thole_end_repeats(), and returns the error of that function. */
 int thole_flush(struct thole *client);
 
 /* The sequence number of the newest record that the client knows to be committed in this epoch of
@@ -513,10 +514,18 @@ void thole_session(const struct thole *client, struct thole_session *session);
  * also after thole_reopen().
  *
  * Repeat each record with its data and its condition. The cluster compares only the numbers, so the
- * client compares the data with the log, as far as settings.repeats says. It uses a reader for
- * that, and appends no new record until the comparison has ended. A difference stops the session
- * with THOLE_DIFFERS. The time limit of the records begins anew while that read makes progress.
- * It may then end up to a sixteenth early.
+ * client compares the data with the log, unless settings.repeats accepts differences. It uses a
+ * reader for that, and appends no new record until the comparison has ended. A difference stops the
+ * session with THOLE_DIFFERS. The time limit of the records begins anew while that read makes
+ * progress. It may then end up to a sixteenth early.
+ *
+ * A trimmed repeat is committed when a later repeat matches, and has no outcome until then. The
+ * session stops with THOLE_DIFFERS if none can match, after thole_end_repeats(), or if the program
+ * appends nothing within the time limit. If an append returns -EAGAIN meanwhile, the client makes
+ * room: it *presumes* that the trimmed repeats so far are committed, and the later ones decide.
+ *
+ * After a restore without the state, the session also stops if it has used no number and the log
+ * has, or may have, the first record.
  *
  * A session keeps the outcomes of its 12 newest runs of adjacent records, and a comparison finds
  * older records in the log. Otherwise an older record without a condition is committed with
@@ -527,9 +536,20 @@ void thole_session(const struct thole *client, struct thole_session *session);
  */
 int thole_set_first(struct thole *client, uint64_t sequence);
 
-/* How many repeated records the client has let pass as committed although it could not compare
- * them, because the log is trimmed. With THOLE_REPEATS_CHECK, call it after thole_flush(): 0 means
- * that the log has the bytes of every committed record. */
+/* Say that no further record follows for now, so that trimmed repeats do not wait for one. The next
+ * append revokes that. The call does not wait, and has no effect after an append's -EAGAIN.
+ *
+ * Returns 0, or -EIO if every append has its outcome and thole_uncompared() is not 0. The session
+ * has then stopped. */
+int thole_end_repeats(struct thole *client);
+
+/* For a program that waits for each outcome before it appends the next record: from now on, presume
+ * that a trimmed repeat is committed if the log still has a later record of the session. The
+ * program must not report success before thole_flush() or a last thole_end_repeats() has returned
+ * 0. */
+void thole_presume_repeats(struct thole *client);
+
+/* How many trimmed repeats are presumed to be committed, while no later repeat has matched. */
 uint64_t thole_uncompared(const struct thole *client);
 
 /* Continue after the session has stopped (fenced, expired, full or timed out). A named session gets
@@ -538,7 +558,8 @@ uint64_t thole_uncompared(const struct thole *client);
  * unless their condition failed or their detail is THOLE_UNCOMPARED, and the others are not.
  *
  * Returns 0, or -EBUSY if some appends have no outcome, or the caller has yet to receive one, or
- * replicated records are not committed yet.
+ * replicated records are not committed yet. If the session has not stopped, it can also return the
+ * error of thole_end_repeats().
  */
 int thole_reopen(struct thole *client);
 

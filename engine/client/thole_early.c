@@ -6,7 +6,8 @@
 
 uint64_t thole_durable(const struct thole *client)
 {
-    return writer_durable(client->writer);
+    const struct thole_unproven *unproven = &client->repeats.unproven;
+    return unproven->sequence != 0 ? unproven->durable_sequence : writer_durable(client->writer);
 }
 
 int thole_get_early(struct thole *client, struct thole_early *early)

@@ -40,7 +40,7 @@ struct thole_setup {
     bool stops_at_refused;        /* Stop the session when a condition does not hold. */
     bool only_reads;              /* The writer gets the least memory that is possible. */
     bool only_asks;               /* With only_reads: it does not even read. */
-    /* Compare all repeated records, whatever settings.repeats says, which finds their offsets. */
+    /* Look for repeated records in the log also with THOLE_REPEATS_ACCEPT, for their offsets. */
     bool locates_repeats;
 };
 
@@ -98,28 +98,28 @@ struct thole_completion thole_refusal(struct thole *client);
 bool thole_stopped_at_large(const struct thole *client);
 void thole_explain_large(const struct thole *client, char *text, size_t text_bytes);
 
-/* A repeated record that is not the stored one. */
-struct repeat_difference {
+enum repeat_cause {
+    REPEAT_CAUSE_NONE,
+    REPEAT_CAUSE_DIFFERS,
+    REPEAT_CAUSE_TRIMMED,  /* No later repeat has matched. */
+    REPEAT_CAUSE_RESTORED, /* A log without its sessions has, or may have, the first record. */
+};
+
+/* The repeated record for which the session has stopped. */
+struct repeat_stop {
+    enum repeat_cause cause;
     uint64_t sequence;
     uint64_t offset; /* Of the stored record, or THOLE_NO_OFFSET. */
     bool is_recovered;
 };
+const struct repeat_stop *thole_repeat_stop(const struct thole *client);
 
-/* What the comparisons of repeated records have found, since the client was opened. */
-struct repeat_tally {
-    uint64_t different_count;
-    struct repeat_difference difference; /* The first one, or the one that has stopped a session. */
-    uint64_t uncompared_count;
-    uint64_t uncompared_sequence; /* Of the first one. */
-    /* From this number on, a damaged log has prevented a comparison that was not required; or 0. */
-    uint64_t damaged_sequence;
-};
-const struct repeat_tally *thole_repeat_tally(const struct thole *client);
+/* Write the predicate of a sentence about that record. */
+constexpr size_t REPEAT_STOP_BYTES = 160;
+void thole_explain_repeat(const struct repeat_stop *stop, char text[REPEAT_STOP_BYTES]);
 
-/* Write the predicate of a sentence about the repeated record. */
-#define REPEAT_DIFFERENCE_BYTES 160u
-void thole_explain_difference(const struct repeat_difference *difference,
-                              char text[REPEAT_DIFFERENCE_BYTES]);
+/* The number of the first trimmed repeat that no later one has proved; 0: there is none. */
+uint64_t thole_unproven_sequence(const struct thole *client);
 
 /* The error of thole_error_text(), with an exit code. */
 const struct fault *thole_fault(const struct thole *client);

@@ -7,6 +7,7 @@
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS */
 #include "engine/client/thole_internal.h"
 
+#include "engine/base/clock.h"
 #include "engine/client/writer/family.h"
 #include "net/udp/nic_socket.h"
 
@@ -71,4 +72,7 @@ void thole_leave_parent(struct thole *client)
     lock_abandon(&client->lock);
     writer_abandon(client->writer, thole_random(client), shares_socket || may_have_gap,
                    thole_receive_outcome, client);
+    if (client->may_repeat) {
+        (void)thole_unproven_step(client, clock_now_ns());
+    }
 }

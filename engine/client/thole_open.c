@@ -353,7 +353,8 @@ static int plan_make(struct plan *plan, const struct thole_settings *settings, s
         .records_max = records_max_of(settings, plan->large_is_off),
         .stops_at_refused = setup->stops_at_refused,
         .is_early = settings->ack == THOLE_ACK_EARLY,
-        .compared_session_max = thole_repeats_session_max(settings, setup),
+        .holds_repeats = settings->repeats != THOLE_REPEATS_ACCEPT || setup->locates_repeats,
+        .holds_first = true,
     };
     plan->slots = 1;
     while (plan->slots < plan->writer.records_max) {
@@ -426,9 +427,8 @@ static int open_plan(struct thole **out,
     client->large_is_off = plan->large_is_off;
     client->touches_memory = touches_memory;
     client->context = settings->context;
-    client->repeats.setting = (enum thole_repeats)settings->repeats;
+    client->repeats.accepts = settings->repeats == THOLE_REPEATS_ACCEPT;
     client->repeats.reason = THOLE_DIFFERS;
-    client->repeats.locates = plan->setup->locates_repeats;
     if (settings->config_path != NULL) {
         (void)snprintf(client->path, sizeof client->path, "%s", settings->config_path);
     }

@@ -1,34 +1,17 @@
 /* thole_repeats.c: the public library compares repeated records with the log.
  *
  * The writer holds their outcomes, a reader of the library's own provides the log, and
- * repeat_search.h finds each record in it. No memory grows with the number of records.
+ * repeat_search.h finds each record in it. thole_unproven.c decides on the trimmed ones. No memory
+ * grows with the number of records.
  * Invariant: the reader waits for the nodes only while a repeated record waits for the reader.
  */
 #include "engine/client/thole_reader.h"
 
 #include "engine/base/min_max.h"
+#include "engine/base/restore_mark.h"
 
 #include <errno.h>
 #include <inttypes.h>
-
-uint64_t thole_repeats_session_max(const struct thole_settings *settings,
-                                   const struct thole_setup *setup)
-{
-    if (settings->repeats == THOLE_REPEATS_CHECK || setup->locates_repeats) {
-        return UINT64_MAX;
-    }
-    return settings->repeats == THOLE_REPEATS_ACCEPT ? 0 : SESSION_RECOVERED_MAX;
-}
-
-uint64_t thole_uncompared(const struct thole *client)
-{
-    return client->repeats.tally.uncompared_count;
-}
-
-const struct repeat_tally *thole_repeat_tally(const struct thole *client)
-{
-    return &client->repeats.tally;
-}
 
 /* It is mapped for the first read of a comparison. */
 struct repeats_memory {
@@ -38,63 +21,113 @@ struct repeats_memory {
 
 /* ---- Findings ---- */
 
-void thole_explain_difference(const struct repeat_difference *difference,
-                              char text[REPEAT_DIFFERENCE_BYTES])
+const struct repeat_stop *thole_repeat_stop(const struct thole *client)
 {
-    if (difference->offset != THOLE_NO_OFFSET) {
-        (void)snprintf(text, REPEAT_DIFFERENCE_BYTES,
-                       "has the number %" PRIu64 ", but differs from the %srecord with that number "
-                       "at offset %" PRIu64,
-                       difference->sequence, difference->is_recovered ? "recovered " : "",
-                       difference->offset);
-        return;
-    }
-    const char *why = difference->is_recovered ? "that recovered record has other bytes"
-                                               : "that record was refused for its condition";
-    (void)snprintf(text, REPEAT_DIFFERENCE_BYTES,
-                   "has the number %" PRIu64 ", which was used before, but %s",
-                   difference->sequence, why);
+    return &client->repeats.stop;
 }
 
-static void refuse(struct thole *client, const struct repeat_difference *difference)
+void thole_explain_repeat(const struct repeat_stop *stop, char text[REPEAT_STOP_BYTES])
 {
-    char text[REPEAT_DIFFERENCE_BYTES];
-    thole_explain_difference(difference, text);
-    fault_set(
-        &client->repeats.fault, FAULT_FAILED,
-        "a repeated record %s. The session has stopped before it appended anything. To append "
-        "this record and the later ones as new, call thole_reopen(), and leave out "
-        "thole_set_first(): they get the numbers from %" PRIu64 " on. To keep the stored "
-        "records instead, let the setting `repeats` accept differences",
-        text, writer_first_sequence(client->writer));
-    writer_refuse_repeat(client->writer, difference->offset, thole_receive_outcome, client);
+    const bool is_found = stop->offset != THOLE_NO_OFFSET;
+    if (stop->cause == REPEAT_CAUSE_RESTORED && is_found) {
+        (void)snprintf(text, REPEAT_STOP_BYTES,
+                       "equals the record at offset %" PRIu64
+                       " of a log that was restored without its sessions",
+                       stop->offset);
+    } else if (stop->cause == REPEAT_CAUSE_RESTORED) {
+        (void)snprintf(text, REPEAT_STOP_BYTES,
+                       "may repeat an earlier import, because the log was restored without its "
+                       "sessions");
+    } else if (is_found) {
+        (void)snprintf(text, REPEAT_STOP_BYTES,
+                       "has the number %" PRIu64 ", but differs from the %srecord with that number "
+                       "at offset %" PRIu64,
+                       stop->sequence, stop->is_recovered ? "recovered " : "", stop->offset);
+    } else {
+        const char *why = stop->cause == REPEAT_CAUSE_TRIMMED
+                              ? "that record is trimmed, and no later repeat has matched the log"
+                          : stop->is_recovered ? "that recovered record has other bytes"
+                                               : "that record was refused for its condition";
+        (void)snprintf(text, REPEAT_STOP_BYTES,
+                       "has the number %" PRIu64 ", which was used before, but %s", stop->sequence,
+                       why);
+    }
+}
+
+void thole_repeats_blame(struct thole *client, const struct repeat_stop *stop)
+{
+    struct thole_repeats_check *check = &client->repeats;
+    char text[REPEAT_STOP_BYTES];
+    thole_explain_repeat(stop, text);
+    check->stop = *stop;
+    if (stop->cause == REPEAT_CAUSE_RESTORED) {
+        fault_set(&check->fault, FAULT_FAILED,
+                  "the first record %s. The session has stopped before it appended anything. Call "
+                  "thole_reopen(), leave out thole_set_first(), and append only the records that "
+                  "the log lacks: they get the numbers from 1 on. If no writer will repeat older "
+                  "records, `thole sessions --end " RESTORE_MARK_NAME "` ends this check",
+                  text);
+        return;
+    }
+    fault_set(&check->fault, FAULT_FAILED,
+              "a repeated record %s. The session has stopped before it appended anything. Continue "
+              "from number %" PRIu64 ": call thole_reopen(), leave out thole_set_first(), and "
+              "append only the records that the log has never had. To count every used number as "
+              "stored, set THOLE_REPEATS_ACCEPT",
+              text, writer_first_sequence(client->writer));
+}
+
+static void refuse(struct thole *client, const struct repeat_stop *stop)
+{
+    thole_repeats_blame(client, stop);
+    writer_refuse_repeat(client->writer, stop->offset, thole_receive_outcome, client);
 }
 
 static void
 judge(struct thole *client, const struct writer_repeat *repeat, const struct repeat_result *result)
 {
-    const enum thole_repeats setting = client->repeats.setting;
-    struct repeat_tally *tally = &client->repeats.tally;
-    if (result->finding == REPEAT_NOT_RECOVERED) {
-        writer_release_repeats(client->writer);
+    const bool checks = !client->repeats.accepts;
+    const bool is_committed = repeat->offset != UINT64_MAX || !repeat->has_condition;
+    if (checks && result->finding == REPEAT_DIFFERENT) {
+        refuse(client, &(struct repeat_stop){REPEAT_CAUSE_DIFFERS, repeat->sequence, result->offset,
+                                             result->is_recovered});
         return;
     }
-    if (result->finding == REPEAT_DIFFERENT) {
-        const struct repeat_difference difference = {repeat->sequence, result->offset,
-                                                     result->is_recovered};
-        const bool stops = setting == THOLE_REPEATS_CHECK ||
-                           (setting == THOLE_REPEATS_CHECK_RECOVERED && result->is_recovered);
-        tally->difference = tally->different_count++ == 0 || stops ? difference : tally->difference;
-        if (stops) {
-            refuse(client, &difference);
-            return;
-        }
-    }
-    const bool is_committed = repeat->offset != UINT64_MAX || !repeat->has_condition;
-    if (result->finding == REPEAT_UNCOMPARED && is_committed && tally->uncompared_count++ == 0) {
-        tally->uncompared_sequence = repeat->sequence;
+    if (checks && result->finding == REPEAT_UNCOMPARED && is_committed) {
+        thole_unproven_add(client, repeat);
+    } else if (result->finding == REPEAT_EQUAL) {
+        thole_unproven_clear(client);
     }
     writer_pass_repeat(client->writer, result->offset);
+}
+
+/* ---- A log that has lost its sessions ---- */
+
+/* Whether the held record is the first one of a session that has used no number. */
+static bool is_first(const struct thole *client)
+{
+    return writer_first_sequence(client->writer) == 1;
+}
+
+/* The end of the restored records whose sessions the log may lack; 0: there are none. */
+static uint64_t restored_end(const struct thole_repeats_check *check)
+{
+    const struct wire_session *first = &check->sessions.list[0];
+    const bool is_mark = check->sessions.reply.count > 0 &&
+                         first->name_bytes == strlen(RESTORE_MARK_NAME) &&
+                         memcmp(first->name, RESTORE_MARK_NAME, first->name_bytes) == 0;
+    return is_mark ? first->end_offset : 0;
+}
+
+/* Other bytes prove nothing for a program that changes its repeats on purpose. */
+static void judge_first(struct thole *client, const struct repeat_result *result)
+{
+    const struct thole_repeats_check *check = &client->repeats;
+    if (restored_end(check) == 0 || (result->finding == REPEAT_DIFFERENT && !check->accepts)) {
+        writer_release_repeats(client->writer);
+    } else {
+        refuse(client, &(struct repeat_stop){REPEAT_CAUSE_RESTORED, 1, result->offset, true});
+    }
 }
 
 /* ---- The reader ---- */
@@ -123,21 +156,8 @@ static void update_excerpt(struct thole_repeats_check *check)
 /* How many records the next read may need; 0: any number. */
 static uint64_t count_to_read(const struct thole *client, const struct writer_repeat *repeat)
 {
-    const struct repeat_search *search = &client->repeats.search;
-    if (search->only_recovered && !search->has_recovered) {
-        return 1; /* It shows whether there is anything to compare. */
-    }
     return repeat->offset != UINT64_MAX ? writer_first_sequence(client->writer) - repeat->sequence
                                         : 0;
-}
-
-/* Whether the user relies on the comparison. Only a recovery gives a session an id in the first
- * page of the log. */
-static bool is_required(const struct thole_repeats_check *check)
-{
-    const bool is_recovered = check->search.has_recovered || check->search.session < PAGE_BYTES;
-    return check->setting == THOLE_REPEATS_CHECK ||
-           (check->setting == THOLE_REPEATS_CHECK_RECOVERED && is_recovered);
 }
 
 static void fail(struct thole *client, const struct writer_repeat *repeat, const struct fault *why)
@@ -169,6 +189,8 @@ void thole_repeats_end(struct thole *client)
 {
     struct thole_repeats_check *check = &client->repeats;
     close_reader(check);
+    ask_cancel(&check->ask);
+    check->ask = (struct ask){0};
     if (check->memory != NULL) {
         struct mem mem = check->memory->mem;
         mem_close(&mem);
@@ -184,7 +206,6 @@ static void open_reader(struct thole *client, const struct writer_repeat *repeat
     const struct thole_range range = {.size = sizeof range,
                                       .from = offset,
                                       .count = count_to_read(client, repeat),
-                                      .linearizable = true,
                                       .large = true};
     close_reader(check);
     if (map_index(client) != 0 || thole_reader_open(client, &range, &check->reader) != 0) {
@@ -203,10 +224,8 @@ static bool read_from(struct thole *client, const struct writer_repeat *repeat, 
     struct thole_repeats_check *check = &client->repeats;
     struct thole_reader *reader = check->reader;
     const bool has_failed = reader != NULL && reader->error != 0 && reader->error != -ERANGE;
-    if (has_failed && reader->meets_damage && !is_required(check) &&
-        (repeat->offset != UINT64_MAX || check->search.only_recovered)) {
+    if (has_failed && reader->meets_damage && check->accepts && repeat->offset != UINT64_MAX) {
         /* A repeat that needs nothing from the log must not fail at a damaged entry. */
-        check->tally.damaged_sequence = repeat->sequence;
         writer_release_repeats(client->writer);
     } else if (has_failed) {
         fail(client, repeat, &reader->fault);
@@ -226,9 +245,7 @@ static bool read_from(struct thole *client, const struct writer_repeat *repeat, 
 static void begin(struct thole *client)
 {
     struct thole_repeats_check *check = &client->repeats;
-    check->search = (struct repeat_search){.session = writer_session(client->writer),
-                                           .only_recovered = !check->locates &&
-                                                             check->setting != THOLE_REPEATS_CHECK};
+    check->search = (struct repeat_search){.session = writer_session(client->writer)};
     check->log = (struct log_excerpt){.end = UINT64_MAX};
 }
 
@@ -242,11 +259,17 @@ static uint32_t compare(struct thole *client)
     }
     for (; writer_next_repeat(client->writer, &repeat); work++) {
         const struct repeat_result result =
-            repeat_search_step(&check->search, &repeat, &check->log);
+            is_first(client)
+                ? repeat_search_restored(&check->search, &repeat, &check->log, restored_end(check))
+                : repeat_search_step(&check->search, &repeat, &check->log);
         if (result.finding == REPEAT_NEEDS_RECORD) {
             return work + read_from(client, &repeat, result.offset);
         }
-        judge(client, &repeat, &result);
+        if (is_first(client)) {
+            judge_first(client, &result);
+        } else {
+            judge(client, &repeat, &result);
+        }
     }
     if (check->reader != NULL && !thole_reader_has_news(check->reader)) {
         close_reader(check); /* Its bounds were enough. */
@@ -254,7 +277,29 @@ static uint32_t compare(struct thole *client)
     return work;
 }
 
-uint32_t thole_repeats_step(struct thole *client)
+/* The list of sessions shows whether the log has lost some. Returns the amount of work. */
+static uint32_t compare_first(struct thole *client)
+{
+    struct thole_repeats_check *check = &client->repeats;
+    switch (check->ask.state) {
+    case ASK_IDLE:
+        ask_sessions(&check->ask,
+                     (struct ask_target){client->core, .timeout_ns = client->timeout_ns},
+                     RESTORE_MARK_ID - 1, &check->sessions);
+        return 1;
+    case ASK_PENDING:
+        return 0;
+    case ASK_ANSWERED:
+        return compare(client);
+    case ASK_TIMED_OUT:
+    case ASK_DENIED: /* The writer has stopped with it. */
+        break;
+    }
+    writer_give_up_repeats(client->writer, thole_receive_outcome, client);
+    return 1;
+}
+
+uint32_t thole_repeats_step(struct thole *client, uint64_t now_ns)
 {
     struct thole_repeats_check *check = &client->repeats;
     const enum writer_state state = writer_state(client->writer);
@@ -264,19 +309,40 @@ uint32_t thole_repeats_step(struct thole *client)
     if (check->search.session == 0) {
         begin(client);
     }
-    const bool has_repeat = writer_has_repeat(client->writer);
-    if (has_repeat) { /* A search may be long. The reader has its own time limit. */
+    uint32_t work = 0;
+    if (writer_has_repeat(client->writer)) {
+        /* A search may be long. The reader and the ask have their own time limits. */
         writer_renew_timeout(client->writer);
+        work += is_first(client) ? compare_first(client) : compare(client);
+        work += !writer_has_repeat(client->writer);
     }
-    const uint32_t work = has_repeat ? compare(client) : 0;
-    if (!writer_holds_repeats(client->writer)) {
+    work += thole_unproven_step(client, now_ns);
+    const bool awaits_outcomes =
+        writer_is_stopped(client->writer) && writer_pending(client->writer) > 0;
+    if (!writer_holds_repeats(client->writer) && !awaits_outcomes) {
+        ASSERT(client->withheld_count == 0);
         thole_repeats_end(client);
     }
-    return work + (has_repeat && !writer_has_repeat(client->writer));
+    return work;
 }
 
-bool thole_repeats_are_due(const struct thole *client)
+uint64_t thole_repeats_deadline_ns(const struct thole *client)
 {
-    const struct thole_reader *reader = client->repeats.reader;
-    return writer_has_repeat(client->writer) && (reader == NULL || thole_reader_has_news(reader));
+    const struct thole_repeats_check *check = &client->repeats;
+    const bool awaits_nodes = check->reader != NULL
+                                  ? !thole_reader_has_news(check->reader)
+                                  : is_first(client) && check->ask.state == ASK_PENDING;
+    return writer_has_repeat(client->writer) && !awaits_nodes ? 0
+                                                              : thole_unproven_deadline_ns(client);
+}
+
+void thole_repeats_withdraw(struct thole *client)
+{
+    struct thole_repeats_check *check = &client->repeats;
+    check->unproven.crowded_number = 0;
+    if (client->may_repeat && is_first(client) && writer_pending(client->writer) == 0) {
+        close_reader(check); /* The search begins anew for another first record. */
+        ask_cancel(&check->ask);
+        check->search.recovered_offset = 0;
+    }
 }

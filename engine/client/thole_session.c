@@ -48,6 +48,7 @@ enum thole_reason thole_reason_of(const struct thole *client, enum writer_state 
          * after this one, and that package prints our text for it. */
         return client->lacks_unconfirmed ? THOLE_UNSUPPORTED : THOLE_UNCONFIRMED;
     case WRITER_DIFFERS:
+    case WRITER_UNPROVEN:
         return client->repeats.reason;
     }
     ASSERT(false);
@@ -322,6 +323,10 @@ int thole_reopen(struct thole *client)
     if (client->lock.state != LOCK_UNUSED) {
         return fail_uses_lock(client);
     }
+    if (!writer_is_stopped(client->writer) && thole_pending(client) == 0 &&
+        thole_end_repeats(client) != 0) {
+        return -EIO;
+    }
     if (client->done_head != writer_accepted(client->writer)) {
         return thole_fail(client, -EBUSY,
                           "some records have no outcome, or one that was not received yet: call "
@@ -335,6 +340,8 @@ int thole_reopen(struct thole *client)
     client->early_cleared = client->early_flushed;
     thole_repeats_end(client);
     client->repeats.fault = (struct fault){0};
+    client->repeats.stop = (struct repeat_stop){0};
+    client->repeats.unproven = (struct thole_unproven){0};
     if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
         client->lookup_ns = 0;
         if (!client->caller_looks_up) {

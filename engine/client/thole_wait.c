@@ -307,6 +307,11 @@ int thole_await(struct thole *client, struct ask *ask)
     return result;
 }
 
+static bool is_flushed(const struct thole *client)
+{
+    return writer_pending(client->writer) == 0 && client->withheld_count == 0;
+}
+
 static bool has_events(const struct thole *client, uint64_t events_before)
 {
     return client->event_count > events_before || client->done_head < client->done_tail ||
@@ -315,7 +320,7 @@ static bool has_events(const struct thole *client, uint64_t events_before)
 
 static bool poll_finished(const struct thole *client, uint64_t events_before)
 {
-    bool idle = writer_pending(client->writer) == 0 && !thole_readers_wait(client, true) &&
+    bool idle = is_flushed(client) && !thole_readers_wait(client, true) &&
                 client->compat.on_record == NULL && !thole_requests_wait(client) &&
                 !lock_is_active(&client->lock);
     return has_events(client, events_before) || idle;
@@ -357,7 +362,7 @@ int thole_serve(struct thole *client, int timeout_ms)
 static bool flush_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;
-    return writer_pending(client->writer) == 0;
+    return is_flushed(client);
 }
 
 int thole_await_records(struct thole *client)
@@ -370,7 +375,9 @@ int thole_flush(struct thole *client)
     if (client->in_callback) {
         return thole_fail_in_callback(client, "call thole_flush()");
     }
+    (void)thole_end_repeats(client);
     int result = thole_await_records(client);
+    result = result != 0 ? result : thole_end_repeats(client);
     return result != 0 ? result : thole_report_early(client);
 }
 

@@ -54,7 +54,7 @@ tool_sources = view_sources + files(
   'inspect/folder_groups.c', 'inspect/offline.c',
   'metrics/cmd_metrics.c', 'metrics/collector.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
   'metrics/http.c', 'metrics/report_metrics.c',
-  'records/append_fault.c', 'records/append_outcomes.c', 'records/append_repeats.c', 'records/cmd_append.c', 'records/cmd_lock.c',
+  'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/json_batch.c', 'records/lines.c',
   'records/record_archive.c', 'records/record_print.c', 'records/record_reader.c',

@@ -2,6 +2,7 @@
 #include "engine/client/reader/repeat_search.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/min_max.h"
 
 #include <string.h>
 
@@ -13,7 +14,6 @@
 #define MISSED_COUNT_MAX 4u
 
 static const struct repeat_result uncompared = {REPEAT_UNCOMPARED, false, THOLE_NO_OFFSET};
-static const struct repeat_result not_recovered = {REPEAT_NOT_RECOVERED, false, THOLE_NO_OFFSET};
 
 static struct repeat_result needs(uint64_t offset)
 {
@@ -65,8 +65,7 @@ static struct repeat_result find_at_offset(struct repeat_search *search,
                                            : missing(search->has_recovered);
     }
     search->has_recovered |= is_recovered(search, item);
-    return search->only_recovered && !is_recovered(search, item) ? not_recovered
-                                                                 : compare(search, repeat, item);
+    return compare(search, repeat, item);
 }
 
 /* The slot for these bytes, which is free if the index lacks them. */
@@ -196,9 +195,7 @@ static struct repeat_result find_unnumbered(struct repeat_search *search,
     if (search->has_recovered && !search->has_numbered) {
         return repeat->has_condition ? uncompared : find_by_bytes(search, repeat, log);
     }
-    return search->only_recovered                            ? not_recovered
-           : repeat->has_condition || search->lacks_numbered ? uncompared
-                                                             : missing(false);
+    return repeat->has_condition || search->lacks_numbered ? uncompared : missing(false);
 }
 
 /* The session has forgotten the offset. The number decides before the bytes do, because a recovered
@@ -220,13 +217,8 @@ static struct repeat_result find_by_number(struct repeat_search *search,
         } else if (item->session != search->session) {
             search->numbered_offset++;
             search->has_recovered |= is_recovered(search, item);
-            if (search->only_recovered && !search->has_recovered) {
-                return not_recovered;
-            }
         } else if (item->sequence > repeat->sequence) {
             search->numbered_sequence = item->sequence;
-        } else if (search->only_recovered) {
-            return not_recovered;
         } else {
             search->numbered_offset++;
             search->has_numbered = true;
@@ -246,4 +238,23 @@ struct repeat_result repeat_search_step(struct repeat_search *search,
     search->has_condition |= repeat->has_condition;
     return repeat->offset != UINT64_MAX ? find_at_offset(search, repeat, log)
                                         : find_by_number(search, repeat, log);
+}
+
+struct repeat_result repeat_search_restored(struct repeat_search *search,
+                                            const struct writer_repeat *first,
+                                            const struct log_excerpt *log,
+                                            uint64_t end)
+{
+    end = min_u64(end, log->end);
+    for (; search->recovered_offset < end; search->recovered_offset++) {
+        const struct thole_item *item = item_at(log, search->recovered_offset);
+        if (item == NULL) {
+            return search->recovered_offset < log->start ? uncompared
+                                                         : needs(search->recovered_offset);
+        }
+        if (is_equal(first, item)) {
+            return compare(search, first, item);
+        }
+    }
+    return missing(true);
 }

@@ -30,7 +30,6 @@ enum repeat_finding {
     REPEAT_EQUAL,
     REPEAT_DIFFERENT, /* Without an offset: the log has no record that can be this one. */
     REPEAT_UNCOMPARED,
-    REPEAT_NOT_RECOVERED, /* With `only_recovered`: nor are the later ones. */
 };
 
 struct repeat_result {
@@ -49,12 +48,11 @@ struct repeat_index {
     } slots[2 * REPEAT_INDEX_RECORDS];
 };
 
-/* Set `session` and perhaps `only_recovered`, and everything else to zero. From the first excerpt
+/* Set `session`, and everything else to zero. From the first excerpt
  * with records on, `index` must point to zeroed memory. */
 struct repeat_search {
     uint64_t session;
     struct repeat_index *index;
-    bool only_recovered;
     bool has_recovered; /* The log has recovered records, and the session may be as old. */
     bool has_condition; /* Some repeat has had one, so a number may have been used for no record. */
 
@@ -75,5 +73,12 @@ struct repeat_search {
 struct repeat_result repeat_search_step(struct repeat_search *search,
                                         const struct writer_repeat *repeat,
                                         const struct log_excerpt *log);
+
+/* Instead, look for the bytes of a session's first record among the restored records below `end`.
+ * REPEAT_DIFFERENT: they have no record of that session. REPEAT_UNCOMPARED: some are trimmed. */
+struct repeat_result repeat_search_restored(struct repeat_search *search,
+                                            const struct writer_repeat *first,
+                                            const struct log_excerpt *log,
+                                            uint64_t end);
 
 #endif

@@ -45,7 +45,8 @@ enum writer_state {
     /* The writer has given up records with an early outcome. This state and WRITER_MOVED replace
      * any other after which a caller might continue: see writer_early(). */
     WRITER_UNCONFIRMED,
-    WRITER_DIFFERS, /* The caller has called writer_refuse_repeat(). */
+    WRITER_DIFFERS,  /* The caller has called writer_refuse_repeat(). */
+    WRITER_UNPROVEN, /* The caller has called writer_doubt_repeats(). */
 };
 
 enum writer_result {
@@ -99,8 +100,8 @@ struct writer_config {
     bool stops_at_refused; /* Stop when a condition does not hold. */
     struct family *family; /* Shared with the copies of a named writer. NULL: it has none. */
     bool is_early;         /* Allow WRITER_REPLICATED, until writer_adopt(). */
-    /* Hold the repeats of a session whose id is at most this: see writer_next_repeat(). */
-    uint64_t compared_session_max;
+    bool holds_repeats;    /* See writer_holds_repeats(), for this and the next. */
+    bool holds_first;
 };
 
 #define WRITER_BYTES_MIN (RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8u)
@@ -123,16 +124,21 @@ void writer_set_first(struct writer *writer, uint64_t sequence);
 struct writer_repeat {
     struct client_record record; /* The payload is valid until the next writer_poll(). */
     uint64_t sequence;
-    uint64_t offset; /* UINT64_MAX: the session has forgotten it. */
+    uint64_t offset;       /* UINT64_MAX: the session has forgotten it. */
+    uint64_t batch_number; /* Of the first record of its batch, as in writer_outcome. */
     bool has_condition;
 };
 
 /* The cluster compares only numbers. So a writer can *hold* its repeats: it reports no outcome of
- * one before the caller has passed it, and sends no new record before the caller has passed all. */
+ * one before the caller has passed it, and sends no new record before the caller has passed all.
+ *
+ * After writer_set_first(), a named session that has used no number may be one that the log has
+ * lost. With `holds_first` its first record then counts as a repeat, although the writer does not
+ * send it. The caller cannot pass that record, but only release or refuse it. */
 bool writer_holds_repeats(const struct writer *writer);
 
 /* Whether the cluster has answered the next held record, and get it. The caller then decides with
- * one of the four functions below. */
+ * one of the functions below. */
 bool writer_has_repeat(const struct writer *writer);
 MUST_USE bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat);
 
@@ -149,6 +155,9 @@ void writer_refuse_repeat(struct writer *writer, uint64_t offset, writer_done do
 
 /* Likewise with WRITER_TIMED_OUT. As after any other stop, the held records are WRITER_UNKNOWN. */
 void writer_give_up_repeats(struct writer *writer, writer_done done, void *context);
+
+/* Likewise with WRITER_UNPROVEN, also after the caller has passed the last repeat. */
+void writer_doubt_repeats(struct writer *writer, writer_done done, void *context);
 
 /* Send no record from this one on; UINT64_MAX: send all. `number` is what writer_accepted() was at
  * an earlier poll, or after writer_withdraw(). */

@@ -8,8 +8,10 @@
 void writer_hold_repeats(struct writer *writer)
 {
     const uint64_t number = writer->queue.sent;
-    if (writer->next_sequence < writer->repeats_end &&
-        writer->session <= writer->config.compared_session_max) {
+    if (writer->next_sequence < writer->repeats_end
+            ? writer->config.holds_repeats
+            : writer->config.holds_first && writer->repeats_end == 1 &&
+                  writer->config.name_bytes > 0) {
         writer->held = (struct writer_held){.number = number, .batch = number, .span = number};
     }
 }
@@ -36,9 +38,14 @@ static const struct writer_request *held_request(const struct writer *writer)
     return NULL;
 }
 
+static bool has_first(const struct writer *writer)
+{
+    return writer->repeats_end == 1 && writer->held.number < writer->queue.tail;
+}
+
 bool writer_has_repeat(const struct writer *writer)
 {
-    return held_request(writer) != NULL;
+    return has_first(writer) || held_request(writer) != NULL;
 }
 
 static const uint8_t *held_record(struct writer *writer, struct record_header *header)
@@ -74,7 +81,7 @@ bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat)
            writer_span_at(writer, held->span)->result == WRITER_REJECTED) {
         pass_record(writer); /* The log has no record with a refused number. */
     }
-    if (request == NULL) {
+    if (request == NULL && !has_first(writer)) {
         return false;
     }
     const struct writer_span *span = writer_span_at(writer, held->span);
@@ -82,9 +89,11 @@ bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat)
     const uint8_t *payload = held_record(writer, &header);
     *repeat = (struct writer_repeat){
         .record = {.payload = payload, .bytes = header.bytes},
-        .sequence = request->first_sequence + (held->number - request->first_number),
+        .sequence =
+            request != NULL ? request->first_sequence + (held->number - request->first_number) : 1,
         .offset = span->offset_known ? span->value + (held->number - held->span) : UINT64_MAX,
-        .has_condition = request->conditional,
+        .batch_number = held->batch,
+        .has_condition = request != NULL && request->conditional,
     };
     return true;
 }
@@ -115,5 +124,11 @@ void writer_refuse_repeat(struct writer *writer, uint64_t offset, writer_done do
 void writer_give_up_repeats(struct writer *writer, writer_done done, void *context)
 {
     writer_stop(writer, WRITER_TIMED_OUT, WIRE_OK, 0);
+    (void)writer_report_settled(writer, done, context);
+}
+
+void writer_doubt_repeats(struct writer *writer, writer_done done, void *context)
+{
+    writer_stop(writer, WRITER_UNPROVEN, WIRE_OK, UINT64_MAX);
     (void)writer_report_settled(writer, done, context);
 }

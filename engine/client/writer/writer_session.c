@@ -355,7 +355,7 @@ static void settle_as_unknown(struct writer_queue *queue)
 void writer_abandon(struct writer *writer, uint64_t id, bool stops, writer_done done, void *context)
 {
     /* Both copies would use the numbers that the program has chosen. */
-    bool repeats = writer->first_wanted != 0 ||
+    bool repeats = writer->first_wanted != 0 || writer_holds_repeats(writer) ||
                    (writer->state == WRITER_OPEN && writer->next_sequence < writer->repeats_end);
     bool goes_on = !stops && !repeats && writer_accepts_records(writer);
     if (!writer_is_stopped(writer)) {

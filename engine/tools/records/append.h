@@ -1,6 +1,6 @@
 /* append.h: the state of `thole append`. cmd_append.c passes lines to the library,
- * append_outcomes.c prints their offsets, append_repeats.c warns of repeated lines, and
- * append_fault.c explains why the command has stopped. */
+ * append_outcomes.c prints their offsets, and append_fault.c explains why the command has stopped.
+ */
 #ifndef ENGINE_TOOLS_RECORDS_APPEND_H
 #define ENGINE_TOOLS_RECORDS_APPEND_H
 
@@ -12,6 +12,12 @@
 #define APPEND_TEXT_BYTES   65536u                    /* Of offsets, for one write to stdout. */
 #define APPEND_RECENT_LINES (2ull * APPEND_LINES_MAX) /* A message names no older line. */
 
+/* Lines at adjacent offsets, or without offsets. */
+struct append_run {
+    uint64_t offset;
+    uint64_t count;
+};
+
 struct append {
     struct thole_settings settings;
     uint64_t first;    /* The number of line 1 in the session; 0: not known yet. */
@@ -22,6 +28,7 @@ struct append {
     bool from_json;
     bool checks_repeats;
     bool accepts_differences;
+    bool omits_half_line; /* --whole-lines. */
     struct thole *client;
 
     struct lines lines;
@@ -44,27 +51,18 @@ struct append {
     struct thole_completion failure; /* Of the line after `acked`. */
     uint64_t unlocated_end; /* The lines after `acked` up to this one have lost their offsets. */
 
-    /* The first lines that differ from the log, and that were not compared with it; 0: none. */
-    uint64_t different_line;
-    uint64_t uncompared_line;
-    bool has_warned;
+    /* The trimmed lines after `acked` whose offsets wait for a later line that matches: those that
+     * their session has forgotten, and the runs that it remembers. */
+    struct append_run presumed[SESSION_RUNS_MAX + 1];
+    uint32_t presumed_count;
+    uint64_t presumed_sequence; /* Of the first such line. */
 
     char text[APPEND_TEXT_BYTES]; /* Whole lines that are not written yet. */
     uint32_t text_bytes;
 };
 
-/* With either flag, a repeated line may lack its offset. */
-static inline bool append_has_repeat_flag(const struct append *append)
-{
-    return append->checks_repeats || append->accepts_differences;
-}
-
 /* Process the outcomes that have arrived. Returns how many. */
 uint32_t append_settle(struct append *append);
-
-/* Follow the library's comparison of repeated lines. Print the warnings about them once: when the
- * comparison is over, or else when the command `ends`. */
-void append_watch_repeats(struct append *append, bool ends);
 
 /* Write the offsets to stdout. The caller checks ferror(). */
 void append_flush(struct append *append);
@@ -75,8 +73,11 @@ uint64_t append_line_of(const struct append *append, uint64_t number);
 /* The same for a number in the session. */
 uint64_t append_line_of_sequence(const struct append *append, uint64_t sequence);
 
-/* Set the fault for append->failure, or else for a line that is too long or wrong. It says which
- * lines are in the log, and how to continue. */
+/* Set the fault for append->failure, or else for a line that is too long, wrong or unfinished. It
+ * says which lines are in the log, and how to continue. */
 void append_fault(const struct append *append, struct fault *fault);
+
+/* Set the fault for a last line without a line end. `where` says which lines are in the log. */
+void append_half_line_fault(const struct append *append, const char *where, struct fault *fault);
 
 #endif

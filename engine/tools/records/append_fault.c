@@ -2,13 +2,15 @@
  * continue. */
 #include "engine/tools/records/append.h"
 
+#include "engine/base/restore_mark.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define APPEND_WHERE_BYTES  160u
-#define APPEND_ADVICE_BYTES 192u
+#define APPEND_ADVICE_BYTES (NAME_TEXT_BYTES + 192u)
 
 static const char *session_name(const struct append *append)
 {
@@ -63,17 +65,17 @@ static const char *append_advice(const struct append *append, char *text)
     if (append->settings.session == NULL) {
         (void)snprintf(
             text, APPEND_ADVICE_BYTES,
-            "Check its end with `thole tail -c %.80s`; with --session NAME, repeated lines are "
+            "Check its end with `thole tail -c %s`; with --session NAME, repeated lines are "
             "not appended twice",
-            append->settings.config_path);
+            name_path(append->settings.config_path).text);
     } else if (append->first == 0) {
         (void)snprintf(text, APPEND_ADVICE_BYTES, "Run it again with the same lines");
     } else {
         (void)snprintf(text, APPEND_ADVICE_BYTES,
                        "Run it again with the same lines and --session %s --first %" PRIu64
-                       " %s: lines in the log are not appended twice",
-                       append->settings.session, append->first,
-                       append->accepts_differences ? "--accept-differences" : "--check-repeats");
+                       "%s: lines in the log are not appended twice",
+                       name_quoted(append->settings.session).text, append->first,
+                       append->accepts_differences ? " --accept-differences" : "");
     }
     return text;
 }
@@ -99,12 +101,12 @@ static void condition_fault(const struct append *append, const char *where, stru
 /* The session name is new, and the cluster can remember no more names. */
 static void names_fault(const struct append *append, const char *where, struct fault *fault)
 {
-    fault_set(
-        fault, FAULT_FAILED,
-        "session %s cannot be opened: the cluster remembers %" PRIu64
-        " names, the most that it can; %s. `thole sessions -c %.80s` lists them, and with --end "
-        "NAME ends an unused one",
-        append->settings.session, append->failure.detail, where, append->settings.config_path);
+    fault_set(fault, FAULT_FAILED,
+              "session %s cannot be opened: the cluster remembers %" PRIu64
+              " names, the most that it can; %s. `thole sessions -c %s` lists them, and with --end "
+              "NAME ends an unused one",
+              append->settings.session, append->failure.detail, where,
+              name_path(append->settings.config_path).text);
 }
 
 /* The session was open, but exists no more. */
@@ -128,8 +130,8 @@ session_fault(const struct append *append, uint64_t line, const char *where, str
     fault_set(fault, FAULT_FAILED,
               "line %" PRIu64
               " was refused: session %s does not exist any more: %s; %s. Check the end of the log "
-              "with `thole tail -c %.80s`",
-              line, session, why, where, append->settings.config_path);
+              "with `thole tail -c %s`",
+              line, session, why, where, name_path(append->settings.config_path).text);
 }
 
 /* The library explains why the session has stopped. */
@@ -186,19 +188,54 @@ static void gap_fault(const struct append *append, const char *where, struct fau
               session_name(append), append_line_of(append, next - append->first), next);
 }
 
-static void differs_fault(const struct append *append, struct fault *fault)
+static void
+repeat_fault(const struct append *append, const struct repeat_stop *stop, struct fault *fault)
 {
-    const struct repeat_difference *difference = &thole_repeat_tally(append->client)->difference;
-    char text[REPEAT_DIFFERENCE_BYTES];
-    thole_explain_difference(difference, text);
+    char text[REPEAT_STOP_BYTES];
+    thole_explain_repeat(stop, text);
+    const uint64_t line = append_line_of_sequence(append, stop->sequence);
+    const uint64_t next = writer_first_sequence(thole_writer(append->client));
+    if (stop->cause == REPEAT_CAUSE_RESTORED) {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64
+                  " %s. No line is appended. Look with `thole read` which lines the "
+                  "log lacks, and append only those, without --first. They get the numbers from 1 "
+                  "on. If no writer will repeat older lines, `thole sessions -c %s "
+                  "--end " RESTORE_MARK_NAME "` ends this check",
+                  line, text, name_path(append->settings.config_path).text);
+    } else if (stop->cause == REPEAT_CAUSE_TRIMMED) {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64 " %s. No line is appended. Continue with --first %" PRIu64
+                  ", and give only the lines that the log has never had. If you know that the used "
+                  "numbers had these lines, give --accept-differences",
+                  line, text, next);
+    } else {
+        fault_set(
+            fault, FAULT_FAILED,
+            "line %" PRIu64 " %s. No line is appended. Look with `thole read` which lines from "
+            "line %" PRIu64 " on the log lacks, because it may have some under other numbers. "
+            "Append only those, with --first %" PRIu64 " or another --session. If you have "
+            "changed the lines on purpose, give --accept-differences",
+            line, text, append_line_of(append, append->acked + 1), next);
+    }
+}
+
+static void
+fenced_fault(const struct append *append, uint64_t line, const char *where, struct fault *fault)
+{
+    char advice[APPEND_ADVICE_BYTES];
+    if (writer_state(thole_writer(append->client)) == WRITER_OVERTAKEN) {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64 " may be missing: a copy of this command has used its number, "
+                  "because the machine was cloned or has returned to a snapshot. `thole read` "
+                  "shows which lines the log has",
+                  line);
+        return;
+    }
     fault_set(fault, FAULT_FAILED,
-              "line %" PRIu64 " %s. No line is appended. Look with `thole read` which lines from "
-              "line %" PRIu64 " on the log lacks, because it may have some under other numbers. "
-              "Append only those, with --first %" PRIu64 " or another --session. If you have "
-              "changed the lines on purpose, give --accept-differences",
-              append_line_of_sequence(append, difference->sequence), text,
-              append_line_of(append, append->acked + 1),
-              writer_first_sequence(thole_writer(append->client)));
+              "line %" PRIu64 " was refused: another writer has opened session %s; %s. %s, "
+              "after the other writer has ended",
+              line, session_name(append), where, append_advice(append, advice));
 }
 
 static void unlocated_fault(const struct append *append, struct fault *fault)
@@ -220,6 +257,16 @@ static void large_fault(const struct append *append, const char *where, struct f
               append_line_of(append, append->acked + 1), cause, where);
 }
 
+void append_half_line_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    ASSERT(append->lines.omitted_bytes > 0);
+    fault_set(
+        fault, FAULT_FAILED,
+        "the last line has no line end, so its producer may have died within it; %s. If the "
+        "line is whole, add a line end, as `awk 1` does. --whole-lines leaves such a line out",
+        where);
+}
+
 static void input_fault(const struct append *append, const char *where, struct fault *fault)
 {
     if (append->large_number != 0) {
@@ -236,7 +283,10 @@ static void input_fault(const struct append *append, const char *where, struct f
                   where);
         return;
     }
-    ASSERT(append->lines.too_long);
+    if (!append->lines.too_long) {
+        append_half_line_fault(append, where, fault);
+        return;
+    }
     fault_set(fault, FAULT_FAILED,
               "line %" PRIu64
               " was refused: it is longer than %u bytes, the limit of a record; %s. "
@@ -247,14 +297,18 @@ static void input_fault(const struct append *append, const char *where, struct f
 void append_fault(const struct append *append, struct fault *fault)
 {
     char where[APPEND_WHERE_BYTES];
-    char advice[APPEND_ADVICE_BYTES];
     const struct thole_completion *outcome = &append->failure;
-    const char *session = session_name(append);
     uint64_t line = append_line_of(append, append->acked + 1);
     append_where(append, where);
-    append_advice(append, advice);
     if (append->unlocated_end > append->acked) {
         unlocated_fault(append, fault);
+        return;
+    }
+    const uint64_t unproven = thole_unproven_sequence(append->client);
+    if (unproven != 0 && (outcome->reason == THOLE_CONDITION || outcome->reason == THOLE_GAP)) {
+        repeat_fault(append,
+                     &(struct repeat_stop){REPEAT_CAUSE_TRIMMED, unproven, THOLE_NO_OFFSET, false},
+                     fault);
         return;
     }
     if (outcome->reason != THOLE_CONDITION && thole_stopped_at_large(append->client)) {
@@ -287,7 +341,7 @@ void append_fault(const struct append *append, struct fault *fault)
         gap_fault(append, where, fault);
         return;
     case THOLE_DIFFERS:
-        differs_fault(append, fault);
+        repeat_fault(append, thole_repeat_stop(append->client), fault);
         return;
     case THOLE_UNSUPPORTED:
         fault_set(fault, outcome->outcome == THOLE_REFUSED ? FAULT_FAILED : FAULT_UNAVAILABLE,
@@ -296,19 +350,7 @@ void append_fault(const struct append *append, struct fault *fault)
                   client_leader(thole_core(append->client)), where);
         return;
     case THOLE_FENCED:
-        if (writer_state(thole_writer(append->client)) == WRITER_OVERTAKEN) {
-            fault_set(fault, FAULT_FAILED,
-                      "line %" PRIu64
-                      " may be missing: a copy of this command has used its number, "
-                      "because the machine was cloned or has returned to a snapshot. `thole read` "
-                      "shows which lines the log has",
-                      line);
-            return;
-        }
-        fault_set(fault, FAULT_FAILED,
-                  "line %" PRIu64 " was refused: another writer has opened session %s; %s. %s, "
-                  "after the other writer has ended",
-                  line, session, where, advice);
+        fenced_fault(append, line, where, fault);
         return;
     case THOLE_EXPIRED:
         session_fault(append, line, where, fault);

@@ -50,26 +50,54 @@ static void print_offset(struct append *append, uint64_t offset)
     append->acked++;
 }
 
-/* The library has not found a repeated line in the log. */
-static bool lacks_offset(const struct thole_completion *outcome)
+/* The library reports trimmed lines before their proof if there are more than it can hold. */
+static void keep_presumed(struct append *append, const struct thole_completion *outcome)
 {
-    return (outcome->reason == THOLE_EXPIRED && outcome->detail == THOLE_FORGOTTEN) ||
-           (outcome->outcome == THOLE_COMMITTED && outcome->offset == THOLE_NO_OFFSET);
+    if (append->presumed_count == 0) {
+        append->presumed_sequence = thole_unproven_sequence(append->client);
+    } else {
+        struct append_run *last = &append->presumed[append->presumed_count - 1];
+        if (outcome->offset ==
+            (last->offset == THOLE_NO_OFFSET ? THOLE_NO_OFFSET : last->offset + last->count)) {
+            last->count++;
+            return;
+        }
+    }
+    ASSERT(append->presumed_count <= SESSION_RUNS_MAX);
+    append->presumed[append->presumed_count++] = (struct append_run){outcome->offset, 1};
+}
+
+static void print_proven(struct append *append)
+{
+    if (append->presumed_sequence == thole_unproven_sequence(append->client)) {
+        return;
+    }
+    for (uint32_t i = 0; i < append->presumed_count; i++) {
+        const struct append_run *run = &append->presumed[i];
+        for (uint64_t at = 0; at < run->count; at++) {
+            print_offset(append, run->offset == THOLE_NO_OFFSET ? run->offset : run->offset + at);
+        }
+    }
+    append->presumed_count = 0;
 }
 
 static void settle_line(struct append *append, const struct thole_completion *outcome)
 {
     append->settled++;
-    if (!append->failed && outcome->outcome == THOLE_COMMITTED &&
-        (outcome->offset != THOLE_NO_OFFSET || append_has_repeat_flag(append))) {
-        print_offset(append, outcome->offset);
+    if (!append->failed && outcome->outcome == THOLE_COMMITTED) {
+        const uint64_t unproven = thole_unproven_sequence(append->client);
+        if (UNLIKELY(unproven != 0 && outcome->sequence >= unproven)) {
+            keep_presumed(append, outcome);
+        } else {
+            print_offset(append, outcome->offset);
+        }
         return;
     }
     if (!append->failed) {
         append->failed = true;
         append->failure = *outcome;
     }
-    if (lacks_offset(outcome) &&
+    if (outcome->reason == THOLE_EXPIRED && outcome->detail == THOLE_FORGOTTEN &&
         append->settled == max_u64(append->acked, append->unlocated_end) + 1) {
         append->unlocated_end = append->settled;
     }
@@ -82,6 +110,7 @@ uint32_t append_settle(struct append *append)
 {
     struct thole_completion done[OUTCOMES_AT_ONCE];
     uint64_t before = append->settled;
+    print_proven(append);
     for (uint32_t count = OUTCOMES_AT_ONCE; count == OUTCOMES_AT_ONCE;) {
         count = thole_next(append->client, done, OUTCOMES_AT_ONCE);
         for (uint32_t i = 0; i < count; i++) {

@@ -3,6 +3,7 @@
  * The command reads stdin and prints offsets while records are in flight. The library compares all
  * repeated lines with the log, which also finds the offsets that their session has forgotten.
  */
+#define _DEFAULT_SOURCE /* S_ISSOCK */
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/records/append.h"
@@ -15,6 +16,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define APPEND_TIMEOUT_NS   30000000000u
@@ -33,16 +35,12 @@ static const struct option_row append_options[] = {
     {"first", "N",
      "Number of the first line in the session, 1 or more, to repeat lines (the session's next)",
      OPTION_NUMBER(struct append, first, 1, APPEND_NUMBER_MAX)},
-    {"check-repeats", NULL,
-     "Append nothing if a repeated line differs from the stored record. Without it, that holds "
-     "only "
-     "for recovered records, and others cause a warning",
-     OPTION_SWITCH(struct append, checks_repeats)},
-    {"accept-differences", NULL, "Only warn of such a line, also if the stored record is recovered",
+    {"check-repeats", NULL, "The default", OPTION_SWITCH(struct append, checks_repeats)},
+    {"accept-differences", NULL,
+     "Count a repeated line as appended, also if it differs from the stored record or is trimmed",
      OPTION_SWITCH(struct append, accepts_differences)},
-    {"whole-lines", NULL,
-     "Leave out a last line that has no line end, as a producer leaves it when it dies",
-     OPTION_SWITCH(struct append, lines.are_whole)},
+    {"whole-lines", NULL, "Leave out a last line that has no line end, and do not fail for it",
+     OPTION_SWITCH(struct append, omits_half_line)},
     {"expect", "OFFSET",
      "Append only if the first line gets this offset, and each further line the next one",
      OPTION_NUMBER(struct append, expected, 0, APPEND_NUMBER_MAX),
@@ -70,11 +68,9 @@ static int append_check(void *arguments, struct fault *fault)
     if (append->checks_repeats && append->accepts_differences) {
         return option_refuse(fault, "give either --check-repeats or --accept-differences");
     }
-    if (append_has_repeat_flag(append) && append->first == 0) {
-        return option_refuse(fault,
-                             "%s needs --session NAME --first N, because without --first all "
-                             "lines are new, and none is compared",
-                             append->checks_repeats ? "--check-repeats" : "--accept-differences");
+    if (append->accepts_differences && append->first == 0) {
+        return option_refuse(fault, "--accept-differences needs --session NAME --first N, because "
+                                    "without --first all lines are new, and none is compared");
     }
     return 0;
 }
@@ -84,9 +80,24 @@ static bool has_lines(const struct append *append)
     return append->record_next < append->record_count;
 }
 
+/* A producer that dies leaves half a line. With --first it would differ from every repeat, and with
+ * --atomic it would complete a batch. A pipe or a socket then ends as it does after a success. */
+static bool doubts_half_line(const struct append *append)
+{
+    struct stat input;
+    return append->first != 0 || (append->atomic && fstat(STDIN_FILENO, &input) == 0 &&
+                                  (S_ISFIFO(input.st_mode) || S_ISSOCK(input.st_mode)));
+}
+
+static bool has_half_line(const struct append *append)
+{
+    return append->lines.omitted_bytes > 0 && !append->omits_half_line;
+}
+
 static bool input_is_refused(const struct append *append)
 {
-    return append->lines.too_long || append->wrong != NULL || append->large_number != 0;
+    return has_half_line(append) || append->lines.too_long || append->wrong != NULL ||
+           append->large_number != 0;
 }
 
 static bool input_is_over(const struct append *append)
@@ -160,7 +171,8 @@ static uint32_t decode_batch(struct append *append)
     if (append->wrong == NULL && append->lines.too_long) {
         count_record(append);
         append->wrong = "is too long for a record";
-    } else if (append->wrong == NULL && append->lines.ended && batch->continues) {
+    } else if (append->wrong == NULL && append->lines.ended && batch->continues &&
+               !has_half_line(append)) {
         append->wrong = append->atomic ? NULL : "ends the input within a batch";
         batch->continues = false;
         is_complete = true;
@@ -221,6 +233,10 @@ static int read_batch(struct append *append, struct fault *fault)
                          "appended",
                          count + 1, LARGE_RECORD_BYTES_MAX);
     }
+    if (has_half_line(append)) {
+        append_half_line_fault(append, "no line is appended", fault);
+        return fault_errno(fault);
+    }
     append->record_count = count;
     return 0;
 }
@@ -267,9 +283,11 @@ static void append_lines(struct append *append, struct fault *fault)
             thole_renew_timeout(append->client);
         }
         work += append_settle(append);
-        append_watch_repeats(append, false);
         bool accepts = !append->failed;
         work += accepts ? pass_lines(append, fault) : 0;
+        if (!has_lines(append) && input_is_over(append)) {
+            (void)thole_end_repeats(append->client); /* The last line has the verdict. */
+        }
         bool ends = fault->code != 0 || is_done(append);
         if (ends || work == 0) {
             append_flush(append);
@@ -296,9 +314,8 @@ static int append_run(void *arguments)
     if (append->settings.timeout_ns == 0) {
         append->settings.timeout_ns = APPEND_TIMEOUT_NS;
     }
-    append->settings.repeats = append->checks_repeats        ? THOLE_REPEATS_CHECK
-                               : append->accepts_differences ? THOLE_REPEATS_ACCEPT
-                                                             : THOLE_REPEATS_CHECK_RECOVERED;
+    append->settings.repeats = append->accepts_differences ? THOLE_REPEATS_ACCEPT : 0;
+    append->lines.are_whole = append->omits_half_line || doubts_half_line(append);
     append->lines.fd = STDIN_FILENO;
     append->lines.are_json = append->from_json;
     if (groups_config(append->settings.config_path, &config, &fault) != 0 ||
@@ -314,8 +331,7 @@ static int append_run(void *arguments)
     /* Each write then ends with a whole offset, also if the command is killed. */
     (void)setvbuf(stdout, NULL, _IONBF, 0);
     append_lines(append, &fault);
-    append_watch_repeats(append, true);
-    if (append->lines.omitted_bytes > 0) {
+    if (append->lines.omitted_bytes > 0 && append->omits_half_line) {
         fprintf(stderr, "thole: the last line has no line end, so its %u bytes are left out\n",
                 append->lines.omitted_bytes);
     }
@@ -342,19 +358,15 @@ const struct command command_append = {
         "changes. A request that is not answered, or that a busy leader refuses, is repeated until "
         "no line was acknowledged for --timeout. Stops at the first line that is refused, and "
         "names it."
-        "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
-        "a repeated line differs from the log, another writer has opened the session, the log is "
-        "full, the cluster remembers no further "
-        "session name, the line is longer than 1572840 bytes, or the input is too large for "
-        "--atomic or for THOLE_LARGE=off); 4 a line was not acknowledged in time. A message on "
-        "stderr says which lines "
-        "are in the log, which are not, and which may "
-        "be. With --session the same lines can be repeated with the same numbers: for those in the "
-        "log it prints their old offsets. It compares such lines with the log before it appends a "
-        "new one, unless they are trimmed. If it cannot find the offset of such a line, it fails; "
-        "with --check-repeats or --accept-differences it prints - or null instead.\n\n"
-        "Example:\n  thole append --session orders --first 1 --check-repeats < "
-        "orders.txt",
+        "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, a "
+        "repeated line differs from the log or cannot be compared, the last line lacks its line "
+        "end with --first or with --atomic from a pipe, another writer has opened the session, the "
+        "log is full, the cluster remembers no further session name, the line is longer than "
+        "1572840 bytes, or the input is too large for --atomic or for THOLE_LARGE=off); 4 a line "
+        "was not acknowledged in time. A message on stderr says which lines are in the log, which "
+        "are not, and which may be. Repeated lines get their old offsets. Trimmed ones count if a "
+        "later one matches, and get - or null if the session has forgotten their offsets.\n\n"
+        "Example:\n  thole append --session orders --first 1 < orders.txt",
     .options = append_options,
     .arguments = &append_state,
     .check = append_check,

@@ -1,17 +1,16 @@
-"""The command and the Python package compare repeats with the log, also after a recovery."""
-import asyncio
+"""`thole append` compares repeats with the log, also after a trim, a recovery or a restore."""
 import json
-import re
 import shutil
+import socket
+import subprocess
 from pathlib import Path
 
 import harness
 from harness import keys, thole
 from harness.disks.logfile import PAYLOAD, LogFile, dump
-from harness.library import thole as library
 from harness.records import Light, Stream, renamed
 
-CHECK, ACCEPT = "--check-repeats", "--accept-differences"
+ACCEPT = "--accept-differences"
 PADDING = [b"x" * 50000] * 45  # More than two segments.
 RUNS = 16  # More than a session remembers.
 
@@ -53,7 +52,7 @@ class Repeats(Light):
         return end
 
     def stored(self, made):
-        return [line.decode() for line in made.read("--linearizable")]
+        return [line.decode() for line in made.read()]
 
     def interleave(self, made, files, run_count=RUNS):
         """Append the files in turns, each in this many runs. Returns their offsets by name."""
@@ -70,17 +69,16 @@ class Repeats(Light):
 
 
 class Differences(Repeats):
-    def test_another_file_is_refused_with_the_check_and_causes_a_warning_without_it(self):
+    def test_another_file_is_refused_unless_a_flag_accepts_it(self):
         made = self.one_node()
         monday = numbered("monday", 30)
         tuesday = changed(numbered("monday", 40), 7, 9)
-        self.assertEqual(self.repeat(made, monday[:20], CHECK), list(range(20)))
-        self.assertEqual(self.repeat(made, monday, CHECK), list(range(30)))
-        self.assertEqual(self.repeat(made, tuesday, CHECK, code=1, says=[
+        self.assertEqual(self.repeat(made, monday[:20], "--check-repeats"), list(range(20)))
+        self.assertEqual(self.repeat(made, monday), list(range(30)))
+        self.assertEqual(self.repeat(made, tuesday, code=1, says=[
             "line 7 ", "number 7", "offset 6", "--first 31", ACCEPT]), list(range(6)))
         self.assertEqual(self.stored(made), monday)
-        self.assertEqual(self.repeat(made, tuesday, says=["line 7 ", " 2 repeated lines"]),
-                         list(range(40)))
+        self.assertEqual(self.repeat(made, tuesday, ACCEPT), list(range(40)))
         self.assertEqual(self.stored(made), numbered("monday", 40))
 
 
@@ -91,7 +89,7 @@ class Command(Repeats):
         lines = numbered("order", 40000)
         offsets = self.interleave(made, {"orders": lines[:39990], "other": lines[:RUNS]})["orders"]
         for number in 20000, 39990:  # The session has forgotten only the first offset.
-            found = self.repeat(made, changed(lines, number), CHECK, code=1,
+            found = self.repeat(made, changed(lines, number), code=1,
                                 says=[f"line {number} ", f"offset {offsets[number - 1]}"])
             self.assertEqual(found, offsets[:number - 1])
         self.assertEqual(len(self.stored(made)), 39990 + RUNS)
@@ -99,59 +97,53 @@ class Command(Repeats):
     def test_a_batch_with_one_other_line_gets_no_offset(self):
         made = self.one_node()
         self.repeat(made, "abc", "--atomic")
-        self.assertEqual(self.repeat(made, "abX", "--atomic", CHECK, code=1, says=["line 3 "]), [])
-        self.assertEqual(self.repeat(made, "abc", "--atomic", CHECK), [0, 1, 2])
+        self.assertEqual(self.repeat(made, "abX", "--atomic", code=1, says=["line 3 "]), [])
+        self.assertEqual(self.repeat(made, "abc", "--atomic"), [0, 1, 2])
 
     def test_the_last_byte_and_the_length_of_a_large_line_count(self):
         made = self.one_node()
         line = "x" * 1000000
         self.repeat(made, ["", line])
-        self.assertEqual(self.repeat(made, ["", line], CHECK), [0, 1])
+        self.assertEqual(self.repeat(made, ["", line]), [0, 1])
         for other in line[:-1] + "y", line[:-1], line + "x", "":
-            self.repeat(made, ["", other, "new"], CHECK, code=1, says=["line 2 ", "offset 1"])
+            self.repeat(made, ["", other, "new"], code=1, says=["line 2 ", "offset 1"])
         self.assertEqual(len(self.stored(made)), 2)
 
     def test_messages_count_the_blank_lines_of_json(self):
         made = self.one_node()
         self.repeat(made, "ab")
         lines = ["", '{"data":"a"}', "", '{"data":"X"}']
-        self.repeat(made, lines, "--from-json", says=["line 4 ", "number 2"])
-        self.repeat(made, lines, "--from-json", CHECK, code=1, says=["line 4 ", "number 2"])
+        self.repeat(made, lines, "--from-json", code=1, says=["line 4 ", "number 2"])
 
-    def test_the_warning_does_not_wait_for_the_end_of_a_pipe(self):
-        made = self.one_node()
-        self.repeat(made, "a")
-        stream = Stream(self, "append", "-c", made.path, "--session", "orders", "--first", "1")
-        stream.put(b"X\nb")
-        stream.wait_lines(2)
-        stream.process.kill()
-        self.assertIn("line 1 ", stream.end()[1])
-
-    def test_trimmed_lines_stay_committed_and_only_the_check_mentions_them(self):
+    def test_trimmed_lines_count_only_if_a_later_one_matches(self):
         made = self.one_node()
         self.repeat(made, "abc")
         end = self.trim(made)
-        self.repeat(made, "de", first=4)
-        offsets = [0, 1, 2, end, end + 1]
-        self.assertEqual(self.repeat(made, "Xbcde"), offsets)
-        self.assertEqual(self.repeat(made, "Xbcde", CHECK, says=["3 repeated lines", "trimmed"]),
-                         offsets)
-        self.repeat(made, "abcdXf", CHECK, code=1, says=["line 5 "])
+        for lines in "X", "abc", "abcd":
+            self.assertEqual(self.repeat(made, lines, code=1, says=["trimmed", "--first 4"]), [])
+        self.assertEqual(self.repeat(made, "abcde", ACCEPT), [0, 1, 2, end, end + 1])
+        self.assertEqual(self.repeat(made, "ab", code=1, says=["line 1 ", "--first 6"]), [])
+        self.assertEqual(self.repeat(made, "abcXef", code=1, says=["line 4 ", "--first 6"]), [])
+        self.assertEqual(self.repeat(made, "abcdef"), [0, 1, 2, end, end + 1, end + 2])
 
-    def test_with_the_check_a_trimmed_line_may_lack_its_offset(self):
+    def test_more_trimmed_lines_than_the_client_holds_get_no_offset_before_the_match(self):
         made = self.one_node()
-        lines = numbered("order", RUNS)
-        offsets = self.interleave(made, {"orders": lines, "other": lines})["orders"]
+        lines = numbered("order", 48000)
+        offsets = self.interleave(made, {"orders": lines, "other": lines[:RUNS]})["orders"]
         end = self.trim(made)
-        self.repeat(made, lines, code=1, says=["line 1 ", "trimmed"])
-        self.assertEqual(self.repeat(made, [*lines, "new"], CHECK, says=[f"{RUNS} repeated lines"]),
-                         [None] * 4 + offsets[4:] + [end])
-        done = thole("append", "-c", made.path, "--session", "orders", "--first", "1", CHECK,
-                     "--json", input=lines[0])
+        self.repeat(made, ["kept"], first=48001)
+        for last in [], ["other", "new"]:
+            self.assertEqual(self.repeat(made, lines + last, code=1, says=["--first 48002"]), [])
+        found = self.repeat(made, [*lines, "kept", "new"])
+        forgotten = found.count(None)
+        self.assertIn(forgotten, range(1, len(lines)))
+        self.assertEqual(found[forgotten:], offsets[forgotten:] + [end, end + 1])
+        done = thole("append", "-c", made.path, "--session", "orders", "--first", "1", ACCEPT,
+                     "--json", input="X\n")
         self.assertEqual(json.loads(done.stdout), {"offset": None})
 
     @harness.part("faults")
-    def test_a_damaged_record_fails_only_a_repeat_that_asks_for_the_check(self):
+    def test_a_damaged_record_fails_a_repeat_unless_it_accepts_differences(self):
         made = self.one_node()
         for number, line in enumerate("abc", 1):
             self.repeat(made, line, first=number)
@@ -162,14 +154,35 @@ class Command(Repeats):
         made.start()
         made.append(PADDING * 2)  # They push the entry out of the node's memory.
         file.flip(entry["position"] + PAYLOAD)
-        self.repeat(made, "abcd", CHECK, "--timeout", "3s", code=4,
+        self.repeat(made, "abcd", "--timeout", "3s", code=4,
                     says=["could not be compared", "damaged"])
-        self.assertEqual(self.repeat(made, "abc", "--timeout", "3s", says=["not compared"]),
-                         [0, 1, 2])
+        self.assertEqual(self.repeat(made, "abc", ACCEPT, "--timeout", "3s"), [0, 1, 2])
+
+    def test_an_unfinished_last_line_fails_with_numbers_and_in_a_batch_from_a_producer(self):
+        made = self.one_node()
+        numbers, objects = ["--session", "orders", "--first", "1"], '{"data":"a"}\n{"data":"b"}'
+        for flags, text, offsets in ((numbers, "a\nb\r", "0\n"), (["--atomic"], "a\nb", ""),
+                                     ([*numbers, "--from-json"], objects, "0\n"),
+                                     (["--atomic", "--from-json"], objects, "")):
+            done = thole("append", "-c", made.path, *flags, input=text)
+            self.assert_exit(done, 1, "line end", "--whole-lines")
+            self.assertEqual(done.stdout, offsets)
+        file = Path(made.folder, "lines")
+        file.write_text("b\nc")
+        ours, theirs = socket.socketpair()
+        with ours:
+            ours.sendall(b"X\nY")
+        for source, flags, code in ((theirs, ["--atomic"], 1), (file.open(), ["--atomic"], 0),
+                                    (file.open(), ["--session", "s", "--first", "1"], 1)):
+            with source:
+                done = subprocess.run([harness.THOLE, "append", "-c", made.path, *flags],
+                                      stdin=source, capture_output=True, text=True, check=False)
+            self.assert_exit(done, code)
+        self.assertEqual(self.stored(made), list("abcb"))
 
     def test_an_unfinished_last_line_is_left_out_on_request(self):
         made = self.one_node()
-        flags = ["--session", "orders", "--first", "1", CHECK, "--whole-lines"]
+        flags = ["--session", "orders", "--first", "1", "--whole-lines"]
         self.assertEqual(made.append(b"a\r\nb", *flags), [0])
         self.assertEqual(made.append(b"a\r\nbb\n\nc", *flags), [0, 1, 2])
         self.assertEqual(made.append(b"d\ne", "--whole-lines", "--atomic"), [3])
@@ -180,8 +193,9 @@ class Command(Repeats):
         self.assertEqual(self.stored(made), ["a\r", "bb", "", "d", "f", "h"])
 
     def test_flags_that_cannot_have_an_effect_are_refused(self):
-        for flags, word in (([CHECK], "--first"), ([ACCEPT, "--session", "s"], "--first"),
-                            ([CHECK, ACCEPT, "--session", "s", "--first", "1"], "either")):
+        for flags, word in (([ACCEPT, "--session", "s"], "--first"),
+                            (["--check-repeats", ACCEPT, "--session", "s", "--first", "1"],
+                             "either")):
             self.assert_exit(thole("append", *flags, input=""), 2, word)
 
 
@@ -194,9 +208,9 @@ class Recovered(Repeats):
         self.assertEqual(self.repeat(new, "defg", code=1, says=[
             "line 1 ", "recovered", "offset 0", "--first 4"]), [])
         self.assertEqual(self.stored(new), list("abc"))
-        self.assertEqual(self.repeat(new, "aXcd", ACCEPT, says=["line 2 "]), [0, 1, 2, 3])
+        self.assertEqual(self.repeat(new, "aXcd", ACCEPT), [0, 1, 2, 3])
         # The fourth record is not a recovered one.
-        self.assertEqual(self.repeat(new, "abcXe", says=["line 4 "]), [0, 1, 2, 3, 4])
+        self.assertEqual(self.repeat(new, "abcde"), [0, 1, 2, 3, 4])
         records = map(json.loads, new.read("--with-sequence"))
         self.assertEqual([one.get("sequence") for one in records], [None, None, None, 4, 5])
 
@@ -208,7 +222,7 @@ class Recovered(Repeats):
         lines = files["orders"]
         self.assertEqual(self.repeat(new, changed(lines, 9), code=1, says=["line 9 ", "number 9"]),
                          offsets["orders"][:8])
-        self.assertEqual(self.repeat(new, changed(lines[:2000], 9), ACCEPT, says=["line 9 "]),
+        self.assertEqual(self.repeat(new, changed(lines[:2000], 9), ACCEPT),
                          offsets["orders"][:8] + [None] * 492 + offsets["orders"][500:])
         later = self.interleave(new, {name: lines[2000:3900] for name, lines in files.items()})
         for name, lines in files.items():
@@ -226,10 +240,9 @@ class Recovered(Repeats):
         offsets = self.interleave(old, {"orders": lines[20:], "b": numbered("b", RUNS)})["orders"]
         new = self.recovered(old)
         before = self.stored(new)
-        self.assertEqual(self.repeat(new, lines, CHECK, says=["20 repeated lines", "trimmed"]),
-                         [None] * 20 + offsets)
-        self.repeat(new, [*changed(lines, 30), "new"], CHECK, code=1, says=["line 30 "])
-        self.repeat(new, numbered("tuesday", 100), CHECK, code=1, says=["has other bytes"])
+        self.assertEqual(self.repeat(new, lines), [None] * 20 + offsets)
+        self.repeat(new, [*changed(lines, 30), "new"], code=1, says=["line 30 "])
+        self.repeat(new, numbered("tuesday", 100), code=1, says=["has other bytes"])
         self.assertEqual(self.stored(new), before)
 
     def test_equal_bytes_do_not_make_a_refused_condition_hold(self):
@@ -237,7 +250,7 @@ class Recovered(Repeats):
         self.repeat(old, ["claim"], "--expect", "0", name="winner")
         self.repeat(old, ["claim"], "--expect", "0", code=1, says=["refused"])
         self.interleave(old, {"other": numbered("other", RUNS), "orders": numbered("order", RUNS)})
-        self.assertEqual(self.repeat(self.recovered(old), ["claim"], "--expect", "0", CHECK, code=1,
+        self.assertEqual(self.repeat(self.recovered(old), ["claim"], "--expect", "0", code=1,
                                      says=["--expect"]), [])
 
 
@@ -261,80 +274,13 @@ class Together(Repeats):
         new.wait_healthy()
         self.repeat(new.group(0), "aXcd", code=1, says=["line 2 "])
         group = new.group(1)
-        stream = Stream(self, "append", "-c", group.path, "--session", "orders", "--first", "1",
-                        CHECK)
+        stream = Stream(self, "append", "-c", group.path, "--session", "orders", "--first", "1")
         stream.put("\n".join(files["orders"][:20000]).encode())
         stream.wait_lines(1)
         new[group.status()["leader"]].kill()
         stream.put("\n".join([*files["orders"][20000:], "new"]).encode())
         self.assertEqual(stream.end(), (0, ""))
         self.assertEqual(list(map(int, stream.lines)), offsets["orders"] + [120000])
-
-
-@harness.part("ci")
-class Python(Repeats):
-    def submit(self, made, records, **settings):
-        """Repeat the records from number 1 on, and return their appends."""
-        with library.Client(made.path, session="orders", **settings) as log:
-            log.set_first(1)
-            appends = [log.submit(record) for record in records]
-            log.flush()
-        return appends
-
-    def assert_differs(self, appends, offset):
-        for append in appends:
-            with self.assertRaises(library.Refused) as caught:
-                append.result()
-            error = caught.exception
-            self.assertEqual((error.reason, error.detail), ("differs", offset))
-            self.assertIn(f"at offset {offset}", str(error))
-
-    def test_the_setting_decides_which_differences_stop_the_session(self):
-        old = self.one_node()
-        self.repeat(old, "ab")
-        self.assertEqual([one.result() for one in self.submit(old, [b"a", b"X"])], [0, 1])
-        self.assert_differs(self.submit(old, [b"a", b"X", b"c"], repeats="check")[1:], 1)
-        new = self.recovered(old)
-        self.assert_differs(self.submit(new, [b"a", b"X", b"c"])[1:], 1)
-        appends = self.submit(new, [b"a", b"X", b"c"], repeats="accept")
-        self.assertEqual([one.result() for one in appends], [0, 1, 2])
-        self.assertEqual([one.result() for one in self.submit(new, [b"a", b"b", b"X"])], [0, 1, 2])
-        self.assertEqual(self.stored(new), list("abc"))
-        with self.assertRaisesRegex(ValueError, "check_recovered"):
-            library.Client(new.path, repeats=True)
-
-    def test_an_async_client_goes_on_with_new_numbers_after_a_difference(self):
-        async def repeat():
-            async with library.AsyncClient(made.path, session="orders", repeats="check") as log:
-                await log.set_first(1)
-                with self.assertRaises(library.Refused):
-                    await log.append_batch([b"a", b"X"])
-                await log.reopen()
-                return await log.append(b"X")
-        made = self.one_node()
-        self.repeat(made, "ab")
-        self.assertEqual(asyncio.run(repeat()), 2)
-
-    def test_the_check_warns_of_trimmed_records(self):
-        made = self.one_node()
-        self.repeat(made, "ab")
-        self.trim(made)
-        with self.assertWarnsRegex(library.Unnoticed, "2 repeated records"):
-            appends = self.submit(made, [b"X", b"Y"], repeats="check")
-        self.assertEqual([one.result() for one in appends], [0, 1])
-        with self.assertWarnsRegex(library.Unnoticed, "1 repeated record"):
-            with library.Client(made.path, session="orders", repeats="check") as log:
-                log.set_first(1)
-                log.append(b"X")
-
-
-class Manual(harness.Case):
-    def test_every_command_that_repeats_lines_asks_for_the_check(self):
-        pages = [*Path(harness.REPOSITORY, "docs").rglob("*.md")]
-        commands = [(page.name, found) for page in pages if page.name != "changelog.md"
-                    for found in re.findall(r"append [^`\n|]*--first [^`\n]*", page.read_text())]
-        self.assertGreater(len(commands), 4)
-        self.assertEqual([one for one in commands if CHECK not in one[1]], [])
 
 
 if __name__ == "__main__":

@@ -211,27 +211,26 @@ class RandomLosses(changing.Light):
         return {name: [line for line in found if line.startswith(name.encode())]
                 for name in self.WRITERS}
 
-    def repeat(self, made, name, first, lines, flags):
+    def repeat(self, made, name, first, lines):
         """Returns the finished command, and the lines that it claims to be stored, by offset."""
-        done = thole("append", "-c", made.path, "--session", name, "--first", str(first), *flags,
+        done = thole("append", "-c", made.path, "--session", name, "--first", str(first),
                      input=b"".join(line + b"\n" for line in lines), text=False)
         return done, dict(zip(map(int, done.stdout.split()), lines))
 
-    def repeat_drawn_file(self, made, rng, end, recovered_ends):
+    def repeat_drawn_file(self, made, rng, end):
         """A writer repeats its file or a changed one. Or its name is reused for a new file, or for
-        that of another writer. Only a warning excuses an offset that has other bytes."""
+        that of another writer. No offset has other bytes."""
         name, other = rng.sample(self.WRITERS, 2)
         kind = rng.choice(["whole", "changed", "reused", "swapped"])
         first = rng.choice([1, rng.randrange(1, end)])
-        flags = rng.choice([[], ["--check-repeats"]])
         lines = self.lines({"reused": "tuesday", "swapped": other}.get(kind, name), first, end)
         wrong = {"whole": end, "changed": rng.randrange(first, end)}.get(kind, first)
         if kind == "changed":
             lines[wrong - first] += b" changed"
-        stops = kind != "whole" and (bool(flags) or wrong < recovered_ends[name])
-        step = f"{name}: {kind} file from {first}, wrong at {wrong}, {flags}"
+        stops = kind != "whole"
+        step = f"{name}: {kind} file from {first}, wrong at {wrong}"
         before = made.read("--linearizable")
-        done, claimed = self.repeat(made, name, first, lines + [b"new"] * stops, flags)
+        done, claimed = self.repeat(made, name, first, lines + [b"new"] * stops)
         said = done.stderr.decode()
         false = [offset for offset, line in claimed.items() if before[offset] != line]
         self.assertEqual(done.returncode, int(stops), f"{step}: {said}")
@@ -240,12 +239,9 @@ class RandomLosses(changing.Light):
         self.assertEqual(len(claimed), wrong - first if stops else len(lines), step)
         if kind == "whole":
             self.assertEqual((false, said), ([], ""), step)
-        elif stops:
+        else:
             self.assertEqual(false, [], step)
             self.assertIn(f"line {wrong - first + 1} has the number {wrong}", said, step)
-        else:
-            self.assertEqual(len(false), 1 if kind == "changed" else len(lines), step)
-            self.assertRegex(said, f"line {wrong - first + 1} .* {len(false)} repeated", step)
         self.assertEqual(made.read("--linearizable"), before, step)
 
     def test_named_writers_leave_no_duplicate_and_no_hole(self):
@@ -269,7 +265,7 @@ class RandomLosses(changing.Light):
                 begin = rng.choice([1, unconfirmed[name]])
                 self.resume(made, name, begin, first, stored_ends[name])
             for _ in range(self.REPEATS):
-                self.repeat_drawn_file(made, rng, first, stored_ends)
+                self.repeat_drawn_file(made, rng, first)
             self.assertEqual(self.stored(made),
                              {name: self.lines(name, 1, first) for name in self.WRITERS})
 

@@ -544,6 +544,7 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         has_reason = false;
         break;
     case WRITER_DIFFERS: /* No simulated log is recovered. */
+    case WRITER_UNPROVEN:
         has_reason = writing->checks_repeats;
         break;
     case WRITER_COPIED:

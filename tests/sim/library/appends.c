@@ -274,6 +274,9 @@ void appends_reopen(struct library *library)
         library->received < library->program->writing.reported) {
         return;
     }
+    if (thole_uncompared(library->client) > 0) {
+        (void)thole_reopen(library->client); /* It may only stop the session. */
+    }
     if (thole_reopen(library->client) != 0) {
         sim_violation(library->sim, "%s", thole_error_text(library->client));
     }
@@ -316,5 +319,6 @@ void appends_pursue_goal(struct library *library)
     reopen_if_due(library);
     if (thole_pending(library->client) == 0) {
         append_one(library);
+        (void)thole_end_repeats(library->client);
     }
 }

@@ -173,7 +173,9 @@ void early_flush(struct library *library)
     if (!library_is_flushed(library)) {
         sim_violation(library->sim, "thole_flush() returns before all records have ended");
     }
-    if (result == 0 ? must_fail : result != -EIO || !(must_fail || model->error_may_last)) {
+    if (result == 0 ? must_fail
+                    : result != -EIO || !(must_fail || model->error_may_last ||
+                                          thole_uncompared(library->client) > 0)) {
         sim_violation(library->sim, "thole_flush() returns %d after %" PRIu64 " failed records",
                       result, model->failed);
     }

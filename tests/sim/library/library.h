@@ -124,8 +124,9 @@ struct library_repeats {
     uint32_t change_ppm;     /* Of the repeats: they get other bytes. */
     bool has_differed;
     uint64_t differing_offset;
-    uint64_t uncompared_min; /* The bounds of thole_uncompared(). */
-    uint64_t uncompared_max;
+    uint64_t
+        unproven_count;     /* Committed since the last match, although they cannot have matched. */
+    uint64_t trimmed_count; /* Committed repeats that may be trimmed. */
 };
 
 /* new_log.c */

@@ -1,9 +1,9 @@
 /* repeats.c: the program on the library repeats records of its named session, most of them with the
  * bytes that the log has.
  *
- * With THOLE_REPEATS_CHECK the ledger says what must follow. A repeat with other bytes stops the
- * session, and an equal one never does. Only a trim excuses a missing comparison, and then
- * thole_uncompared() counts the record.
+ * Without THOLE_REPEATS_ACCEPT the ledger says what must follow. A repeat with other bytes stops
+ * the session, and an equal one never does. Only a trim excuses a missing comparison. Until a later
+ * repeat matches, thole_uncompared() then counts the record, and no new one is committed.
  */
 #include "tests/sim/library/library.h"
 
@@ -29,9 +29,9 @@ uint64_t library_original_payload(uint64_t payload)
 void repeats_configure(struct library *library, struct thole_settings *settings)
 {
     const bool checks = sim_happens(&library->prng, library->sim->swarm.library.check_ppm);
-    library->repeats.setting = checks                          ? THOLE_REPEATS_CHECK
-                               : library_draw(library, 4) == 0 ? THOLE_REPEATS_ACCEPT
-                                                               : THOLE_REPEATS_CHECK_RECOVERED;
+    library->repeats.setting =
+        checks ? (enum thole_repeats)library_draw(library, THOLE_REPEATS_CHECK + 1)
+               : THOLE_REPEATS_ACCEPT;
     library->program->writing.checks_repeats = checks;
     settings->repeats = library->repeats.setting;
 }
@@ -71,6 +71,8 @@ void repeats_start(struct library *library)
     struct library_repeats *repeats = &library->repeats;
     repeats->first_sequence = 0;
     repeats->has_differed = false;
+    repeats->unproven_count = 0;
+    repeats->trimmed_count = 0;
     if (writing->name_bytes == 0 ||
         !library_happens(library, swarm->library.repeat_ppm > 0 ? 800000 : swarm->rewind_ppm)) {
         return;
@@ -86,6 +88,9 @@ void repeats_start(struct library *library)
     repeats->first_sequence = next > distance ? next - distance : 1;
     repeats->first_number = writing->accepted;
     repeats->change_ppm = library_draw(library, 2) == 0 ? 0 : 100000;
+    if (library_draw(library, 8) == 0) {
+        thole_presume_repeats(library->client);
+    }
     if (thole_set_first(library->client, repeats->first_sequence) != 0) {
         sim_violation(library->sim, "%s", thole_error_text(library->client));
     }
@@ -179,9 +184,10 @@ static const char *find_fault(struct library *library,
 {
     struct sim *sim = library->sim;
     struct library_repeats *repeats = &library->repeats;
-    repeats->uncompared_max += may_be_trimmed(sim, stored);
+    repeats->trimmed_count += may_be_trimmed(sim, stored);
     if (done->outcome == THOLE_UNKNOWN &&
-        (done->reason == THOLE_TIMED_OUT || done->reason == THOLE_FENCED)) {
+        (done->reason == THOLE_TIMED_OUT || done->reason == THOLE_FENCED ||
+         done->reason == THOLE_DIFFERS)) {
         return done->detail == THOLE_UNCOMPARED ? NULL : "lacks the detail THOLE_UNCOMPARED";
     }
     if (done->outcome != THOLE_COMMITTED) {
@@ -192,9 +198,10 @@ static const char *find_fault(struct library *library,
     }
     if (done->offset != THOLE_NO_OFFSET && !differs(sim, record, stored)) {
         sim->totals->covers.library_repeats_equal++;
+        repeats->unproven_count = 0;
         return NULL;
     }
-    repeats->uncompared_min++;
+    repeats->unproven_count++;
     sim->totals->covers.library_repeats_trimmed++;
     return may_be_trimmed(sim, stored) ? NULL : "was not compared, although the log has it";
 }
@@ -205,15 +212,23 @@ void repeats_check_outcome(struct library *library, const struct thole_completio
     struct library_repeats *repeats = &library->repeats;
     const struct sim_writing *writing = &library->program->writing;
     const struct sim_accepted *record = &writing->records[writing->reported % SIM_PENDING_MAX];
-    const bool checks = repeats->setting == THOLE_REPEATS_CHECK;
+    const bool checks = repeats->setting != THOLE_REPEATS_ACCEPT;
     const struct sim_record *stored = checks ? stored_for(sim, record) : NULL;
     const char *fault = stored != NULL ? find_fault(library, done, record, stored) : NULL;
-    if (done->reason == THOLE_DIFFERS) {
+    if (writer_state(writing->writer) == WRITER_UNPROVEN && sim->clocks.trimmed_offset == 0) {
+        fault = "has stopped the session for a trim that has not happened";
+    }
+    const bool is_new =
+        stored == NULL && (done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED);
+    if (is_new && repeats->unproven_count > 0) {
+        fault = "is new, and follows a trimmed one without a match";
+    }
+    if (writer_state(writing->writer) == WRITER_DIFFERS && done->outcome == THOLE_REFUSED &&
+        done->reason != THOLE_CONDITION) {
         const bool is_true = repeats->has_differed ? done->detail == repeats->differing_offset
                                                    : has_difference(library, done->detail);
-        fault = checks && is_true && done->outcome == THOLE_REFUSED
-                    ? fault
-                    : "does not differ from the record that its outcome names";
+        fault =
+            checks && is_true ? fault : "does not differ from the record that its outcome names";
         sim->totals->covers.library_repeats_differed += !repeats->has_differed;
         repeats->has_differed = true;
         repeats->differing_offset = done->detail;
@@ -228,11 +243,11 @@ void repeats_check(struct library *library)
 {
     const struct library_repeats *repeats = &library->repeats;
     const uint64_t count = thole_uncompared(library->client);
-    if (repeats->setting == THOLE_REPEATS_CHECK &&
-        (count < repeats->uncompared_min ||
-         count > repeats->uncompared_max + thole_pending(library->client))) {
+    const bool is_settled =
+        library_is_flushed(library) && !writer_is_stopped(library->program->writing.writer);
+    if ((is_settled && count < repeats->unproven_count) || count > repeats->trimmed_count) {
         sim_violation(library->sim,
                       "thole_uncompared() returns %" PRIu64 " instead of %" PRIu64 " to %" PRIu64,
-                      count, repeats->uncompared_min, repeats->uncompared_max);
+                      count, repeats->unproven_count, repeats->trimmed_count);
     }
 }

@@ -18,11 +18,17 @@
 #define RECORD_COUNT 600u
 #define RECORD_BYTES 1000u /* So a frame has about one record. */
 
+/* After trim(): the numbers of the session's newest records, which the log still has. */
+constexpr uint32_t KEPT = RECORD_COUNT + 1;
+constexpr uint32_t KEPT_END = KEPT + 3;
+constexpr enum thole_repeats CHECK = 0; /* The default. */
+
 static struct world *w;
 static struct thole *client;
 static uint64_t read_frames; /* That the client has got. */
 static uint64_t pause_ns;    /* How long it gets none after every PAUSE_FRAMES. */
 static uint64_t paused_until_ns;
+static uint32_t records_max;
 
 /* The nodes run whenever the library reads its clock, so its calls can wait. */
 int world_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
@@ -67,6 +73,7 @@ static void open_client(const char *name, enum thole_repeats repeats, uint64_t f
     const struct thole_settings settings = {.session = name,
                                             .memory_bytes = 4u << 20,
                                             .timeout_ns = TIMEOUT_MS * NS_PER_MS,
+                                            .records_max = records_max,
                                             .ack = THOLE_ACK_EARLY,
                                             .repeats = repeats};
     struct fault fault;
@@ -113,8 +120,9 @@ static int begin(void **state)
     w->net.lose = watch_reads;
     client = NULL;
     pause_ns = 0;
+    records_max = 0;
     paused_until_ns = 0;
-    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    open_client("orders", CHECK, 1);
     append(1, RECORD_COUNT + 1, 0);
     (void)expect(RECORD_COUNT, THOLE_COMMITTED);
     assert_int_equal(read_frames, 0);
@@ -132,7 +140,7 @@ static int end(void **state)
 static void check_reads_the_repeated_records_once_and_then_appends(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, 401);
+    open_client("orders", CHECK, 401);
     append(401, RECORD_COUNT + 11, 0);
     assert_int_equal(expect(210, THOLE_COMMITTED).offset, 400);
     assert_in_range(read_frames, 100, 210);
@@ -143,7 +151,7 @@ static void check_reads_the_repeated_records_once_and_then_appends(void **state)
 static void difference_refuses_its_record_and_all_later_ones(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    open_client("orders", CHECK, 1);
     append(1, RECORD_COUNT + 11, RECORD_COUNT);
     (void)expect(RECORD_COUNT - 1, THOLE_COMMITTED);
     const struct thole_completion refused = expect(11, THOLE_REFUSED);
@@ -162,7 +170,7 @@ static void difference_refuses_its_record_and_all_later_ones(void **state)
 static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    open_client("orders", CHECK, 1);
     client->repeats.reason = THOLE_UNSUPPORTED;
     append(1, 2, 1);
     while (thole_stop_reason(client) == THOLE_NONE) {
@@ -173,32 +181,19 @@ static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **sta
     assert_non_null(strstr(thole_error_text(client), "offset 0"));
 }
 
-static void program_that_has_not_asked_reads_at_most_one_record(void **state)
+static void program_that_accepts_differences_reads_nothing(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK_RECOVERED, 1);
-    append(1, RECORD_COUNT + 1, 5);
-    (void)expect(RECORD_COUNT, THOLE_COMMITTED);
-    assert_true(writer_session(client->writer) <= SESSION_RECOVERED_MAX);
-    assert_in_range(read_frames, 1, 3); /* The bounds, the record and the end of the stream. */
-
     open_client("orders", THOLE_REPEATS_ACCEPT, 1);
     append(1, 3, 1);
     (void)expect(2, THOLE_COMMITTED);
     assert_int_equal(read_frames, 0);
-
-    for (uint32_t changed = 0; changed < 2; changed++) {
-        open_client("later", THOLE_REPEATS_CHECK_RECOVERED, 1);
-        append(1, 3, changed);
-        assert_int_equal(expect(2, THOLE_COMMITTED).offset, RECORD_COUNT);
-        assert_int_equal(read_frames, 0);
-    }
 }
 
 static void comparison_causes_no_event_without_an_outcome(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    open_client("orders", CHECK, 1);
     append(1, RECORD_COUNT + 1, 0);
     for (uint32_t count = 0; count < RECORD_COUNT;) {
         struct thole_completion done[RECORD_COUNT];
@@ -213,7 +208,7 @@ static void comparison_causes_no_event_without_an_outcome(void **state)
 static void record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, RECORD_COUNT - 1);
+    open_client("orders", CHECK, RECORD_COUNT - 1);
     paused_until_ns = UINT64_MAX;
     const uint64_t begun_ns = w->now_ns;
     append(RECORD_COUNT - 1, RECORD_COUNT + 2, 0);
@@ -234,7 +229,7 @@ static void record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout(vo
 static void fenced_writer_says_which_records_it_has_not_compared(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    open_client("orders", CHECK, 1);
     assert_int_equal(thole_connect(client, -1), 0);
     append(1, 2, 1);
     paused_until_ns = UINT64_MAX;
@@ -250,7 +245,7 @@ static void fenced_writer_says_which_records_it_has_not_compared(void **state)
 static void slow_comparison_outlasts_the_time_limit_of_its_records(void **state)
 {
     (void)state;
-    open_client("orders", THOLE_REPEATS_CHECK, 1);
+    open_client("orders", CHECK, 1);
     pause_ns = TIMEOUT_MS * NS_PER_MS / 5;
     const uint64_t begun_ns = w->now_ns;
     append(1, RECORD_COUNT + 2, 0);
@@ -262,7 +257,7 @@ static void batch_of_used_and_new_numbers_waits_for_the_comparison_before_it(voi
 {
     (void)state;
     const struct thole_data batch[] = {{"a", 1}, {"b", 1}};
-    open_client("orders", THOLE_REPEATS_CHECK, RECORD_COUNT - 2);
+    open_client("orders", CHECK, RECORD_COUNT - 2);
     append(RECORD_COUNT - 2, RECORD_COUNT, 0);
     assert_int_equal(thole_append_batch(client, batch, 2, THOLE_ANY_OFFSET, 0), 0);
     (void)expect(2, THOLE_COMMITTED);
@@ -273,13 +268,138 @@ static void refused_number_keeps_its_outcome_among_compared_ones(void **state)
 {
     (void)state;
     for (uint32_t round = 0; round < 2; round++) {
-        open_client("orders", THOLE_REPEATS_CHECK, RECORD_COUNT);
+        open_client("orders", CHECK, RECORD_COUNT);
         append(RECORD_COUNT, RECORD_COUNT + 1, 0);
         assert_int_equal(thole_append_at(client, "x", 1, 7, 0), 0);
         append(1, 2 + round, 0);
         (void)expect(1, THOLE_COMMITTED);
         assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_CONDITION);
         assert_int_equal(expect(1 + round, THOLE_COMMITTED).offset, RECORD_COUNT);
+    }
+}
+
+/* ---- Trimmed repeats ---- */
+
+/* Trim the session's records. If it `keeps_some`, it then appends further ones. */
+static void trim(bool keeps_some)
+{
+    constexpr uint32_t padding = 2 * SEGMENT_BYTES_MIN / RECORD_BYTES;
+    open_client(nullptr, CHECK, 0);
+    append(0, padding, 0);
+    (void)expect(padding, THOLE_COMMITTED);
+    const struct thole_query query = {
+        .size = sizeof query, .verb = THOLE_TRIM, .value = RECORD_COUNT + padding};
+    assert_int_equal(thole_ask(client, &query, nullptr), 0);
+    if (keeps_some) {
+        open_client("orders", CHECK, 0);
+        append(KEPT, KEPT_END, 0);
+        (void)expect(KEPT_END - KEPT, THOLE_COMMITTED);
+    }
+}
+
+static void expect_unproven(uint32_t count)
+{
+    const struct thole_completion first = expect(count, THOLE_UNKNOWN);
+    assert_int_equal(first.reason, THOLE_DIFFERS);
+    assert_int_equal(first.detail, THOLE_UNCOMPARED);
+}
+
+/* Append one record, and wait for its outcome without a flush. */
+static enum thole_outcome append_and_wait(uint32_t number)
+{
+    struct thole_completion done;
+    append(number, number + 1, 0);
+    assert_int_equal(thole_poll(client, -1), 1);
+    assert_int_equal(thole_next(client, &done, 1), 1);
+    return done.outcome;
+}
+
+static void trimmed_repeats_get_their_outcomes_when_a_later_one_matches(void **state)
+{
+    (void)state;
+    trim(true);
+    open_client("orders", CHECK, 1);
+    append(1, KEPT, 0);
+    assert_int_equal(thole_poll(client, TIMEOUT_MS / 2), 0);
+    assert_int_equal(thole_pending(client), RECORD_COUNT);
+    assert_int_equal(thole_durable(client), 0);
+    append(KEPT, KEPT_END + 1, 0);
+    assert_int_equal(expect(RECORD_COUNT, THOLE_COMMITTED).offset, 0);
+    (void)expect(KEPT_END + 1 - KEPT, THOLE_COMMITTED);
+}
+
+static void trimmed_repeats_stay_unknown_after_a_difference_a_flush_or_the_time_limit(void **state)
+{
+    (void)state;
+    trim(true);
+    open_client("orders", CHECK, 1);
+    append(1, KEPT_END + 1, KEPT);
+    expect_unproven(RECORD_COUNT);
+    (void)expect(KEPT_END + 1 - KEPT, THOLE_REFUSED);
+    assert_int_equal(thole_durable(client), 0);
+
+    open_client("orders", CHECK, 1);
+    append(1, KEPT, 0);
+    expect_unproven(RECORD_COUNT);
+    assert_non_null(strstr(thole_error_text(client), "number 604"));
+
+    open_client("orders", CHECK, 1);
+    assert_int_equal(append_and_wait(1), THOLE_UNKNOWN);
+    assert_int_equal(thole_stop_reason(client), THOLE_DIFFERS);
+}
+
+static void session_whose_records_are_all_trimmed_presumes_and_appends_nothing(void **state)
+{
+    (void)state;
+    trim(false);
+    open_client("orders", CHECK, 1);
+    thole_presume_repeats(client);
+    assert_int_equal(append_and_wait(1), THOLE_UNKNOWN);
+
+    open_client("orders", CHECK, RECORD_COUNT);
+    append(RECORD_COUNT, RECORD_COUNT + 2, 0);
+    expect_unproven(1);
+    assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_DIFFERS);
+    assert_int_equal(thole_reopen(client), 0);
+    append(1, 2, 0);
+    assert_int_equal(expect(1, THOLE_COMMITTED).sequence, RECORD_COUNT + 1);
+}
+
+static void program_that_waits_for_each_outcome_succeeds_only_after_a_match(void **state)
+{
+    (void)state;
+    trim(true);
+    for (uint32_t end = KEPT; end <= KEPT + 1; end++) {
+        open_client("orders", CHECK, KEPT - 2);
+        thole_presume_repeats(client);
+        for (uint32_t number = KEPT - 2; number < end; number++) {
+            assert_int_equal(append_and_wait(number), THOLE_COMMITTED);
+        }
+        assert_int_equal(thole_uncompared(client), end == KEPT ? 2 : 0);
+        assert_int_equal(end == KEPT ? thole_reopen(client) : 0, end == KEPT ? -EIO : 0);
+        assert_int_equal(thole_flush(client), end == KEPT ? -EIO : 0);
+        assert_int_equal(thole_reopen(client), 0);
+        assert_int_equal(thole_flush(client), 0);
+    }
+}
+
+static void more_trimmed_repeats_than_the_client_holds_depend_on_the_last_ones(void **state)
+{
+    (void)state;
+    trim(true);
+    records_max = 100;
+    for (uint32_t end = KEPT; end <= KEPT + 1; end++) {
+        open_client("orders", CHECK, 1);
+        for (uint32_t first = 1; first < end - records_max; first += records_max) {
+            append(first, first + records_max, 0);
+            assert_int_equal(thole_append(client, "", 0, 0), -EAGAIN);
+            (void)expect(records_max, THOLE_COMMITTED);
+        }
+        struct thole_completion last;
+        append(end == KEPT ? KEPT - records_max : KEPT, end, 0);
+        assert_int_equal(thole_flush(client), end == KEPT ? -EIO : 0);
+        assert_int_equal(thole_next(client, &last, 1), 1);
+        assert_int_equal(last.outcome, end == KEPT ? THOLE_UNKNOWN : THOLE_COMMITTED);
     }
 }
 
@@ -291,13 +411,18 @@ int main(void)
         REPEATS_TEST(check_reads_the_repeated_records_once_and_then_appends),
         REPEATS_TEST(difference_refuses_its_record_and_all_later_ones),
         REPEATS_TEST(program_of_an_earlier_version_gets_a_reason_that_it_knows),
-        REPEATS_TEST(program_that_has_not_asked_reads_at_most_one_record),
+        REPEATS_TEST(program_that_accepts_differences_reads_nothing),
         REPEATS_TEST(comparison_causes_no_event_without_an_outcome),
         REPEATS_TEST(record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout),
         REPEATS_TEST(fenced_writer_says_which_records_it_has_not_compared),
         REPEATS_TEST(slow_comparison_outlasts_the_time_limit_of_its_records),
         REPEATS_TEST(batch_of_used_and_new_numbers_waits_for_the_comparison_before_it),
         REPEATS_TEST(refused_number_keeps_its_outcome_among_compared_ones),
+        REPEATS_TEST(trimmed_repeats_get_their_outcomes_when_a_later_one_matches),
+        REPEATS_TEST(trimmed_repeats_stay_unknown_after_a_difference_a_flush_or_the_time_limit),
+        REPEATS_TEST(session_whose_records_are_all_trimmed_presumes_and_appends_nothing),
+        REPEATS_TEST(program_that_waits_for_each_outcome_succeeds_only_after_a_match),
+        REPEATS_TEST(more_trimmed_repeats_than_the_client_holds_depend_on_the_last_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -90,12 +90,12 @@ static void draw_log(bool is_unique, bool is_trimmed)
 }
 
 /* Returns the first number to repeat. */
-static uint64_t begin_search(bool only_recovered)
+static uint64_t begin_search(void)
 {
     if (search.indexed_count > 0) {
         memset(&index_memory, 0, sizeof index_memory);
     }
-    search = (struct repeat_search){SESSION, &index_memory, only_recovered};
+    search = (struct repeat_search){SESSION, &index_memory};
     excerpt = (struct log_excerpt){.end = UINT64_MAX};
     needed_count = 0;
     return 1 + prng_below(&prng, stored.next_sequence - 1);
@@ -135,7 +135,7 @@ static void true_repeat_is_found_and_never_differs(void **state)
     (void)state;
     for (seed = 1; seed <= LOG_COUNT; seed++) {
         draw_log(seed % 2 == 0, seed % 3 == 0);
-        for (uint64_t sequence = begin_search(false); sequence < stored.next_sequence; sequence++) {
+        for (uint64_t sequence = begin_search(); sequence < stored.next_sequence; sequence++) {
             const struct use *use = &stored.uses[sequence];
             if (!is_searched(sequence)) {
                 continue;
@@ -165,7 +165,7 @@ static void changed_repeat_differs_unless_it_may_be_trimmed(void **state)
     (void)state;
     for (seed = 1; seed <= LOG_COUNT; seed++) {
         draw_log(seed % 2 == 0, seed % 3 == 0);
-        uint64_t sequence = begin_search(false);
+        uint64_t sequence = begin_search();
         const uint64_t last = sequence + prng_below(&prng, stored.next_sequence - sequence);
         uint32_t found_count = 0;
         for (; sequence < last; sequence++) {
@@ -190,27 +190,6 @@ static void changed_repeat_differs_unless_it_may_be_trimmed(void **state)
             assert_int_equal(result.finding, REPEAT_DIFFERENT);
             assert_true(result.is_recovered);
         }
-    }
-}
-
-static void search_for_recovered_records_ends_at_the_first_other_one(void **state)
-{
-    (void)state;
-    for (seed = 1; seed <= LOG_COUNT; seed++) {
-        draw_log(true, false);
-        for (uint64_t sequence = begin_search(true); sequence < stored.next_sequence; sequence++) {
-            const struct use *use = &stored.uses[sequence];
-            if (use->has_condition) {
-                continue;
-            }
-            const struct repeat_result result = find(sequence, use->value);
-            if (use->offset >= stored.recovered_end) {
-                assert_int_equal(result.finding, REPEAT_NOT_RECOVERED);
-                break;
-            }
-            assert_int_equal(result.offset, use->offset);
-        }
-        assert_true(stored.recovered_end > 0 || needed_count <= 1);
     }
 }
 
@@ -241,13 +220,31 @@ static void session_that_was_opened_after_the_recovery_has_no_recovered_records(
     assert_false(result.is_recovered);
 }
 
+static enum repeat_finding find_restored(uint32_t value, uint64_t start, uint64_t end)
+{
+    const struct writer_repeat first = {{(const uint8_t *)&value, sizeof value}, 1, NONE};
+    search = (struct repeat_search){.session = SESSION};
+    excerpt = (struct log_excerpt){&stored.items[start], (uint32_t)(2 - start), start, 2};
+    return repeat_search_restored(&search, &first, &excerpt, end).finding;
+}
+
+static void first_record_is_new_only_if_the_restored_records_show_that(void **state)
+{
+    (void)state;
+    begin_two_records();
+    assert_int_equal(find_restored(1, 0, 2), REPEAT_EQUAL);
+    assert_int_equal(find_restored(NEVER, 0, 2), REPEAT_DIFFERENT);
+    assert_int_equal(find_restored(1, 0, 1), REPEAT_DIFFERENT); /* It has followed the restore. */
+    assert_int_equal(find_restored(NEVER, 1, 2), REPEAT_UNCOMPARED);
+    assert_int_equal(find_restored(0, 1, 1), REPEAT_UNCOMPARED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(true_repeat_is_found_and_never_differs, print_seed),
         cmocka_unit_test_teardown(changed_repeat_differs_unless_it_may_be_trimmed, print_seed),
-        cmocka_unit_test_teardown(search_for_recovered_records_ends_at_the_first_other_one,
-                                  print_seed),
+        cmocka_unit_test(first_record_is_new_only_if_the_restored_records_show_that),
         cmocka_unit_test(session_that_was_opened_after_the_recovery_has_no_recovered_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
