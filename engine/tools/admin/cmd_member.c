@@ -89,7 +89,7 @@ static const struct option_row address_options[] = {
 };
 
 static const struct option_row trim_options[] = {
-    {"accept-trim", NULL, "Also if the change makes all nodes delete old records",
+    {"accept-trim", NULL, "Also if all nodes then keep fewer records, now or later",
      OPTION_SWITCH(struct member_command, steps.accepts_trim)},
     {0},
 };
@@ -379,11 +379,7 @@ static bool act_on_members(struct cluster_view *cluster, void *context)
     if (is_done) {
         fprintf(stderr, "this group has the change already\n");
     }
-    if (!(is_done ? list : command->act)(steps)) {
-        return false;
-    }
-    member_warn_retention(steps);
-    return true;
+    return (is_done ? list : command->act)(steps);
 }
 
 static int print_nothing(struct cluster_view *cluster, void *context)

@@ -3,7 +3,7 @@
  *
  * Each attempt finds its step from what the leader and the node report, so the command can be
  * interrupted anywhere. It needs a leader, so it does nothing after a majority is lost. It never
- * accepts a trim, never removes a member that works, and never brings back a log that was removed.
+ * removes a member that works, and never brings back a log that was removed.
  */
 #include "engine/base/clock.h"
 #include "engine/base/crc.h"
@@ -36,7 +36,8 @@ struct group_join {
 struct join {
     const char *path;
     uint8_t node;
-    bool keeps_retention;
+    bool accepts_trim;
+    bool keeps_retention; /* Has no effect. */
     uint64_t timeout_ns;
     uint64_t begin_ns;
     struct group_join groups[GROUPS_MAX];
@@ -45,9 +46,9 @@ struct join {
 static const struct option_row join_options[] = {
     {NULL, "ID", NULL, OPTION_READ(struct join, node, own_node_read), .required = true},
     OPTION_CONFIG(struct join, path),
-    {"keep-retention", NULL,
-     "Also wait while the cluster would keep fewer records later, when its log has grown. "
-     "`thole start --join` sets this",
+    {"accept-trim", NULL, "Also if all nodes then keep fewer records, now or later",
+     OPTION_SWITCH(struct join, accepts_trim)},
+    {"keep-retention", NULL, "The default: the node must not shorten the retention",
      OPTION_SWITCH(struct join, keeps_retention)},
     {"timeout", "DURATION", "Begin no further attempt after DURATION (no limit)",
      OPTION_DURATION(struct join, timeout_ns, 0, UINT64_MAX)},
@@ -92,9 +93,6 @@ static bool promote(struct member_steps *steps)
         return false;
     }
     fprintf(stderr, "node %u has joined as a voter\n", steps->node);
-    if (!steps->keeps_retention) {
-        member_warn_retention(steps);
-    }
     return true;
 }
 
@@ -183,8 +181,8 @@ static void attempt(const struct join *join, struct group_join *group)
         .node = join->node,
         .address = self->address,
         .wait_ns = PROGRESS_NS,
+        .accepts_trim = join->accepts_trim,
         .is_joining = true,
-        .keeps_retention = join->keeps_retention,
     };
     standing_address_text(self, steps.text);
     if (self->address.port == 0) {
@@ -215,8 +213,8 @@ static int advance_group(void *context)
         return 0;
     }
     uint32_t crc = crc32c(0, group->fault.text, strlen(group->fault.text));
-    if (clock_now_ns() - join->begin_ns >= QUIET_NS && !is_over(join) &&
-        crc != group->printed_crc) {
+    bool is_news = group->fault.code == FAULT_FAILED || clock_now_ns() - join->begin_ns >= QUIET_NS;
+    if (is_news && !is_over(join) && crc != group->printed_crc) {
         fprintf(stderr, "node %u waits to join: %s\n", join->node, group->fault.text);
         group->printed_crc = crc;
     }
@@ -265,7 +263,8 @@ const struct command command_member_join = {
             "the member with its id if that does not work. A learner is promoted. The command "
             "tries again until it has succeeded, and prints what it waits for.\n\n"
             "It refuses a node that was removed and still has its log. It waits while there is no "
-            "leader, and while the change would delete records."
+            "leader, and while all nodes would then keep fewer records, as with a log that is too "
+            "small for the retention."
             "\vExit codes: 0 the node is a voter; 1 it is refused; after --timeout that of the "
             "last attempt, such as 4 without a leader.\n\n"
             "Example:\n  thole member join 4 -c cluster.ini",

@@ -4,6 +4,7 @@
 
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <inttypes.h>
@@ -27,9 +28,9 @@ static void refuse(struct member_steps *steps, int code, const char *format, ...
 void member_fault_old_level(struct member_steps *steps)
 {
     refuse(steps, FAULT_FAILED,
-           "this needs feature level %u. Raise it with `thole upgrade -c %.100s`; if a member is "
+           "this needs feature level %u. Raise it with `thole upgrade -c %s`; if a member is "
            "lost, add --remove ID",
-           LEVEL_MEMBERS, steps->cluster->path);
+           LEVEL_MEMBERS, name_path(steps->cluster->path).text);
 }
 
 void member_fault_no_leader(struct member_steps *steps)
@@ -45,9 +46,9 @@ void member_fault_no_leader(struct member_steps *steps)
     } else {
         refuse(steps, FAULT_UNAVAILABLE,
                "there is no leader. A change needs a quorum, and %u of %u voters answer: check the "
-               "mounts of the others, and start them (`thole status -c %.100s`). If a majority is "
+               "mounts of the others, and start them (`thole status -c %s`). If a majority is "
                "lost for good, use `thole recover`",
-               health->reachable_count, health->node_count, cluster->path);
+               health->reachable_count, health->node_count, name_path(cluster->path).text);
     }
 }
 
@@ -234,8 +235,8 @@ void member_fault_refused(struct member_steps *steps,
         return;
     default:
         fault_set(&steps->cluster->fault, FAULT_UNAVAILABLE,
-                  "no leader has accepted the change in time: see `thole status -c %.100s` and "
+                  "no leader has accepted the change in time: see `thole status -c %s` and "
                   "`thole member list`",
-                  steps->cluster->path);
+                  name_path(steps->cluster->path).text);
     }
 }

@@ -4,6 +4,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/keys/denial.h"
 
@@ -231,8 +232,8 @@ static bool fail_unconfirmed(struct member_steps *steps)
 {
     fault_set(&steps->cluster->fault, FAULT_UNAVAILABLE,
               "no leader has confirmed the change, but it may still take effect when a majority of "
-              "the voters runs: see `thole status -c %.100s`, and then `thole member list`",
-              steps->cluster->path);
+              "the voters runs: see `thole status -c %s`, and then `thole member list`",
+              name_path(steps->cluster->path).text);
     return false;
 }
 

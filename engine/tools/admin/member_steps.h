@@ -19,8 +19,7 @@ struct member_steps {
     uint64_t store;             /* Of the node that answers there; 0: none does. */
     uint64_t wait_ns;           /* How long a learner may make no progress. */
     bool accepts_trim;          /* A change may delete records. */
-    bool keeps_retention;       /* A change must not cause a later trim either. */
-    bool is_joining;            /* The command is `member join`, which has no --accept-trim. */
+    bool is_joining;            /* The command is `member join`, which `thole start` may run. */
     bool has_changed;           /* An earlier step has changed the members. */
     bool is_replacing;          /* The command itself says what becomes of a learner that lags. */
 };
@@ -54,15 +53,12 @@ enum member_trim {
     MEMBER_TRIM_NODE_SILENT, /* The new voter has not said what it keeps. */
 };
 
-/* Whether the change would make the cluster delete records that it keeps now. */
+/* Whether the change would make the cluster keep fewer records, now or when its log has grown. */
 MUST_USE enum member_trim member_check_trim(struct member_steps *steps,
                                             const struct raft_change *change);
 
 /* Whether the new node's log can hold the records. If not, the fault is set. */
 MUST_USE bool member_check_room(struct member_steps *steps);
-
-/* Warn on stderr about members whose retention differs, or whose log is too small for it. */
-void member_warn_retention(struct member_steps *steps);
 
 /* member_refusal.c: set the fault to the reason and the command that helps. */
 void member_fault_refused(struct member_steps *steps,

@@ -7,7 +7,6 @@
 
 #include "engine/tools/health/health_retention.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* The address at which the command has reached a member, or else the one that the leader uses. */
@@ -80,12 +79,10 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
     }
     survey.voters &= ~(joining & leaving); /* The facts are those of the log that replaces it. */
     if (!retention_forces_trim(&survey, remaining, text) &&
-        !(steps->keeps_retention && retention_shrinks(&survey, remaining, text))) {
+        !retention_shrinks(&survey, remaining, text)) {
         return MEMBER_TRIM_NONE;
     }
-    const char *command = !steps->is_joining ? ""
-                          : leaving != 0     ? "thole member replace "
-                                             : "thole member promote ";
+    const char *command = steps->is_joining ? "thole member join " : "";
     fault_set(&steps->cluster->fault, FAULT_FAILED, "%s%s, or accept that with %s--accept-trim",
               steps->has_changed ? "" : "nothing was changed: ", text, command);
     return MEMBER_TRIM_FORCED;
@@ -104,17 +101,4 @@ bool member_check_room(struct member_steps *steps)
         fault_set(&steps->cluster->fault, FAULT_FAILED, "nothing was changed: %s", text);
     }
     return steps->cluster->fault.code == 0;
-}
-
-void member_warn_retention(struct member_steps *steps)
-{
-    static struct health health; /* Large. */
-    struct retention_survey survey;
-    health.warning_count = 0;
-    if (survey_members(steps, &survey)) {
-        health_warn_retention(&health, &survey);
-    }
-    for (uint32_t i = 0; i < health.warning_count; i++) {
-        fprintf(stderr, "warning: %s\n", health.warnings[i].text);
-    }
 }

@@ -15,14 +15,16 @@ class Join(changing.Light):
         self.assert_exit(made.command("check", "--node", 2, "--wait", "1min", path=node.path), 0)
         self.assertEqual(made.read("--linearizable", "--node", 2, path=node.path), [b"a"])
 
-    def test_a_small_log_joins_with_a_warning_unless_the_retention_is_to_be_kept(self):
+    def test_a_log_that_is_too_small_for_the_retention_votes_only_with_the_flag(self):
         made = self.serving(count=1, groups=1, storage={"size": "32MiB", "retention": "16MiB"})
         made.append(["a"])
         node = made.launch(2, storage={"size": "8MiB", "retention": "2MiB"})
-        self.assert_exit(made.member("join", 2, "--keep-retention", "--timeout", "2s",
-                                     path=node.path), 1, "thole log resize")
-        self.assertEqual(made.roles(), {1: "voter", 2: "learner"})
-        self.assert_exit(made.member("join", 2, "--timeout", "10s", path=node.path), 0, "warning")
+        for command in (("join", 2, "--timeout", "2s"), ("promote", 2, "--wait", "1min"),
+                        ("replace", 1, node.argument),
+                        ("join", 2, "--keep-retention", "--timeout", "1ms")):
+            self.assert_exit(made.member(*command, path=node.path), 1, "--accept-trim")
+            self.assertEqual(made.roles(), {1: "voter", 2: "learner"})
+        self.assert_exit(made.member("join", 2, "--accept-trim", path=node.path), 0)
         self.assertEqual(made.roles(), {1: "voter", 2: "voter"})
 
     def test_a_node_that_is_removed_while_it_catches_up_is_not_added_again(self):

@@ -30,7 +30,7 @@ class Members(Light):
             self.assertEqual(made.members()["index"], before)
             if number == old.number:
                 new.kill()
-        self.assert_exit(made.member("add", new.argument), 0, "warning", "`size`")
+        self.assert_exit(made.member("add", new.argument), 0)
         self.assert_exit(made.member("promote", 4, "--wait", WAIT), 1, "--accept-trim")
         self.assertEqual(self.start_offset(made), 0)
         self.assert_exit(made.member("replace", old.number, new.argument, "--accept-trim"), 0)
@@ -53,7 +53,6 @@ class Members(Light):
         new = made.launch(2, storage=SHORT)
         self.join(made, new)
         made.lead(new)
-        self.assert_exit(made.member("list"), 0, "warning", "`retention` differs on node 2")
         done = made.command("check", "--wait", WAIT)
         self.assert_exit(done, 0)
         self.assertRegex(done.stdout, r"`retention` differs on node 2 .* delete the oldest")
