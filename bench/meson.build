@@ -11,6 +11,7 @@ bench_sources = files(
   'load/backlog.c', 'load/driver.c', 'load/load.c', 'load/load_loop.c', 'load/port_set.c', 'load/record_payload.c',
   'load/ticker.c', 'load/turns.c', 'load/watcher.c',
   'verify/log_client.c', 'verify/log_file.c', 'verify/verifier.c', 'verify/verify.c', 'verify/verify_logs.c',
+  'verify/own_records.c',
   'readers/reader.c', 'readers/readers.c', 'readers/tally.c',
   'floor/floor.c', 'floor/floor_addresses.c', 'floor/floor_client.c', 'floor/floor_frame.c',
   'floor/floor_nodes.c', 'floor/floor_payload.c', 'floor/floor_run.c', 'floor/floor_server.c',

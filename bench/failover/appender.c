@@ -257,11 +257,13 @@ int appender_open(struct appender *appender,
     for (uint32_t i = 0; i < log_count; i++) {
         verify_init(&appender->logs[i], &appender->mem, &log, NULL);
     }
+    char session[SESSION_NAME_MAX + 1];
     struct thole_settings settings = {
         .size = sizeof settings,
         .config_path = config->path,
         .group = config->group,
-        .session = config->is_shared ? NULL : "bench-failover",
+        .session =
+            config->is_shared ? own_records_session(&config->own, 0, session) : "bench-failover",
         .memory_bytes = CLIENT_BYTES,
         .timeout_ns = config->timeout_ns,
         .records_max = load.outstanding_max,

@@ -10,6 +10,7 @@
 #include "bench/failover/tail.h"
 #include "bench/load/load.h"
 #include "bench/load/watcher.h"
+#include "bench/verify/own_records.h"
 #include "engine/base/fault.h"
 #include "engine/raft/quorum.h"
 
@@ -18,8 +19,9 @@
 struct appender_config {
     const char *path; /* Of the cluster's configuration. */
     uint32_t group;
-    raft_set nodes; /* From which the records are read back. */
-    bool is_shared; /* The log has records of other clients. */
+    raft_set nodes;         /* From which the records are read back. */
+    bool is_shared;         /* The log may have records of other clients. */
+    struct own_records own; /* With `is_shared`. */
     uint64_t rate_per_s;
     uint32_t record_bytes;
     uint64_t timeout_ns; /* A record without an answer for this long ends the run. */

@@ -77,6 +77,8 @@ static const struct option_row failover_options[] = {
      OPTION_TEXT(struct failover_arguments, config.nodes.folder), OF_NEW_NODES},
     {"config", "FILE", "Measure the running cluster of this configuration",
      OPTION_TEXT(struct failover_arguments, config.load.path), .letter = 'c'},
+    {"force", NULL, OWN_RECORDS_FORCE_HELP, OPTION_SWITCH(struct failover_arguments, config.force),
+     .needs = "config"},
     {"group", "N", "With -c: the Raft group whose leader fails, and which gets the load (0)",
      OPTION_NUMBER(struct failover_arguments, config.load.group, 0, GROUPS_MAX - 1)},
     {"fault-command", "COMMAND",

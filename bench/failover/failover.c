@@ -250,7 +250,7 @@ int failover_open(struct failover *run, const struct failover_config *config, st
                        : node_processes_open(&run->nodes, &config->nodes, fault)) != 0) {
         return fault_errno(fault);
     }
-    struct appender_config load = config->load;
+    struct appender_config load = run->config.load;
     load.path = is_users(run) ? load.path : run->nodes.path;
     load.nodes = answers_all_nodes(is_users(run) ? &run->view.config : &run->nodes.cluster);
     load.is_shared = is_users(run);

@@ -34,6 +34,7 @@ struct failover_config {
         load; /* The flags give rate, size and seed; with -c also path and group. */
     struct node_processes_config nodes; /* With all three times of Raft. */
     /* With FAILOVER_COMMAND, for which failover_open() fills `nodes` from the user's file: */
+    bool force; /* The log of the user's cluster may have other records. */
     const char *fault_command;
     const char *heal_command;
     char versions[FAILOVER_VERSIONS_BYTES]; /* Those that its nodes report, each once. */

@@ -159,14 +159,16 @@ static void read_versions(struct failover *run)
 
 int user_cluster_open(struct failover *run, struct fault *fault)
 {
-    static struct config voters; /* Too large for the stack. */
-    const struct appender_config *config = &run->config.load;
+    static struct config whole; /* Too large for the stack, like the next. */
+    static struct config voters;
+    struct own_records found[GROUPS_MAX];
+    struct appender_config *config = &run->config.load;
     struct node_processes_config *nodes = &run->config.nodes;
-    if (config_load(&voters, config->path, fault) != 0 ||
-        config_check_group(&voters, config->path, config->group, fault) != 0) {
+    if (config_load(&whole, config->path, fault) != 0 ||
+        config_check_group(&whole, config->path, config->group, fault) != 0) {
         return fault_errno(fault);
     }
-    config_group(&voters, config->group, &voters);
+    config_group(&whole, config->group, &voters);
     if (cluster_keep_voters(&voters, fault) != 0 ||
         config_check_voters(&voters, config->path, fault) != 0) {
         return fault_errno(fault);
@@ -183,9 +185,12 @@ int user_cluster_open(struct failover *run, struct fault *fault)
     nodes->election_max_ns = voters.election_max_ns;
     nodes->heartbeat_ns = voters.heartbeat_ns;
     if (cluster_open(&run->view, &voters, NULL, fault) != 0 ||
-        wait_healthy(run, 3 * voters.election_max_ns, "before a fault", fault) != 0) {
+        wait_healthy(run, 3 * voters.election_max_ns, "before a fault", fault) != 0 ||
+        own_records_check(&whole, run->config.force ? 1ull << config->group : UINT64_MAX,
+                          run->config.force, found, fault) != 0) {
         return fault_errno(fault);
     }
+    config->own = found[config->group];
     read_versions(run);
     return 0;
 }

@@ -51,8 +51,8 @@ def add_load(table: Table, setup: Setup) -> None:
     missing = []
 
     def write() -> object:
-        return setup.bench(length_s, f"--no-floor --rate={rate} --size={BULK_BYTES}", "-c",
-                           cluster.config, may_overload=True)
+        return setup.bench(length_s, f"--no-floor --rate={rate} --size={BULK_BYTES}", "--force",
+                           "-c", cluster.config, may_overload=True)
 
     def turn(has_archiver: bool) -> object:
         if not has_archiver:

@@ -75,10 +75,10 @@ def busy_round(setup: Setup, cluster: Cluster, node: int) -> Any:
     start = max(one["log_end_offset"] for one in status["nodes"] if one["id"] in cluster.nodes)
     cluster.load(PATIENCE_S, "write", 1, RECORD_BYTES, RECORDS)
     call(setup.thole, "trim", "-c", cluster.config, "--before", start)
-    alone = setup.bench(1, "--closed --no-floor", "-c", cluster.config)
+    alone = setup.bench(1, "--closed --no-floor --force", "-c", cluster.config)
     with learner(cluster, node, "memory") as reach:
         first = reach(start + 1)
-        beside = setup.bench(1, "--closed --no-floor", "-c", cluster.config)
+        beside = setup.bench(1, "--closed --no-floor --force", "-c", cluster.config)
         last = reach(first.learner_end)
     if last.learner_end >= start + RECORDS:
         setup.failures.append("the learner has caught up before the client's run ended")

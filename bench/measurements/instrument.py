@@ -17,7 +17,8 @@ def measure(setup: Setup) -> Table:
         cluster = Cluster(setup.build, durability=durability,
                           log_mib=64 if setup.is_quick else 256)
         driver = [str(setup.build / DRIVER), *([] if is_empty else [str(cluster.config)])]
-        targets = [("-c", str(cluster.config)), ("--target", f"exec:{shlex.join(driver)}")]
+        targets = [("--force", "-c", str(cluster.config)),
+                   ("--target", f"exec:{shlex.join(driver)}")]
         flags = f"--closed --clients={outstanding} --no-floor"
         with cluster.serving():
             found = alternate(setup.rounds(9), targets,

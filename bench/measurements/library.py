@@ -148,7 +148,7 @@ def one_writer(loads: Loads) -> Figures:
         return {**found, "bytes": found["records"] * 1024}
     many, fio = closed_loop(loads.seconds, 8192), fio_rate(loads.seconds)
     result = loads.setup.bench(loads.seconds, "--closed --clients=8192 --size=1KiB --no-floor",
-                               "-c", loads.near)
+                               "--force", "-c", loads.near)
     few = closed_loop(loads.seconds / 2, 256)
     return {"MB/s": mb_per_s(many), "fio, MB/s for each of three logs": fio,
             "share of fio": mb_per_s(many) / fio,

@@ -56,6 +56,7 @@ struct options {
     bool posix;              /* The demo's disks work without io_uring, which is denied. */
     uint32_t local;          /* Of --local; 0: not given. */
     const char *config_path; /* Of a running cluster; NULL: the run starts its own. */
+    bool force;              /* Its log may have other records. */
     const char *target;      /* Another system, as typed; NULL: thole. */
     bool processes;          /* The run starts the nodes as processes of their own. */
     const char *name;        /* Of the run in reports; NULL: none. */

@@ -3,6 +3,7 @@
 
 #include "bench/floor/floor.h"
 #include "bench/options/generator.h"
+#include "bench/verify/own_records.h"
 #include "bench/workloads/workload.h"
 #include "engine/config/config.h"
 #include "net/address.h"
@@ -99,6 +100,7 @@ const struct option_row options_system_table[] = {
      OPTION_NUMBER(struct options, local, 1, VOTERS_MAX)},
     {"config", "FILE", "Measure the running cluster of this configuration",
      OPTION_TEXT(struct options, config_path), .letter = 'c'},
+    {"force", NULL, OWN_RECORDS_FORCE_HELP, OPTION_SWITCH(struct options, force)},
     {"processes", NULL,
      "Start each of the --nodes as a process of its own, over udp, as the other targets run",
      OPTION_SWITCH(struct options, processes)},
@@ -299,6 +301,10 @@ static int check_place(const struct options *options, struct fault *fault)
         return flags_refuse(flags, "slow-disk", is_running ? "config" : starts, fault,
                             "--slow-disk needs replicas in this process: start nodes with `thole "
                             "start --slow-disk`, and measure them with -c alone");
+    }
+    if (options->force && !is_running) {
+        return flags_refuse(flags, "force", NULL, fault,
+                            "--force is for the log of a running cluster: give -c FILE too");
     }
     if (options->own_ipv4 != 0 && !is_running) {
         return flags_refuse(flags, "address", NULL, fault,

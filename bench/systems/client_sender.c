@@ -311,7 +311,9 @@ static int add_writer(struct client_sender *sender, struct fault *fault)
     uint32_t number = sender->writer_count++;
     uint32_t records_max = sender->turns.room[number];
     uint64_t record_bytes = record_body_bytes(run->options.size_bytes) + STATE_BYTES;
-    struct thole_settings settings = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
+    char session[SESSION_NAME_MAX + 1];
+    struct thole_settings settings = {.session = own_records_session(&sender->own, number, session),
+                                      .memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
                                       .timeout_ns = SENDER_PATIENCE_NS,
                                       .records_max = records_max,
                                       .touch_memory = 1};

@@ -1,5 +1,5 @@
-/* client_sender.h: the sender to thole: writers of the library, each with a port of its own and a
- * session without a name.
+/* client_sender.h: the sender to thole: writers of the library, each with a port and a
+ * session of its own.
  *
  * A writer repeats requests and finds the leader, so the load sees only the final outcome of each
  * record. Records for which no writer has room wait here, and the time in both places counts as
@@ -13,6 +13,7 @@
 #include "bench/load/turns.h"
 #include "bench/run/run.h"
 #include "bench/systems/early_records.h"
+#include "bench/verify/own_records.h"
 #include "engine/client/thole_embed.h"
 
 /* Records that are appended, or outcomes that are received, at once. */
@@ -26,8 +27,9 @@ struct client_writer {
 };
 
 struct client_sender {
-    /* The caller sets these two, and zeroes the rest. */
+    /* The caller sets these three, and zeroes the rest. */
     struct thole_port port; /* The cluster, and the first port with its keys. */
+    struct own_records own; /* Zeros, unless the log is a user's. */
     /* Called four times a second, if it is set. A fault ends the load. */
     int (*check)(struct run *run, struct fault *fault);
 

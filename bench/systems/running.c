@@ -612,6 +612,24 @@ static int connect_groups(struct groups *groups,
     return ask_all_groups(groups, path, fault);
 }
 
+/* The groups share the nodes' disks and CPUs, so those that get no load count too. A link does not
+ * reach them. */
+static int
+check_records(struct groups *groups, const struct config *whole, bool is_link, struct fault *fault)
+{
+    const struct options *options = groups->options;
+    struct own_records found[GROUPS_MAX];
+    uint64_t measured = UINT64_MAX >> (64 - groups->count) << options->group;
+    if (own_records_check(whole, options->force || is_link ? measured : UINT64_MAX, options->force,
+                          found, fault) != 0) {
+        return fault_errno(fault);
+    }
+    for (uint32_t i = 0; i < groups->count; i++) {
+        ((struct running *)groups->list[i].state)->sender.own = found[options->group + i];
+    }
+    return 0;
+}
+
 static int find_groups(struct groups *groups,
                        const struct config *whole,
                        const char *path,
@@ -643,7 +661,12 @@ static int find_groups(struct groups *groups,
             return team_name_fault(groups->count, i, fault);
         }
     }
-    return forks_first ? connect_groups(groups, port, path, fault) : 0;
+    if (forks_first && connect_groups(groups, port, path, fault) != 0) {
+        return fault_errno(fault);
+    }
+    return groups->options->config_path != NULL
+               ? check_records(groups, whole, nic_kind_is_link(port.spec.kind), fault)
+               : 0;
 }
 
 static int start(struct groups *groups, struct fault *fault)

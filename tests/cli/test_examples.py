@@ -65,6 +65,7 @@ BEFORE = {
     "restore": "cluster; thole backup -c cluster.ini --output cluster.bak; stop 1 2 3",
     "archive write": "cluster; cp report.sh upload",
     "archive read": "cluster; thole archive write -c cluster.ini archive",
+    "bench run": "cluster 0",
     "log |recover": "cluster; stop 1 2 3",
     "report": "runs runs/thole runs/etcd",
     "compare": "runs before after main branch main-max branch-max",

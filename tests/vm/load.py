@@ -52,7 +52,7 @@ def measure_commits(cluster):
     """Returns a line: commits that a client in the first guest waits for, one after the other."""
     client = cluster.guests[0]
     found = run_json(client, "thole bench run -c /etc/cluster.ini --closed --clients 1 --warmup 1s "
-                             "--duration 3s --idle block --no-floor")
+                             "--duration 3s --idle block --no-floor --force")
     return f"durable commit for a client in {client.name}: " \
            f"{percentiles(found['latency_ns']['response'])}"
 

@@ -66,7 +66,8 @@ class Modes(EthernetCase):
         rows = {row["condition"]: row["current"] for row in self.object_of(done)["rows"]}
         made[1].start("--net", spec)
         made.append(["x" * 100_000], "--timeout", "30s")
-        done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "100",
+        done = thole("bench", "run", "-c", made.path, "--force", "--json", "--no-floor",
+                     "--rate", "100",
                      "--warmup", "0s", "--duration", "100ms", place=made.place, cwd=self.folder)
         return rows["XDP of the driver"], self.object_of(done)["nodes"][0]["xdp"]
 

@@ -177,7 +177,7 @@ class Routed(Case):
         spaces = ",".join(made.net.namespaces[f"n{node.number}"] for node in made.nodes)
         for duration in harness.longer_and_longer(500):  # A pause of the host can spoil a run.
             done = made.command("bench", "run", "--closed", "--warmup", "100ms", *duration,
-                                "--idle", "block", "--floor-ns", spaces, "--json")
+                                "--idle", "block", "--floor-ns", spaces, "--json", "--force")
             if done.returncode != 1:
                 break
         self.assert_exit(done, 0)

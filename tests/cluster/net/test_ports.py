@@ -150,7 +150,7 @@ class Beside(PortsCase):
     def bench(self, made, net, *more):
         paths = ",".join(net.namespaces[name] for name in net.names[:3])
         return harness.thole("bench", "run", "-c", made.path, "--closed", "--duration", "100ms",
-                             "--warmup", "100ms", "--floor-ns", paths, *more, "--json",
+                             "--warmup", "100ms", "--floor-ns", paths, *more, "--json", "--force",
                              place=made.place)
 
     def measured(self, kind):

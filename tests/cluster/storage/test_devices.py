@@ -72,7 +72,8 @@ class Raw(Devices):
             node.start()
         made.wait_healthy()
         self.read_everywhere(made, lines)
-        done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "200",
+        done = thole("bench", "run", "-c", made.path, "--force", "--json", "--no-floor",
+                     "--rate", "200",
                      "--duration", "500ms", "--warmup", "100ms")
         found = json.loads(done.stdout)
         self.assertEqual((found["verify"]["lost"], found["verify"]["duplicated"]), (0, 0))

@@ -75,12 +75,13 @@ class WithoutRing(Records):
         made[3].start()
         made.wait_healthy()
         self.append(made, b"one\n")
-        done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "100",
+        done = thole("bench", "run", "-c", made.path, "--force", "--json", "--no-floor",
+                     "--rate", "100",
                      "--duration", "300ms", "--warmup", "100ms")
         found = json.loads(done.stdout)
         self.assertEqual(found["config"]["posix_disks"], [1])
         self.assertEqual(found["verify"]["lost"], 0)
-        done = thole("bench", "run", "-c", made.path, "--no-floor", "--rate", "100",
+        done = thole("bench", "run", "-c", made.path, "--force", "--no-floor", "--rate", "100",
                      "--duration", "300ms", "--warmup", "100ms")
         self.assertIn("DEGRADED on request: no io_uring (--io posix), of node 1",
                       done.stdout + done.stderr)

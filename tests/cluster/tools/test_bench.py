@@ -122,6 +122,32 @@ class Bench(Roomy):
     def finished(self, process):
         return self.object_of(super().finished(process))
 
+    def assert_refused(self, made, *command):
+        before = [group.read() for group in map(made.group, range(2))]
+        self.assert_exit(thole("bench", *command, "-c", made.path), 1, "group 1", "--force")
+        self.assertEqual([group.read() for group in map(made.group, range(2))], before)
+
+    @harness.part("ci")
+    def test_a_log_is_measured_again_and_again_until_it_has_another_record(self):
+        made, _ = self.healthy(groups=2)
+        load = ["--no-floor", "--rate", "100", *SHORT]
+        self.bench(made.path, *load, "--size", "1")
+        self.bench(made.path, *load, "--writers", "70", "--force")
+        killed = self.running(made, *ENDLESS, "--no-floor")
+        self.bench(made.path, *load)
+        self.wait_progress(made)
+        killed.kill()
+        killed.communicate()
+        for _ in range(2):
+            self.bench(made.path, *load)
+        listed = thole("sessions", "-c", made.path, "--group", "0", "--json")
+        self.assertLess(json.loads(listed.stdout)["names"], 70)
+        made.group(1).append([""])
+        self.assert_refused(made, "run", *load, "--group", "0")
+        self.bench(made.path, *load, "--force")
+        self.assert_refused(made, "sweep", "--rates", "100", "--no-floor", *SHORT)
+        self.assert_refused(made, "failover", "--fault-command", "true", "--heal-command", "true")
+
     def test_records_of_another_client_are_told_apart(self):
         made, _ = self.healthy()
         process = self.running(made, *ENDLESS)
@@ -131,6 +157,7 @@ class Bench(Roomy):
         found = self.interrupted(process)
         self.assert_nothing_lost(found)
         self.assertEqual(found["verify"]["foreign"], 3)
+        self.assert_exit(thole("bench", "run", "-c", made.path, *SHORT), 1, "--force")
 
     def test_a_leader_that_dies_in_the_middle_loses_nothing(self):
         made, status = self.healthy()

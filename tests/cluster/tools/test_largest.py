@@ -98,12 +98,12 @@ class Largest(changing.Light):
                          [MEMBERS] * 2)
 
     def benchmark(self):
-        load = ["--closed", "--duration", "300ms", "--warmup", "100ms", "--no-floor"]
+        load = ["--closed", "--duration", "300ms", "--warmup", "100ms", "--no-floor", "--force"]
         self.run_command("bench run", *load, cwd=self.folder)
         self.run_command("bench sweep", *load, "--clients", "1,2", "--out", self.path("sweep"))
         for node in self.made.nodes:
             pathlib.Path(self.path(f"pid{node.number}")).write_text(str(node.process.pid))
-        self.run_command("bench failover", "--group", 0, "--repeat", 1, "--rate", 100, *[
+        self.run_command("bench failover", "--force", "--group", 0, "--repeat", 1, "--rate", 100, *[
             f"--{step}-command=kill -{signal} $(cat pid$THOLE_NODE)"
             for step, signal in (("fault", "STOP"), ("heal", "CONT"))], cwd=self.folder)
         self.run_command("check", "--wait", changing.WAIT)
