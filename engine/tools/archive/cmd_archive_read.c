@@ -44,12 +44,14 @@ static const struct option_row read_options[] = {
      OPTION_READ(struct archive_read, reader.since_ns, record_read_time)},
     {"until", "TIME", "Only records before this time",
      OPTION_READ(struct archive_read, reader.until_ns, record_read_time)},
+    {"accept-trimmed", NULL, "Read what the sources have of a period that they do not cover",
+     OPTION_SWITCH(struct archive_read, reader.accepts_trimmed)},
     {"count", "N", "At most N records (all)",
      OPTION_NUMBER(struct archive_read, count, 0, CLIENT_OFFSET_MAX)},
     {"output", "FILE", "Write the records as one backup, for `thole restore`; - for stdout",
      OPTION_TEXT(struct archive_read, flags.path), .letter = 'o'},
     {"replace", NULL,
-     "Replace FILE even if it holds a backup that reaches further, or one of another cluster",
+     "Replace FILE even if it holds a backup that reaches further, or one of another log",
      OPTION_SWITCH(struct archive_read, flags.replace), .needs = "output"},
     {"json", NULL, "Print one JSON object a line; with --output, a summary",
      OPTION_SWITCH(struct archive_read, flags.json), .letter = 'j'},
@@ -75,6 +77,30 @@ static int check_flags(void *arguments, struct fault *fault)
     return record_check_period(reader->since_ns, reader->until_ns, fault);
 }
 
+static bool stop_reading(void *context, const struct thole_item *record)
+{
+    (void)context;
+    (void)record;
+    return false;
+}
+
+/* The sources have no record from --until on. A quiet group gets only one piece a day, so a record
+ * of another group must show that the archiver has come that far. */
+static bool reaches_until(const struct archive_read *command)
+{
+    const struct archive_reader *own = &command->reader;
+    bool reaches = own->quiet_day > archive_day(own->until_ns - 1);
+    for (uint32_t group = 0; group < command->group_count && !reaches; group++) {
+        struct fault ignored = {0}; /* Then that group shows nothing. */
+        struct archive_reader other = {
+            own->sources,         own->source_count,         group,
+            .before = UINT64_MAX, .since_ns = own->until_ns, .accepts_trimmed = true,
+            .knows_order = true,  .on_record = stop_reading};
+        reaches = group != own->group && archive_read(&other, &ignored) == 0 && other.is_done;
+    }
+    return reaches;
+}
+
 /* Read the range, and check that the sources cover it. Returns 0 or -errno. */
 static int read_range(struct archive_read *command, struct fault *fault)
 {
@@ -89,13 +115,9 @@ static int read_range(struct archive_read *command, struct fault *fault)
         (header->group_count != 0 || command->group_count == 1)) {
         return option_refuse(fault, "that backup is not of group %u", reader->group);
     }
-    if (reader->unused != NULL) {
-        fprintf(stderr,
-                "thole: %s is not used, because a source after it begins no later. Name the "
-                "sources from the oldest to the newest, and all of one group\n",
-                reader->unused);
+    if (archive_check_packed(reader, fault) != 0) {
+        return fault_errno(fault);
     }
-    archive_warn_packed(reader);
     uint64_t needed = reader->before != UINT64_MAX ? reader->before : reader->from;
     if (!reader->is_done && reader->next_offset < needed) {
         return fault_set(fault, FAULT_FAILED,
@@ -103,18 +125,15 @@ static int read_range(struct archive_read *command, struct fault *fault)
                          " are missing: %.200s ends there",
                          reader->next_offset, needed, reader->sources[reader->source_count - 1]);
     }
-    if (reader->since_ns != 0 && reader->first_offset > reader->from &&
-        reader->first_time_ns >= reader->since_ns) {
-        fprintf(stderr,
-                "thole: the period of --since may be incomplete: the records before offset %" PRIu64
-                " are missing\n",
-                reader->first_offset);
+    if (!reader->is_done && reader->until_ns != 0 && !reader->accepts_trimmed &&
+        !reaches_until(command)) {
+        return fault_set(fault, FAULT_FAILED,
+                         "%.200s ends before --until, so records of the period may be missing from "
+                         "offset %" PRIu64 " on. Add the newer pieces, or read to its end: leave "
+                         "out --until, or give --accept-trimmed",
+                         reader->sources[reader->source_count - 1], reader->next_offset);
     }
-    if (!reader->is_done && reader->until_ns != 0) {
-        fprintf(
-            stderr,
-            "thole: the records end before --until, so later ones of the period may be missing\n");
-    } else if (!reader->is_done && reader->since_ns != 0 && command->seen_count == 0) {
+    if (!reader->is_done && reader->since_ns != 0 && command->seen_count == 0) {
         fprintf(stderr, "thole: the records end before --since\n");
     }
     return 0;
@@ -149,6 +168,7 @@ static void describe_source(struct archive_read *command)
 {
     const struct backup_header *source = &command->reader.header;
     command->header.cluster = source->cluster;
+    command->header.log_id = command->reader.origin.log;
     command->header.node = source->node;
     command->header.protection = source->protection;
     command->level = max_u32(command->level, backup_level(source));
@@ -191,9 +211,14 @@ static void add_last_batch(struct archive_read *command)
     if (end == 0) {
         return;
     }
-    *reader = (struct archive_reader){
-        reader->sources, reader->source_count,         reader->group,     .from = end - 1,
-        .before = end,   .on_record = note_last_batch, .context = command};
+    *reader = (struct archive_reader){reader->sources,
+                                      reader->source_count,
+                                      reader->group,
+                                      .from = end - 1,
+                                      .before = end,
+                                      .knows_order = true,
+                                      .on_record = note_last_batch,
+                                      .context = command};
     if (archive_read(reader, &ignored) != 0 || command->header.first_offset == end) {
         fprintf(stderr,
                 "thole: the batch before offset %" PRIu64 " is missing, so the backup is empty\n",
@@ -253,6 +278,7 @@ static int name_newest_cluster(struct archive_read *command, struct fault *fault
     if (groups_is_one_of_many() && (reader->source_count > 1 || archive_is_folder(newest.name)) &&
         archive_source_sample(&newest, BACKUP_OFFSET_LIMIT, &end, fault) == 0) {
         command->header.cluster = end.origin.cluster;
+        command->header.log_id = end.origin.log;
     }
     return fault_errno(fault);
 }
@@ -273,10 +299,9 @@ copy_records(struct archive_read *command, struct backup_output *output, struct 
     struct backup_header *header = &command->header;
     struct backup_writer *writer = &command->writer;
     struct archive_reader reader = {
-        command->reader.sources,  command->reader.source_count,
-        command->reader.group,    .from = header->first_offset,
-        .needs_from = true,       .before = header->end_offset,
-        .on_record = copy_record, .context = writer,
+        command->reader.sources,      command->reader.source_count, command->reader.group,
+        .from = header->first_offset, .needs_from = true,           .before = header->end_offset,
+        .knows_order = true,          .on_record = copy_record,     .context = writer,
     };
     backup_describe(header, command->level, reader.group, 0);
     backup_begin(writer, output->file, header);
@@ -320,7 +345,9 @@ static int cut_group(void *arguments)
     if (measure(command, &fault) != 0 || name_newest_cluster(command, &fault) != 0) {
         return command_fail(&fault);
     }
-    const struct backup_extent extent = {command->header.cluster, command->header.end_offset};
+    const struct backup_extent extent = {.cluster = command->header.cluster,
+                                         .end_offset = command->header.end_offset,
+                                         .log_id = command->header.log_id};
     if (backup_output_open(&output, command->flags.path, command->flags.replace ? NULL : &extent,
                            &fault) == 0) {
         (void)copy_records(command, &output, &fault);
@@ -381,7 +408,8 @@ const struct command command_archive_read = {
     .help =
         "Print records like `thole read`, but from the folder of an archive or from a backup. It "
         "needs no cluster. It returns each offset once, or fails and names the piece that is "
-        "missing or damaged. Name several sources from the oldest to the newest: each replaces the "
+        "missing or damaged. It also fails if the sources do not cover the period. Name several "
+        "sources from the oldest to the newest: each replaces the "
         "earlier ones from its first offset on. It prints nothing unless they prove to have one "
         "history. Records have no term in JSON.\n\n"
         "With --output it writes the range as one backup, so that `thole restore` begins or ends "

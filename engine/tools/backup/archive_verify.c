@@ -1,6 +1,7 @@
 /* archive_verify.c: see archive_verify.h. */
 #include "engine/tools/backup/archive_verify.h"
 
+#include "engine/base/text/name.h"
 #include "engine/tools/common/archive_reader.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -39,10 +40,9 @@ static int verify_group(void *context)
                                     .context = &check,
                                     .on_problem = report_problem};
     struct fault fault = {0};
-    if (archive_read(&reader, &fault) != 0) {
+    if (archive_read(&reader, &fault) != 0 || archive_check_packed(&reader, &fault) != 0) {
         report_problem(&check, &fault);
     }
-    archive_warn_packed(&reader);
     uint64_t count = reader.next_offset - reader.first_offset;
     if (check.code != 0) {
         return check.code;
@@ -50,8 +50,8 @@ static int verify_group(void *context)
     if (!check.json) {
         printf("%s is whole: %" PRIu64 " records of cluster %016" PRIx64 " in %" PRIu64
                " pieces, offsets %" PRIu64 " to before %" PRIu64 "\n",
-               check.folder, count, reader.header.cluster, reader.file_count, reader.first_offset,
-               reader.next_offset);
+               name_shown(check.folder).text, count, reader.header.cluster, reader.file_count,
+               reader.first_offset, reader.next_offset);
         return 0;
     }
     json_t *object = output_object((struct output_member[]){

@@ -113,8 +113,12 @@ static bool reaches_further(struct archive_piece a, struct archive_piece b)
 static void survey_piece(struct archive_survey *survey, struct archive_piece piece)
 {
     if (!piece.is_short) {
-        survey->has_two_logs |= survey->any_long.exists && survey->any_long.log != piece.log;
-        survey->any_long = piece;
+        const struct archive_piece known = survey->first_long.exists ? survey->first_long : piece;
+        bool is_first = !archive_piece_precedes(known, piece);
+        survey->first_long = is_first ? piece : known;
+        if (known.log != piece.log) {
+            survey->other_log = is_first ? known : piece;
+        }
         return;
     }
     if (!survey->first_short.exists || archive_piece_precedes(piece, survey->first_short)) {
@@ -274,7 +278,13 @@ int archive_piece_open(const struct archive_folder *folder,
                        struct fault *fault)
 {
     const struct backup_header *header = &reader->header;
-    if (backup_open(reader, archive_piece_path(folder, piece, path), fault) == 0 &&
+    struct stat status;
+    if (stat(archive_piece_path(folder, piece, path), &status) == 0 && !S_ISREG(status.st_mode)) {
+        return fault_set(fault, FAULT_FAILED,
+                         "%.200s has the name of a piece, but is no regular file: remove it",
+                         archive_path_tail(path));
+    }
+    if (backup_open(reader, path, fault) == 0 &&
         (header->first_offset != piece.first_offset ||
          (!piece.is_short && header->end_offset != piece.end_offset) ||
          (header->group_count != 0 && header->group != folder->group))) {

@@ -29,8 +29,8 @@ struct archive_day_span {
 
 /* What the names of the group show, after archive_folder_find(). */
 struct archive_survey {
-    struct archive_piece any_long;
-    bool has_two_logs; /* archive_logs_check() also finds those that only headers show. */
+    struct archive_piece first_long;
+    struct archive_piece other_log; /* A long name with another log id than that one. */
     struct archive_piece first_short;
     struct archive_piece last_short;
     struct archive_piece last_packed; /* Its name goes on after ".bak". */
@@ -85,7 +85,8 @@ MUST_USE int archive_folder_next(struct archive_folder *folder,
 void archive_folder_forget(struct archive_folder *folder);
 void archive_folder_note_added(struct archive_folder *folder, struct archive_piece piece);
 
-/* Open a piece like backup_open(), and check that it has the right name. `path` is borrowed. */
+/* Open a piece like backup_open(), and check that it is a regular file with the right name. `path`
+ * is borrowed. */
 MUST_USE int archive_piece_open(const struct archive_folder *folder,
                                 struct archive_piece piece,
                                 struct backup_reader *reader,

@@ -1,6 +1,9 @@
 /* archive_link.c: see archive_link.h. */
 #include "engine/tools/common/archive_link.h"
 
+#include "engine/base/min_max.h"
+#include "engine/base/time/units.h"
+
 #include <inttypes.h>
 
 #define SAMPLES_MAX 16u /* To find a common record, although both sides have gaps. */
@@ -46,6 +49,8 @@ int archive_source_sample(void *side,
     }
     sample->origin = reader.origin;
     sample->first_offset = reader.first_offset;
+    sample->end_offset = reader.next_offset;
+    sample->written_ns = reader.written_ns;
     return fault_errno(fault);
 }
 
@@ -57,13 +62,14 @@ static int refuse_different(const struct archive_link *link, uint64_t offset, st
                      link->earlier->name, link->later_name, offset);
 }
 
-static int refuse_unproven(const struct archive_link *link, struct fault *fault)
+static int refuse_unproven(const struct archive_link *link, bool is_unnamed, struct fault *fault)
 {
     return fault_set(fault, FAULT_FAILED,
-                     "%.130s may have another history than %.130s: they are of different logs and "
-                     "share no record, so the point of a restore is unknown. Read each by itself, "
-                     "or both with --from %" PRIu64,
-                     link->earlier->name, link->later_name, link->first.first_offset);
+                     "%.130s may have another history than %.130s: they share no record, and %s. "
+                     "Read each by itself, or both with --from %" PRIu64,
+                     link->earlier->name, link->later_name,
+                     is_unnamed ? "one of them does not name its log" : "are of different logs",
+                     link->first.first_offset);
 }
 
 int archive_link_prove(struct archive_link *link, struct fault *fault)
@@ -74,7 +80,8 @@ int archive_link_prove(struct archive_link *link, struct fault *fault)
     if (archive_source_sample(link->earlier, begin, &earlier, fault) != 0) {
         return fault_errno(fault);
     }
-    bool is_same_log = record_origins_match(earlier.origin, later.origin);
+    bool may_be_same_log = record_origins_match(earlier.origin, later.origin);
+    bool is_same_log = may_be_same_log && earlier.origin.log != 0 && later.origin.log != 0;
     for (uint32_t i = 0; i < SAMPLES_MAX && earlier.mark.is_set && later.mark.is_set; i++) {
         uint64_t offset = earlier.mark.offset;
         if (offset == later.mark.offset) {
@@ -90,5 +97,63 @@ int archive_link_prove(struct archive_link *link, struct fault *fault)
         }
     }
     link->proven_end = is_same_log ? UINT64_MAX : begin;
-    return is_same_log ? 0 : refuse_unproven(link, fault);
+    return is_same_log ? 0 : refuse_unproven(link, may_be_same_log, fault);
+}
+
+/* ---- The order of two sources. ---- */
+
+/* Times rise along one history. A record that replaces a discarded one is later than that. */
+static bool replaces(const struct archive_sample *one, const struct archive_sample *other)
+{
+    return one->mark.offset <= other->mark.offset && one->time_ns > other->time_ns &&
+           other->time_ns != 0;
+}
+
+/* Whether `longer` goes on with a record that did not exist when the other source got its last
+ * file. That source is then no restore which has discarded the record. A copy of a file is only
+ * younger, so it proves less. A record that is younger than its own file shows that the clocks
+ * differ. */
+static bool continues(struct archive_source *longer, const struct archive_sample *end)
+{
+    struct fault ignored = {0}; /* Then nothing is shown. */
+    struct archive_sample next;
+    return archive_source_sample(longer, end->end_offset, &next, &ignored) == 0 &&
+           next.mark.is_set && next.time_ns > end->written_ns &&
+           next.time_ns - NS_PER_SEC < next.written_ns;
+}
+
+int archive_link_order(struct archive_source *earlier,
+                       struct archive_source *later,
+                       enum archive_order *order,
+                       struct fault *fault)
+{
+    struct archive_sample old_end;
+    struct archive_sample new_end;
+    struct archive_sample old;
+    struct archive_sample new;
+    *order = ARCHIVE_ORDER_UNKNOWN;
+    if (archive_source_sample(earlier, BACKUP_OFFSET_LIMIT, &old_end, fault) != 0 ||
+        archive_source_sample(later, BACKUP_OFFSET_LIMIT, &new_end, fault) != 0) {
+        return fault_errno(fault);
+    }
+    uint64_t last = max_u64(min_u64(old_end.end_offset, new_end.end_offset), 1) - 1;
+    if (archive_source_sample(earlier, last, &old, fault) != 0 ||
+        archive_source_sample(later, last, &new, fault) != 0) {
+        return fault_errno(fault);
+    }
+    bool has_both = old.mark.is_set && new.mark.is_set;
+    bool agree = has_both && old.mark.offset == new.mark.offset &&
+                 old.mark.fingerprint == new.mark.fingerprint;
+    bool is_shorter = new_end.end_offset < old_end.end_offset;
+    if (has_both && (replaces(&old, &new) || replaces(&new, &old))) {
+        *order = replaces(&new, &old) ? ARCHIVE_ORDER_RIGHT : ARCHIVE_ORDER_WRONG;
+    } else if (record_origins_match(old_end.origin, new_end.origin) &&
+               (agree || (old_end.origin.log != 0 && new_end.origin.log != 0))) {
+        *order = is_shorter ? ARCHIVE_ORDER_WRONG : ARCHIVE_ORDER_RIGHT;
+    } else if (is_shorter && continues(earlier, &new_end)) {
+        *order = ARCHIVE_ORDER_WRONG;
+    } else if (new_end.end_offset > old_end.end_offset ? continues(later, &old_end) : agree) {
+        *order = ARCHIVE_ORDER_RIGHT;
+    }
+    return 0;
 }

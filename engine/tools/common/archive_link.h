@@ -4,7 +4,7 @@
  * the first of them. So the proof is one of these:
  *
  *   - The first record that both have is the same.
- *   - They have no common record, and are copies of the same log.
+ *   - They have no common record, and both name the same log.
  *
  * It proves nothing that one ends where the other begins. A corrected import has as many records as
  * the discarded one, and an age may have trimmed them all.
@@ -22,6 +22,8 @@ struct archive_sample {
     uint64_t time_ns;        /* Of that record. */
     struct record_origin origin;
     uint64_t first_offset; /* Only from offset 0 on: where the side begins. */
+    uint64_t end_offset;   /* Only of a source without a record there: where it ends. */
+    uint64_t written_ns;   /* Only of a source: when the file of that record or end was written. */
 };
 
 /* Returns 0 or -errno. */
@@ -48,5 +50,18 @@ struct archive_link {
 
 /* Returns 0 or -errno. It ends the current pass. */
 MUST_USE int archive_link_prove(struct archive_link *link, struct fault *fault);
+
+/* What two sources show about the order in which they are named. */
+enum archive_order {
+    ARCHIVE_ORDER_UNKNOWN,
+    ARCHIVE_ORDER_RIGHT,
+    ARCHIVE_ORDER_WRONG, /* The earlier one has the newer history, or more of the same log. */
+};
+
+/* Returns 0 or -errno. It ends the current pass. */
+MUST_USE int archive_link_order(struct archive_source *earlier,
+                                struct archive_source *later,
+                                enum archive_order *order,
+                                struct fault *fault);
 
 #endif

@@ -1,6 +1,8 @@
 /* archive_pass.c: see archive_pass.h. */
 #include "engine/tools/common/archive_pass.h"
 
+#include "engine/base/min_max.h"
+#include "engine/base/time/units.h"
 #include "engine/tools/common/archive_logs.h"
 
 #include <errno.h>
@@ -15,6 +17,7 @@ struct pass {
     bool is_at_limit;   /* The current source has nothing more to add. */
     bool begins_source; /* The next file is the first of its source. */
     bool has_previous;  /* A file was read, which the next one must continue. */
+    bool has_begun;     /* The caller has got a record. */
     struct record_mark joint;
     char previous[PATH_MAX]; /* The file that reaches furthest. */
     bool has_outer;          /* `outer` has that file open. */
@@ -65,6 +68,15 @@ static int check_beginning(const struct pass *pass,
             " are missing: the oldest file is %.200s. Continue there with --from %" PRIu64,
             reader->from, first, archive_path_tail(pass->path), first);
     }
+    bool skips_records = !pass->has_previous || first > reader->next_offset;
+    if (reader->since_ns != 0 && skips_records && !pass->has_begun) {
+        if (reader->accepts_trimmed && !reader->needs_from) {
+            return 0;
+        }
+        if (!pass->has_previous) {
+            return archive_refuse_period(first, fault);
+        }
+    }
     if (pass->has_previous && first > reader->next_offset) {
         return fault_set(fault, FAULT_FAILED,
                          "the records from offset %" PRIu64 " to before %" PRIu64
@@ -74,9 +86,9 @@ static int check_beginning(const struct pass *pass,
                          archive_path_tail(pass->path), first);
     }
     bool lacks_joint = pass->has_previous && first == reader->next_offset && !pass->begins_source;
-    bool is_proven =
-        pass->folder.survey.has_two_logs || record_origins_match(origin, reader->origin);
-    return lacks_joint && !is_proven ? refuse_history(pass, fault) : 0;
+    return lacks_joint && !record_origins_match(origin, reader->origin)
+               ? refuse_history(pass, fault)
+               : 0;
 }
 
 /* Pass the record that was read last to the caller, if it is new and in the range. */
@@ -105,6 +117,7 @@ static void visit(struct pass *pass, struct fault *fault)
     }
     reader->next_offset++;
     bool is_wanted = record.offset >= reader->from && record.time_ns >= reader->since_ns;
+    pass->has_begun |= is_wanted;
     reader->is_done = (is_wanted && !reader->on_record(reader->context, &record)) ||
                       reader->next_offset == reader->before;
     reader->batch_offset = record.continues ? reader->batch_offset : reader->next_offset;
@@ -118,12 +131,21 @@ static void close_outer(struct pass *pass)
     pass->has_outer = false;
 }
 
-/* Read the open file, and close it. Returns 0 or -errno. */
-static int read_file(struct pass *pass, uint64_t log, struct fault *fault)
+static uint64_t written_ns(const struct backup_reader *file)
+{
+    struct stat status;
+    return fstat(fileno(file->file), &status) != 0
+               ? UINT64_MAX
+               : (uint64_t)status.st_mtim.tv_sec * NS_PER_SEC + (uint64_t)status.st_mtim.tv_nsec;
+}
+
+/* Read the open file, and close it. `piece` is what its name says. Returns 0 or -errno. */
+static int read_file(struct pass *pass, struct archive_piece piece, struct fault *fault)
 {
     struct archive_reader *reader = pass->reader;
     struct backup_reader *file = &pass->file;
-    const struct record_origin origin = {file->header.cluster, log};
+    const struct record_origin origin = {
+        file->header.cluster, file->header.log_id != 0 ? file->header.log_id : piece.log};
     uint64_t first = file->header.first_offset;
     int result = backup_next(file, fault);
     uint64_t time_ns = result == 1 ? file->time_ns : UINT64_MAX;
@@ -140,6 +162,8 @@ static int read_file(struct pass *pass, uint64_t log, struct fault *fault)
     }
     reader->header = file->header;
     reader->origin = origin;
+    reader->written_ns = written_ns(file);
+    reader->quiet_day = max_u32(reader->quiet_day, piece.is_quiet ? piece.day : 0);
     while (result == 1 && fault->code == 0) {
         visit(pass, fault);
         bool goes_on = !reader->is_done && !pass->is_at_limit && fault->code == 0;
@@ -202,7 +226,7 @@ static int read_piece(struct pass *pass, struct archive_piece piece, struct faul
     struct stat status;
     if (archive_piece_open(&pass->folder, piece, &pass->file, pass->path, fault) == 0) {
         bool is_inner = continues && pass->file.header.end_offset < reader->next_offset;
-        (void)(is_inner ? read_inner_file(pass, fault) : read_file(pass, piece.log, fault));
+        (void)(is_inner ? read_inner_file(pass, fault) : read_file(pass, piece, fault));
     } else if (lstat(pass->path, &status) != 0 && errno == ENOENT) {
         *fault = (struct fault){0};
     } else if (continues && !piece.is_short && piece.end_offset <= reader->next_offset) {
@@ -325,6 +349,7 @@ void archive_pass_begin(struct archive_reader *reader)
     current_pass.reader = reader;
     reader->file_count = 0;
     reader->next_offset = 0;
+    reader->quiet_day = 0;
     reader->is_done = false;
 }
 
@@ -338,18 +363,32 @@ int archive_pass_source(const char *source, uint64_t limit, struct fault *fault)
     if (archive_is_folder(source)) {
         (void)read_folder(pass, source, fault);
     } else if (open_backup(pass, source, fault) == 0) {
-        (void)read_file(pass, 0, fault);
+        const char *slash = strrchr(source, '/');
+        struct archive_piece piece = {0};
+        bool is_piece =
+            archive_piece_parse(slash != NULL ? slash + 1 : source, &piece, &(uint32_t){0}) != NULL;
+        (void)read_file(pass, is_piece ? piece : (struct archive_piece){0}, fault);
     }
     close_outer(pass);
     return fault_errno(fault);
 }
 
-void archive_warn_packed(const struct archive_reader *reader)
+int archive_check_packed(const struct archive_reader *reader, struct fault *fault)
 {
-    if (reader->packed != NULL) {
-        fprintf(stderr,
-                "thole: records from offset %" PRIu64 " on may be missing: %s has later pieces "
-                "whose names do not end in .bak. Unpack them\n",
-                reader->next_offset, reader->packed);
+    if (reader->packed == NULL) {
+        return 0;
     }
+    return fault_set(fault, FAULT_FAILED,
+                     "the records from offset %" PRIu64 " on are missing: %.200s has later pieces "
+                     "whose names do not end in .bak. Unpack them",
+                     reader->next_offset, reader->packed);
+}
+
+int archive_refuse_period(uint64_t offset, struct fault *fault)
+{
+    return fault_set(fault, FAULT_FAILED,
+                     "the period of --since begins before the archive: the records before offset "
+                     "%" PRIu64 " are missing. Add the older pieces, choose a later time, or give "
+                     "--accept-trimmed to read what remains",
+                     offset);
 }

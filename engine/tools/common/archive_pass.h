@@ -20,6 +20,8 @@ struct archive_reader {
     uint64_t before;   /* UINT64_MAX: no limit. The sources may end earlier. */
     uint64_t since_ns; /* 0: no limit, like the next. */
     uint64_t until_ns;
+    bool accepts_trimmed; /* Do not fail if the oldest records of the period may be missing. */
+    bool knows_order;     /* The caller has proved that the last source has the newest history. */
     bool (*on_record)(void *context, const struct thole_item *record); /* False ends the read. */
     void *context;
     /* Optional: gets each gap and each damaged piece, and the read continues after it. */
@@ -28,11 +30,12 @@ struct archive_reader {
     /* The rest is valid in on_record() and after the read. */
     struct backup_header header; /* Of the file that reaches furthest so far, like the next. */
     struct record_origin origin;
-    const char *unused; /* A source that later ones replace entirely, or NULL. */
     const char *packed; /* The source, if it has ended before pieces that are packed; or NULL. */
     uint64_t file_count;
     uint64_t first_offset;  /* Of the first file that was opened. */
     uint64_t first_time_ns; /* Of its first record; UINT64_MAX if it has none. */
+    uint64_t written_ns;    /* The modification time of the file of `header`. */
+    uint32_t quiet_day;     /* The group had no further record when this day began; or 0. */
     uint64_t batch_offset;  /* Where the batch of the latest record begins. */
     uint64_t next_offset; /* After the latest record that was returned, or lies before the range. */
     bool is_done;         /* The range has ended before the sources. */
@@ -47,7 +50,10 @@ MUST_USE int archive_pass_source(const char *source, uint64_t limit, struct faul
 /* Write the path of the group's file in a set of backups, and return it. */
 const char *archive_set_file(const char *name, uint32_t group, char path[PATH_MAX]);
 
-/* Warn if the read has ended before pieces that are packed. */
-void archive_warn_packed(const struct archive_reader *reader);
+/* Fail if the read has ended before pieces that are packed. Returns 0 or -errno. */
+MUST_USE int archive_check_packed(const struct archive_reader *reader, struct fault *fault);
+
+/* Fail because the records before `offset` may have been in the period. Returns -errno. */
+int archive_refuse_period(uint64_t offset, struct fault *fault);
 
 #endif

@@ -17,36 +17,66 @@ static bool covers_range(const struct archive_reader *reader, const struct archi
            (first->mark.is_set && first->time_ns < reader->since_ns);
 }
 
+/* A source that the next one replaces as a whole has no link that could be proved. It must not be
+ * the newer history, so its place needs a proof. Returns 0 or -errno. */
+static int check_order(struct archive_source *earlier,
+                       struct archive_source *later,
+                       bool is_replaced,
+                       struct fault *fault)
+{
+    enum archive_order order = ARCHIVE_ORDER_UNKNOWN;
+    if (archive_link_order(earlier, later, &order, fault) != 0) {
+        return fault_errno(fault);
+    }
+    if (order == ARCHIVE_ORDER_WRONG) {
+        return fault_set(
+            fault, FAULT_FAILED,
+            "%.150s has later records than %.150s, which would replace it and may have "
+            "another history. Name the sources from the oldest to the newest, or read "
+            "each by itself",
+            earlier->name, later->name);
+    }
+    if (order == ARCHIVE_ORDER_UNKNOWN && is_replaced) {
+        return fault_set(fault, FAULT_FAILED,
+                         "%.150s is not used, because %.150s begins no later. That one may have "
+                         "another history, and nothing shows which is the newer: name only the "
+                         "newer one",
+                         earlier->name, later->name);
+    }
+    return 0;
+}
+
 /* Set the offset from which each source is replaced, or leave 0 if the read does not use it. Prove
- * the link of each used source to the next. Returns 0 or -errno. */
+ * the link of each used source to the next. The order also counts for sources that the range does
+ * not need, because it says which history is the true one. Returns 0 or -errno. */
 static int plan_sources(struct archive_reader *reader, uint64_t *limits, struct fault *fault)
 {
     struct archive_source later = {0};
     struct archive_sample first = {.first_offset = UINT64_MAX};
-    for (uint32_t i = reader->source_count; i-- > 0;) {
+    bool is_needed = true;
+    for (uint32_t i = reader->source_count; i-- > 0 && (is_needed || !reader->knows_order);) {
         struct archive_source source = {reader->sources[i], reader->group};
+        struct archive_link link = {&source, later.name, archive_source_sample, &later, first};
         struct archive_sample sample;
-        struct archive_link link;
-        if (later.name != NULL && covers_range(reader, &first)) {
-            reader->unused = first.first_offset == 0 ? source.name : reader->unused;
-            return 0;
-        }
         if (archive_source_sample(&source, 0, &sample, fault) != 0) {
-            return fault_errno(fault);
-        }
-        if (sample.first_offset >= first.first_offset) {
-            reader->unused = source.name;
-            continue;
-        }
-        if (later.name != NULL) {
-            link = (struct archive_link){&source, later.name, archive_source_sample, &later, first};
-            if (archive_link_prove(&link, fault) != 0) {
+            if (is_needed) {
                 return fault_errno(fault);
             }
+            *fault = (struct fault){0}; /* It may be older than the group. */
+            continue;
         }
-        limits[i] = first.first_offset;
-        later = source;
-        first = sample;
+        bool is_replaced = sample.first_offset >= first.first_offset;
+        if (later.name != NULL &&
+            ((is_needed && !is_replaced && archive_link_prove(&link, fault) != 0) ||
+             (!reader->knows_order && check_order(&source, &later, is_replaced, fault) != 0))) {
+            return fault_errno(fault);
+        }
+        if (!is_replaced) {
+            limits[i] = is_needed ? first.first_offset : 0;
+            later = source;
+            first = sample;
+            is_needed = is_needed && !covers_range(reader, &first);
+        }
     }
     return 0;
 }
@@ -98,6 +128,7 @@ int archive_count_groups(const char *source, uint32_t *count, struct fault *faul
     char path[PATH_MAX];
     struct fault ignored = {0}; /* A read reports it, if it needs the file. */
     struct archive_piece newest = {0};
+    struct stat status;
     *count = 1;
     if (archive_is_folder(source)) {
         folder = (struct archive_folder){.path = source};
@@ -111,7 +142,8 @@ int archive_count_groups(const char *source, uint32_t *count, struct fault *faul
     } else {
         return 0;
     }
-    if (backup_open(&file, path, &ignored) == 0) {
+    if (stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+        backup_open(&file, path, &ignored) == 0) {
         *count = max_u32(*count, file.header.group_count);
         backup_close(&file);
     }

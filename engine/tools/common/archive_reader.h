@@ -1,8 +1,8 @@
 /* archive_reader.h: reads a range of one group's records from archives and backups.
  *
  * It returns each offset once and in order, or fails. Among several sources, a later one replaces
- * the earlier ones from its first offset on. It proves that they have one history before it returns
- * the first record.
+ * the earlier ones from its first offset on. Before it returns the first record, it proves that
+ * they have one history, and checks their order.
  *
  * Does not know clusters, or what the caller does with a record.
  */

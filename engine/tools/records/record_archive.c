@@ -28,7 +28,8 @@ struct joined_read {
 static struct archive_reader describe_read(struct joined_read *read, uint64_t from, uint64_t before)
 {
     return (struct archive_reader){read->sources.list, read->source_count, groups_current(),
-                                   .from = from,       .before = before,   .context = read};
+                                   .from = from,       .before = before,   .knows_order = true,
+                                   .context = read};
 }
 
 static bool is_trimmed(const struct record_reader *reader, const struct fault *fault)
@@ -57,7 +58,7 @@ static int sample_log(void *side, uint64_t from, struct archive_sample *sample, 
         reader->range = (struct thole_range){.from = THOLE_START,
                                              .count = 1,
                                              .node = before.range.node,
-                                             .linearizable = before.range.linearizable};
+                                             .stale = before.range.stale};
         if (record_reader_begin(reader, fault) != 0 || from >= reader->bounds.end) {
             break;
         }
@@ -139,10 +140,12 @@ static int read_archive(struct joined_read *read, bool runs_ahead, struct fault 
     archive.needs_from = read->needs_next;
     archive.since_ns = range->since_ns;
     archive.until_ns = range->until_ns;
+    archive.accepts_trimmed = range->accept_trimmed;
     archive.on_record = pass_on_archived;
     if (read->proven_end == 0) { /* No source is linked, so not even its times count. */
-        archive.first_offset = needed;
-        archive.first_time_ns = UINT64_MAX;
+        if (range->since_ns != 0 && !range->accept_trimmed && !read->needs_next) {
+            return archive_refuse_period(needed, fault);
+        }
         archive.next_offset = read->needs_next ? read->next_offset : needed;
     } else if (archive_read(&archive, fault) != 0 && read->next_offset >= needed) {
         *fault = (struct fault){0}; /* The log has the rest. */
@@ -150,21 +153,17 @@ static int read_archive(struct joined_read *read, bool runs_ahead, struct fault 
     if (record_print_flush(fault) != 0 || read->is_over) {
         return fault_errno(fault);
     }
-    if (!archive.is_done && archive.next_offset < needed) {
-        archive_warn_packed(&archive);
+    bool may_skip = range->since_ns != 0 && range->accept_trimmed && !read->needs_next;
+    if (!archive.is_done && archive.next_offset < needed && !may_skip) {
+        if (archive_check_packed(&archive, fault) != 0) {
+            return fault_errno(fault);
+        }
         return fault_set(fault, FAULT_FAILED,
                          "the records from offset %" PRIu64 " to before %" PRIu64
                          " are trimmed, and not in the archive. Continue with --from %" PRIu64,
                          max_u64(archive.next_offset, read->next_offset), needed, needed);
     }
-    if (range->since_ns != 0 && archive.first_offset > archive.from &&
-        archive.first_time_ns >= range->since_ns) {
-        fprintf(stderr,
-                "thole: the period of --since may be incomplete: the records before offset %" PRIu64
-                " are trimmed, and not in the archive\n",
-                archive.first_offset);
-    }
-    read->is_over = archive.next_offset < needed; /* The period has ended. */
+    read->is_over = archive.is_done && archive.next_offset < needed; /* The period has ended. */
     read->next_offset = max_u64(read->next_offset, needed);
     read->needs_next = true;
     return 0;
@@ -186,6 +185,7 @@ static int count_back(struct joined_read *read, uint64_t last, struct fault *fau
         struct archive_reader archive = describe_read(read, 0, end);
         archive.since_ns = reader->range.until_ns;
         archive.until_ns = reader->range.until_ns;
+        archive.accepts_trimmed = true;
         archive.on_record = ignore_record;
         if (archive_read(&archive, fault) == 0 && archive.is_done) {
             end = min_u64(end, archive.next_offset);
@@ -204,7 +204,6 @@ static int read_cluster(struct joined_read *read, struct fault *fault)
                               ? read->end - read->next_offset
                               : 0;
     reader->on_record = pass_on;
-    reader->has_warned = true; /* The archive has the trimmed part of the period. */
     if (record_reader_begin(reader, fault) == 0 && record_reader_deliver(reader, fault) == 0) {
         read->is_over = true;
     }
@@ -280,7 +279,7 @@ int record_archive_deliver(struct record_reader *reader,
     if ((range.last != 0 || range.from == THOLE_END) && count_back(&read, range.last, fault) != 0) {
         read.is_over = true;
     }
-    if (bounds->period_start > bounds->start) {
+    if (range.since_ns != 0 && !bounds->may_lack_records) {
         read.next_offset = max_u64(read.next_offset, bounds->period_start);
     }
     bool needs_archive = read.next_offset < bounds->start;

@@ -37,12 +37,13 @@ class Made(archive.Case):
         return pieces(self.archive)
 
     def put(self, first, day="2027-01-01", *, end=None, fork=None, cluster_id=1, log=None,
-            folder=None, is_short=False):
-        """From the offset `fork` on, the records are those of another history."""
+            folder=None, is_short=False, delay_s=0):
+        """From the offset `fork` on, the records are those of another history, and `delay_s`
+        later."""
         offsets = range(first, first + 3 if end is None else end)
-        records = [((EPOCH_S + offset) * SECOND_NS,
-                    data(offset) + (b"!" if fork is not None and offset >= fork else b""))
-                   for offset in offsets]
+        records = [((EPOCH_S + offset + delay_s) * SECOND_NS, data(offset) + b"!")
+                   if fork is not None and offset >= fork
+                   else ((EPOCH_S + offset) * SECOND_NS, data(offset)) for offset in offsets]
         content = "" if is_short else (f".{offsets.stop:020}-{log or cluster_id:016x}-"
                                        f"{crc32c(repr(records).encode()):08x}")
         path = pathlib.Path(self.path(folder) if folder else self.archive, day,
@@ -63,7 +64,8 @@ class Ranges(Made):
             for end in range(first, 8):
                 wanted = expected(first, end)
                 self.assertEqual(self.read("--from", first, "--before", end), wanted)
-                self.assertEqual(self.read("--since", at(first), "--until", at(end)), wanted)
+                self.assertEqual(self.read("--since", at(first), "--until", at(end),
+                                           code=int(end == 7)), wanted)
         self.assertEqual(self.read("--from", 1, "--since", at(5), "--count", 1), [data(5)])
         self.assertEqual(self.read("--count", 0), [])
         self.read("--from", 8, code=1, says=["7 to before 8"])
@@ -74,7 +76,13 @@ class Ranges(Made):
         for piece in self.make(10)[:5]:
             piece.rename(f"{piece}.zst")
         self.assertEqual(self.read(), expected(10, 21))
-        self.assertEqual(self.read("--since", at(3), says=["before offset 10"]), expected(10, 21))
+        for flags in ([], ["--output", "cut.bak"], ["--count", 1]):
+            self.assertEqual(self.read("--since", at(10), *flags, code=1,
+                                       says=["before offset 10", "--accept-trimmed"]), [])
+        self.assertFalse(os.path.exists(self.path("cut.bak")))
+        self.assertEqual(self.read("--since", at(3), "--accept-trimmed"), expected(10, 21))
+        self.assertEqual(self.read("--since", at(11)), expected(11, 21))
+        self.assertEqual(self.read("--until", at(12)), expected(10, 12))
         self.assertEqual(self.read("--from", 3, code=1, says=["3 to before 10"]), [])
         self.verify(0)
 
@@ -95,6 +103,23 @@ class Ranges(Made):
             self.assertEqual(self.read("--from", 12), expected(12, 21))
             self.assertEqual(self.read("--since", at(13)), expected(13, 21))
             self.verify(1, name)
+
+    @harness.part("ci")
+    def test_a_pipe_with_the_name_of_a_piece_blocks_no_read(self):
+        *_, newest = self.make(3)
+        newest.unlink()
+        os.mkfifo(newest)
+        self.assertEqual(self.read(code=1, says=[newest.name]), expected(0, 5))
+        self.assertEqual(self.read("--since", at(1), "--count", 1), [data(1)])
+        self.verify(1, newest.name)
+
+    @harness.part("ci")
+    def test_only_a_gap_before_the_first_record_of_a_period_can_be_accepted(self):
+        self.put(0)
+        self.put(6)
+        self.assertEqual(self.read("--since", at(4), code=1, says=["3 to before 6"]), [])
+        self.assertEqual(self.read("--since", at(4), "--accept-trimmed"), expected(6, 9))
+        self.assertEqual(self.read("--since", at(2), "--accept-trimmed", code=1), [data(2)])
 
     @harness.part("ci")
     def test_a_check_names_every_problem(self):
@@ -133,26 +158,27 @@ class Ranges(Made):
     def test_single_backups_are_read_from_files_and_from_a_pipe(self):
         first, second, third = self.make(3)
         self.assertEqual(self.read("--from", 1, sources=[first, second, third]), expected(1, 7))
-        self.assertEqual(self.read(sources=[second, first], says=[f"{second} is not used"]),
-                         expected(0, 3))
+        self.assertEqual(self.read(sources=[second, first], code=1, says=["oldest"]), [])
         self.assertEqual(self.read("--since", at(5), sources=[first, third]), expected(5, 7))
         self.read(sources=[first, third], code=1, says=["3 to before 4"])
         done = thole("archive", "read", "-", input=second.read_bytes(), text=False)
         self.assertEqual(done.stdout.splitlines(), expected(2, 5))
 
     @harness.part("ci")
-    def test_a_period_that_the_pieces_do_not_reach_is_never_silent(self):
+    def test_a_read_fails_if_the_pieces_end_before_its_period_or_go_on_packed(self):
         *_, newest = self.make(3)
         self.read("--since", "2100-01-01", says=["in the future"])
         self.read("--since", at(7), says=["end before --since"])
-        self.read("--until", at(8), says=["end before --until"])
+        self.assertEqual(self.read("--until", at(8), code=1, says=["--accept-trimmed"]),
+                         expected(0, 7))
+        self.assertEqual(self.read("--until", at(8), "--accept-trimmed"), expected(0, 7))
         self.verify(0)
         for is_short in (False, True):
             newest.unlink()
             newest = self.put(4, is_short=is_short)
             packed = newest.rename(f"{newest}.zst")
-            self.assertEqual(self.read(says=["offset 5 on", "Unpack"]), expected(0, 5))
-            self.verify(0, "Unpack")
+            self.assertEqual(self.read(code=1, says=["offset 5 on", "Unpack"]), expected(0, 5))
+            self.verify(1, "Unpack")
             self.put(4, is_short=is_short)
             self.assertEqual(thole("archive", "read", self.archive).stderr, "")
             packed.unlink()
@@ -243,14 +269,19 @@ class Overlaps(Made):
                 self.verify(1, "another history")
                 shutil.rmtree(self.archive)
 
-    def test_a_log_that_begins_with_the_last_batch_of_another_continues_it(self):
-        self.make(2)
-        self.put(4, end=5, cluster_id=2)
-        self.put(4, "2027-01-02", end=5)
-        self.put(5, end=7, cluster_id=2)
-        self.assert_whole(7)
-        self.put(4)  # The old log has gone on, so the new one has discarded records.
+    def test_a_log_that_begins_with_the_last_batch_of_another_may_be_the_older_one(self):
+        self.put(0, end=5, cluster_id=2)
+        self.put(4, end=9, fork=5)
         self.assertEqual(self.read(code=1, says=["another history"]), [])
+        self.verify(1, "another history")
+
+    def test_short_names_of_a_cluster_that_was_formatted_anew_give_no_record(self):
+        for short, long in ((0, 4), 2), ((0, 2), 3), ((2,), 1), ((2,), 2):
+            for first in short:
+                self.put(first, fork=0, is_short=True)
+            self.put(long, end=9)
+            self.assertEqual(self.read("--count", 1, code=1, says=["another history"]), [])
+            shutil.rmtree(self.archive)
 
     def test_a_log_of_one_batch_may_be_a_restore_of_the_longer_one(self):
         self.put(0, end=5)
@@ -281,6 +312,39 @@ class Links(Made):
                     self.assertEqual(self.read(*flags, sources=["old", "new"]),
                                      expected(first + 1, first + 3))
                 shutil.rmtree(self.path("new"))
+
+    def test_sources_that_share_no_record_must_both_name_their_log(self):
+        new = self.put(10, folder="new")
+        self.assertEqual(len(self.read(sources=["old", "new"])), 13)
+        new.rename(self.path("new.bak"))
+        self.assert_no_record("old", "new.bak")
+        self.put(10, folder="new", is_short=True)
+        self.assert_no_record("old", "new")
+        self.put(3, folder="shared", is_short=True, end=12)
+        self.assertEqual(self.read(sources=["old", "shared"]), expected(0, 12))
+
+    def test_the_times_show_which_of_two_histories_is_the_newer(self):
+        self.put(0, end=6, fork=4, delay_s=100, cluster_id=2, folder="new")
+        wanted = expected(0, 4) + [b"4!", b"5!"]
+        for first in (0, 2, 7):  # The oldest pieces expire.
+            shutil.rmtree(self.path("old"))
+            self.put(first, end=10, folder="old")
+            self.assert_no_record("new", "old")
+            self.assertEqual(self.read("--from", 8, sources=["new", "old"], code=1), [])
+            self.assertEqual(self.read(sources=["old", "new"]), wanted)
+
+    def test_a_source_that_is_not_used_must_be_older_than_the_records_that_it_lacks(self):
+        old, = pieces(self.path("old"))
+        other = self.put(0, end=4, cluster_id=2, folder="other")
+        for old_s, other_s, is_older in (20, 30, False), (-9, -5, False), (20, 3, True):
+            os.utime(old, (0, EPOCH_S + old_s))
+            os.utime(other, (0, EPOCH_S + other_s))
+            if is_older:
+                self.assertEqual(len(self.read(sources=["other", "old"])), 10)
+                self.assert_no_record("old", "other")
+            else:
+                self.assert_no_record("other", "old")
+                self.assertEqual(self.read(sources=["old", "other"]), expected(0, 4))
 
     def test_every_link_is_proven_before_the_first_record(self):
         self.put(2, end=9, fork=5, cluster_id=2, folder="second")
@@ -407,15 +471,21 @@ class Consumers(archive.Case):
         self.assertEqual(done.stdout.splitlines(), all_lines)
         pieces(self.archive)[0].unlink()
         self.assertEqual(made.read("--archive", self.archive, "--from", 5, code=1), [])
+        since = ("--archive", self.archive, "--since", "1h", "--count", 1)
+        self.assertEqual(made.read(*since, code=1), [])
+        self.assertEqual(made.read(*since, "--accept-trimmed"), [all_lines[999]])
         made.read("--archive", self.path("mistyped"), "--from", 12999, code=3)
 
     @harness.part("ci")
     def test_an_archive_of_another_history_gives_no_record(self):
         made, _ = self.trimmed()
+        self.read("--before", 10, "--output", "named.bak")
+        self.assertEqual(len(made.read("--archive", self.path("named.bak"), "--count", 10)), 10)
         self.reformat(made)
         made.append(lines(6000))
         self.wait_trimmed(made, 1000)
-        self.assertEqual(made.read("--archive", self.archive, code=1), [])
+        for source in (self.archive, self.path("named.bak")):
+            self.assertEqual(made.read("--archive", source, code=1), [])
         other = renamed(self.cluster(1, groups=1, **RETENTION))
         other.format()
         other.start()
