@@ -26,6 +26,7 @@ engine_sources = files(
   'replica/space/retention_setting.c', 'replica/space/trim_goal.c', 'replica/space/trim_request.c',
   'replica/status/answers.c', 'replica/status/disk_stall.c', 'replica/status/health.c',
   'replica/status/seekers.c',
+  'replica/status/pending_lists.c',
   'replica/status/session_list.c', 'replica/status/stages.c', 'replica/status/own_report.c',
   'replica/status/overload.c', 'replica/status/stats.c',
   'replica/status/status.c',

@@ -823,7 +823,7 @@ enum thole_verb {
     /* A position says that the reader `name` needs the records from the offset `value` on, so that
      * `thole trim` and `thole status` warn before a trim passes that offset. SET only raises a
      * stored position, and REWIND only lowers it. Each change costs a commit. All but FORGET answer
-     * with the stored position; just after a change of leader GET may find an earlier one.
+     * with the stored position.
      *
      * -ENOENT: GET or FORGET found no position. -ERANGE: the log ends below `value`. -ENOSPC: the
      * log is full, or the cluster stores no further name. -ENOTSUP: the cluster is too old. */

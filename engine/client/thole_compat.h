@@ -121,7 +121,7 @@ int thole_read_period(struct thole *client,
  */
 int thole_set_position(struct thole *client, const char *name, uint64_t offset);
 
-/* Get a stored position. Just after a change of leader it may be an earlier one. Returns like
+/* Get a stored position. Returns like
  * thole_set_position(), or -ENOENT if there is none. */
 int thole_get_position(struct thole *client, const char *name, uint64_t *offset);
 

@@ -270,7 +270,7 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     work += replica_discovery_poll(r);
     work += replica_query_peers(r, wanted_reports(r));
     work += replica_paths_poll(r);
-    bool list_waits = replica_poll_session_list(r, &work);
+    bool list_waits = replica_poll_lists(r, &work);
 
     /* Drain. Readers, the scrubber and checkpoints come last, because no commit waits for them. */
     work += replica_drain(r);

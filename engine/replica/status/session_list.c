@@ -1,11 +1,4 @@
-/* session_list.c: list the named sessions for operators (SESSIONS).
- *
- * A client ends a session by its listed id. A deposed leader could list an old id of that name, so
- * a list waits until a quorum has confirmed the leadership.
- *
- * Each list reads the ids of all names, so one iteration of the poll loop sends at most one. A
- * client without a reply repeats its request.
- */
+/* session_list.c: list the named sessions for operators (SESSIONS). */
 #include "engine/replica/status/status_internal.h"
 
 #include "engine/base/min_max.h"
@@ -76,7 +69,9 @@ static bool may_allow_large(const struct replica *r)
            replicated_last_level(&r->replicated) >= LEVEL_LARGE;
 }
 
-static void send_reply(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+void replica_list_sessions(struct replica *r,
+                           const struct wire_frame *frame,
+                           struct nic_address from)
 {
     struct wire_frame reply = replica_reply(r, frame, WIRE_SESSIONS_REPLY);
     reply.sessions_reply.leader = raft_leader(r->raft);
@@ -117,72 +112,4 @@ static void send_reply(struct replica *r, const struct wire_frame *frame, struct
         reply.payload_bytes = page.count * (uint32_t)sizeof *listed;
     }
     outbox_put(&r->outbox, from, &reply);
-}
-
-/* ---- Waiting for the confirmation. ---- */
-
-static struct pending_list *pending_at(struct status_state *status, uint32_t at)
-{
-    return &status->lists[(status->list_head + at) % PENDING_LISTS_MAX];
-}
-
-static bool is_pending(struct status_state *status, uint64_t token, struct nic_address from)
-{
-    for (uint32_t i = 0; i < status->list_count; i++) {
-        const struct pending_list *list = pending_at(status, i);
-        if (list->request.header.token == token && nic_address_equal(list->from, from)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns 0 if the core refuses. The leader of a full log may be unable to commit, so the
- * confirmation must not need a commit. */
-static uint64_t take_ticket(struct replica *r)
-{
-    const struct raft_event event = {
-        .kind = RAFT_EVENT_READ, .now_ns = r->context.now_ns, .read.only_leadership = true};
-    return raft_step(r->raft, &event) == RAFT_ACCEPTED ? raft_read_ticket(r->raft) : 0;
-}
-
-void replica_answer_sessions(struct replica *r,
-                             const struct wire_frame *frame,
-                             struct nic_address from)
-{
-    struct status_state *status = r->status;
-    bool must_wait = raft_is_leader(r->raft) && frame->sessions.after != WIRE_SESSIONS_NONE;
-    if (!must_wait && status->sessions_answered_ns != r->context.now_ns) {
-        status->sessions_answered_ns = r->context.now_ns;
-        send_reply(r, frame, from);
-    } else if (!must_wait || status->list_count == PENDING_LISTS_MAX) {
-        r->counters.frames_dropped++;
-    } else if (!is_pending(status, frame->header.token, from)) {
-        *pending_at(status, status->list_count++) =
-            (struct pending_list){.ticket = take_ticket(r), .request = *frame, .from = from};
-    }
-}
-
-static bool confirm_leadership(struct replica *r, struct pending_list *list)
-{
-    if (list->ticket == 0 || raft_read_state(r->raft, list->ticket) == RAFT_READ_LOST) {
-        list->ticket = take_ticket(r);
-    }
-    return list->ticket != 0 && raft_read_state(r->raft, list->ticket) == RAFT_READ_CONFIRMED;
-}
-
-bool replica_poll_session_list(struct replica *r, uint32_t *work)
-{
-    struct status_state *status = r->status;
-    if (LIKELY(status->list_count == 0)) {
-        return false;
-    }
-    struct pending_list *list = pending_at(status, 0);
-    if (!raft_is_leader(r->raft) || confirm_leadership(r, list)) {
-        send_reply(r, &list->request, list->from);
-        status->list_head = (status->list_head + 1) % PENDING_LISTS_MAX;
-        status->list_count--;
-        ++*work;
-    }
-    return status->list_count > 0;
 }

@@ -20,7 +20,7 @@ void replica_watch_health(struct replica *r);
 /* Note the time if recovery or the scrubber has found further damage. */
 void replica_watch_damage(struct replica *r);
 
-/* answers.c and session_list.c. The first two also work while the log is being repaired. */
+/* answers.c and pending_lists.c. The first two also work while the log is being repaired. */
 
 void replica_answer_status(struct replica *r,
                            const struct wire_frame *frame,
@@ -35,9 +35,17 @@ void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from);
 
-/* Answer the oldest waiting SESSIONS if it is confirmed, and add that to `work`. Call it before the
+/* Pass a POSITION to `answer`. A leader's list first waits for a confirmation of the leadership. */
+typedef void
+replica_answer(struct replica *r, const struct wire_frame *frame, struct nic_address from);
+void replica_confirm_position(struct replica *r,
+                              const struct wire_frame *frame,
+                              struct nic_address from,
+                              replica_answer *answer);
+
+/* Answer the oldest waiting list if it is confirmed, and add that to `work`. Call it before the
  * core is drained. Returns whether any still waits. */
-bool replica_poll_session_list(struct replica *r, uint32_t *work);
+bool replica_poll_lists(struct replica *r, uint32_t *work);
 
 /* seekers.c */
 

@@ -20,9 +20,10 @@ struct stage_times {
 
 #define PENDING_LISTS_MAX 64u
 
-/* A SESSIONS that waits until a quorum has confirmed the leadership. */
+/* A SESSIONS or POSITION that waits until a quorum has confirmed the leadership. */
 struct pending_list {
     uint64_t ticket; /* Of the confirmation; 0: none yet. */
+    replica_answer *answer;
     struct wire_frame request;
     struct nic_address from;
 };
@@ -88,6 +89,11 @@ void replica_watch_overload(struct replica *r);
 /* own_report.c: all items of the replica and its host. */
 void replica_fill_report(struct replica *r, struct report *report);
 struct follower_facts replica_follower_facts(const struct replica *r);
+
+/* session_list.c: answer a SESSIONS now. */
+void replica_list_sessions(struct replica *r,
+                           const struct wire_frame *frame,
+                           struct nic_address from);
 
 /* stages.c: for how long a leader's entries have waited without a commit, at least. */
 uint64_t replica_commit_stalled_ns(struct replica *r);

@@ -211,6 +211,29 @@ static void isolated_leader_counts_sessions_but_lists_none(void **state)
     world_close(w);
 }
 
+static uint8_t list_positions(struct world *w, uint32_t node)
+{
+    w->position_reply.outcome = WIRE_POSITION_IN_PROGRESS;
+    world_ask(w, node, &(struct wire_frame){.header.kind = WIRE_POSITION});
+    world_run(w, ROUND_ITERATIONS);
+    return w->position_reply.outcome;
+}
+
+static void isolated_leader_lists_no_positions(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    w->apart = settled_leader(w);
+    assert_int_equal(list_positions(w, w->apart), WIRE_POSITION_DONE);
+    w->net.lose = lose_apart;
+    w->net.context = w;
+    assert_int_equal(list_positions(w, w->apart), WIRE_POSITION_IN_PROGRESS);
+    const uint32_t successor = settled_leader(w);
+    assert_int_equal(w->position_reply.outcome, WIRE_POSITION_NOT_LEADER);
+    assert_int_equal(list_positions(w, successor), WIRE_POSITION_DONE);
+    world_close(w);
+}
+
 static void concurrent_lists_share_a_round_and_get_one_reply_each(void **state)
 {
     (void)state;
@@ -241,6 +264,7 @@ int main(void)
         cmocka_unit_test(page_of_sessions_fits_into_the_smallest_frames),
         cmocka_unit_test(session_is_listed_only_when_its_id_is_committed),
         cmocka_unit_test(isolated_leader_counts_sessions_but_lists_none),
+        cmocka_unit_test(isolated_leader_lists_no_positions),
         cmocka_unit_test(concurrent_lists_share_a_round_and_get_one_reply_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
