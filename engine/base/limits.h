@@ -400,7 +400,7 @@
 
 #define ACTIVE_READS_MAX  4096u /* Streams, and READs that wait for the disk or for a commit. */
 #define SINGLE_READS_MAX  2048u /* The READs among them, whose senders have proved no address. */
-#define PENDING_READS_MAX 64u   /* READs that wait for a proof of leadership. */
+#define PENDING_READS_MAX 2048u /* READs that wait for a proof of leadership. */
 
 #define READ_HOLD_NS           100000000u  /* Longest wait of a READ for a commit or a block. */
 #define READ_STREAM_SILENCE_NS 1000000000u /* From a stream's last READ_RANGE to its end. */

@@ -131,6 +131,7 @@ void log_append(struct log *log, const struct entry_header *header, bool residen
         .term = header->term,
         .position = header->position,
         .first_offset = header->first_offset,
+        .time_ns = header->time_ns,
         .body_bytes = header->body_bytes,
         .record_count = header->record_count,
         .header_crc = header->crc,
@@ -191,8 +192,8 @@ void log_trim(struct log *log, const struct log_start *start)
     ASSERT(start->position >= log->start.position);
     ASSERT(start->position <= log->end_position);
     if (start->offset > log->start.offset) {
-        const uint8_t *last = log_bytes(log, log_index_of_offset(log, start->offset - 1));
-        log->trimmed_wall_ns = last != NULL ? entry_header_of(last)->time_ns : UINT64_MAX;
+        const struct log_entry *last = log_entry(log, log_index_of_offset(log, start->offset - 1));
+        log->trimmed_wall_ns = last != NULL ? last->time_ns : UINT64_MAX;
     }
     log->start = *start;
     if (log->known_index <= start->last.index) {

@@ -26,6 +26,7 @@ struct log_entry {
     uint64_t term;
     uint64_t position;
     uint64_t first_offset;
+    uint64_t time_ns;
     uint32_t body_bytes;
     uint32_t record_count;
     uint32_t header_crc;

@@ -95,6 +95,7 @@ unit_tests = {
     'client_wait': [engine, client_watched],
     'client_wait_limit': [engine],
     'client_wake': [engine, threads, wakes_watched],
+    'client_whole_reads': [engine, library_clock_known],
     'client_window': [engine],
     'client_writer': [engine],
     'client_writer_session': [engine],

@@ -7,21 +7,39 @@ static bool is_same_client(const struct read_client *one, const struct read_clie
            nic_address_equal(one->address, other->address);
 }
 
-static bool is_pending(const struct pending_reads *pending_reads,
-                       const struct read_request *request)
+static struct pending_read *read_of(struct pending_reads *pending_reads, uint64_t number)
 {
-    for (uint32_t i = 0; i < pending_reads->count; i++) {
-        if (is_same_client(&pending_reads->reads[i].request.client, &request->client)) {
-            return true;
-        }
-    }
-    return false;
+    return &pending_reads->reads[number % PENDING_READS_MAX];
 }
 
-static void add_pending(struct pending_reads *pending_reads, const struct pending_read *read)
+static uint64_t *newest_of(struct pending_reads *pending_reads,
+                           const struct reader *reader,
+                           const struct read_client *client)
+{
+    return &pending_reads->newest[reader_hash(reader, client) % PENDING_READS_MAX];
+}
+
+static bool is_pending(struct pending_reads *pending_reads,
+                       const struct reader *reader,
+                       const struct read_client *client)
+{
+    uint64_t number = *newest_of(pending_reads, reader, client);
+    while (number > pending_reads->ended_count &&
+           !is_same_client(&read_of(pending_reads, number)->request.client, client)) {
+        number = read_of(pending_reads, number)->previous;
+    }
+    return number > pending_reads->ended_count;
+}
+
+static void add_pending(struct pending_reads *pending_reads,
+                        const struct reader *reader,
+                        struct pending_read read)
 {
     ASSERT(pending_reads->count < PENDING_READS_MAX);
-    pending_reads->reads[pending_reads->count++] = *read;
+    uint64_t *newest = newest_of(pending_reads, reader, &read.request.client);
+    read.previous = *newest;
+    *newest = pending_reads->ended_count + ++pending_reads->count;
+    *read_of(pending_reads, *newest) = read;
 }
 
 /* Request the core's confirmation that this node still leads. Returns false if it refuses. */
@@ -37,6 +55,7 @@ static bool take_ticket(const struct replica_context *context, struct pending_re
 }
 
 static void request_confirmation(struct pending_reads *pending_reads,
+                                 const struct reader *reader,
                                  const struct replica_context *context,
                                  struct pending_read *read)
 {
@@ -47,7 +66,7 @@ static void request_confirmation(struct pending_reads *pending_reads,
         return;
     }
     read->received_ns = context->now_ns;
-    add_pending(pending_reads, read);
+    add_pending(pending_reads, reader, *read);
 }
 
 void pending_reads_request(struct pending_reads *pending_reads,
@@ -57,11 +76,10 @@ void pending_reads_request(struct pending_reads *pending_reads,
                            struct nic_address from)
 {
     struct pending_read read = {.request = {frame->read, read_client_of(frame, from)}};
-    if (is_pending(pending_reads, &read.request)) {
-        return;
-    }
     if (frame->read.linearizable) {
-        request_confirmation(pending_reads, context, &read);
+        if (!is_pending(pending_reads, reader, &read.request.client)) {
+            request_confirmation(pending_reads, reader, context, &read);
+        }
     } else if (UNLIKELY(!raft_bootstrapped(context->raft))) {
         /* The log has not begun, and may never begin: the client must not see it as an empty
          * log. */
@@ -71,46 +89,42 @@ void pending_reads_request(struct pending_reads *pending_reads,
     }
 }
 
-/* Returns true if the read was answered. */
-static bool serve_linearizable(struct reader *reader,
-                               const struct replica_context *context,
-                               struct pending_read *read)
+/* The read has left the table, and its ticket is lost. */
+static void renew_or_refuse(struct pending_reads *pending_reads,
+                            const struct reader *reader,
+                            const struct replica_context *context,
+                            struct pending_read *read)
 {
-    struct replica_counters *counters = context->counters;
-    switch (raft_read_state(context->raft, read->ticket)) {
-    case RAFT_READ_PENDING:
-        return false;
-    case RAFT_READ_CONFIRMED:
-        if (context->applied_index < read->index) {
-            return false;
-        }
-        counters->reads_confirmed++;
-        reader_request(reader, context, &read->request);
-        return true;
-    case RAFT_READ_LOST:
-        break;
-    }
     /* After a pause, a node receives the waiting reads before it notices the lost time. */
     if (read->received_ns == context->now_ns && take_ticket(context, read)) {
-        return false;
+        add_pending(pending_reads, reader, *read);
+        return;
     }
-    counters->reads_lost++;
+    context->counters->reads_lost++;
     reader_refuse(context, &read->request,
                   raft_is_leader(context->raft) ? WIRE_BUSY : WIRE_NOT_LEADER);
-    return true;
 }
 
 uint32_t pending_reads_serve(struct pending_reads *pending_reads,
                              struct reader *reader,
                              const struct replica_context *context)
 {
-    uint32_t before = pending_reads->count;
-    for (uint32_t i = 0; i < pending_reads->count;) {
-        if (serve_linearizable(reader, context, &pending_reads->reads[i])) {
-            pending_reads->reads[i] = pending_reads->reads[--pending_reads->count];
+    uint32_t work = 0;
+    for (; pending_reads->count > 0 && work < READ_FRAMES_PER_POLL; work++) {
+        struct pending_read read = *read_of(pending_reads, pending_reads->ended_count + 1);
+        const enum raft_read_state state = raft_read_state(context->raft, read.ticket);
+        if (state == RAFT_READ_PENDING ||
+            (state == RAFT_READ_CONFIRMED && context->applied_index < read.index)) {
+            break;
+        }
+        pending_reads->ended_count++;
+        pending_reads->count--;
+        if (state == RAFT_READ_CONFIRMED) {
+            context->counters->reads_confirmed++;
+            reader_request(reader, context, &read.request);
         } else {
-            i++;
+            renew_or_refuse(pending_reads, reader, context, &read);
         }
     }
-    return before - pending_reads->count;
+    return work;
 }

@@ -112,6 +112,7 @@ static bool run_search(struct pack_call *call, struct offset_search *search)
     if (search->low.position == call->cursor->damaged_position) {
         offset_search_skip_low(search);
     }
+    call->cursor->has_older |= search->low_time_ns != 0;
     if (!offset_search_next(search)) {
         return seek_to(call->cursor, search->low);
     }
@@ -259,6 +260,7 @@ static bool find_entry(struct pack_call *call)
         const struct entry_header *header = entry_header_of(call->entry);
         if (by_time ? header->time_ns < cursor->time_ns
                     : cursor->offset >= header->first_offset + header->record_count) {
+            cursor->has_older |= header->time_ns != 0;
             cursor->passed_bytes += (uint32_t)header->pages * PAGE_BYTES;
             cursor->is_near = cursor->passed_bytes <= READ_BLOCK_BYTES;
             cursor->seeks_last_portion = !cursor->is_near && cursor->offset == header->first_offset;
@@ -331,7 +333,9 @@ resume(struct read_cursor *cursor, const struct read_cache *cache, const struct 
 {
     const struct read_io *io = cursor->awaited;
     if (io != NULL && io->number >= READ_BLOCKS && !read_io_is_pending(io)) {
-        (void)seek_to(cursor, cache->searches[io->number - READ_BLOCKS].search.low);
+        const struct offset_search *search = &cache->searches[io->number - READ_BLOCKS].search;
+        cursor->has_older |= search->low_time_ns != 0;
+        (void)seek_to(cursor, search->low);
     }
     read_cursor_release(cursor);
     if (cursor->entry.position < log->start.position) {
@@ -351,17 +355,18 @@ enum read_stop read_cursor_find_time(struct read_cursor *cursor,
         .cursor = cursor, .cache = cache, .context = context, .may_load = may_load};
     uint64_t end_offset = context->committed_offset;
     const struct log *log = context->log;
-    uint64_t position = log->end_position;
     if (cursor->time_ns > log->last_wall_ns) {
         cursor->offset = end_offset;
+        cursor->has_older |= log->last_wall_ns != 0;
     } else if (find_entry(&call)) {
         cursor->offset = min_u64(cursor->entry.offset, end_offset);
-        position = cursor->entry.position;
     } else {
         return call.stop;
     }
-    /* The search has passed only older entries, and no trimmed record is younger than these. */
-    cursor->misses_none = position > log->start.position || log->trimmed_wall_ns < cursor->time_ns;
+    /* No trimmed record is younger than a later entry. But a restored log begins with entries that
+     * have no time, and these prove nothing. */
+    cursor->misses_none = cursor->has_older || cursor->offset > log->start.offset ||
+                          log->trimmed_wall_ns < cursor->time_ns;
     cursor->time_ns = 0;
     return READ_STOP_FRAME;
 }

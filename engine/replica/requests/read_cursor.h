@@ -27,7 +27,8 @@ struct read_cursor {
     uint64_t end_offset; /* The range ends before this record. */
     uint32_t skip;       /* The bytes of the next record's payload that are done. */
     uint64_t time_ns;    /* Not 0: read_cursor_find_time() has yet to find `offset`. */
-    bool misses_none;    /* That search has shown that all trimmed records are older. */
+    bool has_older;   /* That search has met an entry with an earlier time than the sought one. */
+    bool misses_none; /* It has ended, and has shown that all trimmed records are older. */
 
     bool is_near;              /* `entry` is near the record; otherwise it is only a lower bound. */
     struct log_point entry;    /* An entry at or before the one with the record. */

@@ -116,6 +116,11 @@ hash_of(const struct reader *reader, const struct read_client *client, uint64_t 
     return siphash(reader->key, words, sizeof words);
 }
 
+uint64_t reader_hash(const struct reader *reader, const struct read_client *client)
+{
+    return hash_of(reader, client, client->token);
+}
+
 static uint32_t frame_bytes_for(const struct replica_context *context, uint32_t client_bytes)
 {
     uint32_t port_bytes = context->outbox->nic->frame_bytes_max;
@@ -155,7 +160,7 @@ void reader_request(struct reader *reader,
                     const struct read_request *request)
 {
     struct active_read read = single_of(context, request);
-    read.hash = hash_of(reader, &read.client, read.client.token);
+    read.hash = reader_hash(reader, &read.client);
     if (read_table_find(&reader->table, &read) != NULL) {
         return; /* A copy of a READ that waits. */
     }
@@ -164,7 +169,7 @@ void reader_request(struct reader *reader,
         reader_send_status(context, &read, WIRE_TRIMMED);
         return;
     }
-    bool is_at_end = read.cursor.offset >= context->committed_offset;
+    bool is_at_end = read_is_at_end(&read, context);
     enum read_stop stop = READ_STOP_FRAME;
     bool waits;
     if (is_at_end) {
@@ -239,7 +244,7 @@ void reader_range(struct reader *reader,
     const struct active_read wanted = {
         .kind = range->once ? READ_ONCE : READ_STREAM,
         .client = client,
-        .hash = range->once ? hash_of(reader, &client, client.token) : proof,
+        .hash = range->once ? reader_hash(reader, &client) : proof,
         .cursor = read_cursor_at(range->offset, range->skip, range->end),
         .frame_bytes = frame_bytes_for(context, range->frame_bytes),
         .marks_batches = range->batches,

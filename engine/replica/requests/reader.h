@@ -57,6 +57,9 @@ static inline struct read_client read_client_of(const struct wire_frame *frame,
     return (struct read_client){frame->header.from_incarnation, frame->header.token, from};
 }
 
+/* A hash of the client and its token, which no sender can predict. */
+uint64_t reader_hash(const struct reader *reader, const struct read_client *client);
+
 /* Answer a READ now, or let it wait for the disk or, with `waits`, for a commit. */
 void reader_request(struct reader *reader,
                     const struct replica_context *context,

@@ -39,4 +39,11 @@ static inline bool read_has_credit(const struct active_read *read)
     return (int32_t)(read->credit_end - read->number) > 0;
 }
 
+/* A search by time has work in a log without records too: it may find an older entry. */
+static inline bool read_is_at_end(const struct active_read *read,
+                                  const struct replica_context *context)
+{
+    return read->cursor.offset >= context->committed_offset && read->cursor.time_ns == 0;
+}
+
 #endif

@@ -70,7 +70,7 @@ static enum read_queue queue_for(const struct replica_context *context,
     if (stop == READ_STOP_DISK || stop == READ_STOP_CACHE) {
         return stop == READ_STOP_DISK ? READ_QUEUE_DISK : READ_QUEUE_CACHE;
     }
-    if (read->cursor.offset >= context->committed_offset) {
+    if (read_is_at_end(read, context)) {
         return READ_QUEUE_COMMIT;
     }
     return context->now_ns < read->due_ns ? READ_QUEUE_PACE : READ_QUEUE_TURN;
@@ -142,7 +142,7 @@ static uint32_t take_turn(struct reader *reader,
         end_with(reader, context, read, WIRE_TRIMMED);
         return READ_TURN_FRAMES_MIN;
     }
-    if (read->cursor.offset >= context->committed_offset) {
+    if (read_is_at_end(read, context)) {
         ASSERT(read->kind == READ_SINGLE); /* It may wait no longer. */
         end_with(reader, context, read, WIRE_OK);
         return READ_TURN_FRAMES_MIN;

@@ -140,7 +140,8 @@ bool receive_reply(struct fixture *f)
     nic_rx_release(nic, &received, 1);
     assert_int_equal(f->reply.leader, 2);
     assert_int_equal(f->reply.committed_offset, f->context.committed_offset);
-    assert_int_equal(f->reply.start_offset, f->log.start.offset);
+    const bool hides_start = f->misses_none && f->reply.status == WIRE_OK;
+    assert_int_equal(f->reply.start_offset, hides_start ? 0 : f->log.start.offset);
     return true;
 }
 

@@ -27,6 +27,7 @@ struct fixture {
     struct replica_context context;
     uint8_t *image;
     struct wire_read_reply reply;
+    bool misses_none; /* The next reply is to a search whose time no trimmed record has. */
     uint8_t payload[FRAME_BYTES_MAX];
     uint32_t payload_bytes;
     struct wire_frame frame; /* The last one received, without its payload. */

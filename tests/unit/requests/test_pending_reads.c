@@ -282,6 +282,7 @@ static void further_reads_do_not_wait_when_the_table_is_full(void **state)
     core_lead_and_commit();
     for (uint32_t i = 0; i < PENDING_READS_MAX; i++) {
         send_read(f, linearizable);
+        repeat_read(f, linearizable);
     }
     assert_false(receive_reply(f));
     send_read(f, linearizable);
@@ -294,7 +295,9 @@ static void further_reads_do_not_wait_when_the_table_is_full(void **state)
     assert_reply(f, WIRE_OK);
     assert_int_equal(f->reply.record_count, 0);
     acknowledge_append(3);
-    assert_int_equal(serve(f), PENDING_READS_MAX);
+    for (uint32_t i = 0; i < PENDING_READS_MAX; i += READ_FRAMES_PER_POLL) {
+        assert_int_equal(serve(f), READ_FRAMES_PER_POLL);
+    }
     for (uint32_t i = 0; i < PENDING_READS_MAX; i++) {
         assert_reply(f, WIRE_OK);
     }

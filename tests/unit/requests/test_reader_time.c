@@ -27,6 +27,8 @@ static uint32_t search(struct fixture *f, uint64_t time_ns)
         .read = {.offset = time_ns, .by_time = true},
         .client = {f->incarnation, ++f->token, f->net.ports[1].nic.self},
     };
+    const uint64_t start = f->log.start.offset;
+    f->misses_none = times_ns[start > FIRST ? (start - FIRST) / 2 - 1 : 0] < time_ns;
     f->disk_reads = 0;
     reader_request(&f->reader, &f->context, &request);
     while (serve(f)) {
