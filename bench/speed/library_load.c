@@ -220,8 +220,7 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
     check(writer, thole_flush(writer->client));
     for (uint64_t i = 0; i < readers; i++) {
         struct member *reader = add_member(path);
-        begin_read(reader, (struct thole_read){
-                               .from = THOLE_END, .last = 1, .follow = true, .linearizable = true});
+        begin_read(reader, (struct thole_read){.from = THOLE_END, .last = 1, .follow = true});
         while (reader->records == 0) {
             poll_members();
             check(reader, thole_reading(reader->client));

@@ -106,7 +106,7 @@ static int read_to_end(struct read_back *load, struct thole_reader *reader, cons
 
 const char *read_back_verify(struct read_back *load, struct thole *client)
 {
-    const struct thole_range all = {.size = sizeof all, .from = THOLE_START, .linearizable = true};
+    const struct thole_range all = {.size = sizeof all, .from = THOLE_START};
     if (load->lacks_offset) {
         return "a record was acknowledged without its offset";
     }

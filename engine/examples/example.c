@@ -39,8 +39,7 @@ static void count_outcome(void *context, const struct thole_completion *done)
 
 static int count_records(struct thole *client, struct tally *tally)
 {
-    struct thole_range range = {
-        .size = sizeof range, .from = THOLE_START, .linearizable = true, .large = true};
+    struct thole_range range = {.size = sizeof range, .from = THOLE_START, .large = true};
     struct thole_reader *reader;
     const struct thole_item *record;
     size_t bytes = strlen(tally->session);

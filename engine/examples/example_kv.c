@@ -171,8 +171,7 @@ static void apply_record(struct map *map, const struct thole_item *record)
 /* Apply every record that was acknowledged to any client before this call. */
 static void catch_up(struct thole *log, struct map *map)
 {
-    struct thole_range range = {
-        .size = sizeof range, .from = map->offset, .linearizable = true, .large = true};
+    struct thole_range range = {.size = sizeof range, .from = map->offset, .large = true};
     struct thole_reader *reader;
     const struct thole_item *record;
     int result = thole_reader_open(log, &range, &reader);

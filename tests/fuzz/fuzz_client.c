@@ -252,7 +252,6 @@ static void operation_read(void)
         .last = (choice & 4) != 0 ? tweak(10) : 0,
         .count = (choice & 8) != 0 ? tweak(5) : 0,
         .follow = (choice & 16) != 0,
-        .linearizable = (choice & 32) != 0,
         .node = (choice & 64) != 0 ? (uint8_t)(next_number(1) % (NODES + 1)) : 0,
         .on_record = on_record,
     };
@@ -265,7 +264,7 @@ static void operation_read(void)
                                           read.count,
                                           .node = read.node,
                                           .follow = read.follow,
-                                          .linearizable = read.linearizable};
+                                          .stale = (choice & 32) != 0};
         thole_read_stop(&world->library);
         (void)thole_reader_open(&world->library, &range, &world->reader);
         world->read_next = 0;

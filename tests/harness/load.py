@@ -186,8 +186,10 @@ class Client:
         """A read by a process of its own; None when it was not answered, the log was trimmed
         beyond its beginning, or the test has taken `node` out of the file meanwhile."""
         more = [] if node is None else ["--node", str(node.number)]
-        if linearizable:
+        if self.program and linearizable:  # Released programs have the other default.
             more = [*more, "--linearizable"]
+        elif not self.program and not linearizable:
+            more = [*more, "--stale"]
         invoked = now()
         done = self.place.run(
             self.program or harness.THOLE, "read", "-c", self.path,

@@ -417,7 +417,7 @@ static void note_missing_facts(struct health *health, const struct health_nodes 
     }
 }
 
-/* Until then a read can lack acknowledged records. Any other note explains the wait better. */
+/* Until then reads wait. Any other note explains the wait better. */
 static void note_inherited_entries(struct health *health, const struct health_nodes *nodes)
 {
     if (health->available && health->note_count == 0 && nodes->leader != NULL &&

@@ -203,7 +203,7 @@ class Faults(Records):
         done = run("append", "-c", made.path, "--timeout", "500ms", stdin=b"c\n")
         self.assert_ran(done, 4, "line 1", "not in the log", "none of them leads", "majority")
         self.assert_ran(run("read", "-c", made.path), 4, "none of them leads")
-        self.assertEqual(self.read(made, "--node", str(left)), [(0, b"a"), (1, b"b")])
+        self.assertEqual(self.read(made, "--stale", "--node", str(left)), [(0, b"a"), (1, b"b")])
 
     def test_a_file_with_a_follower_alone_finds_the_leader(self):
         made, found = self.healthy()
@@ -223,7 +223,7 @@ class Faults(Records):
         self.assert_ran(run("read", "-c", path, "--node", "9"), 2, "no [node 9]")
         gone = made[found["leader"]]
         gone.kill()
-        self.assert_ran(run("read", "-c", path, "--node", str(gone.number)), 4,
+        self.assert_ran(run("read", "-c", path, "--stale", "--node", str(gone.number)), 4,
                         f"no answer from {gone.address}")
 
     def test_a_paused_leader_is_left_for_another(self):

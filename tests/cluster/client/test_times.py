@@ -159,7 +159,7 @@ class Outages(Timed):
             commit_index = log.status().nodes[leader - 1].commit_index
             made.wait(lambda: durable_index() > commit_index, "the leader has the record")
             stream = Stream(self, "tail", "-c", made.path, "-f", "--node", str(leader),
-                            "--until", "now")
+                            "--stale", "--until", "now")
             self.assertRaises(subprocess.TimeoutExpired, stream.process.wait, 3)
             made[3 - leader].resume()
             late.result()

@@ -63,7 +63,8 @@ class LostMajority(Logs):
                               "one of them has won an election")
         with open(self.path, "rb") as file:
             before = file.read()
-        reads = [["read"], ["read", "--node", "2"], ["tail", "-n", "5"]]
+        reads = [["read"], ["read", "--stale"], ["read", "--stale", "--node", "2"],
+                 ["tail", "-n", "5"]]
         backup = ["backup", "--output", self.path]
 
         def ask(arguments):

@@ -156,7 +156,7 @@ class Refused(Light):
         made = self.cluster()
         asked = ", ".join(node.address for node in made.nodes)
         commands = [["read"], ["backup", "--output", f"{made.folder}/log.bak"], ["net", "stat"],
-                    ["read", "--node", "2"]]
+                    ["read", "--stale", "--node", "2"]]
         *of_all, of_one = harness.together(lambda words: thole(*words, "-c", made.path), commands)
         for done in of_all:
             self.assert_exit(done, 4, f"no answer from {asked} for", "nothing runs there",

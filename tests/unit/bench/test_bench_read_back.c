@@ -41,7 +41,7 @@ int thole_reader_open(struct thole *client,
                       struct thole_reader **reader)
 {
     (void)client;
-    assert_true(range->linearizable);
+    assert_false(range->stale);
     *reader = NULL;
     return 0;
 }

@@ -139,9 +139,9 @@ static struct thole_early early_counts(void)
 }
 
 /* A read must wait for an early record. The log is not empty, or any read would be linearizable. */
-static void expect_read_to_wait(struct thole *reading, bool linearizable)
+static void expect_read_to_wait(struct thole *reading, bool stale)
 {
-    const struct thole_range range = {sizeof range, THOLE_START, .linearizable = linearizable};
+    const struct thole_range range = {sizeof range, THOLE_START, .stale = stale};
     struct thole_bounds bounds = {.size = sizeof bounds};
     struct thole_reader *reader;
     expect_durable(thole_append_at(client, payload, 1, 0, 0));
@@ -319,14 +319,14 @@ static void linearizable_read_of_another_client_sees_an_early_record(void **stat
 {
     (void)state;
     struct thole *other = open_client(THOLE_ACK_DURABLE);
-    expect_read_to_wait(other, true);
+    expect_read_to_wait(other, false);
     thole_close(other);
 }
 
 static void client_reads_its_own_early_record(void **state)
 {
     (void)state;
-    expect_read_to_wait(client, false);
+    expect_read_to_wait(client, true);
 }
 
 static void position_waits_for_the_own_records_within_its_time_limit(void **state)

@@ -567,8 +567,7 @@ static void reader_skips_nothing_if_its_node_has_trimmed_less_than_the_leader(vo
     const uint64_t end = fill_two_segments();
     f.apart = &f.world->net.ports[follower].nic;
     assert_true(trim_before(end) > start);
-    const struct thole_range range = {sizeof range, start, .node = follower + 1,
-                                      .linearizable = true};
+    const struct thole_range range = {sizeof range, start, .node = follower + 1};
     struct thole_reader *reader;
     assert_int_equal(thole_reader_open(f.client, &range, &reader), 0);
     assert_int_equal(thole_reader_expect(reader, 1), 0);
