@@ -40,6 +40,7 @@ tool_sources = view_sources + files(
   'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',
   'backup/restore_groups.c', 'backup/restore_id.c', 'backup/restore_log.c', 'backup/restore_nodes.c',
   'backup/restore_set.c', 'backup/survivors.c',
+  'backup/live_state.c',
   'backup/log_replay.c', 'backup/state_report.c', 'backup/trimmed_sessions.c', 'common/backup_state.c',
   'cluster/cluster.c', 'cluster/cluster_command.c', 'cluster/examine_silent.c', 'cluster/group_agreement.c',
   'cluster/group_leaders.c', 'cluster/group_logs.c', 'cluster/group_silence.c',

@@ -12,7 +12,7 @@ doctor_sources = files(
 output_sources = files('../../engine/tools/common/json_output.c', '../../engine/tools/common/payload.c')
 backup_sources = files(
   '../../engine/tools/common/backup_file.c', '../../engine/tools/common/backup_state.c',
-  '../../engine/tools/backup/restore_id.c',
+  '../../engine/tools/backup/live_state.c', '../../engine/tools/backup/restore_id.c',
 )
 entry_fixture = declare_dependency(sources: files('base/entry_fixture.c'))
 config_fixture = declare_dependency(sources: files('config/config_fixture.c'))
@@ -233,6 +233,7 @@ unit_tests = {
   },
   'tools': {
     'backup_file': [engine, declare_dependency(sources: backup_sources)],
+    'live_state': [engine, declare_dependency(sources: backup_sources)],
     'doctor': [engine, net, declare_dependency(sources: doctor_sources)],
     'examine': [health, engine, client_core, health_fixture, declare_dependency(
       sources: files(

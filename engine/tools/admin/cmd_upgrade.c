@@ -27,7 +27,8 @@ struct upgrade {
     struct wire_upgrade request; /* With level 0 it only asks whether the level can be raised. */
     struct wire_upgrade_reply reply; /* The latest; level 0: none was received. */
     bool has_noted_large;            /* For a lower group. */
-    bool raised;                     /* By this command. */
+    uint32_t group_count; /* As the nodes reported it at the beginning; 0: none answered. */
+    bool raised;          /* By this command. */
 };
 
 static int
@@ -233,12 +234,22 @@ static bool confirm(struct cluster_view *cluster, struct upgrade *upgrade)
     return true;
 }
 
+/* Nodes that were silent at the beginning may run more groups than the file has. */
+static bool covers_groups(struct cluster_view *cluster, const struct upgrade *upgrade)
+{
+    if (upgrade->group_count != 0 || groups_has_choice()) {
+        return true;
+    }
+    cluster_look(cluster, plan_facts);
+    return group_agreement_check(cluster, &cluster->fault) == 0;
+}
+
 static bool raise_level(struct cluster_view *cluster, void *context)
 {
     struct upgrade *upgrade = context;
     upgrade->raised = false;
-    if (request_level(cluster, upgrade, 0) && upgrade->reply.outcome == WIRE_UPGRADE_POSSIBLE &&
-        confirm(cluster, upgrade)) {
+    if (request_level(cluster, upgrade, 0) && covers_groups(cluster, upgrade) &&
+        upgrade->reply.outcome == WIRE_UPGRADE_POSSIBLE && confirm(cluster, upgrade)) {
         upgrade->raised = request_level(cluster, upgrade, upgrade->reply.wanted);
     }
     return cluster->fault.code == 0 || (upgrade->flags.json && upgrade->reply.level != 0);
@@ -280,7 +291,7 @@ static int upgrade_run(void *arguments)
 {
     struct upgrade *upgrade = arguments;
     struct fault fault = {0};
-    if (group_agreement_load(upgrade->flags.path, NULL, &fault) != 0) {
+    if (group_agreement_load(upgrade->flags.path, &upgrade->group_count, &fault) != 0) {
         return command_fail(&fault);
     }
     return groups_each(&(struct groups_job){groups_covered(), GROUPS_UNTIL_FAILURE,

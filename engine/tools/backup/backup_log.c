@@ -59,7 +59,8 @@ static uint64_t find_log_id(const struct backup_log *backup)
     return log_id != 0 ? log_id : backup->offline.found.members.log_id;
 }
 
-static struct backup_header describe(const struct backup_log *backup)
+static struct backup_header describe(const struct backup_log *backup,
+                                     const struct backup_state *state)
 {
     const struct recovery *found = &backup->offline.found;
     struct backup_header header = {
@@ -68,7 +69,7 @@ static struct backup_header describe(const struct backup_log *backup)
         .cluster = found->cluster,
         .first_offset = found->start.offset,
         .end_offset = found->next_offset,
-        .state = backup_kind_of(&backup->state),
+        .state = backup->keeps_state ? backup_kind_of(&state->header) : BACKUP_LACKS_STATE,
         .log_id = backup->keeps_state ? find_log_id(backup) : 0,
     };
     uint32_t level = found->version - layout_version(LEVEL_FIRST) + LEVEL_FIRST;
@@ -87,9 +88,9 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
         if (log_replay_save(&backup->replay, &state, fault) != 0) {
             return fault_errno(fault);
         }
-        backup->state = state.header;
+        backup->state = backup_state_summary(&state);
     }
-    const struct backup_header header = describe(backup);
+    const struct backup_header header = describe(backup, &state);
     backup_begin(&backup->writer, backup->output.file, &header);
     walk_init(&walk, backup->offline.tool.disk, found, backup->offline.buffer);
     bool goes_on = true;

@@ -19,7 +19,7 @@ struct backup_log {
     struct backup_output output;
     struct backup_writer writer;
     uint64_t uncommitted_count;       /* Records that are not known to be committed. */
-    struct backup_state_header state; /* Of the copy; zero without `keeps_state`. */
+    struct backup_state_header state; /* The summary of the copy's; zero without `keeps_state`. */
 };
 
 /* Open the log in the folder or on the device `data`. The caller closes it with offline_close().

@@ -5,6 +5,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/config/config.h"
 #include "engine/os/file.h"
 #include "engine/os/quota.h"
@@ -42,10 +43,11 @@ static struct {
 const struct option_row backup_output_options[] = {
     {"output", "FILE", "Write to this file, - for stdout (-)",
      OPTION_TEXT(struct backup_flags, path), .letter = 'o'},
-    {"replace", NULL,
-     "Replace FILE even if it holds a backup that reaches further, is of another log, or has a "
-     "state that the new one lacks",
-     OPTION_SWITCH(struct backup_flags, replace)},
+    {"replace", NULL, BACKUP_REPLACE_HELP, OPTION_SWITCH(struct backup_flags, replace)},
+    {"without-state", NULL, BACKUP_WITHOUT_STATE_HELP,
+     OPTION_SWITCH(struct backup_flags, drops_state)},
+    {"with-state", NULL, "The default: keep sessions, positions and tokens",
+     OPTION_SWITCH(struct backup_flags, names_state)},
     {"json", NULL, "Print a summary as one JSON object; needs --output FILE",
      OPTION_SWITCH(struct backup_flags, json), .letter = 'j'},
     {0},
@@ -58,6 +60,9 @@ int backup_check_flags(void *arguments, struct fault *fault)
     if (flags->json && strcmp(flags->path, "-") == 0) {
         return option_refuse(
             fault, "--json: the backup goes to stdout; write it to a file with --output FILE");
+    }
+    if (flags->names_state && flags->drops_state) {
+        return option_refuse(fault, "give --with-state or --without-state, not both");
     }
     if (flags->replace && strcmp(flags->path, "-") == 0) {
         option_warn("--replace has no effect without --output FILE");
@@ -92,7 +97,7 @@ static int finish_set(const char *name, struct fault *fault)
     }
     if (!is_whole && set.complete_count > 0) {
         fprintf(stderr, "thole: only %u of %u groups were copied, so %s.* %s\n", set.complete_count,
-                set.group_count, name,
+                set.group_count, name_shown(name).text,
                 set.replaces ? "keep the older backup, and the copies are deleted. To keep such "
                                "copies, give --output a new name"
                              : "are no whole backup");

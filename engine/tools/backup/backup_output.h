@@ -19,7 +19,16 @@ struct backup_flags {
     const char *path; /* NULL or "-": stdout. */
     bool replace;
     bool json;
+    bool drops_state;
+    bool names_state; /* --with-state, which is the default. */
 };
+
+#define BACKUP_REPLACE_HELP                                                                        \
+    "Replace FILE even if it holds a backup that reaches further, is of another log, or has a "    \
+    "state that the new one lacks"
+#define BACKUP_WITHOUT_STATE_HELP                                                                  \
+    "Leave out sessions, positions, tokens and the log id, so that version 0.9.0 can restore the " \
+    "backup"
 
 /* The rows of these flags, and the `check` of a command that has them. */
 extern const struct option_row backup_output_options[];

@@ -1,6 +1,7 @@
 /* backup_source.c: see backup_source.h. */
 #include "engine/tools/backup/backup_source.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/keys/protection.h"
 #include "engine/base/level.h"
 #include "engine/base/min_max.h"
@@ -8,7 +9,11 @@
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/common/groups.h"
 
+#include <errno.h>
 #include <string.h>
+
+/* Longer than a commit on a slow disk. After that the backup lists the sessions again. */
+constexpr uint64_t LISTED_COMMIT_NS = 2 * NS_PER_SEC;
 
 /* Follows key_file_required_protection(). */
 static uint8_t reported_protection(const struct report *report)
@@ -58,6 +63,87 @@ int backup_source_ask(struct backup_source *source,
     source->group_count = max_u32(count, source->group_count);
     source->protection = reported_protection(report);
     return 0;
+}
+
+static int await_list(struct thole *client, struct ask *ask, struct fault *fault)
+{
+    if (thole_await(client, ask) == 0 && ask->state == ASK_ANSWERED) {
+        return 0;
+    }
+    if (!thole_was_denied(client, fault)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no leader has listed the sessions and positions: see `thole status`. --stale "
+                  "copies the records of one node without them");
+    }
+    return fault_errno(fault);
+}
+
+static int
+list_state(struct live_state *live, const struct record_reader *reader, struct fault *fault)
+{
+    const struct ask_target leader = {thole_core(reader->client), .timeout_ns = reader->timeout_ns};
+    struct position_list positions;
+    struct session_page page;
+    struct ask ask = {};
+    ask_positions(&ask, leader, (struct wire_position){.action = WIRE_POSITION_LIST}, &positions);
+    if (await_list(reader->client, &ask, fault) != 0) {
+        return fault_errno(fault);
+    }
+    live_state_begin(live, reader->bounds.period_end, positions.readers, positions.count);
+    bool has_more = true;
+    for (uint64_t after = 0; has_more;) {
+        ask_sessions(&ask, leader, after, &page);
+        has_more = await_list(reader->client, &ask, fault) == 0 && page.reply.count > 0;
+        for (uint32_t i = 0; has_more && i < page.reply.count; i++) {
+            has_more = live_state_add(live, &page.list[i], page.reply.level);
+            after = page.list[i].session;
+        }
+    }
+    return fault_errno(fault);
+}
+
+static bool note_late(void *context, const struct thole_item *record)
+{
+    struct live_state *live = context;
+    live_state_note(live, record);
+    return live->late_count > 0;
+}
+
+/* The listed records are committed soon, or never if their leader fails. */
+static int
+read_ahead(struct live_state *live, const struct record_reader *reader, struct fault *fault)
+{
+    struct record_reader ahead = {.path = reader->path,
+                                  .range.from = live->end_offset,
+                                  .on_record = note_late,
+                                  .context = live,
+                                  .client = reader->client};
+    const uint64_t begun_ns = clock_now_ns();
+    while (live->late_count > 0 && clock_now_ns() - begun_ns < LISTED_COMMIT_NS &&
+           record_reader_begin(&ahead, fault) == 0 && record_reader_deliver(&ahead, fault) == 0) {
+        if (live->late_count > 0 && ahead.bounds.end == ahead.range.from) {
+            (void)thole_wait(reader->client, nullptr, 0, clock_now_ns() + ASK_ELECTION_NS);
+        }
+        ahead.range.from = ahead.bounds.end;
+    }
+    bool is_trimmed = fault->code == FAULT_FAILED && ahead.reader != nullptr &&
+                      thole_reader_fetch(ahead.reader)->ended == FETCH_TRIMMED;
+    thole_reader_close(ahead.reader);
+    if (live->late_count > 0 && (fault->code == 0 || is_trimmed)) {
+        fault_set(fault, FAULT_FAILED,
+                  "the newest records of the listed sessions were not committed, or were trimmed "
+                  "at once: try again");
+        return -EAGAIN;
+    }
+    return fault_errno(fault);
+}
+
+int backup_source_list(struct live_state *live,
+                       const struct record_reader *reader,
+                       struct fault *fault)
+{
+    return list_state(live, reader, fault) != 0 ? fault_errno(fault)
+                                                : read_ahead(live, reader, fault);
 }
 
 /* A file with the id of a higher group comes from `thole

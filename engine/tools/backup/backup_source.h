@@ -1,9 +1,10 @@
-/* backup_source.h: what the header of a backup says about the running node that its records come
- * from. Does not know which records are copied, or where they go. */
+/* backup_source.h: what a backup says about the running cluster that its records come from. Does
+ * not know which records are copied, or where they go. */
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_SOURCE_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_SOURCE_H
 
 #include "engine/client/protocol/answers.h"
+#include "engine/tools/backup/live_state.h"
 #include "engine/tools/records/record_reader.h"
 
 struct backup_source {
@@ -27,6 +28,12 @@ backup_source_report(struct thole *client, uint8_t node, enum report_scope scope
 MUST_USE int backup_source_ask(struct backup_source *source,
                                const struct record_reader *reader,
                                struct fault *fault);
+
+/* Before each copy: list the state for the end of the reader's bounds, and leave no session late.
+ * Returns 0 or -errno; after -EAGAIN a copy with new bounds may succeed. */
+MUST_USE int backup_source_list(struct live_state *live,
+                                const struct record_reader *reader,
+                                struct fault *fault);
 
 /* Refuse a configuration that lacks some of the node's groups. Returns 0 or -errno. */
 MUST_USE int backup_source_check_groups(const struct backup_source *source,

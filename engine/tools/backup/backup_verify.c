@@ -1,10 +1,12 @@
 /* backup_verify.c: see backup_verify.h. */
 #include "engine/tools/backup/backup_verify.h"
 
+#include "engine/tools/backup/state_report.h"
 #include "engine/tools/common/backup_file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 
+#include "engine/base/text/name.h"
 #include "engine/config/group.h"
 
 #include <inttypes.h>
@@ -14,55 +16,65 @@
 
 #define NAME_BYTES (PATH_MAX + 16)
 
+struct verified {
+    struct backup_header header;
+    struct backup_state_header state;
+};
+
 /* Read the whole file. Returns 0 or -errno. */
-static int read_file(const char *path, struct backup_header *header, struct fault *fault)
+static int read_file(const char *path, struct verified *file, struct fault *fault)
 {
     static struct backup_reader reader; /* Large. */
     if (backup_open(&reader, strcmp(path, "-") == 0 ? "/dev/stdin" : path, fault) == 0) {
         while (backup_next(&reader, fault) == 1) {
         }
-        *header = reader.header;
+        *file = (struct verified){reader.header, backup_state_summary(&reader.state)};
         backup_close(&reader);
     }
     return fault_errno(fault);
 }
 
 /* Returns an exit code, like the next two. */
-static int print_file(const char *path, const struct backup_header *header, bool json)
+static int print_file(const char *path, const struct verified *file, bool json)
 {
+    const struct backup_header *header = &file->header;
     uint64_t count = header->end_offset - header->first_offset;
     if (!json) {
         printf("%s is whole: %" PRIu64 " records of cluster %016" PRIx64 ", offsets %" PRIu64
-               " to before %" PRIu64 "\n",
-               path, count, header->cluster, header->first_offset, header->end_offset);
+               " to before %" PRIu64 "; ",
+               name_shown(path).text, count, header->cluster, header->first_offset,
+               header->end_offset);
+        state_report_print_copied(&file->state, stdout);
         return 0;
     }
     json_t *object = output_object((struct output_member[]){
         {"file", output_path(path)},
         {"cluster", output_id(header->cluster)},
+        {"log", header->log_id != 0 ? output_id(header->log_id) : json_null()},
         {"first_offset", output_number(header->first_offset)},
         {"end_offset", output_number(header->end_offset)},
         {"records", output_number(count)},
         {"level", output_number(backup_level(header))},
         {0},
     });
+    state_report_add(&file->state, object);
     return output_print_json(object, JSON_COMPACT);
 }
 
 static int verify_file(const char *name, bool json)
 {
-    struct backup_header header = {0};
+    struct verified file = {};
     struct fault fault = {0};
-    if (read_file(name, &header, &fault) != 0) {
+    if (read_file(name, &file, &fault) != 0) {
         return command_fail(&fault);
     }
-    if (header.group_count > 1) {
+    if (file.header.group_count > 1) {
         fprintf(stderr,
                 "warning: this is only group %u of %u. Name the backup without its number to check "
                 "all\n",
-                header.group, header.group_count);
+                file.header.group, file.header.group_count);
     }
-    return print_file(name, &header, json);
+    return print_file(name, &file, json);
 }
 
 static const char *name_group(const char *name, uint32_t group, char path[NAME_BYTES])
@@ -79,19 +91,19 @@ static int verify_set(const char *name, bool json, uint32_t count)
     int code = 0;
     for (uint32_t group = 0; group < count && code == 0; group++) {
         char path[NAME_BYTES];
-        struct backup_header header = {0};
-        if (read_file(name_group(name, group, path), &header, &fault) != 0) {
+        struct verified file = {};
+        if (read_file(name_group(name, group, path), &file, &fault) != 0) {
             return command_fail(&fault);
         }
-        first = group == 0 ? header : first;
+        first = group == 0 ? file.header : first;
         count = first.group_count != 0 ? first.group_count : count;
-        if (header.cluster != config_group_id(first.cluster, group) ||
-            header.run_ns != first.run_ns) {
+        if (file.header.cluster != config_group_id(first.cluster, group) ||
+            file.header.run_ns != first.run_ns) {
             fault_set(&fault, FAULT_FAILED, "%.200s is not group %u of the run that wrote %.200s.0",
                       path, group, name);
             return command_fail(&fault);
         }
-        code = print_file(path, &header, json);
+        code = print_file(path, &file, json);
     }
     return code;
 }

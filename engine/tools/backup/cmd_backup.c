@@ -1,18 +1,19 @@
 /* cmd_backup.c: `thole backup`: copy the committed records of a running cluster to one file.
  *
- * The range is fixed at the beginning: from the node's log start to the last record that the node
- * knows to be committed. Committed records never change, so the copy is consistent, also when the
- * leader changes or a node restarts meanwhile. If a trim overtakes the copy, it begins again with a
- * new range.
+ * The range is fixed at the beginning: from the node's log start to the end that the leader
+ * confirms. Committed records never change, so the copy is consistent, also when the leader changes
+ * or a node restarts meanwhile. If a trim overtakes the copy, it begins again with a new range.
  *
- * Without a leader, a node cannot know whether the last entries on its disk are committed. Reads do
- * not return them, so the command reports how many it left out.
+ * Only a leader lists the state of clients, so a stale copy lacks it. Without a leader, a node
+ * cannot know whether its last entries are committed. The command reports how many it left out.
  */
+#include "engine/base/level.h"
 #include "engine/base/min_max.h"
 #include "engine/tools/backup/archive_verify.h"
 #include "engine/tools/backup/backup_output.h"
 #include "engine/tools/backup/backup_source.h"
 #include "engine/tools/backup/backup_verify.h"
+#include "engine/tools/backup/state_report.h"
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/archive_folder.h"
@@ -21,6 +22,8 @@
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/records/record_reader.h"
 
+#include "engine/base/clock.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <errno.h>
@@ -29,6 +32,7 @@
 
 /* A copy that begins just after a trim is overtaken again only if it is slower than the writers. */
 #define COPY_ATTEMPTS_MAX 8u
+#define BACKUP_TIMEOUT_NS (5 * NS_PER_SEC)
 
 struct backup {
     struct backup_flags flags; /* First: the shared flags fill it. */
@@ -40,14 +44,13 @@ struct backup {
     struct backup_writer writer;
     struct backup_source source;
     bool begun; /* The header is written. */
-    /* Only with --node: the member that knew of the most committed records before the copy began.
-     */
-    uint8_t furthest_node;
-    uint64_t furthest_offset;
-    bool lacks_leader;
+    uint64_t log_id;
+    struct backup_state_header state; /* The summary of the copied one. */
     bool left_out_known;
     uint64_t left_out_count; /* Entries on the node's disk that are not known to be committed. */
 };
+
+static struct live_state live; /* Large. */
 
 static const struct option_row backup_options[] = {
     {"config", "FILE",
@@ -56,9 +59,11 @@ static const struct option_row backup_options[] = {
     OPTION_GROUP,
     {"node", "N", "Copy from this node (the leader, and a follower for old records)",
      OPTION_NODE(struct backup, reader.range.node)},
-    {"linearizable", NULL,
-     "Copy all records that were committed before the call: a leader confirms its leadership and "
-     "says where the log ends (what the node knows to be committed)",
+    {"stale", NULL,
+     "Copy what one node has, also without a leader. The backup lacks sessions, positions and "
+     "tokens, and may lack the newest records",
+     OPTION_SWITCH(struct backup, reader.range.stale)},
+    {"linearizable", NULL, "The default: the leader confirms where the log ends",
      OPTION_SWITCH(struct backup, reader.range.linearizable)},
     {"timeout", "DURATION", "Give up after this time without an answer (5s)",
      OPTION_DURATION(struct backup, reader.timeout_ns, 1, UINT64_MAX), .void_with = {"verify"}},
@@ -82,15 +87,16 @@ static bool has_member_log(const struct cluster_view *cluster, uint32_t i)
            (member != NULL && (member->store == 0 || member->store == answer->store));
 }
 
-/* Compare the node of --node with the other members, so that a part of the log does not pass for
- * the whole. Refuses a log that lacks committed records and will never get them, because it is not
- * that of a member. Returns 0 or -errno. */
+/* Refuse a node of --node that lacks committed records and will never get them, because it is no
+ * member. Returns 0 or -errno. */
 static int check_source(struct backup *backup, struct fault *fault)
 {
     static struct cluster_view cluster; /* Large, like the next. */
     static struct config config;
     uint8_t node = (uint8_t)backup->reader.range.node;
     const struct wire_status_reply *outsider = NULL;
+    uint8_t furthest_node = 0;
+    uint64_t furthest_offset = 0;
     if (groups_config(backup->reader.path, &config, fault) != 0 ||
         cluster_open(&cluster, &config, backup->reader.path, fault) != 0) {
         return fault_errno(fault);
@@ -105,9 +111,9 @@ static int check_source(struct backup *backup, struct fault *fault)
         }
         if (!has_member_log(&cluster, i)) {
             outsider = id == node ? status : outsider;
-        } else if (status->end_offset >= backup->furthest_offset) {
-            backup->furthest_node = id;
-            backup->furthest_offset = status->end_offset;
+        } else if (status->end_offset >= furthest_offset) {
+            furthest_node = id;
+            furthest_offset = status->end_offset;
         }
     }
     if (outsider != NULL && outsider->diverged && outsider->role != WIRE_LEADER) {
@@ -115,14 +121,19 @@ static int check_source(struct backup *backup, struct fault *fault)
                   "nothing was copied: node %u is diverged, and serves no reads. Stop it, and copy "
                   "its log with `thole log backup`",
                   node);
-    } else if (outsider != NULL && outsider->end_offset < backup->furthest_offset) {
+    } else if (outsider != NULL && outsider->end_offset < furthest_offset) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was copied: node %u was removed, or has a new log. Its records end "
                   "before offset %" PRIu64 ", and those of node %u before %" PRIu64
                   ". Name a node of `thole member list`, or leave out --node",
-                  node, outsider->end_offset, backup->furthest_node, backup->furthest_offset);
+                  node, outsider->end_offset, furthest_node, furthest_offset);
     }
     return fault_errno(fault);
+}
+
+static bool keeps_state(const struct backup *backup)
+{
+    return !backup->flags.drops_state && !backup->reader.range.stale;
 }
 
 static void begin(struct backup *backup, uint64_t first_offset)
@@ -134,6 +145,8 @@ static void begin(struct backup *backup, uint64_t first_offset)
         .cluster = backup->config->cluster,
         .first_offset = first_offset,
         .end_offset = max_u64(end_offset, first_offset),
+        .state = keeps_state(backup) ? live_state_kind(&live) : BACKUP_LACKS_STATE,
+        .log_id = backup->flags.drops_state ? 0 : backup->log_id,
     };
     backup_describe(&header, backup->source.level, backup->source.group,
                     backup->source.group_count);
@@ -152,6 +165,9 @@ static bool write_record(void *context, const struct thole_item *record)
     }
     ASSERT(record->offset == backup->writer.next_offset);
     backup_put(&backup->writer, record->time_ns, record->data, record->bytes, record->continues);
+    if (keeps_state(backup)) {
+        live_state_note(&live, record);
+    }
     return backup->writer.error == 0;
 }
 
@@ -169,8 +185,8 @@ static void count_left_out(struct backup *backup)
     const struct wire_status_reply *status = &frame.status_reply;
     backup->left_out_known =
         thole_await(backup->reader.client, &ask) == 0 && ask.state == ASK_ANSWERED;
-    backup->lacks_leader = backup->left_out_known && status->leader == 0;
-    if (backup->lacks_leader && status->durable_index > status->commit_index) {
+    if (backup->left_out_known && status->leader == 0 &&
+        status->durable_index > status->commit_index) {
         backup->left_out_count = status->durable_index - status->commit_index;
     }
 }
@@ -185,7 +201,16 @@ static int try_copy(struct backup *backup, struct fault *fault)
     if (backup_source_check_groups(&backup->source, backup->reader.path, fault) != 0) {
         return fault_errno(fault);
     }
-    if (record_reader_deliver(&backup->reader, fault) != 0 && fetch->ended == FETCH_TRIMMED) {
+    if (keeps_state(backup)) {
+        int result = backup_source_list(&live, &backup->reader, fault);
+        if (result != 0) {
+            return result;
+        }
+        backup->source.level = max_u32(backup->source.level, min_u32(live.level, LEVEL_NEWEST));
+    }
+    bool has_failed = record_reader_deliver(&backup->reader, fault) != 0;
+    if (has_failed ? fetch->ended == FETCH_TRIMMED
+                   : fetch->offset > backup->reader.bounds.period_end) {
         fault_set(fault, FAULT_FAILED,
                   "the log is trimmed faster than it is copied: that of node %u starts at offset "
                   "%" PRIu64 " now, and the copy had reached %" PRIu64
@@ -228,37 +253,24 @@ static int copy(struct backup *backup, struct fault *fault)
     if (fault->code != 0) {
         return fault_errno(fault);
     }
-    if (backup->reader.bounds.period_end < checked_end) {
-        return fault_set(fault, FAULT_FAILED,
-                         "the log ends earlier than when the copy began: try again");
+    if (backup->reader.bounds.period_end < checked_end ||
+        record_reader_origin(&backup->reader).log != backup->log_id) {
+        return fault_set(
+            fault, FAULT_FAILED,
+            "this is another log than when the copy began, or it ends earlier: try again");
     }
     if (!backup->begun) {
         begin(backup, backup->fetch->offset);
     }
-    return backup_output_finish(&backup->output, &backup->writer, fault);
-}
-
-/* Committed records that another member had when the copy began. */
-static uint64_t count_missing(const struct backup *backup)
-{
-    uint64_t end_offset = backup->writer.end_offset;
-    return backup->furthest_offset > end_offset ? backup->furthest_offset - end_offset : 0;
-}
-
-static void report_missing(const struct backup *backup)
-{
-    uint8_t node = backup->fetch->view.node;
-    if (count_missing(backup) > 0) {
-        fprintf(stderr,
-                "thole: node %u is behind: the backup lacks %" PRIu64 " committed records that "
-                "node %u has. To get all, give --linearizable, or leave out --node\n",
-                node, count_missing(backup), backup->furthest_node);
-    } else if (backup->lacks_leader) {
-        fprintf(stderr,
-                "thole: node %u follows no leader, so the backup may lack records that other nodes "
-                "have committed: see `thole status`\n",
-                node);
+    if (keeps_state(backup)) {
+        static struct backup_state state; /* Large. */
+        live_state_save(&live, &state);
+        backup->state = backup_state_summary(&state);
+        if (backup->writer.awaits_state) {
+            backup_put_state(&backup->writer, &state);
+        }
     }
+    return backup_output_finish(&backup->output, &backup->writer, fault);
 }
 
 static void report_left_out(const struct backup *backup)
@@ -278,7 +290,7 @@ static void report_left_out(const struct backup *backup)
                 " entries on the disk of node %u that are not known to be committed. They may hold "
                 "acknowledged records: stop the node, and copy everything with `thole log backup "
                 "%s --output FILE`\n",
-                backup->left_out_count, node, data[0] == '\0' ? "DATA" : data);
+                backup->left_out_count, node, data[0] == '\0' ? "DATA" : name_path(data).text);
     }
 }
 
@@ -290,9 +302,10 @@ static int print_summary(const struct backup *backup)
     if (!backup->flags.json) {
         fprintf(stderr,
                 "backed up %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
-                ", %s\n",
+                ", %s; ",
                 writer->record_count, backup->fetch->view.node, first_offset, writer->end_offset,
                 units_format_size(writer->file_bytes, size));
+        state_report_print_copied(&backup->state, stderr);
         return 0;
     }
     json_t *object = output_object((struct output_member[]){
@@ -306,9 +319,10 @@ static int print_summary(const struct backup *backup)
         {"file", output_path(backup->output.path)},
         {"groups", output_number(backup->source.group_count)},
         {"entries_left_out", output_number(backup->left_out_count)},
-        {"records_missing", output_number(count_missing(backup))},
+        {"records_missing", output_number_if(!backup->reader.range.stale, 0)},
         {0},
     });
+    state_report_add(&backup->state, object);
     return output_print_json(object, JSON_INDENT(2));
 }
 
@@ -325,17 +339,23 @@ static int back_up_group(void *arguments)
     }
     backup->config = thole_config(backup->reader.client);
     backup->fetch = thole_reader_fetch(backup->reader.reader);
+    backup->log_id = record_reader_origin(&backup->reader).log;
     const struct backup_extent extent = {.cluster = backup->config->cluster,
-                                         .end_offset = backup->reader.bounds.period_end};
+                                         .log_id = backup->log_id,
+                                         .end_offset = backup->reader.bounds.period_end,
+                                         .has_state = keeps_state(backup)};
     int code = 0;
     if (backup_output_open(&backup->output, backup->flags.path,
                            backup->flags.replace ? NULL : &extent, &fault) == 0) {
-        count_left_out(backup);
+        if (backup->reader.range.stale) {
+            count_left_out(backup);
+        }
         (void)copy(backup, &fault);
         backup_output_close(&backup->output);
         if (fault.code == 0) {
             code = print_summary(backup);
-            report_missing(backup);
+        }
+        if (fault.code == 0 && backup->reader.range.stale) {
             report_left_out(backup);
         }
     }
@@ -346,6 +366,10 @@ static int back_up_group(void *arguments)
 static int check_flags(void *arguments, struct fault *fault)
 {
     struct backup *backup = arguments;
+    if (backup->reader.range.stale && backup->flags.names_state) {
+        return option_refuse(
+            fault, "give --stale or --with-state, not both: only a leader lists the state");
+    }
     if (backup->verify_paths.count == 0) {
         int result = option_default_config(NULL, NULL, &backup->reader.path, fault);
         return result != 0 ? result : backup_check_flags(arguments, fault);
@@ -356,7 +380,8 @@ static int check_flags(void *arguments, struct fault *fault)
     }
     bool copies = backup->flags.path != NULL || backup->flags.replace ||
                   (groups_has_choice() && has_file) || backup->reader.range.node != 0 ||
-                  backup->reader.range.linearizable;
+                  backup->reader.range.linearizable || backup->reader.range.stale ||
+                  backup->flags.drops_state || backup->flags.names_state;
     return copies ? option_refuse(fault, "--verify copies nothing: make the backup with one "
                                          "command, and check it with another")
                   : 0;
@@ -393,23 +418,19 @@ const struct command command_backup = {
     .summary = "Copy the committed records to one file",
     .usage = "[-c FILE]",
     .help = "Copy the records of a running cluster to one file: from the log start to the last "
-            "record that the node knows to be committed when the copy begins. `thole restore` "
-            "creates a new cluster from it, with every record at its offset. FILE gets its name "
-            "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
-            "leader, entries at the end of the node's log that are not known to be committed are "
-            "left out, and their number is reported. With several groups, group G goes to FILE.G, "
-            "and older files are replaced only if all groups were copied. If a trim overtakes the "
-            "copy, it begins again at the new log start."
+            "record that was committed before the call, with the named sessions, the positions of "
+            "readers and the tokens of locks. `thole restore` creates a new cluster from it, with "
+            "every record at its offset. FILE gets its name when it is complete, and `thole "
+            "restore` recognises an incomplete backup. With several groups, group G goes to "
+            "FILE.G, and older files are replaced only if all groups were copied. If a trim "
+            "overtakes the copy, it begins again at the new log start."
             "\vExit codes: 0 copied; 1 --verify finds damage or a gap, the log is trimmed faster "
-            "than it is "
-            "copied, or "
-            "--node is no member and lacks records; 2 the configuration lacks groups; 3 "
-            "cannot read or write, or FILE holds a backup that reaches further; 4 there is no "
-            "leader, or no "
-            "answer.\n\n"
+            "than it is copied, or --node is no member and lacks records; 2 the configuration "
+            "lacks groups; 3 cannot read or write, or FILE holds a backup that needs --replace; 4 "
+            "there is no leader, or no answer.\n\n"
             "Example:\n  thole backup -c cluster.ini --output cluster.bak",
     .options = backup_options,
-    .arguments = &(struct backup){.flags = {0}},
+    .arguments = &(struct backup){.reader.timeout_ns = BACKUP_TIMEOUT_NS},
     .check = check_flags,
     .run = backup_run,
 };

@@ -21,10 +21,6 @@ struct log_backup {
 static const struct option_row log_backup_options[] = {
     {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct log_backup, data), .required = true},
     OPTION_TABLE(backup_output_options),
-    {"with-state", NULL,
-     "Also copy named sessions, the positions of readers and the tokens of locks, as `thole "
-     "recover` does. Version 0.7.0 or older cannot read such a file",
-     OPTION_SWITCH(struct log_backup, log.keeps_state)},
     OPTION_TABLE_IN(struct log_backup, groups, folder_groups_options),
     {0},
 };
@@ -44,12 +40,7 @@ static int print_summary(const struct log_backup *backup)
                 ", %s; the last %" PRIu64 " of them are not known to be committed\n",
                 writer->record_count, found->node, found->start.offset, writer->end_offset,
                 units_format_size(writer->file_bytes, size), backup->log.uncommitted_count);
-        if (backup->log.keeps_state) {
-            const struct backup_state_header *state = &backup->log.state;
-            fprintf(stderr, "copied %u named sessions and %u positions%s\n", state->session_count,
-                    state->position_count,
-                    state->is_partial != 0 ? "; the log may lack older ones" : "");
-        }
+        state_report_print_copied(&backup->log.state, stderr);
         return 0;
     }
     json_t *object = output_object((struct output_member[]){
@@ -73,6 +64,7 @@ static int back_up_group(void *arguments)
 {
     struct log_backup *backup = arguments;
     struct fault fault = {0};
+    backup->log.keeps_state = !backup->flags.drops_state;
     backup->data = group_logs_enter(backup->data);
     if (folder_groups_check(&backup->groups, backup->data, &fault) != 0 ||
         backup_log_open(&backup->log, backup->data, &fault) != 0) {
@@ -106,7 +98,8 @@ const struct command command_log_backup = {
     .usage = "DATA",
     .help =
         "Copy all records in the log of a stopped node to one file, including the last ones, "
-        "which may not be committed. `thole restore` creates a new cluster from it. This is for "
+        "which may not be committed, and the sessions, positions and tokens at the last one. "
+        "`thole restore` creates a new cluster from it. This is for "
         "the last remaining log of a cluster; while the cluster runs, use `thole backup`. Of a "
         "damaged log the records before the damage are copied. If DATA holds several groups, group "
         "G goes to FILE.G."

@@ -2,6 +2,7 @@
  *
  * The command copies each group's best log to a backup, and restores that. It only reads old logs.
  */
+#include "engine/base/text/name.h"
 #include "engine/tools/backup/backup_log.h"
 #include "engine/tools/backup/restore_groups.h"
 #include "engine/tools/backup/state_report.h"
@@ -22,7 +23,6 @@ struct recover_command {
     struct restore_arguments arguments;
     struct survivors survivors;
     struct config config;
-    bool drops_state;
 };
 
 /* The log that each group was copied from; closed. */
@@ -35,17 +35,13 @@ static const struct option_row recover_options[] = {
     {"output", "FILE",
      "Write the backup for the other machines to this file (" RECOVER_OUTPUT_DEFAULT ")",
      OPTION_TEXT(struct recover_command, arguments.backup_path), .letter = 'o'},
-    {"replace", NULL,
-     "Replace that file even if it holds a backup that reaches further, or one of another cluster",
-     OPTION_SWITCH(struct recover_command, flags.replace)},
+    {"replace", NULL, BACKUP_REPLACE_HELP, OPTION_SWITCH(struct recover_command, flags.replace)},
     {"accept-damage", NULL,
      "If the best log is damaged, recover only the records before the damage; leave out logs that "
      "cannot be opened",
      OPTION_SWITCH(struct recover_command, survivors.accepts_damage)},
-    {"without-state", NULL,
-     "Drop the sessions, positions and tokens, so that version 0.7.0 or older can restore the "
-     "backup",
-     OPTION_SWITCH(struct recover_command, drops_state)},
+    {"without-state", NULL, BACKUP_WITHOUT_STATE_HELP,
+     OPTION_SWITCH(struct recover_command, flags.drops_state)},
     {"restore-id", "ID", "Continue the interrupted recovery that printed this id (a new recovery)",
      OPTION_READ(struct recover_command, arguments.id, restore_read_id)},
     OPTION_TABLE_IN(struct recover_command, arguments, restore_flags),
@@ -115,7 +111,7 @@ static int copy_best(void *arguments)
     struct backup_log *source = &sources[groups_current()];
     struct fault fault = {0};
     char best[PATH_MAX];
-    source->keeps_state = !command->drops_state;
+    source->keeps_state = !command->flags.drops_state;
     if (restore_load_config(&command->config, &command->arguments, &fault) != 0 ||
         survivors_choose(&command->survivors, best, &fault) != 0 ||
         backup_log_open(source, best, &fault) != 0) {
@@ -165,20 +161,22 @@ static void print_next_steps(const struct recover_command *command, FILE *out)
         (void)snprintf(choice, sizeof choice, " --group %u", groups_current());
     }
     fprintf(out, "\nKeep all nodes of the old cluster stopped, and give %s to every client.\n",
-            arguments->path);
+            name_shown(arguments->path).text);
     if (arguments->node != 0 && command->config.node_count > 1) {
         fprintf(out, "Copy %s and %s%s to the other machines, and create their logs:\n",
-                arguments->path, command->flags.path, groups_is_one_of_many() ? ".*" : "");
+                name_shown(arguments->path).text, name_shown(command->flags.path).text,
+                groups_is_one_of_many() ? ".*" : "");
         for (uint32_t i = 0; i < command->config.node_count; i++) {
             uint8_t node = command->config.nodes[i].id;
             if (node != arguments->node) {
                 fprintf(out, "  thole restore -c %s %s --node %u --restore-id %s%s\n",
-                        arguments->path, command->flags.path, node,
+                        name_path(arguments->path).text, name_path(command->flags.path).text, node,
                         restore_printed_id(&restore, arguments, id), choice);
             }
         }
     }
-    fprintf(out, "Start each node with `thole start -c %s --node N`.\n", arguments->path);
+    fprintf(out, "Start each node with `thole start -c %s --node N`.\n",
+            name_path(arguments->path).text);
 }
 
 static int recover_group(void *arguments)

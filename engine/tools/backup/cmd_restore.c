@@ -32,9 +32,9 @@ static int restore_group(void *context)
     if (summary == NULL) {
         return command_fail(&fault);
     }
-    state_report_print(&restore.reader.state.header, stderr);
+    state_report_print(&restore.state, stderr);
     if (arguments->json) {
-        state_report_add(&restore.reader.state.header, summary);
+        state_report_add(&restore.state, summary);
         return output_print_json(summary, JSON_INDENT(2));
     }
     json_decref(summary);
@@ -52,7 +52,8 @@ const struct command command_restore = {
     .summary = "Create a new cluster's logs from a backup",
     .usage = "[-c FILE] BACKUP",
     .help =
-        "Create the logs of a new cluster from a backup, with every record at its offset. The "
+        "Create the logs of a new cluster from a backup, with every record at its offset, and with "
+        "the backup's sessions, positions and tokens. The "
         "nodes must not run. The whole backup is checked before anything is written. If the nodes "
         "have machines of their own, run this on each with --node, the same backup and the same "
         "configuration; the first run prints a restore id that the others need. A log gets its "

@@ -65,10 +65,12 @@ static int join_groups(const struct restore_state *state, struct fault *fault)
     }
     if (arguments->id.number != 0 && (!restore_id_accepts_configuration(&whole, &arguments->id) ||
                                       arguments->id.backup_crc != whole.backup_crc)) {
-        return option_refuse(
-            fault, "--restore-id belongs to %s: use the same files on every machine",
-            arguments->id.backup_crc != whole.backup_crc ? "other backups"
-                                                         : "another configuration");
+        return option_refuse(fault,
+                             "--restore-id belongs to %s: use the same files, and one version of "
+                             "thole, on every machine",
+                             arguments->id.backup_crc != whole.backup_crc
+                                 ? "other backups"
+                                 : "another configuration");
     }
     arguments->whole_id = whole;
     return 0;

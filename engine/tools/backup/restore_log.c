@@ -205,12 +205,27 @@ static uint32_t encode_configuration(const struct restore *restore,
     return configuration_encode(&first, body);
 }
 
+static uint32_t find_level(const struct restore *restore)
+{
+    return max_u32(backup_level(&restore->reader.header), restore->level);
+}
+
 static uint64_t find_start_position(const struct restore *restore)
 {
     const struct backup_header *header = &restore->reader.header;
-    bool needs_snapshot = backup_stores_state(header) &&
-                          max_u32(backup_level(header), restore->level) < LEVEL_SESSIONS;
+    bool needs_mark = header->state == BACKUP_LACKS_STATE && header->end_offset > 0;
+    bool needs_snapshot =
+        (backup_stores_state(header) || needs_mark) && find_level(restore) < LEVEL_SESSIONS;
     return needs_snapshot ? restore->config->segment_bytes : 0;
+}
+
+static void adapt_state(struct restore *restore)
+{
+    struct backup_state *state = &restore->reader.state;
+    uint64_t unknown_end =
+        backup_state_is_whole(&state->header) ? 0 : restore->reader.header.end_offset;
+    restore->state = backup_state_summary(state);
+    restore->has_adapted_state = backup_state_adapt(state, unknown_end, find_level(restore));
 }
 
 /* Pack the whole log: the configuration, the records, the state, and a no-op whose commit index
@@ -239,6 +254,7 @@ static int pack(struct restore *restore, struct packer *packer, struct fault *fa
         if (packer->record_count > 0) {
             packer_seal(packer, ENTRY_CLIENT);
         }
+        adapt_state(restore);
         if (!has_snapshot) {
             packer_add_state(packer, &reader->state);
         }
@@ -309,10 +325,11 @@ static void check_room(const struct restore *restore, uint64_t largest_bytes, st
     uint64_t room_bytes = segment_room_bytes(geometry.ring_bytes);
     uint32_t name_count = restore->reader.state.header.session_count;
     if (name_count > names_max(geometry.ring_bytes)) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "%.100s has %u named sessions, but a log of `size` as in %.100s remembers only "
-                  "%u: increase `[storage] size`. `thole recover --without-state` drops them",
-                  restore->backup_path, name_count, restore->path, names_max(geometry.ring_bytes));
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "%.100s has %u named sessions, but a log of `size` as in %.100s remembers only "
+            "%u: increase `[storage] size`. A backup or recovery with --without-state drops them",
+            restore->backup_path, name_count, restore->path, names_max(geometry.ring_bytes));
     } else if (restore->log_bytes > room_bytes + ENTRY_BYTES_MAX + RESTORE_OWN_BYTES) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "the records of %.100s take %s, but a log of `size` as in %.100s has room for "
@@ -373,6 +390,9 @@ int restore_check(struct restore *restore,
         restore->source.version = BACKUP_VERSION_BATCHES;
         restore->source.level = (uint8_t)level;
     }
+    if (restore->has_adapted_state) { /* Version 0.9.0 writes another log from this backup. */
+        restore->source.state = BACKUP_STORES_STATE;
+    }
     restore->trailer = restore->reader.trailer;
     restore->start_position = find_start_position(restore);
     restore->log_bytes = packer.position - restore->start_position;
@@ -399,7 +419,8 @@ int restore_join(struct restore *restore, const struct restore_id *given, struct
             restore->path);
     } else if (given != NULL && given->backup_crc != restore->id.backup_crc) {
         fault_set(fault, FAULT_USAGE,
-                  "%.200s is not the backup of --restore-id: use the same file on every machine",
+                  "%.200s is not the backup of --restore-id: use the same file, and one version of "
+                  "thole, on every machine",
                   restore->backup_path);
     }
     uint32_t level = backup_level(&restore->source);

@@ -38,7 +38,9 @@ struct restore {
     struct backup_reader reader;
     struct backup_header source;
     struct backup_trailer trailer;
-    uint32_t level; /* The least feature level of the new logs. */
+    struct backup_state_header state; /* The summary of the backup's. */
+    bool has_adapted_state;           /* The log gets another state than the backup has. */
+    uint32_t level;                   /* The least feature level of the new logs. */
     uint64_t start_position;
     uint64_t log_bytes;  /* Of the entries. */
     uint32_t protection; /* That the new logs require. */

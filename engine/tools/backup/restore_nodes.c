@@ -1,6 +1,7 @@
 /* restore_nodes.c: see restore_nodes.h. */
 #include "engine/tools/backup/restore_nodes.h"
 
+#include "engine/base/text/name.h"
 #include "engine/keys/key_file.h"
 #include "engine/os/file.h"
 #include "engine/raft/quorum.h"
@@ -83,7 +84,7 @@ static int check_device(const char *path, struct fault *fault)
         result = -EEXIST;
     }
     if (result == -EEXIST) {
-        fault_remedy(fault, "blkdiscard --zeroout %s", path);
+        fault_remedy(fault, "blkdiscard --zeroout %s", name_path(path).text);
     }
     return result;
 }
@@ -288,7 +289,8 @@ static int create_logs(struct restore *restore,
             return fault_errno(fault);
         }
         fprintf(stderr, "%s node %u of cluster %016" PRIx64 " in %s\n",
-                already ? "already restored:" : "restored", node->id, config->cluster, node->data);
+                already ? "already restored:" : "restored", node->id, config->cluster,
+                name_shown(node->data).text);
         json_array_append_new(list, json_pack("{s:i, s:b, s:o}", "node", (int)node->id, "already",
                                               (int)already, "data", output_path(node->data)));
     }

@@ -3,6 +3,7 @@
 
 #include "engine/base/min_max.h"
 #include "engine/base/text/date.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/common/archive_folder.h"
 #include "engine/tools/common/groups.h"
 
@@ -65,8 +66,8 @@ static int check_name(const struct restore_arguments *arguments, struct fault *f
     if (archive_is_folder(name) && !is_set) {
         return fault_set(fault, FAULT_ENVIRONMENT,
                          "%.150s is a folder. To restore an archive, first cut a backup out of it "
-                         "with `thole archive read %.150s --output FILE`",
-                         name, name);
+                         "with `thole archive read %s --output FILE`",
+                         name, name_path(name).text);
     }
     if (groups_covered() > 1 && is_file && !is_set) {
         return option_refuse(fault,
@@ -209,7 +210,7 @@ int restore_set_read(struct restore_set *set,
         set->headers[first].run_ns == 0) {
         fprintf(stderr,
                 "warning: %s.%u does not name its run, so the files may be of different times\n",
-                name, first);
+                name_shown(name).text, first);
     }
     return fault_errno(fault);
 }

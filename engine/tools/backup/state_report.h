@@ -11,6 +11,9 @@
 /* Describe a new cluster that begins with this state. */
 void state_report_print(const struct backup_state_header *state, FILE *out);
 
+/* Describe a backup with this state, in one line. */
+void state_report_print_copied(const struct backup_state_header *state, FILE *out);
+
 /* Set the keys `state`, `sessions` and `positions` of a summary. */
 void state_report_add(const struct backup_state_header *state, json_t *summary);
 

@@ -1,6 +1,7 @@
 /* survivors.c: see survivors.h. */
 #include "engine/tools/backup/survivors.h"
 
+#include "engine/base/text/name.h"
 #include "engine/tools/backup/backup_log.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/create_log.h"
@@ -83,8 +84,8 @@ static int examine(const char *path, struct candidate *candidate, struct fault *
     fprintf(stderr,
             "%s: node %u, offsets %" PRIu64 " to before %" PRIu64 ", last entry %" PRIu64
             " of term %" PRIu64 "%s\n",
-            path, found->node, found->start.offset, found->next_offset, found->last.index,
-            found->last.term, recover_is_whole(found) ? "" : ", then damaged");
+            name_shown(path).text, found->node, found->start.offset, found->next_offset,
+            found->last.index, found->last.term, recover_is_whole(found) ? "" : ", then damaged");
     return offline_close(&log.offline, fault);
 }
 
@@ -112,14 +113,14 @@ int survivors_choose(const struct survivors *survivors, char best[PATH_MAX], str
         struct candidate next = {0};
         struct fault cause = {0};
         if (!find_group_log(survivors->data.list[i], path)) {
-            fprintf(stderr, "%s: no log of this group\n", survivors->data.list[i]);
+            fprintf(stderr, "%s: no log of this group\n", name_shown(survivors->data.list[i]).text);
         } else if (survivors->data.count > 1 && examine(path, &next, &cause) != 0) {
             if (!survivors->accepts_damage) {
                 return fault_set(fault, cause.code,
                                  "%.330s. To recover without %.100s, give --accept-damage",
                                  cause.text, path);
             }
-            fprintf(stderr, "warning: %s is left out: %s\n", path, cause.text);
+            fprintf(stderr, "warning: %s is left out: %s\n", name_shown(path).text, cause.text);
         } else if (best[0] != '\0' && next.found.cluster != chosen.found.cluster) {
             return option_refuse(fault,
                                  "%.200s and %.200s are logs of different clusters or groups: name "

@@ -176,14 +176,9 @@ int group_agreement_load(const char *path, uint32_t *reported, struct fault *fau
         return fault_errno(fault);
     }
     uint32_t most = ask_nodes(cluster);
-    if (reported != NULL) {
-        *reported = most;
-    }
+    *reported = most;
     cluster_close(cluster);
     *fault = cluster->denied;
-    if (most == 0 && fault->code == 0) {
-        fprintf(stderr, "warning: no node has reported its groups, so this file may lack some\n");
-    }
     return most == 0 || most == groups_file()->group_count ? fault_errno(fault)
                                                            : refuse(cluster, true, fault);
 }

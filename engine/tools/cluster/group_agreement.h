@@ -23,9 +23,9 @@ MUST_USE int group_agreement_check(const struct cluster_view *cluster, struct fa
  * That also refuses a file with one group, and the old file of a cluster that is growing. */
 MUST_USE bool group_agreement_covers(struct cluster_view *cluster);
 
-/* The same before another command for all groups, which loads the file. Silent nodes only cause a
- * warning, because the command waits for them by itself. If it asks the nodes, `reported` gets the
- * most groups that one runs. It may be NULL. */
+/* The same before another command for all groups, which loads the file. If it asks the nodes,
+ * `reported` gets the most groups that one runs. 0: all are silent, so the command must check the
+ * number when they answer it. */
 MUST_USE int group_agreement_load(const char *path, uint32_t *reported, struct fault *fault);
 
 /* With --group-by: refuse a wrong number before the command begins. The command's own client checks

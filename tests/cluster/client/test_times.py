@@ -171,9 +171,9 @@ class Backups(Timed):
     def copy(self, made, new_id):
         """The format of its backup, the level of a cluster restored from that, and this one."""
         online, offline = (pathlib.Path(made.folder, name) for name in ["online", "offline"])
-        self.assert_ran(run("backup", "-c", made.path, "--output", str(online)), 0)
+        self.assert_ran(run("backup", "-c", made.path, "--without-state", "-o", str(online)), 0)
         made[1].stop()
-        self.assert_ran(run("log", "backup", made[1].data, "--output", str(offline)), 0)
+        self.assert_ran(run("log", "backup", made[1].data, "--without-state", "-o", offline), 0)
         self.assertEqual(online.read_bytes(), offline.read_bytes())
         new = renamed(self.cluster(1, raft=HASTY, storage="retention_age = 1w\n"), new=new_id)
         self.assert_ran(run("restore", "-c", new.path, str(online)), 0)

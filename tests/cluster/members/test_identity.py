@@ -89,7 +89,7 @@ class LostMajority(Logs):
 
     def test_a_backup_of_the_survivor_reports_what_it_leaves_out_and_how_to_get_it(self):
         self.made.start()
-        done = self.backup("--node", "1", "--output", self.path, "--json")
+        done = self.backup("--stale", "--node", "1", "--output", self.path, "--json")
         told = json.loads(done.stdout)
         log = json.loads(thole("status", "-c", self.made.path, "--json").stdout)["nodes"][0]
         left_out = log["durable_index"] - log["commit_index"]

@@ -183,8 +183,8 @@ class Unattended(pods.Case):
         self.start(2, 3)
         for group in made.groups:
             saved = self.path(f"saved{group.number}")
-            self.assert_exit(self.run_in(1, "backup", "--node", "1", "--group", str(group.number),
-                                         "--output", saved), 0)
+            self.assert_exit(self.run_in(1, "backup", "--stale", "--node", "1", "--group",
+                                         str(group.number), "--output", saved), 0)
             self.assertEqual(harness.thole("archive", "read", saved).stdout, "one\ntwo\n")
 
     def test_a_majority_of_empty_volumes_waits_for_a_survivor_that_is_silent(self):

@@ -59,7 +59,7 @@ class Backups(Records):
         made.wait(lambda: writer.acked >= 100, "the load runs")
         acked = writer.acked
         follower = found["leader"] % 3 + 1
-        path, told = self.backup(made, "--node", str(follower), "--linearizable")
+        path, told = self.backup(made, "--node", str(follower))
         self.assertEqual((told["node"], told["first_offset"]), (follower, 0))
         self.assertEqual(told["cluster"], cluster.CLUSTER_ID)
         self.assertGreaterEqual(told["end_offset"], acked)
@@ -383,7 +383,7 @@ class Backups(Records):
             self.assertFalse(os.path.exists(f"{path}.part"))
 
     @harness.part("commands")
-    def test_a_node_that_lacks_records_is_not_copied_silently(self):
+    def test_a_node_that_lacks_records_is_awaited_unless_it_was_removed(self):
         made, found = self.healthy(raft=cluster.STEADY + "catchup = 1MiB\n", size="32MiB")
         node = made[found["leader"] % 3 + 1]
         path = os.path.join(made.folder, "log.bak")
@@ -391,10 +391,7 @@ class Backups(Records):
         node.kill()
         self.append(made, 15000)
         node.start()
-        done = thole(*command)
-        self.assert_exit(done, 0, f"node {node.number} is behind")
-        result = json.loads(done.stdout)
-        self.assertEqual(result["records"] + result["records_missing"], 15000)
+        self.assertEqual(self.backup(made, "--node", str(node.number))[1]["records"], 15000)
         os.remove(path)
         self.assert_exit(thole("member", "remove", str(node.number), "-c", made.path), 0)
         self.append(made, 1)

@@ -1,8 +1,11 @@
-"""`thole recover` keeps named sessions, the positions of readers and the tokens of locks."""
+"""Backups and `thole recover` keep named sessions, the positions of readers and the tokens of
+locks."""
 import json
 import os
 import shutil
+import signal
 import struct
+import subprocess
 import time
 from pathlib import Path
 
@@ -12,6 +15,7 @@ from harness.disks.logfile import PAYLOAD, LogFile, dump, snapshot_offsets
 from harness.records import renamed
 
 STATE_FORMAT = 5
+RESTORE_MARK = "restore:without-state"
 PADDING = [b"x" * 50000] * 25  # More than a segment.
 SHOW_TOKEN = ["--", "printenv", "THOLE_LOCK_TOKEN"]
 
@@ -68,6 +72,13 @@ class State(records.Level):
         new.start()
         return new, summary
 
+    def restored(self, path):
+        """A new cluster of one node that serves, and the summary of its restore."""
+        new = renamed(self.cluster(1), new=f"{harness.crc32c(path.encode()) + 1:016x}")
+        summary = json.loads(self.on(new, "restore", path, "--json"))
+        new.start()
+        return new, summary
+
     def open_sessions(self, log, count):
         """Open this many named sessions, each with one record."""
         names = [f"writer {number}" for number in range(count)]
@@ -83,13 +94,64 @@ class Kept(State):
         lines = [b"order %d" % number for number in range(1100)]
         old.append(lines[:1000], "--session", "orders", "--first", 1)
         self.on(old, "position", "billing", 700)
+        self.on(old, "backup", "--output", self.path("running"))
         old[1].kill()
-        new, summary = self.recovered(old[1].data)
-        self.assertEqual([summary[key] for key in ("state", "sessions", "positions")],
-                         ["whole", 1, 1])
-        self.assertEqual(self.on(new, "position", "billing"), "700\n")
-        self.assertEqual(new.append(lines, "--session", "orders", "--first", 1), list(range(1100)))
-        self.assertEqual(new.read("--linearizable"), lines)
+        self.on(old, "log", "backup", old[1].data, "--output", self.path("stopped"))
+        for new, summary in (self.recovered(old[1].data), self.restored(self.path("running")),
+                             self.restored(self.path("stopped"))):
+            self.assertEqual([summary[key] for key in ("state", "sessions", "positions")],
+                             ["whole", 1, 1])
+            self.assertEqual(self.on(new, "position", "billing"), "700\n")
+            self.assertEqual(new.append(lines, "--session", "orders", "--first", 1),
+                             list(range(1100)))
+            self.assertEqual(new.read(), lines)
+
+    @harness.part("ci")
+    def test_the_state_ends_with_the_records_although_clients_go_on_during_the_backup(self):
+        harness.need_programs("strace")
+        old = self.one_node()
+        old.append(["1", "2"], "--session", "orders")
+        names = self.open_sessions(old, 40)  # Several pages of the list.
+        trace = Path(self.path("trace"))
+        with open(self.path("streamed"), "wb") as stdout:  # It has its end when it opens stdout.
+            copy = self.enterContext(subprocess.Popen(
+                ["strace", "-D", "-o", trace, "-e", "inject=dup:signal=STOP:when=1", harness.THOLE,
+                 "backup", "-c", old.path], stdout=stdout))
+        self.addCleanup(copy.kill)
+        old.wait(lambda: trace.exists() and "stopped by" in trace.read_text(), "it stops")
+        old.append(["3", "4"], "--session", "orders")
+        self.on(old, "position", "billing", old.append(["1"], "--session", "young")[0])
+        token = int(self.on(old, "lock", "job", *SHOW_TOKEN))
+        copy.send_signal(signal.SIGCONT)
+        self.assertEqual(copy.wait(harness.PATIENCE_S), 0)
+        new, _ = self.restored(self.path("streamed"))
+        self.assertEqual(self.sessions(new),
+                         names | {"orders": 3, "young": 1, "lock:job": 1, "lease:job": 1})
+        self.assertEqual(self.on(new, "position", "billing"), "42\n")
+        self.assertGreater(int(self.on(new, "lock", "--wait", "0s", "job", *SHOW_TOKEN)), token)
+        new.append(["1", "other"], "--session", "orders", "--first", 1, code=1)
+        self.assertEqual(new.append(list("123"), "--session", "orders", "--first", 1), [0, 1, 42])
+
+    @harness.part("ci")
+    def test_a_stale_backup_needs_no_leader_and_its_restore_marks_the_missing_state(self):
+        old, found = self.healthy()
+        old.append(["a", "b"], "--session", "orders")
+        whole, stale = self.path("whole"), self.path("stale")
+        self.on(old, "backup", "--output", whole)
+        follower = found["leader"] % 3 + 1
+        self.assertEqual(old.read("--node", follower), [b"a", b"b"])
+        for node in old.nodes:
+            if node.number != follower:
+                node.kill()
+        self.on(old, "backup", "--output", stale, code=4, says=["--stale"])
+        self.on(old, "backup", "--stale", "--output", whole, code=3, says=["--replace"])
+        self.on(old, "backup", "--stale", "--output", stale)
+        first, second = (self.object_of(thole("backup", "--verify", path, "--json"))
+                         for path in (whole, stale))
+        self.assertEqual((first["state"], second["state"], second["records"]), ("whole", "none", 2))
+        self.assertEqual(int(second["log"], 16), int(first["log"], 16))
+        new, _ = self.restored(stale)
+        self.assertEqual(self.sessions(new), {RESTORE_MARK: 2})
 
     def test_a_held_lock_is_free_and_its_tokens_rise_in_a_log_without_records(self):
         old = self.one_node()
@@ -198,7 +260,8 @@ class Damage(State):
         old, _ = self.trimmed()
         self.damage(old, restates)
         new, summary = self.recovered(old[1].data, "--accept-damage")
-        self.assertEqual((summary["state"], self.sessions(new)), ("partial", {"young": 2}))
+        self.assertEqual((summary["state"], self.sessions(new)),
+                         ("partial", {RESTORE_MARK: 2, "young": 2}))
         self.on(renamed(self.cluster(1)), "restore", os.path.join(new.folder, "recovered.bak"),
                 says=["may lack sessions"])
 
@@ -218,9 +281,9 @@ class Damage(State):
         self.damage(old, lambda entry: entry["record_count"] and entry["first_offset"] == damaged)
         new, summary = self.recovered(old[1].data, "--accept-damage")
         self.assertEqual((summary["end_offset"], summary["state"]), (damaged, "partial"))
-        self.assertEqual(self.sessions(new),
-                         {"idle": 2, "busy": 4, "late": 2, "lock:job": 1, "lease:job": 1})
-        self.assertEqual(new.append(["1", "2"], "--session", "late", "--first", 1), [2, damaged])
+        self.assertEqual(self.sessions(new), {RESTORE_MARK: 2, "idle": 2, "busy": 4, "late": 2,
+                                              "lock:job": 1, "lease:job": 1})
+        self.assertEqual(new.append(["2"], "--session", "late", "--first", 2), [damaged])
         self.assertEqual(new.append(["2", "3", "4"], "--session", "busy", "--first", 2),
                          [before, before + 1, damaged + 1])
         self.assertGreater(int(self.on(new, "lock", "--wait", "0s", "job", *SHOW_TOKEN)), token)
@@ -245,7 +308,7 @@ class Damage(State):
         LogFile(old[1].data).flip_at(*snapshot_offsets(old[1].data))
         new, summary = self.recovered(old[1].data, "--accept-damage")
         self.assertEqual((summary["state"], self.sessions(new)),
-                         ("partial", {"old": 2, "young": 2}))
+                         ("partial", {RESTORE_MARK: 2, "old": 2, "young": 2}))
 
     def test_of_two_logs_that_end_alike_the_one_with_all_sessions_is_chosen(self):
         old, _ = self.trimmed()
@@ -271,30 +334,46 @@ class Formats(State):
         self.on(old, "log", "backup", old[1].data, "--output", whole, "--with-state")
         self.assertEqual(thole("archive", "read", whole).stdout, "a\nb\n")
         self.assert_exit(thole("archive", "read", whole, "--before", "1", "--output", cut), 0)
-        self.assertLess(format_of(cut), STATE_FORMAT)
         summary = json.loads(self.on(renamed(self.cluster(1)), "restore", cut, "--json"))
         self.assertEqual((summary["end_offset"], summary["state"]), (1, "none"))
 
-    def test_only_a_backup_with_a_state_has_the_new_format(self):
+    def test_only_a_backup_without_the_state_has_an_old_format_and_marks_its_restore(self):
         old = self.one_node()
         old.append(["a"])
-        old.stop()
-        new, _ = self.recovered(old[1].data)
-        self.assertLess(format_of(os.path.join(new.folder, "recovered.bak")), STATE_FORMAT)
-        old.start()
+        self.on(old, "backup", "--output", self.path("empty"))
         old.append(["b"], "--session", "orders")
-        online, plain, whole, dropped = (os.path.join(old.folder, name) for name in "abcd")
-        self.on(old, "backup", "--output", online)
+        self.on(old, "backup", "--without-state", "--output", self.path("running"))
         old.stop()
-        self.on(old, "log", "backup", old[1].data, "--output", plain)
-        self.on(old, "log", "backup", old[1].data, "--output", whole, "--with-state")
-        self.on(renamed(self.cluster(1)), "recover", old[1].data, "--without-state", "-o", dropped)
-        for path in (online, plain, dropped, whole):
-            self.assertEqual(format_of(path) == STATE_FORMAT, path == whole, path)
-            self.assert_exit(thole("backup", "--verify", path), 0)
-            advice = ["Kept 1 named session"] if path == whole else ["--first 1", "thole position"]
-            summary = self.on(renamed(self.cluster(1)), "restore", path, "--json", says=advice)
-            self.assertEqual(json.loads(summary)["state"], "whole" if path == whole else "none")
+        self.on(old, "log", "backup", old[1].data, "--without-state", "-o", self.path("stopped"))
+        self.on(renamed(self.cluster(1)), "recover", old[1].data, "--without-state", "-o",
+                self.path("recovered"))
+        for name in "empty", "running", "stopped", "recovered":
+            new, summary = self.restored(self.path(name))
+            self.assertEqual(
+                (format_of(self.path(name)) < STATE_FORMAT, summary["state"], self.sessions(new)),
+                (False, "whole", {}) if name == "empty" else (True, "none", {RESTORE_MARK: 2}))
+
+    def test_a_backup_of_another_log_with_the_same_id_is_not_replaced(self):
+        for code in 0, 3:
+            log = self.one_node()
+            log.append(["a"])
+            self.on(log, "backup", "--output", self.path("running"), code=code)
+            log.stop()
+            self.on(log, "log", "backup", log[1].data, "--output", self.path("running"), code=code)
+
+    def test_a_log_of_the_first_level_keeps_its_sessions_and_the_mark_in_its_backups(self):
+        old = self.first_level()
+        old.append(["a"], "--session", "orders")
+        self.on(old, "backup", "--output", self.path("whole"))
+        self.on(old, "backup", "--without-state", "--output", self.path("plain"))
+        self.assertEqual(self.sessions(self.restored(self.path("whole"))[0]), {"orders": 2})
+        new, _ = self.restored(self.path("plain"))
+        new.append(["b"])
+        self.on(new, "backup", "--output", self.path("again"))
+        new, _ = self.restored(self.path("again"))
+        mark, = json.loads(self.on(new, "sessions", "--json"))["sessions"]
+        self.assertEqual((self.level(new), mark["name"], mark["newest_offset"]),
+                         (1, RESTORE_MARK, 0))
 
 
 @harness.part("faults")
@@ -320,6 +399,8 @@ class Limits(State):
         self.on(new, "trim", "--before", 160)
         self.assertEqual(new.append(["a"], "--session", "w9999", "--first", 13), [160])
         self.assertEqual(len(self.sessions(new)), 10000)
+        summary = json.loads(self.on(new, "backup", "--output", self.path("again"), "--json"))
+        self.assertEqual(summary["sessions"], 10000)
 
     def test_a_log_that_is_too_small_for_the_sessions_is_refused(self):
         old = self.one_node(size="32MiB")
