@@ -403,13 +403,13 @@ class Backups(Stored):
         self.assertEqual(restorable(now), restorable(self.told["read"]))
         self.assertEqual(made.append(["more"]), [self.records[-1][0] + 1])
 
-    def test_a_backup_of_the_kept_logs_is_the_kept_backup(self):
+    def test_a_backup_without_the_state_is_the_kept_backup(self):
         made = self.old_cluster()
         made.start()
         made.wait_healthy()
         node = str(self.told["backup"][0]["node"])
         now = self.objects("backup", "-c", made.path, "--output", "records.bak", "--node", node,
-                           cwd=made.folder)
+                           "--without-state", cwd=made.folder)
         self.assert_holds(now, self.told["backup"])
         with open(os.path.join(made.folder, "records.bak"), "rb") as again, \
                 open(os.path.join(self.folder, "records.bak"), "rb") as kept:
