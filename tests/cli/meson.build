@@ -14,6 +14,7 @@ python_tests += {
   'cli_flags': ['test_flags.py', ['commands', 'asan'], {'timeout': 1200}],
   'cli_install': ['test_install.py', ['default', 'shipped'], {'depends': installed_targets}],
   'cli_key': ['test_key.py', ['default', 'asan']],
+  'cli_manifests': ['test_manifests.py', ['ci']],
   'cli_memory': ['test_memory.py', ['commands'], {'timeout': 1200}],
   'cli_package': ['test_package.py', ['packages'], {'timeout': 1200, 'priority': 30}],
   'cli_quickstart': ['test_quickstart.py', ['commands'], {'timeout': 1200}],

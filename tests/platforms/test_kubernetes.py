@@ -2,12 +2,11 @@
 
     THOLE_KUBECONFIG=FILE THOLE_IMAGE=NAME:TAG THOLE_OLD_IMAGE=NAME:TAG ./tests/run.sh -k kubernetes
 
-THOLE_OLD_IMAGE has version 0.8.0. The cases claim 27 volumes of 1 GiB in all, and the largest 12.
+THOLE_OLD_IMAGE has version 0.9.0. The cases claim 26 volumes of 1 GiB in all, and the largest 12.
 They evict only their own pods, and cordon no machine.
 """
 import json
 import os
-import re
 
 import harness
 from compat import released
@@ -55,8 +54,8 @@ class Operations(kubernetes.Case):
                        "cluster.local:7001\ndata = /var/lib/thole\n" for node in [4, 5])
 
     def growth(self):
-        self.edit("base/cluster.ini", "[storage]", self.further_sections() + "[storage]")
-        self.edit("base/nodes.yaml", "replicas: 3", "replicas: 5")
+        self.edit("cluster/cluster.ini", "[storage]", self.further_sections() + "[storage]")
+        self.edit("cluster/nodes.yaml", "replicas: 3", "replicas: 5")
         self.apply()
         return 5
 
@@ -67,8 +66,8 @@ class Operations(kubernetes.Case):
     def shrinking(self):
         for node in ["5", "4"]:
             self.thole("member", "remove", node)
-        self.edit("base/cluster.ini", self.further_sections(), "")
-        self.edit("base/nodes.yaml", "replicas: 5", "replicas: 3")
+        self.edit("cluster/cluster.ini", self.further_sections(), "")
+        self.edit("cluster/nodes.yaml", "replicas: 5", "replicas: 3")
         self.apply()
         self.kubectl("delete", "persistentvolumeclaim", "log-thole-4", "log-thole-5")
         return 3
@@ -77,8 +76,8 @@ class Operations(kubernetes.Case):
 
     def test_every_record_outlives_a_rollout_a_drain_a_lost_volume_growth_and_a_restart(self):
         """It prints the writer's longest wait in each step."""
-        self.edit("base/kustomization.yaml", "# - archiver.yaml", "- archiver.yaml")
         self.deploy()
+        self.add_archiver()
         writer = self.start_writer()
         worst_s = {}
         first = writer.wait_for_more()
@@ -99,7 +98,7 @@ class Operations(kubernetes.Case):
         self.assertLessEqual(max(worst_s.values()), WAIT_MAX_S, worst_s)
 
     def test_the_overlay_allows_io_uring_and_an_application_appends_with_its_own_key(self):
-        self.edit("install/kustomization.yaml", "- ../base", "- ../io-uring")
+        self.enable("../allow-io-uring")
         self.deploy(level="privileged")
         nodes = json.loads(self.thole("status", "--json"))["nodes"]
         self.assertEqual([node["posix_disk"] for node in nodes], [False] * 3)
@@ -111,43 +110,62 @@ class Operations(kubernetes.Case):
         self.assertEqual(self.kubectl(*shop, "append", input="order\n"), "0\n")
         self.assert_records([(0, "order")])
 
-        self.kubectl("delete", "--kustomize", self.files / "install")
-        self.assert_namespace_stays()
-        self.assertEqual(len(self.kubectl("get", "pvc", "--output", "name").split()), 3)
-
 
 class Upgrade(kubernetes.Case):
-    def test_0_8_0_upgrades_with_one_apply_and_nothing_prunes_its_namespace(self):
+    def test_0_9_0_upgrades_and_nothing_prunes_or_deletes_its_namespace_or_a_claim(self):
         if not OLD_IMAGE:
-            self.skipTest("THOLE_OLD_IMAGE names no image of version 0.8.0")
-        released.V0_8_0.check_out(self.path("old"))
-        self.copy_manifests(self.path("old"), OLD_IMAGE)
-        self.apply_and_prune("base")
+            self.skipTest("THOLE_OLD_IMAGE names no image of version 0.9.0")
+        released.V0_9_0.check_out(self.path("old"))
+        self.copy_manifests(self.path("old"), OLD_IMAGE, "base")
+        old_folders = [path.parent.name for path in self.files.glob("*/kustomization.yaml")]
+        self.enable("archiver.yaml", "base")
+        self.assert_exit(self.apply_and_prune("base"), 0)
         self.shell("docker run --rm $IMAGE:1 key new nodes node >cluster.keys\n"
+                   "kubectl -n thole create configmap thole-new-log --from-literal new-log=\n"
                    "kubectl -n thole create secret generic thole-keys --from-file cluster.keys")
         self.wait_rollout()
+        self.kubectl("delete", "configmap", "thole-new-log")
         self.start_client()
-        self.assertEqual(self.versions(), {"0.8.0"})
+        self.assertEqual(self.versions(), {"0.9.0"})
         writer = self.start_writer()
+        stores = self.stores()
+        self.assertEqual(len(stores), 5)
 
         self.copy_manifests(harness.REPOSITORY, IMAGE)
-        self.apply_and_prune("base")
+        self.enable("archiver.yaml")
+        for folder in old_folders:
+            self.assertIn("From 0.9.0", self.apply_and_prune(folder).stderr)
+        self.assertEqual(self.stores(), stores)
+
+        self.follow("last-applied-configuration-")
+        self.assert_exit(self.apply_and_prune("cluster"), 0)
+        self.wait(self.first_new_pod_shares_no_machine, "a pod is placed, or cannot be")
+        writer.wait_for_more()
+        self.enable("../one-machine")
+        self.assert_exit(self.apply_and_prune("cluster"), 0)
         self.wait_rollout()
         self.assert_healthy(3)
-        self.assertNotIn("0.8.0", self.versions())
-        self.apply_and_prune("five-nodes")
-        self.assert_healthy(5)
-
-        comment = (self.files / "base/namespace.yaml").read_text("ascii")
-        self.shell("".join(re.findall(r"(?m)^#     (kubectl .*\n)", comment)))
-        self.edit("install/kustomization.yaml", "- ../base", "- ../five-nodes")
-        self.apply_and_prune("install")
-        self.assert_healthy(5)
+        self.assertNotIn("0.9.0", self.versions())
         writer.wait_for_more()
         writer.stop()
-        self.assert_records(writer.acknowledged)
         self.start_client()
-        self.assertEqual(self.findings(), set())
+        self.assert_records(writer.acknowledged)
+        self.wait_archived(writer.acknowledged)
+        self.wait(lambda: self.findings() == set(), "status has no finding")
+
+        self.kubectl("delete", "--kustomize", self.files / "cluster")
+        self.assertEqual(self.stores(), stores)
+
+    def first_new_pod_shares_no_machine(self):
+        """Whether the rollout's first pod has a machine to itself, or waits for one."""
+        pods = self.pods()
+        first = pods.pop("thole-3", None)
+        if first is None or "required" not in json.dumps(first["spec"]["affinity"]):
+            return False
+        if "nodeName" in first["spec"]:
+            self.assertNotIn(first["spec"]["nodeName"],
+                             [pod["spec"].get("nodeName") for pod in pods.values()])
+        return bool(first["status"].get("conditions"))
 
     def apply_and_prune(self, folder):
         """As `--prune --all` does, but a label keeps the tool from the rest of the cluster."""
@@ -155,8 +173,8 @@ class Upgrade(kubernetes.Case):
         own.mkdir(exist_ok=True)
         (own / "kustomization.yaml").write_text(json.dumps({
             "resources": [f"../{folder}"], "labels": [{"pairs": {"case": self.namespace}}]}))
-        self.apply("own", "--prune", "--selector", f"case={self.namespace}")
-        self.assert_namespace_stays()
+        return self.try_kubectl("apply", "--kustomize", own, "--prune", "--selector",
+                                f"case={self.namespace}")
 
     def versions(self):
         return {node["version"] for node in json.loads(self.thole("status", "--json"))["nodes"]}
@@ -179,8 +197,8 @@ class Repairs(kubernetes.Case):
 
     def rename_claims(self, old, new):
         self.kubectl("delete", "statefulset", "thole", "--cascade=foreground")
-        self.edit("base/nodes.yaml", f"name: {old}\n", f"name: {new}\n")
-        self.edit("base/nodes.yaml", f"{{name: {old},", f"{{name: {new},")
+        self.edit("cluster/nodes.yaml", f"name: {old}\n", f"name: {new}\n")
+        self.edit("cluster/nodes.yaml", f"{{name: {old},", f"{{name: {new},")
         self.apply()
 
     def wait_without_log(self, *names):
@@ -200,7 +218,7 @@ class Repairs(kubernetes.Case):
         writer.wait_for_more()
 
     def logs_grow(self, writer):
-        self.edit("base/cluster.ini", "size = 128MiB", "size = 160MiB")
+        self.edit("cluster/cluster.ini", "size = 128MiB", "size = 160MiB")
         self.follow("offline() {", "log resize")
         self.assert_healthy(3)
         status = json.loads(self.thole("status", "--json", "--group", "1"))
@@ -229,11 +247,11 @@ class Repairs(kubernetes.Case):
         self.assert_healthy(3)
 
     def test_every_record_outlives_other_claims_a_resize_a_lost_majority_and_a_restore(self):
-        self.edit("base/kustomization.yaml", "# - archiver.yaml", "- archiver.yaml")
-        self.edit("base/cluster.ini", "[cluster]\n", "[cluster]\ngroups = 2\n")
-        self.edit("base/cluster.ini", "size = 256MiB", "size = 128MiB")
-        self.edit("base/nodes.yaml", "{memory: 512Mi}", "{memory: 256Mi}")
+        self.edit("cluster/cluster.ini", "[cluster]\n", "[cluster]\ngroups = 2\n")
+        self.edit("cluster/cluster.ini", "size = 256MiB", "size = 128MiB")
+        self.edit("cluster/nodes.yaml", "{memory: 512Mi}", "{memory: 256Mi}")
         self.deploy()
+        self.add_archiver()
         imported = self.import_lines(100)
         writer = self.start_writer()
         self.other_claims_begin_no_log(writer)

@@ -187,8 +187,8 @@ class Kubernetes(cluster.Light):
         for node in made[1], made[2]:
             shutil.rmtree(node.data)
             node.format()
-        os.makedirs(self.path("deploy/base"))
-        config = shutil.copy(made.path, self.path("deploy/base"))
+        os.makedirs(self.path("deploy/cluster"))
+        config = shutil.copy(made.path, self.path("deploy/cluster"))
         steps = "".join(manual.recipe("operating/kubernetes.md", words)
                         for words in ["offline() {", "openssl rand", "thole recover", "tar x"])
         for in_pod, here in ("data = /var/lib/thole", "&"), ("$old", "."), (" /tmp", " tmp"):

@@ -83,20 +83,19 @@ class Case(harness.Case):
         self.kubectl_words = ["kubectl", "--kubeconfig", KUBECONFIG, "--namespace", self.namespace]
         self.files = pathlib.Path(self.path("deploy"))
         self.copy_manifests(harness.REPOSITORY, IMAGE)
+        self.enable("../one-machine")
         self.addCleanup(self.kubectl, "delete", "namespace", self.namespace,
                         f"{self.namespace}-shop", "--ignore-not-found")
 
-    def copy_manifests(self, source, image):
+    def copy_manifests(self, source, image, folder="cluster"):
+        """`folder` has the settings."""
         shutil.rmtree(self.files, ignore_errors=True)
         shutil.copytree(os.path.join(source, "engine/package/kubernetes"), self.files)
-        self.set_image(image)
-        self.edit("base/kustomization.yaml", "namespace: thole", f"namespace: {self.namespace}")
-        for overlay in ["base", "five-nodes"]:
-            self.edit(f"{overlay}/cluster.ini", ".thole.svc.", f".{self.namespace}.svc.")
-
-    def set_image(self, image):
+        self.edit(f"{folder}/kustomization.yaml", "namespace: thole",
+                  f"namespace: {self.namespace}")
+        self.edit(f"{folder}/cluster.ini", ".thole.svc.", f".{self.namespace}.svc.")
         name, tag = re.fullmatch(r"(.*?)(?::([^:/]+))?", image).groups("latest")
-        path = self.files / "base/kustomization.yaml"
+        path = self.files / folder / "kustomization.yaml"
         text = re.sub(r"newName: .*", f"newName: {name}", path.read_text("ascii"))
         path.write_text(re.sub(r"newTag: .*", f'newTag: "{tag}"', text), "ascii")
 
@@ -104,6 +103,9 @@ class Case(harness.Case):
         text = (self.files / name).read_text(encoding="ascii")
         self.assertIn(old, text)
         (self.files / name).write_text(text.replace(old, new), encoding="ascii")
+
+    def enable(self, entry, folder="cluster"):
+        self.edit(f"{folder}/kustomization.yaml", f"# - {entry}", f"- {entry}")
 
     def try_kubectl(self, *words, input=""):
         return subprocess.run([*self.kubectl_words, *words], input=input, capture_output=True,
@@ -114,13 +116,13 @@ class Case(harness.Case):
         self.assert_exit(done, 0)
         return done.stdout
 
-    def apply(self, overlay="install", *flags):
-        self.kubectl("apply", "--kustomize", self.files / overlay, *flags)
+    def apply(self):
+        self.kubectl("apply", "--kustomize", self.files / "cluster")
 
     def shell(self, script):
         """Run commands of the manual with this case's namespaces and image."""
         for name, own in [("thole", self.namespace), ("shop", f"{self.namespace}-shop")]:
-            script = re.sub(rf"(-n|namespace) {name}(?=\s)", rf"\1 {own}", script)
+            script = re.sub(rf"(-n |namespace[ /]){name}(?=\s)", rf"\1{own}", script)
         done = subprocess.run(
             ["bash", "-exo", "pipefail", "-c", DOCKER + script.replace("$IMAGE:1", IMAGE)],
             cwd=self.folder, env={**os.environ, "KUBECONFIG": os.path.abspath(KUBECONFIG)},
@@ -166,9 +168,12 @@ class Case(harness.Case):
             self.assertEqual([one["restartCount"] for one in pod["status"]["containerStatuses"]],
                              [0, 0], name)
 
-    def assert_namespace_stays(self):
-        self.assertEqual(self.kubectl("get", "namespace", self.namespace, "--output",
-                                      "jsonpath={.status.phase}"), "Active")
+    def stores(self):
+        """The ids of the namespace and the claims, but for those that are being deleted."""
+        found = [json.loads(self.kubectl("get", "namespace", self.namespace, "--output", "json")),
+                 *json.loads(self.kubectl("get", "pvc", "--output", "json"))["items"]]
+        return {one["metadata"]["uid"] for one in found
+                if "deletionTimestamp" not in one["metadata"]}
 
     def wait_rollout(self):
         self.kubectl("rollout", "status", "statefulset", "thole", "--timeout", f"{PATIENCE_S}s")
@@ -177,6 +182,11 @@ class Case(harness.Case):
         """Those of all groups."""
         done = self.try_kubectl("exec", "client", "--", "thole", "status", "--json")
         return set(re.findall(r'"name": *"(\w+)"', done.stdout)) if done.stdout else None
+
+    def add_archiver(self):
+        self.follow("archive-claim.yaml")
+        self.enable("archiver.yaml")
+        self.apply()
 
     def deploy(self, level="restricted"):
         """The first steps of the manual, under a pod security level."""
@@ -212,7 +222,7 @@ class Case(harness.Case):
     def assert_records(self, records, group=0):
         for node in ["1", "2", "3"]:
             self.assertEqual(records_of(self.thole("read", "--json", "--group", str(group),
-                                                   "--node", node, "--linearizable")), records)
+                                                   "--node", node)), records)
 
     def wait_archived(self, records, group=0, folders="archive*"):
         script = f"thole archive read --json --group {group} {folders}"

@@ -62,14 +62,12 @@ spec:
           type: RuntimeDefault
       affinity:
         podAntiAffinity:
-          # Only preferred, so that the nodes also start on a single machine.
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    app.kubernetes.io/name: thole
+          # Two voters on one machine are no two copies. A trial needs ../one-machine.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: thole
       containers:
         - name: node
           image: thole

@@ -3,7 +3,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-  - ../install # It must name your overlay, so that `replicas` and cluster.ini stay as they are.
+  - ../cluster
 patches:
   - target: {kind: StatefulSet, name: thole}
     patch: |

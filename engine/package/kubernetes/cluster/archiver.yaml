@@ -1,13 +1,4 @@
-# Copies the log to a volume of its own. kustomization.yaml must list this file.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: thole-archive
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests: {storage: 1Gi}
----
+# Copies the log to the volume of ../archive-claim.yaml. kustomization.yaml must list this file.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -38,7 +29,7 @@ spec:
         - name: archiver
           image: thole
           imagePullPolicy: IfNotPresent
-          args: [archive, write, /var/lib/thole/archive, --every, 10s, --continue-after-gap]
+          args: [archive, write, /var/lib/thole/archive, --every, 10s]
           resources:
             requests: {cpu: 50m, memory: 128Mi}
             limits: {memory: 256Mi}
