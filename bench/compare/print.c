@@ -2,8 +2,8 @@
 #include "bench/compare/condition.h"
 
 #include "bench/compare/input.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/common/json_output.h"
-#include "engine/tools/common/payload.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -101,8 +101,8 @@ static void print_side(const struct comparison *comparison, enum side side)
         }
         const json_t *reason = json_array_get(input_at(run->object, "invalid_reasons"), 0);
         result_print_text(stdout, "   left out as INVALID: ", run->path, ": ");
-        payload_print_name(stdout,
-                           json_is_string(reason) ? json_string_value(reason) : "no reason");
+        fputs(name_shown(json_is_string(reason) ? json_string_value(reason) : "no reason").text,
+              stdout);
         double share = metric_value(refused, run->object);
         if (share > 0) {
             char text[METRIC_TEXT_BYTES];

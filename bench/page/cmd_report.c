@@ -4,9 +4,9 @@
  */
 #include "bench/bench.h"
 #include "bench/page/page.h"
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/json_output.h"
-#include "engine/tools/common/payload.h"
 #include "storage/kernel/disk_content.h"
 
 #include <errno.h>
@@ -105,7 +105,7 @@ static int print_outcome(const struct report_flags *report, const char *path)
         fprintf(stderr, "thole: %s: " SAVED_UNFINISHED "\n",
                 json_string_value(json_array_get(saved->unfinished, i)));
     }
-    payload_print((const uint8_t *)path, (uint32_t)strlen(path));
+    fputs(name_shown(path).text, stdout);
     putchar('\n');
     return 0;
 }

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* realpath */
 #include "bench/processes/run_folder.h"
 
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 
 #include <errno.h>
@@ -38,7 +39,8 @@ static int create(const char *given, char path[RUN_FOLDER_PATH_BYTES])
         return errno;
     }
     if (inside && given != NULL) {
-        fprintf(stderr, "%s is not empty: the files of this run are in %s\n", given, path);
+        fprintf(stderr, "%s is not empty: the files of this run are in %s\n",
+                name_shown(given).text, name_shown(path).text);
     }
     return 0;
 }
@@ -61,7 +63,7 @@ int run_folder_open(struct run_folder *folder, const char *given, struct fault *
 void run_folder_close(struct run_folder *folder)
 {
     if (folder->temporary && folder->path[0] != '\0' && folder_remove_all(folder->path) != 0) {
-        fprintf(stderr, "cannot remove %s: %s\n", folder->path, strerror(errno));
+        fprintf(stderr, "cannot remove %s: %s\n", name_shown(folder->path).text, strerror(errno));
     }
     folder->path[0] = '\0';
 }

@@ -3,6 +3,7 @@
 
 #include "bench/result/intervals.h"
 #include "bench/result/sum.h"
+#include "engine/base/text/name.h"
 #include "engine/base/time/units.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/json_output.h"
@@ -178,7 +179,7 @@ void out_folder_abandon(const char *folder)
     if (access(path_of(folder, RESULT_NAME, path), F_OK) == 0) {
         fprintf(stderr,
                 "the earlier result stays; `thole compare` ignores it until you remove %s\n",
-                path_of(folder, OUT_PARTIAL_NAME, path));
+                name_shown(path_of(folder, OUT_PARTIAL_NAME, path)).text);
     }
 }
 
@@ -197,7 +198,8 @@ choose_folder(const char *folder, const char *name, bool ended_early, char aside
         return folder;
     }
     (void)mkdir(path_of(folder, OUT_ASIDE_NAME, aside), 0777); /* Otherwise the writing fails. */
-    fprintf(stderr, "the earlier result stays; that of this run is in %s\n", aside);
+    fprintf(stderr, "the earlier result stays; that of this run is in %s\n",
+            name_shown(aside).text);
     return aside;
 }
 

@@ -2,8 +2,8 @@
  * 40 lines; the others also have two headline numbers and the costs. */
 #include "bench/result/result.h"
 
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
-#include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -85,9 +85,7 @@ static void print_nodes(FILE *out, bool colors, const char *what, raft_set nodes
 void result_print_text(FILE *out, const char *before, const char *text, const char *after)
 {
     if (text != NULL && text[0] != '\0') {
-        fputs(before, out);
-        payload_print_name(out, text);
-        fputs(after, out);
+        fprintf(out, "%s%s%s", before, name_shown(text).text, after);
     }
 }
 

@@ -3,9 +3,9 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
-#include "engine/tools/common/payload.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,14 +21,7 @@ static json_t *or_null(bool known, json_t *value)
 
 json_t *result_printable(const char *text)
 {
-    char *printed = NULL;
-    size_t printed_bytes = 0;
-    FILE *out = open_memstream(&printed, &printed_bytes);
-    ASSERT(out != NULL);
-    payload_print_name(out, text);
-    (void)fclose(out);
-    json_t *string = json_string(printed);
-    free(printed);
+    json_t *string = json_string(name_shown(text).text);
     ASSERT(string != NULL);
     return string;
 }

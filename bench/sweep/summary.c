@@ -2,15 +2,14 @@
  *
  * Other tools rely on the keys, which docs/reference/results.md lists.
  */
-#define _GNU_SOURCE /* strsep() */
 #include "bench/sweep/sweep.h"
 
 #include "bench/result/out_folder.h"
 #include "bench/sweep/answer.h"
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
-#include "engine/tools/common/payload.h"
 
 #include <limits.h>
 #include <math.h>
@@ -18,7 +17,6 @@
 
 #define SUMMARY_NAME "sweep.json"
 #define FIRST_RUN    "001_"
-#define PLAIN_PATH   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./,:=+@%"
 
 /* ---- The object. ---- */
 
@@ -151,19 +149,6 @@ int sweep_prepare_folder(const char *folder, struct fault *fault)
     return 0;
 }
 
-/* Print a path as one argument of a shell command. */
-static void print_argument(FILE *out, const char *path)
-{
-    char copy[PATH_MAX];
-    const char *quote = path[strspn(path, PLAIN_PATH)] == '\0' ? "" : "'";
-    (void)snprintf(copy, sizeof(copy), "%s", path);
-    fprintf(out, "%s%s", quote, path[0] == '-' ? "./" : "");
-    for (char *rest = copy; rest != NULL;) {
-        payload_print_name(out, strsep(&rest, "'"));
-        fputs(rest != NULL ? "'\\''" : quote, out);
-    }
-}
-
 int sweep_write_summary(const struct sweep *sweep, struct fault *fault)
 {
     const struct options *options = &sweep->plan->options;
@@ -172,8 +157,7 @@ int sweep_write_summary(const struct sweep *sweep, struct fault *fault)
         return fault_errno(fault);
     }
     FILE *out = options->json ? stderr : stdout;
-    fprintf(out, "%sfor charts: thole report ", options->json ? "" : "\n");
-    print_argument(out, options->out);
-    fprintf(out, "\n");
+    fprintf(out, "%sfor charts: thole report %s\n", options->json ? "" : "\n",
+            name_path(options->out).text);
     return 0;
 }

@@ -3,6 +3,7 @@
 #include "engine/keys/key_file.h"
 
 #include "engine/base/siphash.h"
+#include "engine/base/text/name.h"
 #include "engine/keys/key_text.h"
 
 #include <errno.h>
@@ -128,7 +129,7 @@ static int check_status(const struct stat *status, const char *path, struct faul
                             : "Keep it private with");
         if (!read_only) {
             bool is_for_group = status->st_uid == 0 && status->st_gid != 0; /* As for a service. */
-            fault_remedy(fault, "chmod %s %.200s", is_for_group ? "640" : "600", path);
+            fault_remedy(fault, "chmod %s %s", is_for_group ? "640" : "600", name_path(path).text);
         }
         return -EACCES;
     }
@@ -269,5 +270,5 @@ void key_file_fault_protection(const char *path,
                   "add it. To turn encryption off, run",
                   node, path);
     }
-    fault_remedy(fault, "thole key forget -c %.180s --node %u", config_path, node);
+    fault_remedy(fault, "thole key forget -c %s --node %u", name_quoted(config_path).text, node);
 }

@@ -3,6 +3,7 @@
 #include "engine/node/key_watch.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/text/name.h"
 #include "engine/keys/key_text.h"
 
 #include <pthread.h>
@@ -24,7 +25,7 @@ static struct {
 static void print_keys(const struct seal_keys *keys)
 {
     bool accepts = keys->plain_role != NIC_ROLE_NONE;
-    fprintf(watch.out, "keys of %s: %u key%s, %s%s%s%s\n", watch.path, keys->count,
+    fprintf(watch.out, "keys of %s: %u key%s, %s%s%s%s\n", name_shown(watch.path).text, keys->count,
             keys->count == 1 ? "" : "s", keys->encrypts ? "encrypted" : "authenticated",
             keys->sends_plain ? "; sends plain frames" : "",
             accepts ? "; accepts plain frames with the role " : "",

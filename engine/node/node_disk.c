@@ -2,6 +2,7 @@
 #include "engine/node/internal.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/text/name.h"
 #include "engine/os/host.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "storage/disks/disk_memory.h"
@@ -99,7 +100,8 @@ void node_disk_print(const struct node *node, FILE *out)
 {
     char text[DISK_SURVEY_TEXT_BYTES];
     if (node->config.cluster->durability == CONFIG_DSYNC) {
-        fprintf(out, "disk %s: %s\n", node->config.log_path, disk_device_text(&node->device, text));
+        fprintf(out, "disk %s: %s\n", name_shown(node->config.log_path).text,
+                disk_device_text(&node->device, text));
     }
 }
 

@@ -2,6 +2,7 @@
 #define _DEFAULT_SOURCE /* syscall() */
 #include "engine/node/internal.h"
 
+#include "engine/base/text/name.h"
 #include "engine/config/host_names.h"
 #include "engine/identity/node_mark.h"
 #include "engine/os/host.h"
@@ -235,7 +236,7 @@ static void report_queues(struct node *node)
         fprintf(node->out,
                 "port loses packets: %s now spreads them over %u queues, and the node reads %u. "
                 "Undo that with `ethtool -L %s combined %u`\n",
-                device, count, node->loop_count, device, node->loop_count);
+                device, count, node->loop_count, name_quoted(device).text, node->loop_count);
     } else if (!misses_queues && node->misses_queues) {
         fprintf(node->out, "port reads all queues of %s again\n", device);
     }
@@ -322,7 +323,8 @@ static void print_steering(const struct node *node, uint32_t queue, FILE *out)
     fprintf(out,
             "port receives only on queue %u of %s. The NIC must steer the node's packets there: "
             "`ethtool -K %s ntuple on; ethtool -N %s flow-type udp4 dst-port %u action %u`\n",
-            queue, spec->device, spec->device, spec->device, node->nic->self.port, queue);
+            queue, spec->device, name_quoted(spec->device).text, name_quoted(spec->device).text,
+            node->nic->self.port, queue);
 }
 
 static void print_nic_steering(enum nic_steering steering, FILE *out)
@@ -429,7 +431,7 @@ bool node_port_has_failed(const struct node *node, struct fault *fault)
 
 static void print_capture(const struct node *node, const struct capture_report *report, FILE *out)
 {
-    fprintf(out, "capture %s: %llu packets in %llu bytes", node->config.pcap->path,
+    fprintf(out, "capture %s: %llu packets in %llu bytes", name_shown(node->config.pcap->path).text,
             (unsigned long long)report->written, (unsigned long long)report->file_bytes);
     if (report->dropped_behind > 0) {
         fprintf(out, ", %llu missed while its writer was behind",

@@ -3,6 +3,7 @@
  * Both programs have it. `thole` leaves benchmark and lab to `thole-bench` (bench_commands.c).
  */
 #include "bench/bench.h"
+#include "engine/base/text/name.h"
 #include "engine/os/child.h"
 #include "engine/os/first_process.h"
 #include "engine/tools/common/command.h"
@@ -157,7 +158,7 @@ static int run_group(const char *group, const char *word)
     bool wants_help = word != NULL && is_help(word);
     FILE *out = wants_help ? stdout : stderr;
     if (word != NULL && !wants_help) {
-        fprintf(out, "thole: no command `%s %s`\n", group, word);
+        fprintf(out, "thole: no command `%s %s`\n", group, name_shown(word).text);
     }
     fprintf(out, "Usage: thole %s COMMAND [OPTION...]\n\n", group);
     print_commands(out, group);
@@ -302,7 +303,8 @@ int main(int argc, char **argv)
     if (is_group(argv[1])) {
         return run_group(argv[1], argc > 2 ? argv[2] : NULL);
     }
-    fprintf(stderr, "thole: no command `%s`%s (`thole --help` lists all)\n", argv[1],
+    fprintf(stderr, "thole: no command `%s`%s (`thole --help` lists all)\n",
+            name_shown(argv[1]).text,
             argv[1][0] == '-' ? ": the command comes first, and then its flags" : "");
     return FAULT_USAGE;
 }

@@ -3,6 +3,7 @@
 #include "net/dpdk/nic_dpdk_link.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/text/name.h"
 #include "net/dpdk/memif/guard.h"
 #include "net/dpdk/nic_dpdk_watch.h"
 
@@ -37,7 +38,7 @@ static int unanswered_fault(const struct link_end *end, struct fault *fault)
                   "the process that listens at %s does not accept the link. It may be starting, "
                   "stopped, or connected to another process. See the connections with",
                   end->path);
-        fault_remedy(fault, "ss -xp src %s", end->path);
+        fault_remedy(fault, "ss -xp src %s", name_path(end->path).text);
     }
     return -ETIMEDOUT;
 }

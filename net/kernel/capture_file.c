@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* flock, O_CLOEXEC */
 #include "net/kernel/capture_file.h"
 
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <errno.h>
@@ -77,11 +78,10 @@ int capture_file_open(struct capture_file *file, struct fault *fault)
                   file->path);
     } else if (status.st_size > 0) {
         error = EEXIST;
-        fault_set(
-            fault, FAULT_ENVIRONMENT,
-            "cannot capture into %.200s: it is not empty. Rename it (`mv %.100s %.100s.old`), or "
-            "name another file",
-            file->path, file->path, file->path);
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot capture into %.200s: it is not empty. Rename it (`mv %s %s.old`), or "
+                  "name another file",
+                  file->path, name_path(file->path).text, name_path(file->path).text);
     }
     if (error != 0) {
         (void)close(fd);

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE /* setrlimit */
 #include "net/kernel/interface.h"
 
+#include "engine/base/text/name.h"
 #include "engine/os/host.h"
 #include "net/kernel/shared_nic.h"
 #include "net/kernel/xdp.h"
@@ -148,7 +149,7 @@ int interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct f
                   "%s is this machine's own address on %s, and the kernel would reply in this "
                   "port's place. Choose a free address, or use `udp`. A node can also share it:",
                   text, interface);
-        fault_remedy(fault, "thole start --node N --net af_xdp:%s", interface);
+        fault_remedy(fault, "thole start --node N --net af_xdp:%s", name_quoted(interface).text);
         return -EADDRINUSE;
     }
     fault_set(
@@ -157,7 +158,7 @@ int interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct f
         "node on af_xdp can share the address of its own interface. Choose another address, use "
         "`udp`, or remove the address (add its prefix length) with",
         text, interface);
-    fault_remedy(fault, "ip address del %s dev %s", text, interface);
+    fault_remedy(fault, "ip address del %s dev %s", text, name_quoted(interface).text);
     return -EADDRINUSE;
 }
 
@@ -190,7 +191,7 @@ static bool is_bond(const char *kind)
 
 static void advise_af_packet(const char *name, struct fault *fault)
 {
-    fault_remedy(fault, "thole start --node N --net af_packet:%s%s", name,
+    fault_remedy(fault, "thole start --node N --net af_packet:%s%s", name_quoted(name).text,
                  interface_has_default_route(name) ? ",force" : "");
 }
 
@@ -218,14 +219,14 @@ static int kind_check(const struct interface_needs *needs,
                   "%s is a %s, on which XDP sees no VLAN tags. Leave `vlan=` out, and use an "
                   "interface of that VLAN. Create one with",
                   name, interface->link.kind);
-        fault_remedy(fault, "ip link add vlan%u link %s up type vlan id %u", spec->vlan, name,
-                     spec->vlan);
+        fault_remedy(fault, "ip link add vlan%u link %s up type vlan id %u", spec->vlan,
+                     name_quoted(name).text, spec->vlan);
     } else if (is_xdp && spec->vlan != 0 && interface->strips_tags && !spec->force) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "the NIC of %s removes VLAN tags before XDP sees them. Add `,force` if its "
                   "driver keeps them for XDP, or turn that off with",
                   name);
-        fault_remedy(fault, "ethtool -K %s rxvlan off", name);
+        fault_remedy(fault, "ethtool -K %s rxvlan off", name_quoted(name).text);
     } else {
         return 0;
     }
@@ -283,7 +284,7 @@ state_check(const struct nic_spec *spec, struct interface *interface, struct fau
     if ((interface->flags & IFF_UP) == 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "the interface %s is down. Set it up with",
                   spec->device);
-        fault_remedy(fault, "ip link set dev %s up", spec->device);
+        fault_remedy(fault, "ip link set dev %s up", name_quoted(spec->device).text);
         return -ENETDOWN;
     }
     return 0;
@@ -348,14 +349,15 @@ static int queues_check(const struct interface_needs *needs,
         fault_remedy(
             fault,
             "ip link add thole0 link %s numrxqueues %u numtxqueues %u up type macvlan mode bridge",
-            spec->device, wanted, wanted);
+            name_quoted(spec->device).text, wanted, wanted);
         return -EINVAL;
     }
     queues_fault(needs, count, fault);
     if (interface->has_combined_queues) {
-        fault_remedy(fault, "ethtool -L %s combined %u", spec->device, wanted);
+        fault_remedy(fault, "ethtool -L %s combined %u", name_quoted(spec->device).text, wanted);
     } else {
-        fault_remedy(fault, "ethtool -L %s rx %u tx %u", spec->device, wanted, wanted);
+        fault_remedy(fault, "ethtool -L %s rx %u tx %u", name_quoted(spec->device).text, wanted,
+                     wanted);
     }
     return -EINVAL;
 }
@@ -439,7 +441,7 @@ int interface_mtu_check(const struct nic_spec *spec,
                   "the MTU of %s is %u bytes, and the node needs %u. Raise it on both ends of the "
                   "link with",
                   spec->device, interface_mtu, spec->mtu != 0 ? *mtu : least);
-        fault_remedy(fault, "ip link set dev %s mtu %u", spec->device, *mtu);
+        fault_remedy(fault, "ip link set dev %s mtu %u", name_quoted(spec->device).text, *mtu);
         return -EMSGSIZE;
     }
     *mtu = interface_mtu;
@@ -454,7 +456,7 @@ int interface_tap_check(const struct nic_spec *spec, struct fault *fault)
             "the interface %s exists already, and tap creates a new one. Choose another name, "
             "or delete it with",
             spec->device);
-        fault_remedy(fault, "ip link del dev %s", spec->device);
+        fault_remedy(fault, "ip link del dev %s", name_quoted(spec->device).text);
         return -EEXIST;
     }
     if ((host_capabilities() >> CAP_NET_ADMIN & 1u) == 0) {

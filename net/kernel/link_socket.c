@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* flock(), realpath(), POLLRDHUP */
 #include "net/kernel/link_socket.h"
 
+#include "engine/base/text/name.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -132,7 +134,7 @@ static int occupied_fault(const struct link_end *end, struct fault *fault)
               end->kind == NIC_MEMIF
                   ? ""
                   : "A switch that listens there needs `virtio:PATH` without `,server`. ");
-    fault_remedy(fault, "ss -xlp src %s", end->path);
+    fault_remedy(fault, "ss -xlp src %s", name_path(end->path).text);
     return -EADDRINUSE;
 }
 
@@ -147,7 +149,7 @@ static int vacancy_check(const struct link_end *end, struct fault *fault)
                   "cannot create the socket %s: %s. Choose a folder to which this process may "
                   "write, or see the rights with",
                   path, strerror(error));
-        fault_remedy(fault, "ls -ld %s", folder);
+        fault_remedy(fault, "ls -ld %s", name_path(folder).text);
         return -error;
     }
     struct stat status;
@@ -181,7 +183,8 @@ static int listener_check(const char *path, enum nic_kind kind, struct fault *fa
     }
     if (is_absent) {
         fault_set(fault, FAULT_UNAVAILABLE, "no node listens at %s. Start one with", path);
-        fault_remedy(fault, "thole start --node N --net %s:%s", nic_kind_name(kind), path);
+        fault_remedy(fault, "thole start --node N --net %s:%s", nic_kind_name(kind),
+                     name_quoted(path).text);
         return -ECONNREFUSED;
     }
     if (error == 0) {
@@ -236,7 +239,7 @@ int link_socket_lock(const struct link_end *end, int *lock_fd, struct fault *fau
                   "another process is connected to %s, and a link has only two ends. Wait until it "
                   "has ended, or find it with",
                   end->path);
-        fault_remedy(fault, "fuser -v %s" LOCK_SUFFIX, end->path);
+        fault_remedy(fault, "fuser -v %s" LOCK_SUFFIX, name_path(end->path).text);
         (void)close(fd);
         return -EBUSY;
     }

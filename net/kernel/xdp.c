@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* flock, O_CLOEXEC */
 #include "net/kernel/xdp.h"
 
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 
 #include <bpf/bpf.h>
@@ -132,7 +133,8 @@ int xdp_check(const struct xdp_state *state, const char *interface, struct fault
                   "process can. Choose another interface. Processes with addresses of their own "
                   "can each use a macvlan; create one with",
                   state->process, interface);
-        fault_remedy(fault, "ip link add link %s up type macvlan mode bridge", interface);
+        fault_remedy(fault, "ip link add link %s up type macvlan mode bridge",
+                     name_quoted(interface).text);
     } else if (state->ours) {
         fault_set(
             fault, FAULT_ENVIRONMENT,
@@ -145,7 +147,7 @@ int xdp_check(const struct xdp_state *state, const char *interface, struct fault
                   "%s has an XDP program of another owner (`%s`, id %u). `bpftool net` shows it. "
                   "Use af_packet, or if no process needs that program, detach it with",
                   interface, state->name, state->id);
-        fault_remedy(fault, "ip link set dev %s xdp%s off", interface,
+        fault_remedy(fault, "ip link set dev %s xdp%s off", name_quoted(interface).text,
                      state->is_generic ? "generic" : "");
     }
     return -EBUSY;

@@ -5,6 +5,7 @@
 
 #include "engine/base/limits.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "storage/kernel/disk_lock.h"
 #include "storage/kernel/filesystem.h"
 
@@ -80,7 +81,7 @@ static void open_fault(const char *path, int error, struct fault *fault)
                   "may not open %.200s (%s), which belongs to root. If the node is to run as this "
                   "user, change that with",
                   path, strerror(error));
-        fault_remedy(fault, "sudo chown %u:%u %s", geteuid(), getegid(), path);
+        fault_remedy(fault, "sudo chown %u:%u %s", geteuid(), getegid(), name_path(path).text);
         return;
     }
     switch (error) {
@@ -94,7 +95,7 @@ static void open_fault(const char *path, int error, struct fault *fault)
     case EPERM:
         fault_set(fault, FAULT_ENVIRONMENT, "may not open %s (%s); see its owner and mode with",
                   path, strerror(error));
-        fault_remedy(fault, "ls -l %s", path);
+        fault_remedy(fault, "ls -l %s", name_path(path).text);
         return;
     case EROFS:
         disk_file_fault_read_only(path, fault);
@@ -512,7 +513,7 @@ int disk_file_probe(const char *path, struct fault *fault)
         } else if (!disk_lock_has_fault(fd)) {
             fault_set(fault, FAULT_ENVIRONMENT,
                       "may not write to %s (%s); see its owner and mode with", path, strerror(-fd));
-            fault_remedy(fault, "ls -ld %s", path);
+            fault_remedy(fault, "ls -ld %s", name_path(path).text);
         }
         return fd;
     }

@@ -4,6 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/limits.h"
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 #include "engine/os/process.h"
 
@@ -100,7 +101,7 @@ static void busy_fault(const char *path, const struct holder *holder, struct fau
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s is locked by another process, which /proc/locks does not show here; stop it "
                   "first (`fuser -v %s` names it, from outside of containers)",
-                  path, path);
+                  path, name_path(path).text);
     }
 }
 
@@ -190,7 +191,7 @@ int disk_lock_open(const char *path, int flags, struct fault *fault)
         } else {
             fault_set(fault, FAULT_ENVIRONMENT,
                       "%s is in use: mounted, or opened by another process; see", path);
-            fault_remedy(fault, "lsblk %s", path);
+            fault_remedy(fault, "lsblk %s", name_path(path).text);
         }
         return -EBUSY;
     }

@@ -2,6 +2,7 @@
 #define _DEFAULT_SOURCE /* realpath() */
 #include "storage/kernel/durability.h"
 
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 
 #include <errno.h>
@@ -321,10 +322,10 @@ int durability_check(const struct durability *found,
         is_overlay ? "mount the overlay without that option" : "have it flushed with");
     if (found->option[0] == '\0') {
         fault_remedy(fault, "echo write back | sudo tee /sys/block/%s/queue/write_cache",
-                     found->stopped_at);
+                     name_quoted(found->stopped_at).text);
     } else if (!is_overlay) {
-        fault_remedy(fault, "sudo mount -o remount,barrier \"$(findmnt -n -o TARGET -T %.160s)\"",
-                     path);
+        fault_remedy(fault, "sudo mount -o remount,barrier \"$(findmnt -n -o TARGET -T %s)\"",
+                     name_path(path).text);
     }
     return -EOPNOTSUPP;
 }

@@ -91,6 +91,14 @@ void name_format_line(char *out, size_t out_bytes, const char *format, va_list a
     add_shown(&builder, written < 0 ? "" : line);
 }
 
+void name_format(char *out, size_t out_bytes, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    name_format_line(out, out_bytes, format, arguments);
+    va_end(arguments);
+}
+
 /* ---- In an advised command. ---- */
 
 /* Whether the name can stand between single quotes. A backtick would seem to end the command. */

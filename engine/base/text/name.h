@@ -26,7 +26,9 @@ uint32_t name_character_bytes(const uint8_t *bytes, size_t left);
 
 struct name_text name_shown(const char *name);
 
-/* Like vsnprintf(), for one line whose arguments may be names. */
+/* Like snprintf() and vsnprintf(), for one line whose arguments may be names. */
+[[gnu::format(printf, 3, 4)]] void
+name_format(char *out, size_t out_bytes, const char *format, ...);
 [[gnu::format(printf, 3, 0)]] void
 name_format_line(char *out, size_t out_bytes, const char *format, va_list arguments);
 

@@ -2,6 +2,7 @@
 #include "engine/client/protocol/unavailable.h"
 
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/identity/node_mark.h"
 #include "engine/raft/quorum.h"
@@ -45,13 +46,13 @@ explain_log(const struct unavailable *unavailable, const char *file, struct faul
     if (log_identity_has_conflict(log)) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "the nodes serve different logs, and none has a majority: %s. Start the nodes "
-                  "that are missing, and see `thole check -c %.100s`",
-                  logs, file);
+                  "that are missing, and see `thole check -c %s`",
+                  logs, name_quoted(file).text);
     } else if (log_identity_is_deciding(log) && (knows_leader(log) || unavailable->node != 0)) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "no log is confirmed yet: %s, and a client waits a second for the other nodes. "
-                  "Allow more time, or see `thole check -c %.100s`",
-                  logs, file);
+                  "Allow more time, or see `thole check -c %s`",
+                  logs, name_quoted(file).text);
     } else if (log_identity_relation(log, unavailable->node) == LOG_OTHER) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u does not serve the log of the cluster: %s. To read its own log, use a "
@@ -93,21 +94,21 @@ static void explain_leader(const struct config *config,
         unavailable_addresses(config, leader, address);
         fault_set(fault, FAULT_UNAVAILABLE,
                   "%s, but node %u%s%.100s does not answer this client (waited %s). Check the "
-                  "network and its firewalls, and see `thole status -c %.100s`",
+                  "network and its firewalls, and see `thole status -c %s`",
                   log_identity_describe_leaders(log, named), leader,
-                  address[0] == '\0' ? "" : " at ", address, waited, file);
+                  address[0] == '\0' ? "" : " at ", address, waited, name_quoted(file).text);
     } else if (leader != 0 && log->claims[leader].leader == leader) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u last answered that it leads, but has not completed the request within "
-                  "%s. Allow more time, or see `thole check -c %.100s`",
-                  leader, waited, file);
+                  "%s. Allow more time, or see `thole check -c %s`",
+                  leader, waited, name_quoted(file).text);
     } else {
         fault_set(
             fault, FAULT_UNAVAILABLE,
             "nodes have answered for %s, but none of them leads: a majority of the voters "
             "must run and reach each other over UDP, and all of them at the first start of the "
-            "cluster. See which ones are missing with `thole status -c %.100s`",
-            waited, file);
+            "cluster. See which ones are missing with `thole status -c %s`",
+            waited, name_quoted(file).text);
     }
 }
 
@@ -148,15 +149,15 @@ static void explain_silence(const struct unavailable *unavailable,
         fault_set(
             fault, FAULT_UNAVAILABLE,
             "no answer from %s for %s: node %u has stopped, or serves no reads because its log "
-            "is damaged or diverged. See `thole check -c %.100s`",
-            addresses, waited, unavailable->node, file);
+            "is damaged or diverged. See `thole check -c %s`",
+            addresses, waited, unavailable->node, name_quoted(file).text);
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "no answer from %s for %s: nothing runs there, or not with this [cluster] "
                   "id%s%s; or a firewall drops UDP. "
-                  "Start a stopped node with `thole start -c %.100s --node N`",
+                  "Start a stopped node with `thole start -c %s --node N`",
                   addresses, waited, unavailable->has_key ? ", or without keys" : "",
-                  unavailable->is_by_key ? ", or with fewer groups" : "", file);
+                  unavailable->is_by_key ? ", or with fewer groups" : "", name_quoted(file).text);
     }
 }
 
@@ -175,8 +176,8 @@ static void explain_replies(const struct config *config,
         fault_set(fault, FAULT_UNAVAILABLE,
                   "the cluster at %.200s has just committed for this client, but has not completed "
                   "all of its requests within %s. Allow more time, or keep fewer records in "
-                  "flight. `thole check -c %.100s` finds slow disks",
-                  addresses, waited, file);
+                  "flight. `thole check -c %s` finds slow disks",
+                  addresses, waited, name_quoted(file).text);
     } else if (unavailable->any_reply && unavailable->node != 0) {
         fault_set(
             fault, FAULT_UNAVAILABLE,
@@ -226,27 +227,27 @@ void unavailable_explain(const struct config *config,
     } else if (unavailable->is_outsider) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "
-                  "another node from `thole member list -c %.100s`, or none",
-                  unavailable->node, addresses, file);
+                  "another node from `thole member list -c %s`, or none",
+                  unavailable->node, addresses, name_quoted(file).text);
     } else if (unavailable->is_held && log_identity_answering(unavailable->log) != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "nodes answer, but they have not confirmed the number of groups within %s, so "
-                  "the request was not sent. See `thole check -c %.100s`",
-                  waited, file);
+                  "the request was not sent. See `thole check -c %s`",
+                  waited, name_quoted(file).text);
     } else if (unavailable->is_open_busy) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "the leader has opened no session within %s: it is overloaded, or all of its "
                   "sessions without a name were used in the last %llu s. Wait longer, or name the "
-                  "session. Feature level 4 (`thole upgrade -c %.100s`) and logs of 32 MiB have "
+                  "session. Feature level 4 (`thole upgrade -c %s`) and logs of 32 MiB have "
                   "room for %u of them instead of %u",
-                  waited, SESSION_IDLE_NS / 1000000000, file, SESSIONS_UNNAMED_MAX,
-                  SESSIONS_UNNAMED_MIN);
+                  waited, SESSION_IDLE_NS / 1000000000, name_quoted(file).text,
+                  SESSIONS_UNNAMED_MAX, SESSIONS_UNNAMED_MIN);
     } else if (unavailable->busy_node != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u has not sent the record at offset %llu for %s: the record is damaged on "
-                  "its disk, or the node is overloaded. See `thole check -c %.100s`",
+                  "its disk, or the node is overloaded. See `thole check -c %s`",
                   unavailable->busy_node, (unsigned long long)unavailable->busy_offset, waited,
-                  file);
+                  name_quoted(file).text);
     } else {
         explain_replies(config, path, unavailable, addresses, fault);
     }

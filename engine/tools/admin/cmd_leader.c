@@ -6,6 +6,7 @@
  * which it does not do during a transfer.
  */
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
@@ -69,8 +70,8 @@ static void fault_no_leader(struct cluster_view *cluster, const char *waited)
     if (health->reachable_count == 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "no node of %.200s answers%s: none runs, or the nodes have another [cluster] id. "
-                  "Start one with `thole start -c %.100s --node N`",
-                  path, waited, path);
+                  "Start one with `thole start -c %s --node N`",
+                  path, waited, name_quoted(path).text);
     } else if (health->unknown_leader != 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "the nodes that answer follow node %u, but %.200s has no [node %u]: add that "
@@ -83,8 +84,8 @@ static void fault_no_leader(struct cluster_view *cluster, const char *waited)
     } else {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "there is no leader%s: %u of %u nodes answer, and a majority of the voters must "
-                  "run and reach each other. `thole status -c %.100s` shows which are missing",
-                  waited, health->reachable_count, health->node_count, path);
+                  "run and reach each other. `thole status -c %s` shows which are missing",
+                  waited, health->reachable_count, health->node_count, name_quoted(path).text);
     }
 }
 
@@ -144,14 +145,14 @@ static void handle_reply(struct cluster_view *cluster,
         }
         fault_set(fault, FAULT_FAILED,
                   "node %u is transferring leadership to node %u already, not to node %u: try "
-                  "again when `thole leader show -c %.100s` shows the new leader",
-                  transfer->from, reply->to, to, path);
+                  "again when `thole leader show -c %s` shows the new leader",
+                  transfer->from, reply->to, to, name_quoted(path).text);
         return;
     case RAFT_TRANSFER_NOT_A_VOTER:
         fault_set(fault, FAULT_FAILED,
                   "node %u is not a voter of this cluster, so it cannot lead: `thole status -c "
-                  "%.100s` lists the nodes",
-                  to, path);
+                  "%s` lists the nodes",
+                  to, name_quoted(path).text);
         return;
     case RAFT_TRANSFER_NO_VOTER_HEARD:
         if (to != 0) {
@@ -159,15 +160,15 @@ static void handle_reply(struct cluster_view *cluster,
                 fault, FAULT_FAILED,
                 "node %u remains the leader in term %" PRIu64
                 ": node %u did not take over, because it does not answer or may not lead yet. "
-                "See `thole status -c %.100s`",
-                transfer->from, transfer->term, to, path);
+                "See `thole status -c %s`",
+                transfer->from, transfer->term, to, name_quoted(path).text);
             return;
         }
         fault_set(fault, FAULT_FAILED,
                   "node %u remains the leader: it has received nothing from another voter within "
                   "an election timeout, so none can take over. Start one with `thole start -c "
-                  "%.100s --node N`",
-                  transfer->from, path);
+                  "%s --node N`",
+                  transfer->from, name_quoted(path).text);
         return;
     }
     ASSERT(false);
@@ -225,14 +226,14 @@ static void check_transfer(struct cluster_view *cluster, struct transfer *transf
         fault_set(&cluster->fault, FAULT_FAILED,
                   "node %u leads now, in term %" PRIu64
                   ": there was another election, and node %u did not win it. Try again, or see the "
-                  "state of the nodes with `thole status -c %.100s`",
-                  health->leader, health->term, transfer->target, path);
+                  "state of the nodes with `thole status -c %s`",
+                  health->leader, health->term, transfer->target, name_quoted(path).text);
     } else if (health->leader == transfer->from && health->available) {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "node %u remains the leader in term %" PRIu64
                   ": node %u did not take over within an election timeout. It is down, cannot be "
-                  "reached, or lacks too much of the log: see `thole status -c %.100s`",
-                  transfer->from, health->term, transfer->target, path);
+                  "reached, or lacks too much of the log: see `thole status -c %s`",
+                  transfer->from, health->term, transfer->target, name_quoted(path).text);
     }
 }
 
@@ -249,9 +250,9 @@ fault_not_ready(struct cluster_view *cluster, const struct transfer *transfer, c
                                                             : "has not caught up");
     }
     fault_set(&cluster->fault, FAULT_FAILED,
-              "node %u remains the leader, because %s%s: see `thole status -c %.100s`, or wait "
+              "node %u remains the leader, because %s%s: see `thole status -c %s`, or wait "
               "longer with --timeout",
-              transfer->from, why, waited, cluster->path);
+              transfer->from, why, waited, name_quoted(cluster->path).text);
 }
 
 static void fault_timeout(struct cluster_view *cluster, const struct transfer *transfer)
@@ -269,9 +270,9 @@ static void fault_timeout(struct cluster_view *cluster, const struct transfer *t
         return;
     }
     fault_set(&cluster->fault, FAULT_UNAVAILABLE,
-              "node %u leads, and the transfer has not ended%s: see `thole status -c %.100s`, or "
+              "node %u leads, and the transfer has not ended%s: see `thole status -c %s`, or "
               "wait longer with --timeout",
-              cluster->health.leader, waited, cluster->path);
+              cluster->health.leader, waited, name_quoted(cluster->path).text);
 }
 
 /* The status of the nodes shows how a transfer ends, so every attempt needs a new one. */
@@ -363,9 +364,9 @@ static bool transfer_as_planned(struct cluster_view *cluster, void *context)
     }
     fault_set(&cluster->fault, FAULT_FAILED,
               "node %u %s the leader, because node %u does not work or has not caught up: see "
-              "`thole status -c %.100s`, then repeat this command",
+              "`thole status -c %s`, then repeat this command",
               cluster->health.leader, transfer->transferred ? "is now" : "remains", home,
-              cluster->path);
+              name_quoted(cluster->path).text);
     return transfer->flags.json;
 }
 

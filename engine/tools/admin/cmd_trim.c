@@ -6,6 +6,7 @@
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/client/thole_embed.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
@@ -48,8 +49,8 @@ static void fault_old_level(struct cluster_view *cluster)
 {
     fault_set(&cluster->fault, FAULT_FAILED,
               "nothing was trimmed: a trim by command needs feature level %u. Raise it with `thole "
-              "upgrade -c %.100s`, or set `retention` in [storage]",
-              LEVEL_SNAPSHOTS, cluster->path);
+              "upgrade -c %s`, or set `retention` in [storage]",
+              LEVEL_SNAPSHOTS, name_quoted(cluster->path).text);
 }
 
 /* If readers still need records below the offset, shorten the trim, warn, or set the fault. */

@@ -3,7 +3,6 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
-#include "engine/tools/common/payload.h"
 
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -14,9 +13,7 @@ int command_fail(const struct fault *fault)
     ASSERT(fault->code != 0);
     ASSERT(fault->text[0] != '\0');
     fflush(stdout);
-    fprintf(stderr, "thole: ");
-    payload_print_name(stderr, fault->text); /* It may quote the user's input. */
-    fprintf(stderr, "\n");
+    fprintf(stderr, "thole: %s\n", fault->text);
     return fault->code;
 }
 

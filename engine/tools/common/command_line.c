@@ -2,8 +2,6 @@
  * the words and prints the help text. See command.h. */
 #include "engine/tools/common/command.h"
 
-#include "engine/tools/common/payload.h"
-
 #include <argp.h>
 #include <stdlib.h>
 #include <string.h>
@@ -191,9 +189,7 @@ static error_t parse_key(int key, char *text, struct argp_state *state)
         result = take_value(parser, place, text);
     }
     if (result != 0) {
-        fprintf(stderr, "%s: ", state->name);
-        payload_print_name(stderr, parser->fault.text); /* It may quote the user's input. */
-        fputc('\n', stderr);
+        fprintf(stderr, "%s: %s\n", state->name, parser->fault.text);
         argp_state_help(state, stderr, ARGP_HELP_SEE);
         ASSERT(parser->fault.code != 0);
         exit(parser->fault.code);

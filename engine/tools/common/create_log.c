@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* renameat2 */
 #include "engine/tools/common/create_log.h"
 
+#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/tool_disk.h"
@@ -189,8 +190,8 @@ static void give_to_owner(const char *path, mode_t type)
         (above.st_mode & S_IWOTH) == 0 && fstat(fd, &made) == 0 &&
         (made.st_mode & S_IFMT) == type && (type == S_IFDIR || made.st_nlink == 1) &&
         (fchown(fd, above.st_uid, above.st_gid) != 0 || fsync(fd) != 0)) {
-        fprintf(stderr, "warning: cannot give %s to the owner of its folder: %s\n", path,
-                strerror(errno));
+        fprintf(stderr, "warning: cannot give %s to the owner of its folder: %s\n",
+                name_shown(path).text, strerror(errno));
     }
     if (fd >= 0) {
         (void)close(fd);

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
+#include <string.h>
 
 /* Set `key`, or if the bytes are not UTF-8, `key` with the suffix `_base64`. */
 static void
@@ -89,17 +89,20 @@ json_t *output_path(const char *name)
     return text != NULL ? text : json_null();
 }
 
+/* JSON allows DEL and U+0080 to U+009F unescaped. The latter begin with the byte 0xc2. */
 static void print_json_escaped(const char *text)
 {
-    for (const char *c = text; *c != '\0'; c++) {
-        uint8_t next = (uint8_t)c[1];
-        if (*c == 0x7f) {
-            fputs("\\u007f", stdout);
-        } else if ((uint8_t)*c == 0xc2 && next < 0xa0) {
-            printf("\\u%04x", next);
-            c++;
-        } else {
-            putchar(*c);
+    while (*text != '\0') {
+        const size_t plain_bytes = strcspn(text, "\x7f\xc2");
+        (void)fwrite(text, 1, plain_bytes, stdout);
+        text += plain_bytes;
+        if (*text == '\x7f') {
+            printf("\\u%04x", (uint8_t)*text++);
+        } else if (*text != '\0' && (uint8_t)text[1] < 0xa0) {
+            printf("\\u%04x", (uint8_t)text[1]);
+            text += 2;
+        } else if (*text != '\0') {
+            putchar(*text++);
         }
     }
 }
@@ -130,11 +133,7 @@ int output_print_json(json_t *object, size_t flags)
     if (text == NULL) {
         return FAULT_INTERNAL;
     }
-    if (isatty(STDOUT_FILENO) == 1) {
-        print_json_escaped(text);
-    } else {
-        fputs(text, stdout);
-    }
+    print_json_escaped(text);
     putchar('\n');
     free(text);
     return 0;

@@ -44,8 +44,7 @@ json_t *output_id(uint64_t id);
 json_t *output_path(const char *path);
 
 /* Print the object on stdout, as json_dumpf() does with these flags, and a newline; release the
- * object. On a terminal DEL and U+0080 to U+009F, which JSON allows unescaped, are written as
- * \u00NN.
+ * object. Every control character is written as an escape.
  *
  * Returns 0; or FAULT_INTERNAL when `object` is NULL, because there was no memory for it. Whether
  * stdout could be written is checked once, at the end of the program (engine/tools/main.c).

@@ -2,6 +2,7 @@
 #include "engine/tools/common/option.h"
 
 #include "engine/base/text/ascii.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <inttypes.h>
@@ -28,11 +29,11 @@ int option_refuse(struct fault *fault, const char *format, ...)
 void option_warn(const char *format, ...)
 {
     va_list arguments;
+    char line[NAME_TEXT_BYTES];
     va_start(arguments, format);
-    fputs("warning: ", stderr);
-    (void)vfprintf(stderr, format, arguments);
-    fputc('\n', stderr);
+    name_format_line(line, sizeof line, format, arguments);
     va_end(arguments);
+    fprintf(stderr, "warning: %s\n", line);
 }
 
 bool option_is_word(const char *text, const char *word)

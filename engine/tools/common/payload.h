@@ -1,16 +1,12 @@
-/* payload.h: prints bytes that clients chose: records, names and paths. */
+/* payload.h: prints bytes that clients chose: records, and names in tables. */
 #ifndef ENGINE_TOOLS_COMMON_PAYLOAD_H
 #define ENGINE_TOOLS_COMMON_PAYLOAD_H
 
 #include <stdint.h>
-#include <stdio.h>
 
 /* Print the bytes to stdout unchanged. If stdout is a terminal, print control characters other than
  * tabs, and bytes that are not UTF-8, as \xNN: the terminal would interpret them. */
 void payload_print(const uint8_t *bytes, uint32_t count);
-
-/* Print text that may quote the user's input to `out`, control characters as \xNN. */
-void payload_print_name(FILE *out, const char *text);
 
 /* Print one line without its newline to stdout, such that different records always differ: control
  * characters and bytes that are not UTF-8 as \xNN, a backslash doubled. */

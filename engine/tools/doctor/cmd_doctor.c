@@ -1,6 +1,7 @@
 /* cmd_doctor.c: `thole doctor`: check whether this machine meets the requirements of a node, or of
  * `thole demo`. */
 #define _GNU_SOURCE /* CPU_SETSIZE */
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -168,12 +169,13 @@ static void print_table(const struct doctor_plan *plan, const struct doctor_rows
                                                           "\033[1;31m"};
     bool colored = command_has_colors(stdout);
     if (plan->config != NULL) {
-        printf("for node %u of %s: ", plan->node, plan->config);
+        printf("for node %u of %s: ", plan->node, name_shown(plan->config).text);
     } else {
         printf("for `thole demo`: ");
     }
-    printf("data %s, port %s, idle %s\n\n", plan->durable ? plan->data : "in memory",
-           plan->spec_text, idle_mode_name(plan->idle));
+    printf("data %s, port %s, idle %s\n\n",
+           name_shown(plan->durable ? plan->data : "in memory").text,
+           name_shown(plan->spec_text).text, idle_mode_name(plan->idle));
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct doctor_row *row = &rows->rows[i];
         printf("%s%-7s%s  %-22s  %s\n", colored ? colors[row->severity] : "",

@@ -1,6 +1,7 @@
 /* cmd_net.c: `thole net ls` and `thole net show IF`: the network interfaces of this machine, and
  * the ports that a node can have on them. Each obstacle has the text with which `thole start` would
  * refuse the port. */
+#include "engine/base/text/name.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 
@@ -219,7 +220,7 @@ static void ls_print(const struct net_entry *entry)
     (void)snprintf(queues, sizeof(queues), "%u/%u", found->interface.link.rx_queues,
                    found->interface.link.tx_queues);
     printf("%-15s  %-10.10s  %-10s  %-17s  %5u  %-7s  %-7s  %-7s  %-23s  %-23s ",
-           found->interface.name, kind_text(found), state_text(found),
+           name_shown(found->interface.name).text, kind_text(found), state_text(found),
            mac_text(&found->interface.mac, mac), found->interface.mtu, queues,
            found->has_default_route ? "default" : "-", program_text(&found->xdp),
            usable_text(&entry->ports[0]), usable_text(&entry->ports[1]));
@@ -297,7 +298,7 @@ static void show_xdp(const struct survey_interface *found)
     if (xdp->id == 0) {
         printf("none");
     } else {
-        printf("%s, number %u (`%s`), %s", program_text(xdp), xdp->id, xdp->name,
+        printf("%s, number %u (`%s`), %s", program_text(xdp), xdp->id, name_shown(xdp->name).text,
                found->interface.link.xdp_mode == NULL ? "mode unknown"
                                                       : found->interface.link.xdp_mode);
     }
@@ -314,9 +315,9 @@ static void show_print(const struct net_entry *entry)
     const struct survey_interface *found = &entry->found;
     const struct netlink_statistics *counted = &found->interface.link.statistics;
     char mac[MAC_TEXT_BYTES];
-    printf("%s: %s, %s, MAC %s, MTU %u%s%s\n", found->interface.name, kind_text(found),
-           state_text(found), mac_text(&found->interface.mac, mac), found->interface.mtu,
-           found->is_ethernet ? "" : ", no Ethernet",
+    printf("%s: %s, %s, MAC %s, MTU %u%s%s\n", name_shown(found->interface.name).text,
+           kind_text(found), state_text(found), mac_text(&found->interface.mac, mac),
+           found->interface.mtu, found->is_ethernet ? "" : ", no Ethernet",
            found->has_default_route ? ", carries the default route" : "");
     printf("driver    %s%s%s\n",
            found->interface.driver[0] == '\0' ? "unknown" : found->interface.driver,

@@ -4,6 +4,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/mem.h"
+#include "engine/base/text/name.h"
 #include "engine/keys/port_keys.h"
 #include "engine/os/file.h"
 #include "engine/tools/inspect/offline.h"
@@ -210,8 +211,8 @@ static void check_owner(struct doctor_facts *facts)
                   "%.200s belongs to %s, so this user cannot open it. If the node is to run as "
                   "this user, change that with",
                   plan->log, owner == 0 ? "root" : "another user");
-        fault_remedy(&facts->log_owner, "sudo chown %u:%u '%s' '%s'", geteuid(), getegid(),
-                     plan->data, plan->log);
+        fault_remedy(&facts->log_owner, "sudo chown %u:%u %s %s", geteuid(), getegid(),
+                     name_path(plan->data).text, name_path(plan->log).text);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "engine/tools/doctor/doctor.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <inttypes.h>
@@ -50,8 +51,7 @@ static void judge_file_times(const struct doctor_facts *facts, struct doctor_row
     struct doctor_row *row =
         doctor_add(rows, condition, DOCTOR_WARNING, required,
                    "%s lacks lazytime: the poll loop can wait milliseconds for the journal", point);
-    const char *quote = strpbrk(point, " \t\\$&;()") != NULL ? "'" : "";
-    doctor_remedy(row, "sudo mount -o remount,lazytime %s%s%s", quote, point, quote);
+    doctor_remedy(row, "sudo mount -o remount,lazytime %s", name_path(point).text);
 }
 
 static void judge_folder(const struct doctor_facts *facts, struct doctor_rows *rows)
@@ -82,7 +82,8 @@ static void judge_folder(const struct doctor_facts *facts, struct doctor_rows *r
                    disk->log_found ? "; the log exists already" : "");
     struct doctor_row *row = doctor_add_fault(rows, "space", required, &disk->space, current);
     if (row->severity == DOCTOR_ERROR && row->remedy[0] == '\0') {
-        doctor_remedy(row, "%s %s", disk->is_device ? "lsblk" : "df -h", disk->place);
+        doctor_remedy(row, "%s %s", disk->is_device ? "lsblk" : "df -h",
+                      name_path(disk->place).text);
     }
 }
 
@@ -129,7 +130,8 @@ static void judge_device(const struct doctor_facts *facts, struct doctor_rows *r
         doctor_add(rows, "I/O scheduler", heavy ? DOCTOR_WARNING : light, "none", "%s",
                    device->scheduler[0] == '\0' ? "unknown" : device->scheduler);
     if (!none) {
-        doctor_remedy(row, "echo none | sudo tee /sys/block/%s/queue/scheduler", device->name);
+        doctor_remedy(row, "echo none | sudo tee /sys/block/%s/queue/scheduler",
+                      name_quoted(device->name).text);
     }
 }
 
@@ -155,7 +157,8 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
         row = doctor_add(rows, condition, plan->config == NULL ? DOCTOR_OK : DOCTOR_NOTE, required,
                          plan->config == NULL ? "the demo creates its own" : "there is no log yet");
         if (plan->config != NULL) {
-            doctor_remedy(row, "thole format -c %s --node %u", plan->config, plan->node);
+            doctor_remedy(row, "thole format -c %s --node %u", name_quoted(plan->config).text,
+                          plan->node);
         }
         return;
     }
@@ -181,12 +184,13 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
         doctor_remedy(row, "stop the node, then run `thole doctor` again");
         return;
     }
-    const char *name = strrchr(plan->log, '/');
-    name = name == NULL ? plan->log : name + 1;
+    const char *slash = strrchr(plan->log, '/');
+    const struct name_text word = name_path(slash == NULL ? plan->log : slash + 1);
+    const char *name = word.text;
     doctor_remedy(row,
                   "cd %s && cp -p --attributes-only %s %s.new && dd if=%s of=%s.new bs=1M "
                   "conv=fsync && mv %s.new %s",
-                  plan->data, name, name, name, name, name, name);
+                  name_path(plan->data).text, name, name, name, name, name, name);
 }
 
 /* The log as its start would find it. */
@@ -212,14 +216,15 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
             rows, name, DOCTOR_WARNING, required,
             "%s: %s; the node gets the lost entries from the other nodes before it serves",
             recover_kind_name(found->kind), found->what);
-        doctor_remedy(row, "thole start -c %s --node %u", plan->config, plan->node);
+        doctor_remedy(row, "thole start -c %s --node %u", name_quoted(plan->config).text,
+                      plan->node);
     } else if (facts->has_old_damage) {
         row = doctor_add(rows, name, DOCTOR_WARNING, required,
                          "damaged at offset %" PRIu64 ", below the checkpoint: the node starts, %s",
                          facts->old_damage_offset,
                          plan->has_peers ? "and its scrubber restores the entries from other nodes"
                                          : "but reads of the damaged records fail");
-        doctor_remedy(row, "thole log verify %s", plan->data);
+        doctor_remedy(row, "thole log verify %s", name_path(plan->data).text);
     } else if (recover_snapshot_is_bad(found)) {
         uint32_t copy = found->snapshot_errors[0] != NULL ? 0 : 1;
         doctor_add(rows, name, DOCTOR_NOTE, required,

@@ -4,6 +4,7 @@
 #include "engine/tools/doctor/doctor.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/text/name.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -33,7 +34,7 @@ struct doctor_row *doctor_add(struct doctor_rows *rows,
     (void)snprintf(row->required, sizeof(row->required), "%s", required);
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(row->current, sizeof(row->current), format, arguments);
+    name_format_line(row->current, sizeof(row->current), format, arguments);
     va_end(arguments);
     return row;
 }
@@ -89,7 +90,8 @@ void doctor_excuse_use(struct doctor_row *row, const struct doctor_facts *facts)
 void doctor_remedy_run(struct doctor_row *row, const struct doctor_plan *plan, const char *flags)
 {
     if (plan->config != NULL) {
-        doctor_remedy(row, "thole start -c %s --node %u %s", plan->config, plan->node, flags);
+        doctor_remedy(row, "thole start -c %s --node %u %s", name_quoted(plan->config).text,
+                      plan->node, flags);
     } else {
         doctor_remedy(row, "thole demo %s", flags);
     }
@@ -140,13 +142,15 @@ static void remedy_quota(struct doctor_row *row, const struct quota *quota)
         size_t unit_bytes = strlen(units[i]);
         if ((size_t)(end - name) > unit_bytes &&
             strncmp(end - unit_bytes, units[i], unit_bytes) == 0) {
-            doctor_remedy(row, "sudo systemctl set-property --runtime '%.*s' CPUQuota=",
-                          (int)(end - name), name);
+            char unit[NAME_MAX + 1];
+            (void)snprintf(unit, sizeof unit, "%.*s", (int)(end - name), name);
+            doctor_remedy(
+                row, "sudo systemctl set-property --runtime %s CPUQuota=", name_quoted(unit).text);
             return;
         }
     }
     doctor_remedy(row, "echo %s | sudo tee %s", strcmp(end, "/cpu.max") == 0 ? "max" : "-1",
-                  quota->file);
+                  name_path(quota->file).text);
 }
 
 /* Add a row if a control group allows less time than the CPUs have. A quota is enough if the

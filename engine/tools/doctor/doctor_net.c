@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/text/name.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +36,7 @@ static void judge_host(const struct doctor_facts *facts, struct doctor_rows *row
         doctor_add_fault(rows, "node's host", "a name that resolves, but not to a loopback address",
                          &plan->host_fault, plan->host);
     if (row->severity == DOCTOR_ERROR) {
-        doctor_remedy(row, "getent ahosts %s", plan->host);
+        doctor_remedy(row, "getent ahosts %s", name_quoted(plan->host).text);
     }
 }
 
@@ -103,7 +104,7 @@ static void judge_link(const struct doctor_facts *facts, struct doctor_rows *row
         doctor_add(rows, "carrier", found->is_running ? DOCTOR_OK : DOCTOR_WARNING, "a link", "%s",
                    found->is_running ? "up" : "none");
     if (!found->is_running) {
-        doctor_remedy(row, "ip -details link show dev %s", name);
+        doctor_remedy(row, "ip -details link show dev %s", name_quoted(name).text);
     }
     char mtu[DOCTOR_TEXT_BYTES];
     (void)snprintf(mtu, sizeof(mtu), "%u", found->interface.mtu);
@@ -165,8 +166,8 @@ static void judge_steering(const struct doctor_plan *plan, struct doctor_rows *r
                    "not checked: without a rule for queue %u, %s", queue,
                    plan->spec.has_queue ? "packets of this group may be lost"
                                         : "other groups hand packets over");
-    doctor_remedy(row, "sudo ethtool -N %s flow-type udp4 dst-port %u action %u", plan->spec.device,
-                  plan->self.port, queue);
+    doctor_remedy(row, "sudo ethtool -N %s flow-type udp4 dst-port %u action %u",
+                  name_quoted(plan->spec.device).text, plan->self.port, queue);
 }
 
 static void judge_interface(const struct doctor_facts *facts, struct doctor_rows *rows)

@@ -5,6 +5,7 @@
  * which both have a readable entry. Positions that are damaged, or missing in one log, are skipped.
  */
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/inspect/offline.h"
@@ -65,7 +66,7 @@ static void report_damage(struct diff *diff, struct side *side, uint32_t number)
         json_object_set_new(object, "log", json_string(number == 0 ? "a" : "b"));
         json_array_append_new(diff->damage, object);
     } else {
-        printf("%s: damaged: ", side->offline.path);
+        printf("%s: damaged: ", name_shown(side->offline.path).text);
         offline_print_item(&side->item);
     }
 }
@@ -177,7 +178,7 @@ static json_t *side_json(const struct side *side)
 {
     const struct recovery *found = &side->offline.found;
     return output_object((struct output_member[]){
-        {"path", json_string(side->offline.path)},
+        {"path", output_path(side->offline.path)},
         {"node", output_number(found->node)},
         {"state", json_string(recover_kind_name(found->kind))},
         {"what", offline_finding_json(found)},
@@ -235,7 +236,8 @@ static json_t *diff_json(const struct diff *diff)
 static void print_side(const struct side *side)
 {
     const struct recovery *found = &side->offline.found;
-    printf("%s: %s, node %u, ", side->offline.path, recover_kind_name(found->kind), found->node);
+    printf("%s: %s, node %u, ", name_shown(side->offline.path).text, recover_kind_name(found->kind),
+           found->node);
     if (found->true_last.index > found->start.last.index) {
         printf("entries %" PRIu64 " to %" PRIu64 "\n", found->start.last.index + 1,
                found->true_last.index);
@@ -255,11 +257,12 @@ static void print_extent(const struct diff *diff)
         const struct recovery *other = &diff->sides[1 - i].offline.found;
         if (found->start.last.index > other->start.last.index) {
             printf("%s is trimmed further: it begins with entry %" PRIu64 "\n",
-                   diff->sides[i].offline.path, found->start.last.index + 1);
+                   name_shown(diff->sides[i].offline.path).text, found->start.last.index + 1);
         }
         if (found->true_last.index < other->true_last.index) {
             printf("%s is shorter: entries %" PRIu64 " to %" PRIu64 " are only in the other log\n",
-                   diff->sides[i].offline.path, found->true_last.index + 1, other->true_last.index);
+                   name_shown(diff->sides[i].offline.path).text, found->true_last.index + 1,
+                   other->true_last.index);
         }
     }
 }
@@ -296,7 +299,7 @@ static void print_text(const struct diff *diff)
     printf(": %s\n", verdict(diff));
     for (uint32_t i = 0; i < 2; i++) {
         if (!diff->sides[i].ended) {
-            printf("%s: ", diff->sides[i].offline.path);
+            printf("%s: ", name_shown(diff->sides[i].offline.path).text);
             offline_print_item(&diff->sides[i].item);
         }
     }

@@ -1,5 +1,6 @@
 /* cmd_log_dump.c: `thole log dump`: print every entry of a log with its records, also after damage.
  */
+#include "engine/base/text/name.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/common/payload.h"
@@ -368,7 +369,7 @@ static int print_summary(const struct dump *dump)
     if (dump->options.json) {
         json_t *object = output_object((struct output_member[]){
             {"type", json_string("summary")},
-            {"path", json_string(dump->offline.path)},
+            {"path", output_path(dump->offline.path)},
             {"state", json_string(recover_kind_name(found->kind))},
             {"last_index", output_number(found->last.index)},
             {"committed_index", output_number(dump->offline.commit_index)},
@@ -379,7 +380,7 @@ static int print_summary(const struct dump *dump)
         });
         return output_print_json(object, JSON_COMPACT);
     }
-    printf("%s: %s", dump->offline.path, recover_kind_name(found->kind));
+    printf("%s: %s", name_shown(dump->offline.path).text, recover_kind_name(found->kind));
     for (uint32_t status = 0; status < WALK_STATUS_COUNT; status++) {
         if (totals->items[status] > 0 && status != WALK_ABSENT) {
             printf(", %" PRIu64 " %s", totals->items[status], walk_status_name(status));

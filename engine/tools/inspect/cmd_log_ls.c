@@ -1,5 +1,6 @@
 /* cmd_log_ls.c: `thole log ls`: a summary of the log of a stopped node: its records, members,
  * sessions, superblock, start and end, and its segments. */
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -333,7 +334,7 @@ static json_t *ls_json(struct ls *ls)
     uint32_t sessions = known ? session_table_count(ls->state.replicated.sessions.committed) : 0;
     bool configured = known && configuration->core.member_count > 0;
     return output_object((struct output_member[]){
-        {"path", json_string(ls->offline.path)},
+        {"path", output_path(ls->offline.path)},
         {"state", json_string(recover_kind_name(found->kind))},
         {"what", offline_finding_json(found)},
         {"records", output_number(record_count(found))},
@@ -428,8 +429,9 @@ static void print_head(struct ls *ls)
     char ring[UNITS_TEXT_BYTES];
     char segment[UNITS_TEXT_BYTES];
     char window[UNITS_TEXT_BYTES];
-    printf("%s: %s, node %u of cluster %016" PRIx64 ", store %016" PRIx64 "\n", ls->offline.path,
-           recover_kind_name(found->kind), found->node, found->cluster, found->store);
+    printf("%s: %s, node %u of cluster %016" PRIx64 ", store %016" PRIx64 "\n",
+           name_shown(ls->offline.path).text, recover_kind_name(found->kind), found->node,
+           found->cluster, found->store);
     if (found->what[0] != '\0') {
         printf("found          %s\n", found->what);
     }

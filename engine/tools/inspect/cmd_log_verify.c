@@ -1,5 +1,6 @@
 /* cmd_log_verify.c: `thole log verify`: check a stopped node's log by the rules of recovery, and
  * list the damage. */
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -80,7 +81,7 @@ static int print_json(struct verify *verify)
     const struct recovery *found = &verify->offline.found;
     const struct offline_options *range = &verify->options;
     json_t *object = output_object((struct output_member[]){
-        {"path", json_string(verify->offline.path)},
+        {"path", output_path(verify->offline.path)},
         {"state", json_string(recover_kind_name(found->kind))},
         {"whole", json_boolean(is_whole(found, range))},
         {"node", output_number(found->node)},
@@ -122,7 +123,7 @@ static void print_head(const struct verify *verify)
 {
     const struct recovery *found = &verify->offline.found;
     const struct offline_options *range = &verify->options;
-    printf("%s: %s, node %u of cluster %016" PRIx64 "\n", verify->offline.path,
+    printf("%s: %s, node %u of cluster %016" PRIx64 "\n", name_shown(verify->offline.path).text,
            recover_kind_name(found->kind), found->node, found->cluster);
     printf("entries   %" PRIu64 ", last index %" PRIu64 " of term %" PRIu64 "\n",
            found->entry_count, found->last.index, found->last.term);
@@ -167,7 +168,7 @@ static void print_totals(const struct verify *verify)
     const struct offline_totals *totals = &verify->totals;
     if (totals->damage > DAMAGE_PRINTED_MAX) {
         printf("damaged   %" PRIu64 " more: thole log dump --headers %s\n",
-               totals->damage - DAMAGE_PRINTED_MAX, verify->options.data);
+               totals->damage - DAMAGE_PRINTED_MAX, name_path(verify->options.data).text);
     }
     if (totals->damage > 0) {
         printf("in all    %" PRIu64 " damaged places, %" PRIu64 " bytes; %" PRIu64

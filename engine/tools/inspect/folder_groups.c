@@ -2,6 +2,7 @@
 #include "engine/tools/inspect/folder_groups.h"
 
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/config/group.h"
 #include "engine/config/host_names.h"
 #include "engine/tools/cluster/group_logs.h"
@@ -109,11 +110,12 @@ int folder_groups_report(const struct folder_groups *groups, FILE *out, int code
         return code;
     }
     if (out != NULL) {
-        fprintf(out, "%s holds %s; %s%s\n", groups->data, name_groups(groups->found, names),
+        fprintf(out, "%s holds %s; %s%s\n", name_shown(groups->data).text,
+                name_groups(groups->found, names),
                 groups->config_path != NULL
                     ? "compared with "
                     : "to detect a lost last group, name the configuration with ",
-                groups->config_path != NULL ? groups->config_path : "-c FILE");
+                name_shown(groups->config_path != NULL ? groups->config_path : "-c FILE").text);
     }
     if (missing != 0) {
         fault_set(&fault, FAULT_ENVIRONMENT,

@@ -2,6 +2,7 @@
 #include "engine/tools/inspect/offline.h"
 
 #include "engine/base/entry.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/log/replicated_state.h"
 #include "engine/tools/cluster/local_log.h"
@@ -48,9 +49,9 @@ static void busy_fault(const struct offline *offline, struct fault *fault)
         snprintf(node, sizeof node, "%u", superblock.node);
     }
     fault_set(fault, FAULT_ENVIRONMENT,
-              "%.200s is open in another process (`fuser -v %.80s` names it): stop the node, or "
+              "%.200s is open in another process (`fuser -v %s` names it): stop the node, or "
               "read what it has committed with `thole read -c FILE --node %s`",
-              offline->path, offline->path, node);
+              offline->path, name_path(offline->path).text, node);
 }
 
 static void entry_visit(void *context, const uint8_t *entry)

@@ -1,5 +1,6 @@
 /* cmd_lab_status.c: `thole lab status`: show a lab's nodes, its active faults, and the cluster as
  * its clients see it. */
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/groups.h"
@@ -206,7 +207,8 @@ static int status_run(void *context)
         return command_fail(&fault);
     }
     if (!view.json) {
-        printf("lab in %s, %s%s\n", lab->dir, lab->node_count > 0 ? lab->spec : "without nodes",
+        printf("lab in %s, %s%s\n", name_shown(lab->dir).text,
+               lab->node_count > 0 ? lab->spec : "without nodes",
                lab->user_namespace ? ", in a user namespace" : "");
         print_nodes(lab);
         print_faults(view.faults);

@@ -1,6 +1,7 @@
 /* cmd_lab_up.c: `thole lab up` and `thole lab down`: create a test cluster on this machine, and
  * remove it. */
 #define _GNU_SOURCE /* signalfd, ppoll */
+#include "engine/base/text/name.h"
 #include "engine/config/group.h"
 #include "engine/node/idle.h"
 #include "engine/tools/lab/host.h"
@@ -179,8 +180,8 @@ static int check_old_config(const struct lab *lab,
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%.200s holds the cluster of an earlier lab, and %s contradicts its cluster.ini: "
                   "omit that option, use another --dir, or delete the old cluster with `thole lab "
-                  "down --remove --dir %.200s`",
-                  lab->dir, differs, lab->dir);
+                  "down --remove --dir %s`",
+                  lab->dir, differs, name_quoted(lab->dir).text);
         return -EEXIST;
     }
     return 0;
@@ -270,16 +271,16 @@ static int check_free(struct lab *lab, struct fault *fault)
 {
     if (lab->life == LAB_ALIVE) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "there is a lab in %.200s already: see it with `thole lab status --dir %.200s`, "
+                  "there is a lab in %.200s already: see it with `thole lab status --dir %s`, "
                   "remove it with `thole lab down`, or create another one with --dir",
-                  lab->dir, lab->dir);
+                  lab->dir, name_quoted(lab->dir).text);
         return -EEXIST;
     }
     if (lab->life == LAB_DEAD) {
         fprintf(stderr,
                 "the lab in %s had ended without `thole lab down`: its remains are removed, and "
                 "its cluster stays\n",
-                lab->dir);
+                name_shown(lab->dir).text);
         lab_end(lab);
     }
     lab->host_count = 0;
@@ -320,16 +321,18 @@ static void print_lab(const struct lab *lab, const struct up_arguments *argument
     const char *dir = lab_arguments_dir(&arguments->lab);
     bool is_default = arguments->lab.dir == NULL;
     const char *option = is_default ? "" : " --dir ";
-    const char *value = is_default ? "" : dir;
+    const struct name_text word = name_quoted(dir);
+    const char *value = is_default ? "" : word.text;
     if (arguments->no_nodes) {
-        printf("network of %u hosts in %s\n", lab->host_count, lab->dir);
+        printf("network of %u hosts in %s\n", lab->host_count, name_shown(lab->dir).text);
     } else {
         printf("%u nodes over %s in %s, the clients' host is `home`\n"
                "  thole lab shell%s%s               # thole append -c cluster.ini, ping, ...\n"
                "  thole lab status%s%s              # also: kill N, stop N, start N, pause N, cut "
                "N, lose P, flap N, heal, slow-disk N TIME\n"
                "  thole lab down%s%s\n",
-               lab->node_count, lab->spec, lab->dir, option, value, option, value, option, value);
+               lab->node_count, lab->spec, name_shown(lab->dir).text, option, value, option, value,
+               option, value);
     }
     (void)fflush(stdout);
 }

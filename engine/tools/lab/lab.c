@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* realpath, O_DIRECTORY */
 #include "engine/tools/lab/lab.h"
 
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/os/file.h"
 
@@ -240,8 +241,8 @@ int lab_open(struct lab *lab, const char *dir, struct fault *fault)
     if (lab->dir_fd < 0 || realpath(dir, lab->dir) == NULL || flock(lab->dir_fd, LOCK_EX) != 0) {
         int error = errno;
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "no lab in %.200s (%s): create one with `thole lab up --dir %.200s`", dir,
-                  strerror(error), dir);
+                  "no lab in %.200s (%s): create one with `thole lab up --dir %s`", dir,
+                  strerror(error), name_quoted(dir).text);
         lab_close(lab);
         return -error;
     }
@@ -263,13 +264,14 @@ int lab_open_running(struct lab *lab, const char *dir, struct fault *fault)
     }
     if (lab->life == LAB_NONE) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "no lab in %.200s: create one with `thole lab up --dir %.200s`", dir, dir);
+                  "no lab in %.200s: create one with `thole lab up --dir %s`", dir,
+                  name_quoted(dir).text);
     } else {
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "the lab in %.200s has ended without `thole lab down`: its keeper, process %" PRId64
-            ", is gone with all nodes. Start them again with `thole lab up --dir %.200s`",
-            dir, lab->keeper.pid, dir);
+            ", is gone with all nodes. Start them again with `thole lab up --dir %s`",
+            dir, lab->keeper.pid, name_quoted(dir).text);
     }
     lab_close(lab);
     return -ESRCH;

@@ -2,6 +2,7 @@
 #include "engine/tools/metrics/exposition.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/text/name.h"
 #include "engine/base/time/units.h"
 
 #include <inttypes.h>
@@ -11,13 +12,6 @@
 #define HEAD_BYTES   512u
 #define ESCAPE_BYTES sizeof "\\\\xff"
 
-static bool is_utf8(const char *text)
-{
-    json_t *string = json_string(text);
-    json_decref(string);
-    return string != NULL;
-}
-
 struct series series_with(const struct series *series, const char *label, const char *value)
 {
     struct series with = *series;
@@ -25,13 +19,16 @@ struct series series_with(const struct series *series, const char *label, const 
     ASSERT(strlen(with.labels) + strlen(label) + (strlen(value) + 1) * ESCAPE_BYTES <
            SERIES_LABELS_BYTES);
     at += sprintf(at, "%s%s=\"", at == with.labels ? "" : ",", label);
-    bool is_text = is_utf8(value);
-    for (const unsigned char *c = (const unsigned char *)value; *c != '\0'; c++) {
-        if (*c == '\\' || *c == '"' || *c == '\n') {
-            at += sprintf(at, "\\%c", *c == '\n' ? 'n' : *c);
+    for (const char *end = value + strlen(value); value < end;) {
+        const uint32_t bytes = name_character_bytes((const uint8_t *)value, (size_t)(end - value));
+        if (*value == '\\' || *value == '"' || *value == '\n') {
+            at += sprintf(at, "\\%c", *value == '\n' ? 'n' : *value);
+        } else if (bytes > 0) {
+            at += sprintf(at, "%.*s", (int)bytes, value);
         } else {
-            at += is_text || *c < 128 ? sprintf(at, "%c", *c) : sprintf(at, "\\\\x%02x", *c);
+            at += sprintf(at, "\\\\x%02x", (uint8_t)*value);
         }
+        value += bytes > 0 ? bytes : 1;
     }
     memcpy(at, "\"", sizeof "\"");
     return with;

@@ -32,7 +32,7 @@ struct series {
     char labels[SERIES_LABELS_BYTES];
 };
 
-/* A copy with one more label. A value that is no UTF-8 gets \xNN for each byte above 127. */
+/* A copy with one more label. Control characters and bytes that are no UTF-8 are escaped. */
 struct series series_with(const struct series *series, const char *label, const char *value);
 struct series series_with_number(const struct series *series, const char *label, uint64_t value);
 

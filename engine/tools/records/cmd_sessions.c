@@ -6,6 +6,7 @@
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/client/lock/lock.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
@@ -72,8 +73,8 @@ static void fault_no_answer(struct cluster_view *cluster)
     }
     fault_set(&cluster->fault, FAULT_UNAVAILABLE,
               "node %u leads and did not answer within %u s. Version 0.1.0 cannot list sessions: "
-              "install a newer one there and start the node again, or see `thole status -c %.100s`",
-              health->leader, SESSIONS_TIMEOUT_S, cluster->path);
+              "install a newer one there and start the node again, or see `thole status -c %s`",
+              health->leader, SESSIONS_TIMEOUT_S, name_quoted(cluster->path).text);
 }
 
 /* Returns NULL after the last session, or with the fault set. */
@@ -203,12 +204,11 @@ static bool find_session(struct cluster_view *cluster, struct sessions *command)
     if (level < LEVEL_SESSIONS) {
         fault_set(fault, FAULT_FAILED,
                   "--end needs feature level %u, and the cluster is at level %" PRIu32
-                  ": run `thole upgrade -c %.100s` first",
-                  LEVEL_SESSIONS, level, cluster->path);
+                  ": run `thole upgrade -c %s` first",
+                  LEVEL_SESSIONS, level, name_quoted(cluster->path).text);
     } else if (command->found == NULL) {
-        fault_set(fault, FAULT_FAILED,
-                  "there is no session %s: `thole sessions -c %.100s` lists all", command->end,
-                  cluster->path);
+        fault_set(fault, FAULT_FAILED, "there is no session %s: `thole sessions -c %s` lists all",
+                  command->end, name_quoted(cluster->path).text);
     } else if (!command->force && is_of_held_lock(cluster, command)) {
         fault_set(
             fault, FAULT_FAILED,
@@ -237,8 +237,8 @@ static bool end_session(struct cluster_view *cluster, void *context)
     } else if (!is_answered || (status != WIRE_OK && status != WIRE_FENCED)) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "the end of session %s was not confirmed within %u s, but the session may still "
-                  "end: see `thole status -c %.100s`, then repeat this command",
-                  command->end, SESSIONS_TIMEOUT_S, cluster->path);
+                  "end: see `thole status -c %s`, then repeat this command",
+                  command->end, SESSIONS_TIMEOUT_S, name_quoted(cluster->path).text);
     }
     return cluster->fault.code == 0;
 }

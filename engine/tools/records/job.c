@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -66,7 +67,7 @@ static bool send_order(const struct job *job, pid_t group, uint64_t deadline_ns)
         }
     }
     int error = errno;
-    fprintf(stderr, "thole: cannot run `%s`: %s\n", argv[0], strerror(error));
+    fprintf(stderr, "thole: cannot run `%s`: %s\n", name_shown(argv[0]).text, strerror(error));
     _exit(error == ENOENT ? CODE_NOT_FOUND : CODE_NOT_EXECUTABLE);
 }
 

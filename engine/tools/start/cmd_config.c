@@ -1,4 +1,5 @@
 /* cmd_config.c: `thole config`: the configuration as thole reads it, with all defaults. */
+#include "engine/base/text/name.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
@@ -57,6 +58,19 @@ static int absolute_path(const char *given, char path[PATH_MAX], struct fault *f
         return fault_set(fault, FAULT_ENVIRONMENT, "the path of %.200s is too long", given);
     }
     return 0;
+}
+
+/* The bytes of another encoding than UTF-8 are text from 0xa0 on. */
+static bool has_control_character(const char *path)
+{
+    for (const char *end = path + strlen(path); path < end;) {
+        const uint32_t bytes = name_character_bytes((const uint8_t *)path, (size_t)(end - path));
+        if (bytes == 0 && (uint8_t)*path < 0xa0) {
+            return true;
+        }
+        path += bytes > 0 ? bytes : 1;
+    }
+    return false;
 }
 
 /* Write `path` into `text` as the value of a configuration key, in quotes if it needs them. False:
@@ -150,11 +164,12 @@ static int print_keys(const struct config *config,
             if (absolute_path(value, path, fault) != 0) {
                 return fault_errno(fault);
             }
-            if (!quote_path(path, value, sizeof value)) {
+            /* With \xNN, a saved output would name another place. */
+            if (has_control_character(path) || !quote_path(path, value, sizeof value)) {
                 return fault_set(
                     fault, FAULT_USAGE,
                     "the path %.300s cannot be written in a configuration file, not even in "
-                    "quotes: rename a folder",
+                    "quotes: rename a folder, or use --json",
                     path);
             }
         }
@@ -171,9 +186,7 @@ static int print_text(const struct config *config, const char *path, struct faul
     static const enum config_key cluster[2] = {CONFIG_KEY_ID, CONFIG_KEY_ADDRESS - 1};
     static const enum config_key nodes[2] = {CONFIG_KEY_ADDRESS, CONFIG_KEY_NODE_SPEC};
     static const enum config_key rest[2] = {CONFIG_KEY_NET_SPEC, CONFIG_KEY_COUNT - 1};
-    printf("; ");
-    payload_print_name(stdout, path);
-    printf(", as thole reads it\n");
+    printf("; %s, as thole reads it\n", name_shown(path).text);
     int result = print_keys(config, NULL, cluster, fault);
     for (uint32_t i = 0; i < config->node_count && result == 0; i++) {
         result = print_keys(config, &config->nodes[i], nodes, fault);

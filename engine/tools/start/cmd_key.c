@@ -3,6 +3,7 @@
 #include "engine/tools/common/command.h"
 
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/keys/key_file.h"
 #include "engine/keys/key_text.h"
 #include "engine/os/file.h"
@@ -104,7 +105,7 @@ static int add_to_file(const char *path, struct new_key *new, uint32_t bytes, st
     }
     if (append_line(fd, path, new, bytes, fault) == 0) {
         fprintf(stderr, "added the key %s with the role %s to %s\n", new->key.name,
-                key_role_names[new->key.role], path);
+                key_role_names[new->key.role], name_shown(path).text);
     }
     (void)close(fd);
     return fault_errno(fault);

@@ -2,6 +2,7 @@
  *
  * It is no flag of `thole start`, which could stay in a service and act at every start.
  */
+#include "engine/base/text/name.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
@@ -42,14 +43,14 @@ static int clear_protection(struct tool_disk *tool,
                          node->data, next.node, next.cluster);
     }
     if (next.protection == 0) {
-        fprintf(stderr, "the log in %s requires no keys\n", node->data);
+        fprintf(stderr, "the log in %s requires no keys\n", name_shown(node->data).text);
         return 0;
     }
     next.protection = 0;
     next.sequence++;
     if (superblock_repair(tool->disk, page, &set, fault) == 0 &&
         superblock_store(tool->disk, page, &next, fault) == 0) {
-        fprintf(stderr, "the log in %s no longer requires %s\n", node->data,
+        fprintf(stderr, "the log in %s no longer requires %s\n", name_shown(node->data).text,
                 protection_name(set.newest.protection));
     }
     return fault_errno(fault);

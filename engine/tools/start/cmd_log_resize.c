@@ -1,6 +1,7 @@
 /* cmd_log_resize.c: `thole log resize`: enlarge the logs of a stopped node to the `size` of the
  * configuration. It checks the logs of all groups first, and then replaces each by a larger copy.
  */
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -226,10 +227,10 @@ static int resize_group(void *arguments)
     units_format_size(log.new_geometry.segment_bytes, segment);
     if (!log.grows) {
         fprintf(stderr, "kept %s: it already has all segments of %s that fit `size = %s`\n",
-                log.path, segment, units_exact_size(log.new_bytes, size));
+                name_shown(log.path).text, segment, units_exact_size(log.new_bytes, size));
     } else if (replace_log(&log, resize->quick, &fault) == 0) {
-        fprintf(stderr, "resized %s from %s to %s: it has %" PRIu64 " segments of %s\n", log.path,
-                units_format_size(log.tool.disk->bytes, before),
+        fprintf(stderr, "resized %s from %s to %s: it has %" PRIu64 " segments of %s\n",
+                name_shown(log.path).text, units_format_size(log.tool.disk->bytes, before),
                 units_format_size(log.new_bytes, size), log.new_geometry.segment_count, segment);
     } else {
         disk_replace_abort(&log.replacement);

@@ -1,6 +1,7 @@
 /* start_log.c: what `thole start` finds out and reports about logs on this machine; see start.h. */
 #include "engine/tools/start/start.h"
 
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/create_log.h"
@@ -15,11 +16,10 @@
 
 int start_fault_no_log(const char *config_path, const struct config_node *self, struct fault *fault)
 {
-    return fault_set(
-        fault, FAULT_ENVIRONMENT,
-        "there is no log in %.160s: create it with `thole format -c %.160s --node %u`. If "
-        "there was one, its beginning is overwritten: restore a copy instead",
-        self->data, config_path, self->id);
+    return fault_set(fault, FAULT_ENVIRONMENT,
+                     "there is no log in %.160s: create it with `thole format -c %s --node %u`. If "
+                     "there was one, its beginning is overwritten: restore a copy instead",
+                     self->data, name_quoted(config_path).text, self->id);
 }
 
 static bool has_parent(const char *path)
@@ -44,8 +44,8 @@ fault_absent_log(const char *config_path, const struct config_node *self, struct
         fault_set(fault, FAULT_UNAVAILABLE,
                   "there is no log in %.160s: its disk may not be mounted yet. A service tries "
                   "again until it is. Only if node %u never had a log, create one with `thole "
-                  "format -c %.120s --node %u`",
-                  self->data, self->id, config_path, self->id);
+                  "format -c %s --node %u`",
+                  self->data, self->id, name_quoted(config_path).text, self->id);
     } else {
         start_fault_no_log(config_path, self, fault);
     }

@@ -254,9 +254,9 @@ static void remedy_of_a_quota_depends_on_its_owner(void **state)
         {"/sys/fs/cgroup/cpu/cpu.cfs_quota_us",
          "echo -1 | sudo tee /sys/fs/cgroup/cpu/cpu.cfs_quota_us"},
         {"/sys/fs/cgroup/system.slice/thole@1.service/cpu.max",
-         "sudo systemctl set-property --runtime 'thole@1.service' CPUQuota="},
+         "sudo systemctl set-property --runtime thole@1.service CPUQuota="},
         {"/sys/fs/cgroup/user.slice/cpu.max",
-         "sudo systemctl set-property --runtime 'user.slice' CPUQuota="},
+         "sudo systemctl set-property --runtime user.slice CPUQuota="},
     };
     for (uint32_t i = 0; i < sizeof(owners) / sizeof(owners[0]); i++) {
         sound();
