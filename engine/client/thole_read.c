@@ -136,7 +136,6 @@ bool thole_reader_may_lack(const struct thole_reader *reader)
     const struct thole_bounds *bounds = &reader->bounds;
     const uint64_t from = range->from == THOLE_END ? bounds->period_end : range->from;
     return bounds->may_lack_records &&
-           (range->until_ns == 0 || range->until_ns > range->since_ns) &&
            (from == THOLE_START || from < bounds->start || range->last > from - bounds->start);
 }
 

@@ -21,7 +21,6 @@ struct record_reader {
     struct thole *client;
     struct thole_reader *reader;
     struct thole_bounds bounds;
-    bool has_warned;         /* That the period may be incomplete. */
     uint64_t timed_out_ns;   /* When a read that follows the log last timed out; 0: never. */
     uint64_t config_read_ns; /* When the configuration was last read. */
     uint64_t status_due_ns;  /* When has_all_accepted() may ask again. */

@@ -143,8 +143,8 @@ static void check_bounds(struct library *library,
             fetching_check_search(library->sim, library->program, searches[i]);
         }
     }
-    const bool claims_all = range->since_ns != 0 && range->from == THOLE_START &&
-                            range->until_ns == 0 && !bounds->may_lack_records;
+    const bool claims_all =
+        range->since_ns != 0 && range->from == THOLE_START && !bounds->may_lack_records;
     if (bounds->period_start > (claims_all ? 0 : bounds->start) &&
         library->sim->offsets[bounds->period_start - 1].time_ns >= range->since_ns) {
         sim_violation(library->sim, "the bounds of a reader skip records of its period");
