@@ -113,11 +113,13 @@ static bool reaches_further(struct archive_piece a, struct archive_piece b)
 static void survey_piece(struct archive_survey *survey, struct archive_piece piece)
 {
     if (!piece.is_short) {
-        const struct archive_piece known = survey->first_long.exists ? survey->first_long : piece;
-        bool is_first = !archive_piece_precedes(known, piece);
-        survey->first_long = is_first ? piece : known;
-        if (known.log != piece.log) {
-            survey->other_log = is_first ? known : piece;
+        if (!survey->first_long.exists || archive_piece_precedes(piece, survey->first_long)) {
+            survey->first_long = piece;
+        }
+        if (piece.log != 0 && !survey->with_log.exists) {
+            survey->with_log = piece;
+        } else if (piece.log != 0 && piece.log != survey->with_log.log) {
+            survey->other_log = piece;
         }
         return;
     }

@@ -30,7 +30,9 @@ struct archive_day_span {
 /* What the names of the group show, after archive_folder_find(). */
 struct archive_survey {
     struct archive_piece first_long;
-    struct archive_piece other_log; /* A long name with another log id than that one. */
+    struct archive_piece
+        with_log; /* Its name has a log id, which the oldest nodes did not report. */
+    struct archive_piece other_log; /* Its name has another one. */
     struct archive_piece first_short;
     struct archive_piece last_short;
     struct archive_piece last_packed; /* Its name goes on after ".bak". */

@@ -75,7 +75,7 @@ int archive_logs_check(struct archive_folder *folder, struct fault *fault)
 {
     const struct archive_survey *survey = &folder->survey;
     if (survey->other_log.exists) {
-        return refuse(folder, survey->first_long, survey->other_log, fault);
+        return refuse(folder, survey->with_log, survey->other_log, fault);
     }
     if (have_two_clusters(folder, survey->first_short, survey->last_short)) {
         return refuse(folder, survey->first_short, survey->last_short, fault);

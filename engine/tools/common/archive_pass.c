@@ -149,7 +149,10 @@ static int read_file(struct pass *pass, struct archive_piece piece, struct fault
     uint64_t first = file->header.first_offset;
     int result = backup_next(file, fault);
     uint64_t time_ns = result == 1 ? file->time_ns : UINT64_MAX;
-    if (result >= 0 && check_beginning(pass, origin, time_ns, fault) != 0) {
+    /* A quiet piece may lack even the joint, but no record before it is later than its day. */
+    bool is_before_period =
+        piece.is_quiet && piece.day != 0 && piece.day < archive_day(reader->since_ns);
+    if (result >= 0 && check_beginning(pass, origin, is_before_period ? 0 : time_ns, fault) != 0) {
         (void)report(pass, fault);
     }
     if (reader->file_count++ == 0) {

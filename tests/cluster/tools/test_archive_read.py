@@ -122,6 +122,15 @@ class Ranges(Made):
         self.assertEqual(self.read("--since", at(2), "--accept-trimmed", code=1), [data(2)])
 
     @harness.part("ci")
+    def test_the_days_of_quiet_pieces_show_that_a_period_is_whole(self):
+        for day in ("2027-01-01", "2027-01-04"):
+            piece = self.put(5, day, end=5)
+            piece.rename(piece.with_suffix(".quiet.bak"))
+        for since, until, code in (2, 4, 0), (1, 4, 1), (2, 5, 1):
+            self.read("--since", f"2027-01-0{since}T00:00:00Z",
+                      "--until", f"2027-01-0{until}T00:00:00Z", code=code)
+
+    @harness.part("ci")
     def test_a_check_names_every_problem(self):
         all_pieces = self.make(10)
         all_pieces[2].unlink()
