@@ -180,6 +180,7 @@ class History(archive.Case):
         self.assertEqual(new.read("--archive", self.archive, late), [b"a", b"b", b"c"])
         self.assertEqual(new.read(late), [b"b", b"c"])
         self.assert_exit(thole("read", "-c", new.path, late, "--from", "0"), 1, "not in the arch")
+        self.assertEqual(new.read(late, "--since", "1h", code=1), [])
         self.assertEqual(new.read(late, "--since", "1h", "--accept-trimmed"), [b"b", b"c"])
 
     def test_a_lost_volume_joins_a_log_that_was_restored_from_a_later_offset(self):
