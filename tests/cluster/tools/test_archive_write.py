@@ -296,7 +296,7 @@ class Groups(archive.Case):
                          [[b"zero"], [], [b"two", b"more"]])
         self.read(code=2, says=["--group"])
         self.read("--before", 1, "--output", "cut.bak", code=2, says=["--group"])
-        self.read("--until", "+1min", "--output", "cut.bak")
+        self.read("--until", "+1min", "--accept-trimmed", "--output", "cut.bak")
         self.assertEqual(self.read("--group", 2, sources=["cut.bak"]), [b"two", b"more"])
         new = renamed(self.cluster(1, groups=3))
         self.assert_exit(thole("restore", "-c", new.path, self.path("cut.bak")), 0)
@@ -327,7 +327,7 @@ class Groups(archive.Case):
         for day in ("2020-01-01", "2020-01-02"):
             shutil.rmtree(pathlib.Path(self.archive, day))
             self.assert_exit(thole("backup", "--verify", self.archive), 0)
-        self.read("--until", "+1min", "--output", "cut.bak")
+        self.read("--until", "+1min", "--accept-trimmed", "--output", "cut.bak")
         self.assertEqual(extent(self.path("cut.bak.1")), (1, 3))
         self.read("--until", "1h", "--output", "early.bak", code=1, says=["before offset 1"])
         made.group(1).append(["new"])
