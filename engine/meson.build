@@ -22,6 +22,7 @@ engine_sources = files(
   'replica/members/member_list.c', 'replica/members/members.c', 'replica/members/own_log.c',
   'replica/members/peer_paths.c',
   'replica/members/peers.c', 'replica/members/reports.c', 'replica/members/clocks.c',
+  'replica/space/hold.c',
   'replica/space/full_log.c', 'replica/space/log_sizes.c', 'replica/space/log_space.c', 'replica/space/expiry.c',
   'replica/space/retention_setting.c', 'replica/space/trim_goal.c', 'replica/space/trim_request.c',
   'replica/status/answers.c', 'replica/status/disk_stall.c', 'replica/status/health.c',

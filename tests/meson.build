@@ -87,7 +87,7 @@ sim = executable(
   'sim/faults/histories.c', 'sim/faults/large.c', 'sim/checks/portions.c', 'sim/latency/of_large.c',
   'sim/faults/mistakes.c', 'sim/faults/partitions.c', 'sim/faults/rollback.c', 'sim/faults/rot.c',
   'sim/faults/slow_clock.c', 'sim/faults/stray_node.c', 'sim/faults/trim.c', 'sim/faults/hang.c',
-  'sim/faults/evidence.c', 'sim/latency/of_failovers.c',
+  'sim/faults/evidence.c', 'sim/faults/hold.c', 'sim/latency/of_failovers.c',
   'sim/faults/real_sizes.c', 'sim/faults/ambush.c', 'sim/faults/flood.c', 'sim/faults/ports.c', 'sim/faults/upsets.c',
   'sim/faults/early.c', 'sim/checks/early_replies.c', 'sim/clients/program_early.c', 'sim/latency/of_early.c',
   'sim/focus/focus.c', 'sim/focus/of_clients.c', 'sim/focus/of_disks.c', 'sim/focus/of_members.c', 'sim/focus/of_space.c',

@@ -98,6 +98,10 @@ struct thole_completion thole_refusal(struct thole *client);
 bool thole_stopped_at_large(const struct thole *client);
 void thole_explain_large(const struct thole *client, char *text, size_t text_bytes);
 
+/* Whether a stalled archiver is why the log is full, and then its name and the remedy. */
+bool thole_stopped_at_hold(const struct thole *client);
+void thole_explain_hold(const struct thole *client, char *text, size_t text_bytes);
+
 enum repeat_cause {
     REPEAT_CAUSE_NONE,
     REPEAT_CAUSE_DIFFERS,

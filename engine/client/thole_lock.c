@@ -18,6 +18,11 @@ static int fail_not_held(struct thole *client)
 {
     const struct lock *lock = &client->lock;
     const char *name = name_of(lock);
+    if (lock->end == LOCK_END_FULL && thole_stopped_at_hold(client)) {
+        char cause[FAULT_TEXT_BYTES];
+        thole_explain_hold(client, cause, sizeof cause);
+        return thole_fail(client, -ENOSPC, "lock `%s`: %s", name, cause);
+    }
     if ((lock->end == LOCK_END_APPEND || lock->end == LOCK_END_FULL) &&
         thole_stopped_at_large(client)) {
         char cause[FAULT_TEXT_BYTES];

@@ -420,6 +420,7 @@ static int open_plan(struct thole **out,
     }
     struct thole *client = mem_alloc(&mem, "client of the library", 1, sizeof *client, 64);
     client->config = plan->config;
+    client->group = settings->group;
     client->prng = plan->prng;
     client->timeout_ns = plan->writer.timeout_ns;
     client->on_completion = settings->on_completion;

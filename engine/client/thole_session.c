@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 
 #include <errno.h>
@@ -55,6 +56,29 @@ enum thole_reason thole_reason_of(const struct thole *client, enum writer_state 
     return THOLE_NONE;
 }
 
+bool thole_stopped_at_hold(const struct thole *client)
+{
+    bool is_full = writer_state(client->writer) == WRITER_FULL || client->lock.end == LOCK_END_FULL;
+    return is_full && writer_names_max(client->writer) == 0 &&
+           client_archiver(client->core, 0) != nullptr;
+}
+
+void thole_explain_hold(const struct thole *client, char *text, size_t text_bytes)
+{
+    const struct reader_position *archiver = client_archiver(client->core, 0);
+    char name[READER_NAME_MAX + 1] = "";
+    char group[sizeof " --group 4294967295"] = "";
+    memcpy(name, archiver->name, READER_NAME_MAX);
+    if (client->group != 0) {
+        (void)snprintf(group, sizeof group, " --group %u", client->group);
+    }
+    (void)snprintf(text, text_bytes,
+                   "the log is full, because the retention waits for the archiver `%s` at offset "
+                   "%" PRIu64 ". Let `thole archive write` go on, or give up its records with "
+                   "`thole position%s --forget %s`",
+                   name_shown(name).text, archiver->offset, group, name_last_argument(name).text);
+}
+
 /* Explain why the writer got no answer in this time. */
 static void fail_writer_unavailable(struct thole *client, uint64_t waited_ns)
 {
@@ -66,6 +90,13 @@ static void fail_writer_unavailable(struct thole *client, uint64_t waited_ns)
         .any_reply = writer_got_reply(client->writer) || may_be_slow,
         .is_open_busy = writer_open_is_busy(client->writer),
     };
+    if (unavailable.any_reply && !client_is_unanswered(client->core) &&
+        client_archiver(client->core, client_heard_ns(client->core)) != nullptr) {
+        char cause[FAULT_TEXT_BYTES];
+        thole_explain_hold(client, cause, sizeof cause);
+        fault_set(&client->fault, FAULT_UNAVAILABLE, "%s", cause);
+        return;
+    }
     thole_fail_unavailable(client, &unavailable);
 }
 
@@ -108,6 +139,14 @@ __attribute__((cold, noinline)) static int fail_large(struct thole *client)
                       writer_state(client->writer) == WRITER_UNSUPPORTED
                           ? ". Run a program that relies on EMSGSIZE with THOLE_LARGE=off"
                           : "");
+}
+
+static int fail_hold(struct thole *client)
+{
+    char text[FAULT_TEXT_BYTES];
+    thole_explain_hold(client, text, sizeof text);
+    return thole_fail(client, -ESHUTDOWN, "%s. Then continue with %s", text,
+                      client->lock.state == LOCK_UNUSED ? "thole_reopen()" : "thole_lock()");
 }
 
 static int fail_skipped(struct thole *client)
@@ -156,6 +195,9 @@ int thole_fail_stopped(struct thole *client)
                           "within %s. Continue with thole_reopen() when every append has its "
                           "outcome. `thole status` shows whether the cluster is available",
                           limit);
+    }
+    if (thole_stopped_at_hold(client)) {
+        return fail_hold(client);
     }
     if (thole_stopped_at_large(client)) {
         return fail_large(client);

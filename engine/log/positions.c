@@ -46,6 +46,26 @@ void positions_remove(struct positions *positions, const struct reader_position 
     }
 }
 
+bool positions_has_marked(const struct positions *positions, const struct reader_position *mark)
+{
+    for (uint32_t i = 0; i < positions->count; i++) {
+        if (readers_is_marked(mark, 1, &positions->readers[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void positions_drop_orphans(struct positions *positions)
+{
+    for (uint32_t i = positions->count; i > 0; i--) {
+        const struct reader_position mark = positions->readers[i - 1];
+        if (reader_is_hold_mark(&mark) && !positions_has_marked(positions, &mark)) {
+            positions_remove(positions, &mark);
+        }
+    }
+}
+
 bool positions_decode(const uint8_t *bytes, uint32_t count, struct positions *positions)
 {
     if (count > POSITIONS_BYTES_MAX || count % sizeof(struct reader_position) != 0) {

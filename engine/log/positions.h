@@ -29,6 +29,11 @@ const struct reader_position *positions_find(const struct positions *positions,
 MUST_USE bool positions_set(struct positions *positions, const struct reader_position *reader);
 void positions_remove(struct positions *positions, const struct reader_position *reader);
 
+/* Whether `mark` is the hold mark of a stored position. */
+bool positions_has_marked(const struct positions *positions, const struct reader_position *mark);
+/* Remove the hold marks that have no position. */
+void positions_drop_orphans(struct positions *positions);
+
 /* The bytes of a table are its first `count` readers. */
 static inline uint32_t positions_bytes(const struct positions *positions)
 {

@@ -72,6 +72,7 @@ static void begin(struct replicated_state *replicated, const struct replicated_o
     replicated->configuration_count = 1;
     replicated->next_positions_index = 0;
     replicated->trim_count = 0;
+    replicated->changed_index = 0;
     replicated->wanted_start = origin->start;
     replicated->trimmed_position = 0;
     replicated->incomplete_position = origin->incomplete ? origin->start.position : 0;
@@ -291,6 +292,8 @@ void replicated_append_own(struct replicated_state *replicated, const uint8_t *e
 {
     const struct entry_header *header = entry_header_of(entry);
     append_boundary(replicated, header);
+    replicated->changed_index =
+        header->kind != ENTRY_NOOP ? header->index : replicated->changed_index;
     switch ((enum entry_kind)header->kind) {
     case ENTRY_CONFIGURATION:
         append_configuration(replicated, entry);
@@ -328,6 +331,7 @@ void replicated_truncate(struct replicated_state *replicated,
         replicated->configuration_count--;
     }
     ASSERT(replicated_configuration(replicated)->core.index <= last_index);
+    replicated->changed_index = min_u64(replicated->changed_index, last_index);
     if (replicated->next_positions_index > last_index) {
         replicated->next_positions_index = 0;
     }

@@ -66,6 +66,7 @@ struct replicated_state {
     uint64_t written_segment; /* The last segment whose snapshot was handed to the disk. */
     bool recovering;          /* Until replicated_opened(). */
     uint64_t applied_index;
+    uint64_t changed_index;        /* Only no-ops follow this entry. */
     struct log_start wanted_start; /* Where the log should begin. */
     uint64_t trimmed_position;     /* Where the last applied trim lets all logs begin. */
     /* Sessions may be missing until a trim reaches this position; 0: all are known. */
@@ -163,6 +164,14 @@ replicated_configuration_before(const struct replicated_state *replicated);
 /* The last one that is known to be committed. */
 const struct configuration *
 replicated_configuration_applied(const struct replicated_state *replicated);
+
+/* The last table of positions in the log, committed or not. */
+static inline const struct positions *
+replicated_newest_positions(const struct replicated_state *replicated)
+{
+    return replicated->next_positions_index != 0 ? &replicated->next_positions
+                                                 : &replicated->positions;
+}
 
 /* The feature level in force, which is that of the last committed configuration
  * (engine/base/level.h). */

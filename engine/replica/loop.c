@@ -248,7 +248,10 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
 {
     require_full_iteration(r);
     replica_follow_retention(r);
-    replica_expire(r);
+    replica_follow_hold(r);
+    if (replica_expire(r)) {
+        replica_watch_hold(r);
+    }
 
     /* Step: what the disk has completed, health, a leader's snapshot, new entries, the time. */
     work += replica_collect(r);

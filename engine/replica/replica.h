@@ -64,6 +64,7 @@ struct replica_config {
     bool disk_flushes;               /* Each write waits for a flush of the disk's cache. */
     uint64_t log_memory_bytes;       /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
     uint64_t session_idle_ns;        /* 0: SESSION_IDLE_NS. Tests shorten it. */
+    uint64_t hold_stall_ns;          /* 0: HOLD_STALL_NS. Tests shorten it. */
     uint64_t checkpoint_every_bytes; /* 0: as limits.h says. Tests shorten it. */
     uint32_t checkpoint_slice_bytes; /* 0: CHECKPOINT_SLICE_BYTES. Tests shorten it. */
     uint64_t seed;

@@ -48,6 +48,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(changes_truncated) X(joint_inherited) X(removals_noticed) X(positions_stored)            \
     X(positions_rewound) X(positions_removed) X(leaders_yielded)                                   \
     X(positions_listed) X(retentions_differ) X(rescues) X(refusals_final) X(readers_released)      \
+    X(trims_beside_holds) X(archivers_stalled) X(archivers_returned) X(full_logs_read)             \
     X(outcomes_committed) X(outcomes_rejected) X(outcomes_unsent) X(outcomes_unknown)              \
     X(outcomes_repeated) X(requests_repeated) X(writers_filled) X(writers_fenced)                  \
     X(writers_expired) X(writers_timed_out) X(writers_full) X(writers_reopened) X(fetched)         \

@@ -66,6 +66,57 @@ void transfer_away(struct world *w)
     (void)world_other_leader(w, old);
 }
 
+void ask_leader(struct world *w, struct wire_frame *frame)
+{
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        if (status_of(w, i).role == RAFT_LEADER) {
+            world_ask(w, i, frame);
+        }
+    }
+    world_run_by(w, 3, WORLD_MS);
+}
+
+void use_room_for_elections(struct world *w)
+{
+    for (uint32_t i = 0; world_leader(w) < WORLD_NODES; i++) {
+        assert_true(i < 1000);
+        world_begin_transfer(w, world_leader(w), RAFT_NO_NODE);
+        world_run_by(w, 50, WORLD_MS);
+    }
+}
+
+enum wire_position_outcome
+change_position(struct world *w, enum wire_position_action action, struct reader_position reader)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_POSITION, .token = 1},
+                               .position = {(uint8_t)action, .reader = reader}};
+    w->position_reply.outcome = WIRE_POSITION_IN_PROGRESS;
+    for (uint32_t i = 0; i < 500 && w->position_reply.outcome == WIRE_POSITION_IN_PROGRESS; i++) {
+        ask_leader(w, &frame);
+    }
+    return (enum wire_position_outcome)w->position_reply.outcome;
+}
+
+void check_serves_reads(struct world *w, uint64_t end_offset)
+{
+    struct wire_frame read = {.header = {.kind = WIRE_READ, .token = 1}, .read.linearizable = true};
+    struct wire_frame list = {.header = {.kind = WIRE_SESSIONS, .token = 1}};
+    read.read.offset = end_offset - 1;
+    w->read_reply.status = WIRE_BUSY;
+    for (uint32_t i = 0; i < 500 && w->read_reply.status != WIRE_OK; i++) {
+        ask_leader(w, &read);
+    }
+    assert_int_equal(w->read_reply.status, WIRE_OK);
+    assert_int_equal(w->read_reply.committed_offset, end_offset);
+    w->sessions_reply.leads = false;
+    ask_leader(w, &list);
+    world_run_by(w, 10, WORLD_MS);
+    assert_true(w->sessions_reply.leads);
+    assert_int_equal(w->sessions_reply.count > 0, w->sessions_reply.named > 0);
+    assert_int_equal(change_position(w, WIRE_POSITION_LIST, (struct reader_position){0}),
+                     WIRE_POSITION_DONE);
+}
+
 static uint32_t isolated;
 
 static bool

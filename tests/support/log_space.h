@@ -28,6 +28,20 @@ void check_in_step(struct world *w);
 /* Transfer leadership to any other node. */
 void transfer_away(struct world *w);
 
+/* Ask the leader, also one that accepts no proposals. */
+void ask_leader(struct world *w, struct wire_frame *frame);
+
+/* Transfer leadership in a full log until a leader has no room for its no-op. */
+void use_room_for_elections(struct world *w);
+
+/* Repeat the request until it is no longer in progress. */
+enum wire_position_outcome
+change_position(struct world *w, enum wire_position_action action, struct reader_position reader);
+
+/* Check that the leader answers what a backup needs: a linearizable read, sessions and positions.
+ */
+void check_serves_reads(struct world *w, uint64_t end_offset);
+
 /* Lose all frames from and to a node; WORLD_NODES: none. */
 void isolate(struct world *w, uint32_t node);
 

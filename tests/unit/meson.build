@@ -182,6 +182,7 @@ unit_tests = {
     'replica_level': [engine],
     'replica_flood': [engine],
     'replica_full_log': [engine],
+    'replica_hold': [engine],
     'replica_history': [engine],
     'replica_old_disk': [engine],
     'replica_paths': [engine],

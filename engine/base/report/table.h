@@ -40,7 +40,7 @@
     X(log, age_ns, NUMBER, "The `retention_age` of the node's file; absent if it has none.") \
     X(log, start_index, NUMBER, "The index of the last entry that was trimmed; 0: none was.") \
     X(log, trim_index, NUMBER, \
-      "On a leader: the last entry that `thole trim` has asked it to remove; 0: none.") \
+      "On a leader: the last entry that a full follower may discard; 0: none.") \
     X(log, ring_bytes, NUMBER, "The size of the log on disk.") \
     X(log, segment_bytes, NUMBER, "The size of the log's segments.") \
     X(peers, unheard, NODES, \

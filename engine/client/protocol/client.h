@@ -153,6 +153,10 @@ void client_set_leader(struct client *client, uint8_t node);
 bool client_has_node(const struct client *client, uint8_t node); /* Once true, it stays true. */
 struct nic_address client_address(const struct client *client, uint8_t node);
 
+/* The position whose hold has caused the leader's refusals at about `since_ns` or later, or NULL.
+ * With 0, a result explains the latest WIRE_FULL. */
+const struct reader_position *client_archiver(const struct client *client, uint64_t since_ns);
+
 /* False if the cluster has reported members, and the node is not among them. */
 bool client_is_member(const struct client *client, uint8_t node);
 

@@ -108,6 +108,14 @@ struct pending_asks {
     uint64_t admin_reply_count;
 };
 
+/* The archiver that a leader has named explains its refusals for this long. */
+constexpr uint64_t HOLD_NAMED_NS = 2'000'000'000;
+
+struct known_hold {
+    struct reader_position archiver;
+    uint64_t named_ns;
+};
+
 struct client {
     struct client_config config;
     struct wire_self self;
@@ -133,6 +141,7 @@ struct client {
     struct listener listeners[LISTENERS];
     struct client_counters counters;
     struct wire_counters wire_counters;
+    struct known_hold hold;
 };
 
 /* ---- client.c ---- */

@@ -43,6 +43,7 @@ struct replica_context {
     uint64_t repair_term;   /* The term of this node meanwhile. */
     bool stopping;          /* The replica accepts nothing new. */
     bool refuses_appends;   /* It is diverged, or it is disputed that it is the only voter. */
+    bool cannot_commit;     /* It has led for an election timeout without a commit in its term. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
     bool writers_yield;     /* A voter loses ground, so the gate makes writers give way. */
     bool has_spare_disk;    /* Catch-up has no limit, because commits leave the disk idle. */
@@ -57,6 +58,8 @@ struct replica_context {
     uint64_t commit_ns;            /* The time that a recent commit of this leader took. */
     uint64_t early_wanted_index;   /* A leader's last entry whose clients accept early replies. */
     uint64_t early_answered_index; /* It has sent those up to this entry. */
+    /* The position whose hold is why clients find no room; otherwise NULL. */
+    const struct reader_position *archiver;
     /* The core accepted an entry, whose bytes are complete in the log: append it. `runs` is as in
      * entry_run_next(). */
     void (*append)(void *replica, const uint8_t *entry, const struct entry_runs *runs);
@@ -75,6 +78,14 @@ static inline uint64_t replica_context_settled_position(const struct replica_con
 static inline bool replica_context_has_time(const struct replica_context *context)
 {
     return context->time.term == raft_term(context->raft);
+}
+
+/* A leader's log has every committed record. If it has no other record, a read needs no commit
+ * (rule G5). */
+static inline bool replica_context_reads_without_commit(const struct replica_context *context)
+{
+    return UNLIKELY(context->cannot_commit) && raft_bootstrapped(context->raft) &&
+           !context->refuses_appends && context->committed_offset == context->log->next_offset;
 }
 
 /* The term that this node names to other nodes. */

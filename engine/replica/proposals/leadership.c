@@ -56,10 +56,20 @@ static void drop_open(struct replica *r)
     sessions_use_all(&r->replicated.sessions, r->context.now_ns);
 }
 
+bool replica_has_committed_in_term(const struct replica *r)
+{
+    return raft_entry_term(r->raft, raft_commit_index(r->raft)) == raft_term(r->raft);
+}
+
 bool replica_noop_is_due(const struct replica *r)
 {
     return UNLIKELY(r->proposals->noop_term == raft_term(r->raft)) &&
            raft_transfer_target(r->raft) == RAFT_NO_NODE;
+}
+
+static bool is_settled(const struct replica *r)
+{
+    return r->replicated.changed_index <= raft_commit_index(r->raft);
 }
 
 /* Without a retention only an operator makes room, and any number of elections must leave some in
@@ -79,6 +89,35 @@ bool replica_propose_noop(struct replica *r)
     const struct batcher_content content = {.kind = ENTRY_NOOP};
     bool proposed = replica_propose_entry(r, &content, NULL) != NULL;
     r->proposals->noop_term = proposed ? 0 : raft_term(r->raft);
+    r->proposals->unsettled_index = proposed && !is_settled(r) ? r->log.last.index : 0;
+    return proposed;
+}
+
+/* A leader that knows all changes as committed can do without its no-op (rule G5). Others may use
+ * more of the reserve. */
+static bool propose_due_noop(struct replica *r)
+{
+    replica_update_limits(r);
+    if (!is_settled(r)) {
+        bool has_records = r->context.committed_offset < r->log.next_offset;
+        (void)replica_use_reserve(r, has_records ? URGENCY_READS : URGENCY_LAST_STEP);
+    }
+    return replica_propose_noop(r);
+}
+
+/* A restarted node knows only the commit index that its entries carry (rule A10). So the leader of
+ * a full log stores that index in a second no-op, and later leaders need none. */
+static bool propose_settling(struct replica *r)
+{
+    if (LIKELY(r->proposals->unsettled_index != r->log.last.index) ||
+        raft_commit_index(r->raft) < r->log.last.index || !raft_accepts_proposals(r->raft) ||
+        batcher_is_open(&r->batcher) || batcher_has_space(&r->batcher, &r->context) ||
+        r->batcher.limits.trims || !replica_use_reserve(r, URGENCY_READS)) {
+        return false;
+    }
+    const struct batcher_content content = {.kind = ENTRY_NOOP};
+    bool proposed = replica_propose_entry(r, &content, NULL) != NULL;
+    replica_update_limits(r);
     return proposed;
 }
 
@@ -93,8 +132,7 @@ __attribute__((cold, noinline)) void replica_create_entry(struct replica *r,
         return;
     case RAFT_CREATE_NOOP:
         drop_open(r);
-        replica_update_limits(r);
-        (void)replica_propose_noop(r);
+        (void)propose_due_noop(r);
         return;
     case RAFT_CREATE_FIRST_CONFIGURATION: {
         drop_open(r);
@@ -122,6 +160,8 @@ uint32_t replica_propose(struct replica *r)
         drop_open(r);
         replica_stages_reset(r);
     }
+    r->context.cannot_commit = leader && !replica_has_committed_in_term(r) &&
+                               r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
     if (!leader) {
         return 0;
     }
@@ -133,10 +173,10 @@ uint32_t replica_propose(struct replica *r)
     replica_watch_space(r);
     uint32_t count = 0;
     if (replica_noop_is_due(r)) {
-        replica_update_limits(r);
-        count += replica_propose_noop(r);
+        count += propose_due_noop(r);
     }
     replica_update_limits(r);
+    count += propose_settling(r);
     count += replica_propose_records(r);
     count += propose_level(r);
     count += replica_propose_addresses(r);

@@ -21,6 +21,7 @@ struct transfer_request {
 struct proposals_state {
     struct transfer_request transfer;
     uint64_t noop_term;        /* The no-op of this term is due, but had no room yet. */
+    uint64_t unsettled_index;  /* That no-op, if it does not name all changes as committed. */
     uint64_t trim_index;       /* The next trim waits until this entry is committed. */
     uint64_t readdress_ns;     /* When a leader next compares the addresses with its file. */
     struct wire_upgrade raise; /* The feature level to propose; level 0: none. */
@@ -41,6 +42,7 @@ bool replica_propose_trim(struct replica *r);
 
 /* leadership.c */
 
+bool replica_has_committed_in_term(const struct replica *r);
 /* Whether the no-op of this leader's term has had no room yet. */
 bool replica_noop_is_due(const struct replica *r);
 /* Propose that no-op within the batcher's present limits. False: it has no room. */

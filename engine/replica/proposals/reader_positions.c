@@ -3,7 +3,8 @@
  * At most one entry with positions is uncommitted. The client repeats its request until the
  * committed table has what it wants, so the request survives a change of leader.
  *
- * A full log keeps a page for each reader, so that all can leave its first segment.
+ * A full log keeps a page for each reader, so that all can leave its first segment. A hold mark is
+ * stored only beside its position, and is removed with it.
  */
 #include "engine/replica/proposals/proposals_internal.h"
 
@@ -21,54 +22,47 @@ static bool is_done(const struct positions *positions, const struct wire_positio
     return request->action == WIRE_POSITION_LIST || stored == NULL;
 }
 
-static bool has_committed_in_term(const struct replica *r)
-{
-    return raft_entry_term(r->raft, raft_commit_index(r->raft)) == raft_term(r->raft);
-}
-
 /* A leader may be unable to commit until a trim makes room, and `thole trim` lists the positions
  * first. Such a leader lists the newest table of its log, which commits before any trim of its. */
 static bool lists_uncommitted(const struct replica *r)
 {
-    return r->was_leader && !has_committed_in_term(r) &&
-           r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
+    return r->context.cannot_commit && !replica_has_committed_in_term(r);
 }
 
-/* The last table in the log, committed or not. */
-static const struct positions *newest_positions(const struct replica *r)
+static bool is_beyond(const struct positions *positions,
+                      const struct reader_position *reader,
+                      uint64_t end_offset)
 {
-    return r->replicated.next_positions_index != 0 ? &r->replicated.next_positions
-                                                   : &r->replicated.positions;
+    return reader->offset > end_offset &&
+           !(reader_is_hold_mark(reader) && positions_has_marked(positions, reader));
 }
 
 /* ---- Room in a full log. ---- */
 
 /* Whether the request *releases* a reader: it moves that reader out of the first segment, or
- * removes it from there. */
+ * removes it from there. Under a retention by size, the end of its hold does that too. */
 static bool is_release(const struct replica *r,
                        const struct positions *positions,
                        const struct wire_position *request)
 {
     const struct reader_position *stored = positions_find(positions, &request->reader);
     const uint64_t offset = replica_release_offset(r);
-    return stored != NULL && stored->offset < offset &&
+    if (stored != NULL && reader_is_hold_mark(stored)) {
+        return request->action == WIRE_POSITION_REMOVE && replica_trims(r);
+    }
+    return stored != NULL && stored->offset < offset && replica_keeps_page(r, positions, stored) &&
            (request->action == WIRE_POSITION_REMOVE ||
             (request->action == WIRE_POSITION_SET && request->reader.offset >= offset));
 }
 
-/* Let the next entry use the readers' pages, except for `kept_count` of them. False: the logs of a
- * quorum have no such page. */
-static bool use_readers_pages(struct replica *r, uint32_t kept_count)
+/* A full log gets no further record, so a reader takes its last step only once. That includes the
+ * first position of a new archiver, and its mark. */
+static bool use_room_of_last_step(struct replica *r, const struct wire_position *request)
 {
-    struct batcher_limits *limits = &r->batcher.limits;
-    const uint64_t leaves_bytes = replica_release_leaves_bytes(r, kept_count);
-    const uint64_t own_space = replica_own_space(r);
-    const uint64_t space = max_u64(limits->space_position, replica_quorum_space(r));
-    if (r->log.end_position + PAGE_BYTES + leaves_bytes > min_u64(space, own_space)) {
-        return false;
-    }
-    limits->create_position = max_u64(own_space - leaves_bytes, limits->create_position);
-    return true;
+    const bool is_last =
+        request->action == WIRE_POSITION_REMOVE ||
+        (request->action == WIRE_POSITION_SET && request->reader.offset >= r->log.next_offset);
+    return is_last && !r->batcher.limits.trims && replica_use_reserve(r, URGENCY_LAST_STEP);
 }
 
 /* A reader that is removed needs its page no longer, so it may take any that is spare. */
@@ -79,10 +73,10 @@ static bool find_room(struct replica *r, const struct wire_position *request)
         return true;
     }
     if (is_release(r, &r->replicated.positions, request)) {
-        return use_readers_pages(r, 0);
+        return replica_use_reserve(r, URGENCY_RELEASE);
     }
-    return request->action == WIRE_POSITION_REMOVE &&
-           use_readers_pages(r, replica_unreleased_count(r));
+    return request->action == WIRE_POSITION_REMOVE ? replica_use_reserve(r, URGENCY_REMOVAL)
+                                                   : use_room_of_last_step(r, request);
 }
 
 static enum wire_position_outcome lack_room(struct replica *r, bool releases)
@@ -94,21 +88,23 @@ static enum wire_position_outcome lack_room(struct replica *r, bool releases)
 /* ---- Requests. ---- */
 
 /* Elections have used the room for no-ops, so this leader cannot commit, and does not know which of
- * its two tables counts. A release brings the room for its no-op. */
+ * its two tables counts. A release or a last step brings the room for its no-op. */
 static enum wire_position_outcome change_without_noop(struct replica *r,
                                                       const struct wire_position *request)
 {
     const struct positions *applied = &r->replicated.positions;
-    const struct positions *newest = newest_positions(r);
+    const struct positions *newest = replicated_newest_positions(&r->replicated);
     if (is_done(applied, request) && is_done(newest, request)) {
         return WIRE_POSITION_DONE;
     }
-    if (request->reader.offset > r->log.next_offset) {
+    if (is_beyond(newest, &request->reader, r->log.next_offset)) {
         return WIRE_POSITION_BEYOND_END;
     }
     replica_update_limits(r);
     const bool releases = is_release(r, applied, request) || is_release(r, newest, request);
-    if (releases && use_readers_pages(r, 0) && replica_propose_noop(r)) {
+    const bool has_room =
+        releases ? replica_use_reserve(r, URGENCY_RELEASE) : use_room_of_last_step(r, request);
+    if (has_room && replica_propose_noop(r)) {
         return WIRE_POSITION_IN_PROGRESS;
     }
     const enum wire_position_outcome outcome = lack_room(r, releases);
@@ -120,15 +116,17 @@ static enum wire_position_outcome change(struct replica *r, const struct wire_po
     if (is_done(&r->replicated.positions, request)) {
         return WIRE_POSITION_DONE;
     }
-    if (request->reader.offset > r->context.committed_offset) {
+    if (is_beyond(&r->replicated.positions, &request->reader, r->context.committed_offset)) {
         return WIRE_POSITION_BEYOND_END;
     }
     if (r->replicated.next_positions_index != 0) {
         return WIRE_POSITION_IN_PROGRESS;
     }
     struct positions next = r->replicated.positions;
+    positions_drop_orphans(&next); /* An older leader removes a position without its mark. */
     if (request->action == WIRE_POSITION_REMOVE) {
         positions_remove(&next, &request->reader);
+        positions_drop_orphans(&next);
     } else if (!positions_set(&next, &request->reader)) {
         return WIRE_POSITION_TOO_MANY;
     }
@@ -136,6 +134,7 @@ static enum wire_position_outcome change(struct replica *r, const struct wire_po
         return lack_room(r, is_release(r, &r->replicated.positions, request));
     }
     (void)replica_propose_positions(r, &next);
+    replica_follow_hold(r);
     return WIRE_POSITION_IN_PROGRESS;
 }
 
@@ -147,10 +146,11 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
     if (r->log.last.index > 0 && replicated_last_level(&r->replicated) < LEVEL_MEMBERS) {
         return WIRE_POSITION_OLD_LEVEL;
     }
+    replica_note_position(r, &request->reader);
     /* Before an entry of its term is committed, a leader may not know the committed table. */
     const bool lacks_noop = lists_uncommitted(r) && replica_noop_is_due(r);
     const bool is_ready = request->action == WIRE_POSITION_LIST
-                              ? has_committed_in_term(r) || lists_uncommitted(r)
+                              ? replica_has_committed_in_term(r) || lists_uncommitted(r)
                               : raft_accepts_configurations(r->raft);
     if (!is_ready && !lacks_noop) {
         return WIRE_POSITION_IN_PROGRESS;
@@ -167,7 +167,7 @@ void replica_answer_position(struct replica *r,
     enum wire_position_outcome outcome = carry_out(r, &frame->position);
     bool is_uncommitted = lists_uncommitted(r);
     const struct positions *positions =
-        is_uncommitted ? newest_positions(r) : &r->replicated.positions;
+        is_uncommitted ? replicated_newest_positions(&r->replicated) : &r->replicated.positions;
     uint32_t first = positions_slot(positions, &frame->position.reader);
     uint32_t rest = outcome == WIRE_POSITION_DONE ? positions->count - first : 0;
     uint32_t count = min_u32(rest, WIRE_READERS_MAX);

@@ -57,6 +57,20 @@ void batcher_answer(const struct replica_context *context, const struct batcher_
     context->counters->replies++;
 }
 
+/* A refusal has no room for a name, so a frame of its own precedes it. */
+[[gnu::cold]] static void name_archiver(const struct replica_context *context,
+                                        const struct batcher_run *run)
+{
+    struct wire_frame frame = {.header = context->header,
+                               .payload = (const uint8_t *)context->archiver,
+                               .payload_bytes = sizeof *context->archiver};
+    frame.header.kind = WIRE_POSITION_REPLY;
+    frame.header.to_incarnation = run->client_incarnation;
+    frame.header.token = run->token;
+    frame.position_reply = (struct wire_position_reply){.outcome = WIRE_POSITION_FULL, .count = 1};
+    outbox_put(context->outbox, run->address, &frame);
+}
+
 void batcher_refuse(const struct replica_context *context,
                     struct batcher_run run,
                     enum wire_status status)
@@ -65,6 +79,9 @@ void batcher_refuse(const struct replica_context *context,
     counters->busy += status == WIRE_BUSY;
     counters->full += status == WIRE_FULL;
     counters->not_leader += status == WIRE_NOT_LEADER;
+    if (UNLIKELY(context->archiver != nullptr) && (status == WIRE_BUSY || status == WIRE_FULL)) {
+        name_archiver(context, &run);
+    }
     if (run.is_open) {
         run.open = (struct wire_open_reply){.status = (uint8_t)status};
     } else {
@@ -153,7 +170,8 @@ bool batcher_has_space(const struct batcher *batcher, const struct replica_conte
 
 bool batcher_is_full(const struct batcher *batcher, const struct replica_context *context)
 {
-    return !batcher_has_space(batcher, context) && !batcher->limits.trims;
+    return !batcher_has_space(batcher, context) && !batcher->limits.trims &&
+           !batcher->limits.awaits_archiver;
 }
 
 enum wire_status batcher_check_space(const struct batcher *batcher,

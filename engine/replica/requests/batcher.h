@@ -59,9 +59,11 @@ struct batcher_limits {
     uint64_t quorum_position;
     /* The position in this node's log that entries of batcher_create() must not pass. */
     uint64_t create_position;
-    uint32_t level;  /* The feature level in force. */
-    bool trims;      /* A trim will make room in a full log, as with a retention. */
-    bool trims_once; /* `trims` is set only because an operator's trim is in progress. */
+    uint32_t level;       /* The feature level in force. */
+    bool trims;           /* A trim will make room in a full log, as with a retention. */
+    bool trims_once;      /* `trims` is set only because an operator's trim is in progress. */
+    bool is_held;         /* A retention by size cannot make room before an archiver advances. */
+    bool awaits_archiver; /* Its advance will make room, and it is not stalled. */
     /* The feature level at the end of the log. It decides whether entries get times, and whether
      * batches are marked. */
     uint32_t last_level;

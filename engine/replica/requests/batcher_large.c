@@ -24,10 +24,12 @@ bool batcher_fits_batch(const struct batcher *batcher, const struct replica_cont
     const struct batcher_limits *limits = &batcher->limits;
     const struct portion_cutter *cutter = &batcher->cutting.cutter;
     uint64_t end = context->log->end_position + portion_rest_bytes(cutter) + limits->reserve_bytes;
-    if (end <= limits->space_position && (!limits->trims || limits->trims_once)) {
+    bool has_room = end <= limits->space_position;
+    if (has_room && !limits->is_held && (!limits->trims || limits->trims_once)) {
         return true;
     }
-    return limits->trims && end - cutter->portion.first_position <= limits->ring_bytes / 2;
+    return (has_room || limits->trims || limits->awaits_archiver) &&
+           end - cutter->portion.first_position <= limits->ring_bytes / 2;
 }
 
 __attribute__((noinline)) bool batcher_put_portion(struct batcher *batcher)

@@ -121,6 +121,17 @@ static bool must_wait_for_eviction(const struct replica_context *context)
            !sessions_is_idle(sessions, evicted, context->now_ns);
 }
 
+/* Like batcher_may_accept(). A leader without room for its no-op never becomes ready by itself. */
+static enum wire_status check_leader(struct batcher *batcher,
+                                     const struct replica_context *context,
+                                     struct batcher_need need)
+{
+    enum wire_status status = batcher_may_accept(batcher, context, need);
+    bool is_full =
+        status == WIRE_BUSY && context->cannot_commit && batcher_is_full(batcher, context);
+    return is_full ? WIRE_FULL : status;
+}
+
 /* Returns WIRE_OK if a client may open a new session, or else the status of the refusal. */
 static enum wire_status check_registration(const struct batcher *batcher,
                                            const struct replica_context *context,
@@ -189,7 +200,7 @@ bool batcher_open(struct batcher *batcher,
         sessions_use(context->sessions,
                      (struct session_user){session->id, frame->header.from_store}, context->now_ns);
     }
-    enum wire_status status = batcher_may_accept(batcher, context, need);
+    enum wire_status status = check_leader(batcher, context, need);
     if (status != WIRE_OK) {
         batcher_refuse(context, run, status);
         return true;
@@ -229,7 +240,7 @@ bool batcher_end(struct batcher *batcher,
         .is_open = true,
         .open = {.status = WIRE_FENCED}, /* Epoch 0 means that there is no such session. */
     };
-    enum wire_status status = batcher_may_accept(batcher, context, need);
+    enum wire_status status = check_leader(batcher, context, need);
     if (status == WIRE_OK && batcher->limits.level < LEVEL_SESSIONS) {
         status = WIRE_BUSY;
     }

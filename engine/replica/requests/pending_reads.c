@@ -46,6 +46,7 @@ static void add_pending(struct pending_reads *pending_reads,
 static bool take_ticket(const struct replica_context *context, struct pending_read *read)
 {
     struct raft_event event = {.kind = RAFT_EVENT_READ, .now_ns = context->now_ns};
+    event.read.only_leadership = replica_context_reads_without_commit(context);
     read->index = max_u64(raft_commit_index(context->raft), context->early_answered_index);
     if (context->stopping || raft_step(context->raft, &event) != RAFT_ACCEPTED) {
         return false;

@@ -91,15 +91,11 @@ static void request_trim(struct replica *r)
 {
     uint64_t limit = replica_aged_position(r, r->space->expiry.age_ns);
     limit = min_u64(limit, r->context.commit_position);
-    struct trim_request *request = &r->space->trim_request;
+    limit = min_u64(limit, replica_hold_position(r));
     struct log_start start;
-    if (!replicated_boundary_below(&r->replicated, limit, &start)) {
-        return;
+    if (!r->space->hold.blocks && replicated_boundary_below(&r->replicated, limit, &start)) {
+        replica_request_retention_trim(r, &start);
     }
-    if (start.position > request->start.position) {
-        *request = (struct trim_request){.before = start.offset, .start = start};
-    }
-    request->until_ns = r->context.now_ns + TRIM_REQUEST_NS;
 }
 
 /* ---- No-ops. ---- */
@@ -173,7 +169,8 @@ static bool must_store_clock(const struct replica *r)
 
 static void request_noops(struct replica *r)
 {
-    uint64_t position = filled_position(r);
+    /* While a hold keeps expired records, a filled segment would only waste room. */
+    uint64_t position = replica_hold_waited_ns(r) == 0 ? filled_position(r) : 0;
     r->space->expiry.noops_position =
         position == 0 && must_store_clock(r) ? r->log.end_position + PAGE_BYTES : position;
 }
@@ -184,11 +181,11 @@ bool replica_expiry_needs_entry(const struct replica *r)
            !r->batcher.cutting.is_joined && replica_has_room_for_clock(r);
 }
 
-void replica_expire(struct replica *r)
+bool replica_expire(struct replica *r)
 {
     struct expiry *expiry = &r->space->expiry;
     if (LIKELY(r->context.now_ns < expiry->due_ns)) {
-        return;
+        return false;
     }
     uint64_t age_ns = replica_age_in_force(r);
     expiry->due_ns = r->context.now_ns + r->config.heartbeat_ns;
@@ -196,7 +193,7 @@ void replica_expire(struct replica *r)
     expiry->age_ns = age_ns;
     expiry->noops_position = 0;
     if (age_ns == 0) {
-        return;
+        return true;
     }
     add_mark(r);
     if (raft_is_leader(r->raft)) {
@@ -205,4 +202,5 @@ void replica_expire(struct replica *r)
             request_noops(r);
         }
     }
+    return true;
 }

@@ -6,7 +6,7 @@
  *
  * - what a peer has trimmed, or an operator has asked the leader to trim,
  * - all committed entries, if the leader has a larger log and a retention. That leader still has
- *   them.
+ *   them. Records that wait for an archiver are excepted, because this node may lead later.
  *
  * What is lost with these entries is the registration of client sessions, which the leader restates
  * only before a trim. A node that restarts between the two must not lead
@@ -39,10 +39,20 @@ static uint64_t leader_discardable_index(const struct replica *r)
         r->space->hold_trim_position != UINT64_MAX) {
         return 0;
     }
-    if (replica_trims(r)) {
-        return UINT64_MAX;
+    uint64_t index = replica_trim_is_requested(r) ? r->space->trim_request.start.last.index : 0;
+    return replica_makes_room(r) ? max_u64(replica_hold_index(r), index) : index;
+}
+
+/* A follower with a smaller log may lack the entry that has moved a hold. */
+uint64_t replica_discardable_index(const struct replica *r)
+{
+    uint64_t index = r->space->trim_request.start.last.index;
+    if (r->opened && raft_is_leader(r->raft) && replica_trims(r) &&
+        r->space->hold.marked_count > 0 &&
+        r->batcher.limits.member_ring_bytes < wal_ring_bytes(r->wal)) {
+        index = max_u64(replica_hold_index(r), index);
     }
-    return replica_trim_is_requested(r) ? r->space->trim_request.start.last.index : 0;
+    return index;
 }
 
 /* Older reports do not count: the leader may have lost its retention since. */
@@ -64,9 +74,8 @@ static uint64_t follower_discardable_index(const struct replica *r, uint8_t peer
     const struct peer_report *report = replica_peer_report(r, peer);
     bool leads = report->was_leader && peer == raft_leader(r->raft);
     bool keeps_more = report->retention_bytes != 0 && report->ring_bytes > wal_ring_bytes(r->wal);
-    uint64_t index = leads && keeps_more ? UINT64_MAX : report->start_index;
-    index = max_u64(report->trim_index, index);
-    return index;
+    uint64_t index = max_u64(report->trim_index, report->start_index);
+    return leads && keeps_more ? max_u64(replica_hold_index(r), index) : index;
 }
 
 /* A node of version 0.1.0 reports where its log starts only as an offset. */

@@ -55,3 +55,12 @@ uint64_t replica_largest_peer_segment(const struct replica *r)
     }
     return largest;
 }
+
+const struct log_start *replica_freeing_start(const struct replica *r, uint64_t position)
+{
+    const struct replicated_state *replicated = &r->replicated;
+    uint64_t segment_bytes = max_u64(replica_largest_peer_segment(r), replicated->segment_bytes);
+    uint64_t last_byte = position - position % segment_bytes + segment_bytes - 1;
+    const struct log_start *next = replicated_boundary_above(replicated, last_byte);
+    return next != NULL ? next : replicated_boundary_above(replicated, position);
+}

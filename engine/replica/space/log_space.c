@@ -2,8 +2,9 @@
  *
  * A voter reports in every ACK where its log is full. A voter that is down, far behind or stuck
  * must not stop the others, so its log does not count, nor that of a learner. Without a retention
- * only an operator makes room; then the log of a stuck voter does count. Where snapshots can bring
- * a voter back, the leader does not wait until it has followed a trim.
+ * only an operator makes room, and under a hold only an archiver; then the log of a stuck voter
+ * does count. Where snapshots can bring a voter back, the leader does not wait until it has
+ * followed a trim.
  * docs/internals/protocol.md, "Log space", has the rules.
  */
 #include "engine/replica/space/space_internal.h"
@@ -14,7 +15,12 @@
  * reserve. They leave this much of it. With an age, positions leave a part for the clock. */
 #define POSITIONS_LEAVE_BYTES          (LOG_RESERVE_BYTES / 2)
 #define POSITIONS_WITH_AGE_LEAVE_BYTES (LOG_RESERVE_BYTES / 4 * 3)
-#define CLOCK_LEAVES_BYTES             (LOG_RESERVE_BYTES / 8 * 3)
+#define CLOCK_LEAVES_BYTES             (LOG_RESERVE_BYTES / 2)
+
+/* What entries leave beside the readers' pages, unless a trim is due. See enum urgency. */
+#define ELECTIONS_LEAVE_BYTES  (LOG_RESERVE_BYTES / 16 * 7)
+#define LAST_STEPS_LEAVE_BYTES LOG_TRIM_RESERVE_BYTES
+#define READS_LEAVE_BYTES      (LOG_TRIM_RESERVE_BYTES / 4 * 3)
 
 /* Each reader has a page that only its *release* may use: the change of its position that lets a
  * trim remove the first segment. This many bytes of these pages lie within the reserve. */
@@ -22,7 +28,7 @@
 /* Releases leave only this much, because each may need the no-op of a new leader first. */
 #define RELEASES_LEAVE_BYTES (LOG_TRIM_RESERVE_BYTES / 2)
 
-static_assert(CLOCK_LEAVES_BYTES > LOG_TRIM_RESERVE_BYTES, "elections keep a part of the reserve");
+static_assert(CLOCK_LEAVES_BYTES > ELECTIONS_LEAVE_BYTES, "elections keep a part of the reserve");
 static_assert(POSITIONS_WITH_AGE_LEAVE_BYTES + RELEASES_IN_RESERVE_BYTES <= LOG_RESERVE_BYTES,
               "a log that accepts records also accepts positions");
 static_assert(ENTRY_BODY_OFFSET + POSITIONS_BYTES_MAX < PAGE_BYTES, "a release takes one page");
@@ -36,6 +42,7 @@ void replica_space_init(struct replica *r, struct mem *mem)
 {
     r->space = mem_alloc(mem, "log space", 1, sizeof *r->space, 64);
     r->space->hold_trim_position = UINT64_MAX;
+    r->space->hold.lowest.offset = UINT64_MAX;
 }
 
 void replica_space_check(const struct replica *r)
@@ -43,11 +50,6 @@ void replica_space_check(const struct replica *r)
     ASSERT(r->space->trim_goal.position <= r->context.commit_position);
     ASSERT(r->space->smallest_ring_bytes <= wal_ring_bytes(r->wal));
     ASSERT(r->context.durable_position <= replica_own_space(r));
-}
-
-bool replica_trims(const struct replica *r)
-{
-    return r->space->retention_bytes != 0;
 }
 
 uint64_t replica_own_space(const struct replica *r)
@@ -111,7 +113,7 @@ uint64_t replica_peer_space(const struct replica *r, uint32_t slot)
      * that log, which must still count, so the limit is two timeouts. */
     bool is_stuck = space < r->log.end_position || is_too_small(r, slot, space) ||
                     out->progress_ns < time_before(r, 2 * r->config.election_max_ns);
-    return replica_trims(r) && is_stuck ? UINT64_MAX : space;
+    return replica_makes_room(r) && is_stuck ? UINT64_MAX : space;
 }
 
 /* The size of the smallest log among the voters, which is full at `space`, if it is not reported.
@@ -127,19 +129,35 @@ static uint64_t estimated_ring(const struct replica *r, uint64_t space)
  * smaller, and without a retention nothing would give them their reserve back. */
 __attribute__((noinline)) static uint64_t quorum_position(const struct replica *r, raft_set ignored)
 {
-    bool needs_ignored = !replica_trims(r) && !quorum_agrees(raft_configuration(r->raft), ~ignored);
+    bool needs_ignored =
+        !replica_makes_room(r) && !quorum_agrees(raft_configuration(r->raft), ~ignored);
     return needs_ignored ? replica_quorum_space(r) : UINT64_MAX;
 }
 
-/* A retention by size heeds no reader, so it needs no release. */
-static uint64_t releases_bytes(const struct replica *r, uint32_t reader_count)
+/* A retention by size heeds only marked positions, so only these need a release. */
+bool replica_keeps_page(const struct replica *r,
+                        const struct positions *positions,
+                        const struct reader_position *reader)
 {
-    return replica_trims(r) ? 0 : (uint64_t)reader_count * PAGE_BYTES;
+    return !replica_trims(r) || readers_is_marked(positions->readers, positions->count, reader);
 }
 
 static uint64_t all_releases_bytes(const struct replica *r)
 {
-    return releases_bytes(r, r->replicated.positions.count);
+    const struct hold *hold = &r->space->hold;
+    uint32_t count = replica_trims(r) ? hold->marked_count : hold->table.count - hold->mark_count;
+    return (uint64_t)count * PAGE_BYTES;
+}
+
+static uint64_t unreleased_bytes(const struct replica *r)
+{
+    const struct positions *positions = &r->replicated.positions;
+    const uint64_t offset = replica_release_offset(r);
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < positions->count; i++) {
+        count += positions->readers[i].offset < offset;
+    }
+    return replica_trims(r) ? all_releases_bytes(r) : count * PAGE_BYTES;
 }
 
 /* The pages that readers have not used yet. To count them takes time, so a log that still has its
@@ -150,7 +168,7 @@ static uint64_t unused_releases_bytes(const struct replica *r, uint64_t space)
     bool is_roomy =
         bytes == 0 ||
         r->log.end_position + LOG_RESERVE_BYTES + replica_extra_reserve_bytes(r) <= space;
-    return LIKELY(is_roomy) ? bytes : releases_bytes(r, replica_unreleased_count(r));
+    return LIKELY(is_roomy) ? bytes : unreleased_bytes(r);
 }
 
 uint64_t replica_extra_reserve_bytes(const struct replica *r)
@@ -185,10 +203,10 @@ void replica_update_limits(struct replica *r)
     }
     /* If a voter of version 0.1.0 has the least space, the size must be estimated. */
     ring_bytes = is_known ? ring_bytes : 0;
-    uint64_t remedy_bytes = LOG_TRIM_RESERVE_BYTES +
+    uint64_t remedy_bytes = ELECTIONS_LEAVE_BYTES +
                             sessions_reserve_bytes(&r->replicated.sessions) +
                             unused_releases_bytes(r, space);
-    bool trims = replica_trims(r) || replica_trim_is_requested(r);
+    bool trims = replica_makes_room(r) || replica_trim_is_requested(r);
     /* A newer voter soon reports its size, which may show that a trim has made room. */
     bool awaits_size = !is_known && replica_has_snapshots(r) && r->replicated.trimmed_position > 0;
     r->space->smallest_ring_bytes = ring_bytes;
@@ -204,6 +222,10 @@ void replica_update_limits(struct replica *r)
         .trims_once = trims && !replica_trims(r),
         .last_level = replicated_last_level(&r->replicated),
     };
+    r->context.archiver = nullptr;
+    if (UNLIKELY(r->space->hold.blocks || r->space->hold.waiting_since_ns != 0)) {
+        replica_limit_by_hold(r);
+    }
 }
 
 static bool has_reserve(const struct replica *r, uint64_t bytes)
@@ -214,38 +236,56 @@ static bool has_reserve(const struct replica *r, uint64_t bytes)
 
 uint64_t replica_release_offset(const struct replica *r)
 {
-    const struct replicated_state *replicated = &r->replicated;
     /* Segments without records do not count, because no reader holds them. */
-    uint64_t start =
-        replicated_boundary_before(replicated, replicated->wanted_start.offset).position;
-    uint64_t segment_bytes = max_u64(replica_largest_peer_segment(r), replicated->segment_bytes);
-    uint64_t last_byte = start - start % segment_bytes + segment_bytes - 1;
-    const struct log_start *next = replicated_boundary_above(replicated, last_byte);
-    next = next != NULL ? next : replicated_boundary_above(replicated, start);
+    const struct log_start start =
+        replicated_boundary_before(&r->replicated, r->replicated.wanted_start.offset);
+    const struct log_start *next = replica_freeing_start(r, start.position);
     return next != NULL ? next->offset : 0;
 }
 
-uint32_t replica_unreleased_count(const struct replica *r)
+uint64_t replica_elections_leave_bytes(const struct replica *r)
 {
-    const struct positions *positions = &r->replicated.positions;
-    const uint64_t offset = replica_release_offset(r);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < positions->count; i++) {
-        count += positions->readers[i].offset < offset;
-    }
-    return count;
+    return ELECTIONS_LEAVE_BYTES + sessions_reserve_bytes(&r->replicated.sessions) +
+           unreleased_bytes(r);
 }
 
-uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count)
+static uint64_t leaves_bytes_of(const struct replica *r, enum urgency urgency)
 {
-    return RELEASES_LEAVE_BYTES + sessions_reserve_bytes(&r->replicated.sessions) +
-           releases_bytes(r, kept_count);
+    const uint64_t sessions_bytes = sessions_reserve_bytes(&r->replicated.sessions);
+    switch (urgency) {
+    case URGENCY_LAST_STEP:
+        return LAST_STEPS_LEAVE_BYTES + sessions_bytes + unreleased_bytes(r);
+    case URGENCY_READS:
+        return READS_LEAVE_BYTES + sessions_bytes + unreleased_bytes(r);
+    case URGENCY_REMOVAL:
+        return RELEASES_LEAVE_BYTES + sessions_bytes + unreleased_bytes(r);
+    case URGENCY_RELEASE:
+        break;
+    }
+    /* The last trim may have restated more bytes of sessions than a hold has let it free. */
+    return RELEASES_LEAVE_BYTES + (r->space->hold.blocks ? 0 : sessions_bytes);
+}
+
+bool replica_use_reserve(struct replica *r, enum urgency urgency)
+{
+    struct batcher_limits *limits = &r->batcher.limits;
+    const uint64_t leaves_bytes = leaves_bytes_of(r, urgency);
+    const uint64_t own_space = replica_own_space(r);
+    /* After such a release the retention lets a full follower discard, so it needs no room yet. */
+    const bool frees_followers = urgency == URGENCY_RELEASE && replica_size_is_held(r);
+    const uint64_t space =
+        frees_followers ? own_space : max_u64(limits->space_position, replica_quorum_space(r));
+    if (r->log.end_position + PAGE_BYTES + leaves_bytes > min_u64(space, own_space)) {
+        return false;
+    }
+    limits->create_position = max_u64(own_space - leaves_bytes, limits->create_position);
+    return true;
 }
 
 bool replica_yield_for_room(struct replica *r)
 {
     /* The next leader needs a page for its no-op too. */
-    uint64_t needed = r->log.end_position + 2ull * PAGE_BYTES + replica_release_leaves_bytes(r, 0);
+    uint64_t needed = r->log.end_position + 2ull * PAGE_BYTES + leaves_bytes_of(r, URGENCY_RELEASE);
     if (needed <= replica_own_space(r) || needed > replica_quorum_space(r)) {
         return false;
     }
@@ -278,7 +318,9 @@ void replica_watch_space(struct replica *r)
                       sessions_reserve_bytes(&r->replicated.sessions);
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         struct stream_out *out = &r->outs[i];
-        if (wanted <= out->space_position && out->durable_index >= r->log.last.index) {
+        /* A log that a hold has filled must still count when the next trim is chosen. */
+        bool has_room = wanted <= out->space_position || r->space->hold.blocks;
+        if (has_room && out->durable_index >= r->log.last.index) {
             out->progress_ns = r->context.now_ns;
         }
     }

@@ -47,6 +47,11 @@ void replica_follow_retention(struct replica *r)
     r->space->retention_bytes = replica_retention_in_force(r);
 }
 
+bool replica_trims(const struct replica *r)
+{
+    return r->space->retention_bytes != 0;
+}
+
 static uint64_t reported_retention(const struct replica *r, uint8_t node)
 {
     return node == r->config.self ? r->config.retention_bytes

@@ -17,8 +17,6 @@ void replica_space_init(struct replica *r, struct mem *mem);
 void replica_space_check(const struct replica *r);
 /* Set how far the logs of the voters allow new entries. */
 void replica_update_limits(struct replica *r);
-/* Whether a retention is in force, so that a full log is trimmed. */
-bool replica_trims(const struct replica *r);
 /* The position at which the log of this node is full. */
 uint64_t replica_own_space(const struct replica *r);
 /* The same for a peer; UINT64_MAX: its log does not count. */
@@ -31,10 +29,24 @@ bool replica_has_room_for_positions(const struct replica *r);
 uint64_t replica_extra_reserve_bytes(const struct replica *r);
 /* A trim that heeds the readers frees a segment of every log once all have reached this offset. */
 uint64_t replica_release_offset(const struct replica *r);
-/* The readers below that offset. */
-uint32_t replica_unreleased_count(const struct replica *r);
-/* What the release of a reader must leave free, if `kept_count` other readers keep their pages. */
-uint64_t replica_release_leaves_bytes(const struct replica *r, uint32_t kept_count);
+/* The free room below which a leader appends no no-op, unless a trim is due. */
+uint64_t replica_elections_leave_bytes(const struct replica *r);
+/* Whether a full log keeps a page for the release of this reader. */
+bool replica_keeps_page(const struct replica *r,
+                        const struct positions *positions,
+                        const struct reader_position *reader);
+
+/* Entries that may use the reserve beyond the part for elections. Each may use more than the one
+ * before it. */
+enum urgency {
+    URGENCY_LAST_STEP, /* A position reaches the end of the log, or a mark changes. */
+    URGENCY_READS,     /* A no-op without which leaders cannot serve reads. */
+    URGENCY_REMOVAL,   /* A reader is removed. */
+    URGENCY_RELEASE,
+};
+
+/* Let the next entry of one page use that room. False: the logs of a quorum lack it. */
+bool replica_use_reserve(struct replica *r, enum urgency urgency);
 /* Leader without room for a release: let others lead for a moment if the logs of a quorum have that
  * room. False: they lack it too. */
 bool replica_yield_for_room(struct replica *r);
@@ -45,6 +57,15 @@ void replica_watch_space(struct replica *r);
  * space count as full. */
 uint64_t replica_quorum_space(const struct replica *r);
 
+/* hold.c */
+
+/* Call this at the start of a full iteration, and after this node has proposed positions. */
+void replica_follow_hold(struct replica *r);
+/* A client has asked to store this position. A rise shows that its archiver advances. */
+void replica_note_position(struct replica *r, const struct reader_position *reader);
+/* How long this leader's retention has waited for an archiver to advance; 0: it does not wait. */
+uint64_t replica_hold_waited_ns(const struct replica *r);
+
 /* log_sizes.c: the voters that a leader must query for the sizes of their logs. */
 raft_set replica_sizes_wanted(const struct replica *r);
 
@@ -54,6 +75,8 @@ raft_set replica_sizes_wanted(const struct replica *r);
 uint64_t replica_retention_in_force(const struct replica *r);
 /* Call this at the start of a full iteration: replica_trims() follows the retention in force. */
 void replica_follow_retention(struct replica *r);
+/* Whether a retention by size is in force. */
+bool replica_trims(const struct replica *r);
 /* How long it keeps records if it leads; 0: for ever. */
 uint64_t replica_age_in_force(const struct replica *r);
 /* Set the retention of the first configuration that has one. */
@@ -72,13 +95,18 @@ MUST_USE bool replica_trim_goal(struct replica *r, struct log_start *goal);
 void replica_trim_proposed(struct replica *r);
 /* See replica_hold_trim(). */
 void replica_limit_trims(struct replica *r, uint64_t position);
-/* The retention will soon trim the records below this offset. */
+/* The retention will soon trim the records below this offset, unless a hold keeps them. */
 uint64_t replica_threatened_offset(const struct replica *r);
+/* After each look of replica_expire(): note whether the retention waits for an archiver. */
+void replica_watch_hold(struct replica *r);
+/* Whether it waits for records that have twice the retention age. */
+bool replica_hold_is_overdue(const struct replica *r);
 
 /* expiry.c */
 
-/* Call this in every full iteration: a leader requests the trim of segments that are too old. */
-void replica_expire(struct replica *r);
+/* Call this in every full iteration: a leader requests the trim of segments that are too old.
+ * Returns whether it has looked at the log, as it does once a heartbeat. */
+bool replica_expire(struct replica *r);
 /* Leader: whether the log needs a no-op, to store the retention clock or to fill a segment. */
 bool replica_expiry_needs_entry(const struct replica *r);
 
@@ -87,13 +115,13 @@ bool replica_expiry_needs_entry(const struct replica *r);
 void replica_answer_trim(struct replica *r,
                          const struct wire_frame *frame,
                          struct nic_address from);
-/* The last entry that an operator has asked this leader to trim; 0: none. */
-uint64_t replica_requested_trim_index(const struct replica *r);
 
 /* full_log.c */
 
 /* A node whose log is full discards old segments, a follower by the reports of its peers. */
 void replica_full_discard(struct replica *r);
+/* The last entry that this leader lets such a follower discard; 0: none. */
+uint64_t replica_discardable_index(const struct replica *r);
 /* The peers that such a follower must query. */
 raft_set replica_full_wanted(const struct replica *r);
 

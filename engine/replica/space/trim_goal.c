@@ -27,6 +27,7 @@ void replica_trim_reset(struct replica *r)
     r->space->trim_request = (struct trim_request){0};
     r->space->trim_goal = (struct log_start){0};
     r->space->expiry.noops_position = 0;
+    r->space->hold.waiting_since_ns = 0;
     r->space->retention = (struct retention){
         .segment_bytes = r->replicated.segment_bytes,
         .own_ring_bytes = wal_ring_bytes(r->wal),
@@ -130,7 +131,7 @@ static bool find_trim_goal(struct replica *r)
     struct retention_view view = retention_view(r);
     r->space->retention.kept_bytes = replica_retention_in_force(r);
     uint64_t limit = retention_limit(&r->space->retention, &view);
-    if (limit == 0) {
+    if (limit == 0 || r->space->hold.blocks) {
         return false;
     }
     if (find_goal_behind_batch(r)) {
@@ -143,6 +144,7 @@ static bool find_trim_goal(struct replica *r)
         return false; /* The usual case, which saves the search for what members need. */
     }
     limit = retention_held(&r->space->retention, &view, limit, find_needs(r));
+    limit = min_u64(replica_hold_position(r), limit);
     if (!find_start(r, limit, &start)) {
         return false;
     }
@@ -157,7 +159,10 @@ bool replica_trim_goal(struct replica *r, struct log_start *goal)
     if (space->trim_goal.position == 0 && !find_trim_goal(r)) {
         return false;
     }
-    if (space->trim_goal.position > space->hold_trim_position) {
+    /* A position may get its mark while the leader restates the sessions for this goal. */
+    bool is_held = replica_passes_hold(r, &space->trim_goal) &&
+                   space->trim_goal.position > space->trim_request.start.position;
+    if (is_held || space->trim_goal.position > space->hold_trim_position) {
         space->trim_goal = (struct log_start){0};
         return false;
     }
@@ -180,18 +185,65 @@ void replica_limit_trims(struct replica *r, uint64_t position)
     r->space->hold_trim_position = position;
 }
 
+/* The retention by size, or what the smallest log can keep if that is less. */
+static uint64_t kept_bytes(const struct replica *r)
+{
+    const struct batcher_limits *limits = &r->batcher.limits;
+    uint64_t free_bytes = r->replicated.segment_bytes + ENTRY_BYTES_MAX + limits->reserve_bytes;
+    uint64_t most_bytes = limits->ring_bytes - min_u64(free_bytes, limits->ring_bytes);
+    return min_u64(r->space->retention_bytes, most_bytes);
+}
+
+/* That retention wants to trim what lies below the result, once the log has grown by this much. */
+static uint64_t excess_position(const struct replica *r, uint64_t growth_bytes)
+{
+    uint64_t end = r->log.end_position + growth_bytes;
+    return replica_trims(r) ? end - min_u64(kept_bytes(r), end) : 0;
+}
+
 uint64_t replica_threatened_offset(const struct replica *r)
 {
-    uint64_t kept_bytes = r->space->retention_bytes;
-    uint64_t segment_bytes = r->replicated.segment_bytes;
-    uint64_t margin_bytes = max_u64(kept_bytes / THREAT_SHARE, segment_bytes);
-    uint64_t end = r->log.end_position + margin_bytes;
+    uint64_t margin_bytes = max_u64(kept_bytes(r) / THREAT_SHARE, r->replicated.segment_bytes);
     uint64_t age_ns = r->space->expiry.age_ns;
-    uint64_t limit = replica_aged_position(r, age_ns - age_ns / THREAT_SHARE);
-    if (kept_bytes != 0 && end > kept_bytes && end - kept_bytes > limit) {
-        limit = end - kept_bytes;
-    }
+    uint64_t limit = max_u64(replica_aged_position(r, age_ns - age_ns / THREAT_SHARE),
+                             excess_position(r, margin_bytes));
     struct log_start start;
     bool trims = replicated_boundary_below(&r->replicated, limit, &start);
     return trims ? start.offset : r->replicated.wanted_start.offset;
+}
+
+/* ---- Whether the retention waits for a hold. ---- */
+
+static bool keeps_records_below(const struct replica *r, uint64_t position)
+{
+    struct log_start start;
+    return replicated_boundary_below(&r->replicated, position, &start) &&
+           replica_passes_hold(r, &start);
+}
+
+static bool is_waited_for(const struct replica *r)
+{
+    if (r->space->hold.marked_count == 0 || !raft_is_leader(r->raft)) {
+        return false;
+    }
+    return keeps_records_below(r, excess_position(r, 0)) ||
+           keeps_records_below(r, replica_aged_position(r, r->space->expiry.age_ns)) ||
+           (replica_size_is_held(r) && !batcher_has_space(&r->batcher, &r->context));
+}
+
+void replica_watch_hold(struct replica *r)
+{
+    struct hold *hold = &r->space->hold;
+    if (!is_waited_for(r)) {
+        hold->waiting_since_ns = 0;
+    } else if (hold->waiting_since_ns == 0) {
+        hold->waiting_since_ns = r->context.now_ns;
+    }
+}
+
+bool replica_hold_is_overdue(const struct replica *r)
+{
+    const uint64_t age_ns = min_u64(r->space->expiry.age_ns, UINT64_MAX / 2);
+    return replica_hold_waited_ns(r) != 0 &&
+           keeps_records_below(r, replica_aged_position(r, 2 * age_ns));
 }

@@ -24,6 +24,7 @@ static enum wire_trim_outcome request_trim(struct replica *r, uint64_t before)
         request->before = before;
         request->start = replicated_boundary_before(&r->replicated, before);
     }
+    request->is_of_retention = false;
     if (request->start.offset > before) { /* This log begins later. The others may keep more. */
         request->start = (struct log_start){0};
     }
@@ -53,7 +54,12 @@ void replica_answer_trim(struct replica *r, const struct wire_frame *frame, stru
     outbox_put(&r->outbox, from, &reply);
 }
 
-uint64_t replica_requested_trim_index(const struct replica *r)
+void replica_request_retention_trim(struct replica *r, const struct log_start *start)
 {
-    return r->space->trim_request.start.last.index;
+    struct trim_request *request = &r->space->trim_request;
+    if (start->position > request->start.position) {
+        *request = (struct trim_request){
+            .before = start->offset, .start = *start, .is_of_retention = true};
+    }
+    request->until_ns = r->context.now_ns + TRIM_REQUEST_NS;
 }

@@ -26,7 +26,7 @@ static void add_log(const struct replica *r, struct report *report)
     report_set(report, REPORT_log_age_in_force, replica_age_in_force(r));
     report_set(report, REPORT_log_start_index,
                r->opened ? r->log.start.last.index : r->found.start.last.index);
-    report_set(report, REPORT_log_trim_index, replica_requested_trim_index(r));
+    report_set(report, REPORT_log_trim_index, replica_discardable_index(r));
     report_set(report, REPORT_log_ring_bytes, r->found.ring_bytes);
     report_set(report, REPORT_log_segment_bytes, r->found.segment_bytes);
     if (r->config.scrub_bytes_per_s == 0 && r->disk->durable) {
@@ -228,7 +228,10 @@ void replica_fill_report(struct replica *r, struct report *report)
     uint64_t of_keys = seal_is_layer(r->nic) ? report_list_bit(STATS_LIST_KEYS) : 0;
     uint64_t of_leader = leads(r) ? report_list_bit(STATS_LIST_FOLLOWERS) : 0;
     bool is_permitted = replica_has_permission(r);
-    uint64_t rare = is_permitted ? report_list_bit(STATS_LIST_RARE) : 0;
+    uint64_t waited_ns = leads(r) ? replica_hold_waited_ns(r) : 0;
+    uint64_t rare = is_permitted || waited_ns != 0 ? report_list_bit(STATS_LIST_RARE) : 0;
+    report_set(report, REPORT_hold_waited_ns, waited_ns);
+    report_set(report, REPORT_hold_overdue, waited_ns != 0 && replica_hold_is_overdue(r));
     report_set(report, REPORT_new_log_permitted, is_permitted);
     report_set(report, REPORT_lists,
                report_list_bit(STATS_LIST_EXTRA) | of_keys | of_leader | rare);

@@ -160,6 +160,12 @@ static void timeout_fault(const struct append *append, const char *where, struct
 static void full_fault(const struct append *append, const char *where, struct fault *fault)
 {
     bool is_refused = append->failure.outcome == THOLE_REFUSED;
+    if (thole_stopped_at_hold(append->client)) {
+        char cause[FAULT_TEXT_BYTES];
+        thole_explain_hold(append->client, cause, sizeof cause);
+        fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE, "%s: %s", where, cause);
+        return;
+    }
     bool has_age = thole_config(append->client)->retention_age_ns != 0;
     fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE,
               "line %" PRIu64 " was %s: the log of a voter is full; %s. " FULL_LOG_ADVICE
@@ -311,7 +317,8 @@ void append_fault(const struct append *append, struct fault *fault)
                      fault);
         return;
     }
-    if (outcome->reason != THOLE_CONDITION && thole_stopped_at_large(append->client)) {
+    if (outcome->reason != THOLE_CONDITION && thole_stopped_at_large(append->client) &&
+        !thole_stopped_at_hold(append->client)) {
         large_fault(append, where, fault);
         return;
     }

@@ -20,7 +20,9 @@ int connect_open(const struct thole_settings *settings,
     if (group_agreement_check_key(settings->config_path, fault) != 0) {
         return -EINVAL;
     }
-    int result = thole_open_with(settings, &linked, client, fault);
+    struct thole_settings of_group = *settings;
+    of_group.group = groups_current();
+    int result = thole_open_with(&of_group, &linked, client, fault);
     if (result != 0) {
         return result;
     }

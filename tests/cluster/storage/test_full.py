@@ -2,6 +2,7 @@
 come and go, and that a retention makes room again."""
 import json
 import re
+import tempfile
 
 import harness
 from harness import thole
@@ -76,11 +77,35 @@ class Full(Records):
         made.start()  # The next leader cannot commit. Its log says which sessions are committed.
         sessions = ["sessions", "-c", made.path]
         self.assertIn("shop", thole(*sessions).stdout)
-        self.assert_exit(thole(*sessions, "--end", "shop"), 4, "not confirmed")
+        self.assert_exit(thole(*sessions, "--end", "shop"), 1, "full")
+        self.assertEqual(self.append_until_refused(made, 1), 0)
+        done = thole("read", "-c", made.path)
+        self.assertEqual((done.returncode, len(done.stdout.splitlines())), (0, count))
+        with tempfile.TemporaryDirectory() as folder:
+            self.assert_exit(thole("backup", "-c", made.path, "--output", f"{folder}/all.bak"), 0)
+            self.assert_exit(thole("archive", "write", "-c", made.path, f"{folder}/archive"), 0)
+        self.assertEqual(int(thole("position", "-c", made.path, "archive").stdout), count)
         self.assert_exit(thole(*trim, str(count - 5)), 0)
         self.assert_exit(thole(*sessions, "--end", "shop"), 0)
         self.assertEqual(self.append_until_refused(made, 5), 5)
         self.check_equal(made)
+
+    @harness.part("ci")
+    def test_a_writer_learns_which_archiver_has_filled_the_log(self):
+        made = self.cluster(size="4MiB", segment="256KiB", storage="retention = 512KiB\n")
+        made.format()
+        made.start()
+        made.wait_healthy()
+        position = ["position", "-c", made.path]
+        self.assert_exit(thole(*position, "site b", "0"), 0)
+        self.assert_exit(thole(*position, "hold:site b", str(2**63 - 1)), 0)
+        append = ["append", "-c", made.path]
+        lines = "\n".join([LINE.decode()] * 100)
+        self.assert_exit(thole(*append, "--timeout", "2s", input=lines), 4, "--forget 'site b'")
+        self.assert_exit(thole(*append, input="a\n", timeout=60), 1, "--forget 'site b'")
+        self.assert_exit(thole("lock", "-c", made.path, "job", "--", "true"), 1, "`site b`")
+        self.assert_exit(thole(*position, "--forget", "site b"), 0)
+        self.assertEqual(self.append_until_refused(made, 100), 100)
 
     @harness.part("faults")
     def test_leaders_come_and_go_over_a_full_log_until_a_retention_makes_room(self):

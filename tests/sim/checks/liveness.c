@@ -106,10 +106,7 @@ static bool has_used_reserve(const struct sim *sim, const struct sim_node *node)
     const struct sim_entry *last =
         &node->disk.entries[raft_last(replica_raft(node->replica)).index];
     uint64_t end = last->position + (uint64_t)last->pages * PAGE_BYTES;
-    struct replica_sessions sessions;
-    replica_sessions(node->replica, &sessions);
-    end += (uint64_t)replica_unreleased_count(node->replica) * PAGE_BYTES;
-    return end + LOG_TRIM_RESERVE_BYTES + sessions.reserve_bytes >= node->disk.geometry.ring_bytes;
+    return end + replica_elections_leave_bytes(node->replica) >= node->disk.geometry.ring_bytes;
 }
 
 /* The others have committed more than this node's smaller log holds, for example while it was down

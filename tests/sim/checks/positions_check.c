@@ -77,7 +77,9 @@ void positions_check_entry(struct sim *sim, const uint8_t *entry)
     }
     for (uint32_t i = 0; is_valid && i < positions->count; i++) {
         if (positions_find(&next, &positions->readers[i]) == NULL) {
-            is_valid = positions_was_requested(WIRE_POSITION_REMOVE, &positions->readers[i]);
+            const struct reader_position *gone = &positions->readers[i];
+            is_valid = positions_was_requested(WIRE_POSITION_REMOVE, gone) ||
+                       (reader_is_hold_mark(gone) && !positions_has_marked(&next, gone));
             covers->positions_removed++;
         }
     }

@@ -155,20 +155,31 @@ static uint32_t read_target(struct sim *sim, bool linearizable)
     return target;
 }
 
-static void read_send(struct sim *sim, uint32_t number)
+static void read_send_to(struct sim *sim, uint32_t number, struct wire_read read, uint32_t target)
 {
     struct sim_client *client = &sim->clients[number];
-    struct wire_frame frame = {.header = {.kind = WIRE_READ}};
-    frame.read.offset = prng_below(&sim->random_client, sim->offset_end + 2);
-    frame.read.linearizable = prng_below(&sim->random_client, 2) == 0;
-    frame.read.waits = prng_below(&sim->random_client, 2) == 0;
-    scripted_send(sim, number, client->plain, &frame, read_target(sim, frame.read.linearizable));
+    struct wire_frame frame = {.header = {.kind = WIRE_READ}, .read = read};
+    scripted_send(sim, number, client->plain, &frame, target);
     client->reads[client->token % SIM_READS_MAX] = (struct sim_read){
         .token = client->token,
         .floor = sim->offset_end,
         .early_count = early_reply_count(),
-        .linearizable = frame.read.linearizable,
+        .linearizable = read.linearizable,
     };
+}
+
+static void read_send(struct sim *sim, uint32_t number)
+{
+    struct wire_read read = {.offset = prng_below(&sim->random_client, sim->offset_end + 2)};
+    read.linearizable = prng_below(&sim->random_client, 2) == 0;
+    read.waits = prng_below(&sim->random_client, 2) == 0;
+    read_send_to(sim, number, read, read_target(sim, read.linearizable));
+}
+
+void scripted_read_linearizably(struct sim *sim, uint32_t target)
+{
+    read_send_to(sim, 0, (struct wire_read){.offset = sim->offset_end, .linearizable = true},
+                 target);
 }
 
 void scripted_read(struct sim *sim, uint32_t target, uint64_t offset)
@@ -228,6 +239,7 @@ void scripted_act(struct sim *sim, uint32_t number)
         client->heard_ns = sim->now_ns;
     }
     if (sim->calm) {
+        hold_act_calmly(sim);
         program_act_calmly(sim, number);
         return;
     }

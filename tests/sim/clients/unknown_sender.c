@@ -46,6 +46,9 @@ static uint32_t answers_max(const struct wire_frame *request, uint32_t from)
     if (request->header.kind == WIRE_STATUS || request->header.kind == WIRE_MEMBERS) {
         return 2; /* A new leader answers again. */
     }
+    if (request->header.kind == WIRE_OPEN || request->header.kind == WIRE_END) {
+        return 2; /* A refusal may name an archiver. */
+    }
     return request->header.kind == WIRE_REQUEST ? REQUEST_ANSWERS_MAX : 1;
 }
 

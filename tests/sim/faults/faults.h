@@ -62,6 +62,7 @@ enum sim_fault_kind {
     FAULT_UPSETS,
     FAULT_FLOOD,
     FAULT_AMBUSH,
+    FAULT_HOLD,
     FAULT_KINDS
 };
 
@@ -100,7 +101,7 @@ extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_f
     members_fault, decay_fault, tear_fault, rot_fault, rollback_fault, age_fault, full_fault,
     quota_fault, minority_fault, links_fault, window_fault, keys_fault, lock_fault, commands_fault,
     library_fault, histories_fault, large_fault, hang_fault, real_sizes_fault, evidence_fault,
-    early_fault, ports_fault, upsets_fault, flood_fault, ambush_fault;
+    early_fault, ports_fault, upsets_fault, flood_fault, ambush_fault, hold_fault;
 
 /* faults.c */
 extern const struct sim_fault *const sim_faults[FAULT_KINDS];
@@ -165,6 +166,21 @@ void slow_clock_end(struct sim *sim);
 void trim_request(struct sim *sim, uint64_t before);
 /* Another program of the operator requests a trim. */
 void trim_note(struct sim *sim, uint64_t before);
+
+/* full.c */
+/* Returns whether a leader has refused a record as full. */
+bool full_fill(struct sim *sim);
+/* Transfer leadership more often than the reserve of a full log has room for. */
+void full_use_up_reserve(struct sim *sim);
+/* A leader must answer a linearizable read. */
+void full_prove_read(struct sim *sim);
+
+/* hold.c */
+#define HOLD_STALL_ELECTIONS 4u /* Then a leader takes an archiver for stalled. */
+/* After the faults: the archivers keep up, unless they must stall. */
+void hold_act_calmly(struct sim *sim);
+/* The next committed entry is a trim. */
+void hold_check_trim(struct sim *sim, const uint8_t *entry);
 
 /* decay.c */
 /* Whether any page of the node's disk may be damaged now. */

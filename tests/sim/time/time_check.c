@@ -97,7 +97,7 @@ static void bounds_check(struct sim *sim,
         leader != 0 && clocks->walls[leader - 1].error_ns > creation->most_error_ns + slack_ns;
 }
 
-static struct log_start start_of_trim(const uint8_t *entry)
+struct log_start start_of_trim(const uint8_t *entry)
 {
     uint8_t body[TRIM_BODY_BYTES];
     struct log_start start;

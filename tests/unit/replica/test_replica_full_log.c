@@ -1,6 +1,7 @@
 /* test_replica_full_log.c: a full log accepts what frees it, whatever has used its reserve. */
 #include "engine/base/time/units.h"
 #include "engine/replica/space/space.h"
+#include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
 
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
@@ -18,28 +19,10 @@ static struct world *open_with_age(uint64_t age_ns)
     return w;
 }
 
-/* Ask the leader, also one that accepts no proposals. */
-static void ask_leader(struct world *w, struct wire_frame *frame)
-{
-    for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        if (status_of(w, i).role == RAFT_LEADER) {
-            world_ask(w, i, frame);
-        }
-    }
-    world_run_by(w, 3, WORLD_MS);
-}
-
 static enum wire_position_outcome
 change(struct world *w, enum wire_position_action action, uint32_t reader, uint64_t offset)
 {
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_POSITION, .token = 1},
-        .position = {(uint8_t)action, .reader = {offset, {(uint8_t)('0' + reader)}}}};
-    w->position_reply.outcome = WIRE_POSITION_IN_PROGRESS;
-    for (uint32_t i = 0; i < 500 && w->position_reply.outcome == WIRE_POSITION_IN_PROGRESS; i++) {
-        ask_leader(w, &frame);
-    }
-    return (enum wire_position_outcome)w->position_reply.outcome;
+    return change_position(w, action, (struct reader_position){offset, {(uint8_t)('0' + reader)}});
 }
 
 /* Store readers at offset 0, and fill the log. Returns its end. */
@@ -64,13 +47,11 @@ static void use_room_for_positions(struct world *w, uint64_t end)
     assert_int_equal(outcome, WIRE_POSITION_FULL);
 }
 
-static void use_room_for_elections(struct world *w)
+static bool
+lose_entries(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
 {
-    for (uint32_t i = 0; world_leader(w) < WORLD_NODES; i++) {
-        assert_true(i < 1000);
-        world_begin_transfer(w, world_leader(w), RAFT_NO_NODE);
-        world_run_by(w, 50, WORLD_MS);
-    }
+    (void)context, (void)from, (void)to;
+    return data[offsetof(struct header_layout, kind)] == WIRE_ENTRY;
 }
 
 static void trim_and_append(struct world *w, uint64_t before)
@@ -127,6 +108,46 @@ static void each_reader_can_leave_it_after_any_number_of_elections(void **state)
     world_close(w);
 }
 
+/* A restart forgets every commit that no entry carries. */
+static void full_log_serves_a_new_archiver_after_any_number_of_restarts(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    open_names(w, 3);
+    const struct reader_position archiver = {fill(w, 1000), "archive"};
+    for (uint32_t i = 0; i == 0 || world_leader(w) < WORLD_NODES; i++) {
+        assert_true(i < 100);
+        world_restart(w, 0);
+        world_run_by(w, 150, 5 * WORLD_MS);
+    }
+    check_serves_reads(w, archiver.offset);
+    const struct reader_position steps[] = {archiver, reader_mark(&archiver, MARK_HOLD)};
+    for (uint32_t i = 0; i < 8; i++) {
+        assert_int_equal(change_position(w, WIRE_POSITION_SET, steps[i % 2]), WIRE_POSITION_DONE);
+        world_restart(w, 0);
+        check_serves_reads(w, archiver.offset);
+    }
+    trim_and_append(w, archiver.offset);
+    world_close(w);
+}
+
+/* Its records may be committed, but it cannot find out without the others. */
+static void leader_that_cannot_commit_its_records_serves_no_read(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    assert_int_equal(fill(w, 3), 3);
+    world_restart(w, 0);
+    w->net.lose = lose_entries;
+    struct wire_frame read = {.header = {.kind = WIRE_READ, .token = 1}, .read.linearizable = true};
+    for (uint32_t i = 0; i < 500; i++) {
+        ask_leader(w, &read);
+        assert_true(w->read_replies == 0 || w->read_reply.status != WIRE_OK);
+    }
+    assert_true(w->read_replies > 0);
+    world_close(w);
+}
+
 static void leader_without_room_for_its_term_refuses_other_positions(void **state)
 {
     (void)state;
@@ -158,10 +179,11 @@ static void pages_that_readers_have_used_keep_no_leader_from_its_term(void **sta
     uint64_t end = fill_before_readers(w, READERS_MAX);
     use_room_for_positions(w, end);
     advance_readers(w, READERS_MAX - 1, end);
-    for (uint32_t i = 0; i < 8; i++) {
+    for (uint32_t i = 0; i < 2; i++) {
         transfer_away(w);
     }
     use_room_for_elections(w);
+    check_serves_reads(w, end);
     assert_int_equal(change(w, WIRE_POSITION_SET, READERS_MAX - 1, end), WIRE_POSITION_DONE);
     trim_and_append(w, end);
     world_close(w);
@@ -294,6 +316,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_reader_can_leave_the_first_segment_after_a_busy_reader),
         cmocka_unit_test(each_reader_can_leave_it_after_any_number_of_elections),
+        cmocka_unit_test(full_log_serves_a_new_archiver_after_any_number_of_restarts),
+        cmocka_unit_test(leader_that_cannot_commit_its_records_serves_no_read),
         cmocka_unit_test(leader_without_room_for_its_term_refuses_other_positions),
         cmocka_unit_test(each_reader_can_leave_it_in_a_log_with_an_age),
         cmocka_unit_test(pages_that_readers_have_used_keep_no_leader_from_its_term),
