@@ -97,10 +97,11 @@ def lint_rust():
     with tempfile.TemporaryDirectory() as folder:
         os.environ.update(PATH="/usr/bin:" + os.environ["PATH"], CARGO_TARGET_DIR=folder,
                           THOLE_LIBRARY=os.path.abspath(EXEMPT))  # Any file: clippy does not link.
-        tokio_tests = os.path.abspath("engine/rust/tests/tokio/service.rs")  # Not in the package.
+        outside = [os.path.abspath(path) for path in (  # They are not in the package.
+            "engine/rust/tests/tokio/service.rs", "tests/cluster/client/languages/defaults.rs")]
         os.chdir(CRATE)
         commands = [["cargo-fmt", "--check"],
-                    ["rustfmt", "--check", "--edition", "2021", tokio_tests],
+                    ["rustfmt", "--check", "--edition", "2021", *outside],
                     ["cargo-clippy", "clippy", "--frozen", "--all-targets", "--", "-Dwarnings"]]
         return int(any([subprocess.run(one, check=False).returncode for one in commands]))
 

@@ -75,7 +75,7 @@ class Map:
 def catch_up(log: thole.Client, state: Map) -> None:
     """Apply every record that was acknowledged to any client before this call."""
     log.flush()  # With ack="early" it raises if one of our own writes may be lost.
-    for record in log.read(state.offset, linearizable=True, previous=state.fingerprint):
+    for record in log.read(state.offset, previous=state.fingerprint):
         if COMMAND.fullmatch(record.data):  # Other records belong to other applications.
             state.apply(record.data)
         state.offset, state.fingerprint = record.offset + 1, thole.fingerprint(record)

@@ -66,8 +66,7 @@ class Service:
         """Apply every acknowledged record. If some are trimmed, a later snapshot replaces them."""
         while True:
             try:
-                async for record in self.log.read(self.offset, linearizable=True,
-                                                  previous=self.fingerprint):
+                async for record in self.log.read(self.offset, previous=self.fingerprint):
                     self.apply(record)
                 break
             except thole.Error as error:

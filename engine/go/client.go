@@ -55,7 +55,8 @@ func (c *Client) Close(ctx context.Context) error {
 
 // Flush waits until all earlier appends have their final outcomes, and early records are durable.
 //
-// It fails if the log may lack an early record or has moved it, and does so until [Client.Reopen].
+// It fails if the log may lack an early record or has moved it, or if trimmed repeats have no later
+// match (see Settings.First). It does so until [Client.Reopen].
 // It also fails, once, for records of [Client.Send] whose failure no [Pending.Wait] has returned.
 func (c *Client) Flush(ctx context.Context) error {
 	t := &task{mayTakeEffect: true, outlastsClose: true, explainsWait: true}
@@ -64,13 +65,16 @@ func (c *Client) Flush(ctx context.Context) error {
 		if !hasOutcomes && o.writer.hasEndedBefore(t.appendCount) {
 			hasOutcomes, earlyCount = true, uint64(o.early().replicated)
 		}
-		if !hasOutcomes {
+		if !hasOutcomes || (C.thole_uncompared(o.raw) > 0 && C.thole_pending(o.raw) > 0) {
 			return errWait
 		}
 		if early := o.early(); uint64(early.confirmed+early.failed) < earlyCount {
 			return errWait
 		}
 		if err := o.reportEarly(); err != nil {
+			return err
+		}
+		if err := o.endRepeats(); err != nil {
 			return err
 		}
 		return o.losses.report()
@@ -107,8 +111,8 @@ func (c *Client) SetKey(ctx context.Context, key string) error {
 	}}).orNil()
 }
 
-// Uncompared returns how many repeated records have succeeded without a comparison, because the log
-// is trimmed. See Settings.First.
+// Uncompared returns how many trimmed repeats have succeeded, and still lack a later repeat that
+// matches. See Settings.First.
 func (c *Client) Uncompared() uint64 {
 	if c == nil || c.owner == nil {
 		return 0

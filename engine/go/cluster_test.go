@@ -112,7 +112,7 @@ func textsOf(records []thole.Record) []string {
 }
 
 func (c *cluster) stored() []string {
-	return textsOf(c.readAll(c.open(thole.Settings{}), thole.Range{Linearizable: true}))
+	return textsOf(c.readAll(c.open(thole.Settings{}), thole.Range{}))
 }
 
 // sendOut returns when the client has polled with the record, and so has sent it if it can.

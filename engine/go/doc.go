@@ -9,8 +9,9 @@
 //	if err != nil {
 //		return err
 //	}
-//	defer client.Close(ctx)
 //	offset, err := client.Append(ctx, []byte("paid"))
+//	...
+//	return client.Close(ctx)
 //
 // A [Reader] returns the records of a [Range]:
 //

@@ -40,7 +40,8 @@ var (
 	ErrDenied = errors.New("thole: denied")
 
 	// ErrDiffers says that this repeated record, or an earlier one, is not the one that the log has
-	// for its number. Error.Detail is the offset of the stored record, or NoOffset.
+	// for its number. Error.Detail is the offset of the stored record, or NoOffset. With
+	// ErrUnknown it says that repeated records are trimmed, and that no later repeat has matched.
 	ErrDiffers = errors.New("thole: a repeated record differs")
 
 	// ErrExpired says that the session no longer exists, or has forgotten the outcome.
@@ -68,7 +69,8 @@ var (
 	// ErrNotFound says that there is no position or session of this name.
 	ErrNotFound = errors.New("thole: not found")
 
-	// ErrOutOfRange says that an offset is trimmed, or lies after the end of the log.
+	// ErrOutOfRange says that an offset or a part of a period is trimmed, or that an offset lies
+	// after the end of the log.
 	ErrOutOfRange = errors.New("thole: the offset is out of range")
 
 	// ErrStale says that the log has another history than the one that was read before.
@@ -192,7 +194,10 @@ func (e *Error) orNil() error {
 var goNames = strings.NewReplacer(
 	"thole_reopen()", "Reopen", "thole_flush()", "Flush", "thole_lock()", "Lock",
 	"thole_unlock()", "Unlock", "thole_set_first()", "Settings.First",
-	"settings.memory_bytes", "Settings.MemoryBytes", "settings.session", "Settings.Session")
+	"settings.memory_bytes", "Settings.MemoryBytes", "settings.session", "Settings.Session",
+	"range.stale", "Range.Stale", "range.accept_trimmed", "Range.AcceptTrimmed",
+	"range.linearizable", "Range.Linearizable", "range.node", "Range.Node",
+	"THOLE_REPEATS_ACCEPT", "RepeatsAccept")
 
 // goText copies a message of libthole, and gives its remedies the names of this package.
 func goText(text *C.char) string { return goNames.Replace(C.GoString(text)) }

@@ -73,8 +73,7 @@ func (o *owner) reportEarly() *Error {
 	offset := uint64(C.thole_unconfirmed_offset(o.raw))
 	err := newError(causeOfReason[early.reason], fmt.Sprintf(
 		"the early records from offset %d (sequence number %d) on may be lost or at other "+
-			"offsets: %s. Look for them after the last confirmed record with a linearizable read, "+
-			"and continue with Reopen",
+			"offsets: %s. Look for them after the last confirmed record, and continue with Reopen",
 		offset, early.failed_sequence, C.GoString(C.thole_reason_name(early.reason))))
 	err.Sequence, err.Detail = uint64(early.failed_sequence), offset
 	err.isStopped = o.session().stopped != C.THOLE_NONE
@@ -82,6 +81,16 @@ func (o *owner) reportEarly() *Error {
 	if !err.isStopped {
 		o.losses.earlyCleared = o.losses.earlyReported
 	}
+	return err.with(ErrUnknown)
+}
+
+// endRepeats fails if trimmed repeats have succeeded, and no later repeat has matched.
+func (o *owner) endRepeats() *Error {
+	if C.thole_end_repeats(o.raw) == 0 {
+		return nil
+	}
+	err := newError(ErrDiffers, goText(C.thole_error_text(o.raw)))
+	err.Detail, err.isStopped = C.THOLE_UNCOMPARED, true
 	return err.with(ErrUnknown)
 }
 
@@ -94,7 +103,7 @@ func (o *owner) unconfirmed() *Error {
 	}
 	err := newError(ErrUnconfirmed, fmt.Sprintf(
 		"Close has given up before the commit of the last %d of the early records. Look for them "+
-			"with a linearizable read", count))
+			"in the log", count))
 	err.Detail = NoOffset
 	return err.with(ErrUnknown)
 }

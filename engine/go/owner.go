@@ -55,6 +55,8 @@ type task struct {
 	mayTakeEffect bool // If it is given up, its outcome is unknown.
 	explainsWait  bool // If its deadline passes, the cluster has not answered.
 
+	reading *reading // If its deadline passes, libthole explains the wait of this reader.
+
 	ctx         context.Context // nil: no caller waits for the task.
 	done        chan *Error
 	appendCount uint64 // How many appends the queue has accepted before.
@@ -73,6 +75,7 @@ func newOwner(raw *C.struct_thole, settings *Settings) (*owner, *Error) {
 		o.queue.maxBytes = queueBytesDefault
 	}
 	if settings.First != 0 {
+		C.thole_presume_repeats(raw) // Append waits for each outcome. Flush and Close check the proof.
 		if err := o.check(C.thole_set_first(raw, C.uint64_t(settings.First))); err != nil {
 			return nil, err
 		}
@@ -189,7 +192,7 @@ func (o *owner) advanceTasks() (hasLiftedBarrier bool) {
 		if err == errWait && o.isClosing && !t.outlastsClose {
 			err = t.givenUp(closedError())
 		} else if err == errWait && isClosed(t.ctx.Done()) {
-			err = t.givenUp(o.explainEnd(t.ctx, t.explainsWait, t.takenAt))
+			err = t.givenUp(o.explainTask(t))
 		}
 		if err == errWait {
 			o.tasks[kept] = t
@@ -225,6 +228,17 @@ func (o *owner) post(action func()) bool {
 		action()
 		return nil
 	}})
+}
+
+func (o *owner) explainTask(t *task) *Error {
+	err := o.explainEnd(t.ctx, t.explainsWait, t.takenAt)
+	waited := (o.now - t.takenAt).Round(time.Millisecond)
+	if t.reading != nil && waited > 0 && errors.Is(err, context.DeadlineExceeded) {
+		if cause := C.thole_reader_explain_wait(t.reading.raw, C.uint64_t(waited)); cause != nil {
+			err.text += ": " + goText(cause)
+		}
+	}
+	return err
 }
 
 // explainEnd returns the error for a context that has ended. The calls that end in one turn share
@@ -281,7 +295,9 @@ func (o *owner) shutDown() {
 		o.release.close(o)
 		C.thole_poll(o.raw, 0)
 	}
-	for _, err := range []*Error{o.reportEarly(), o.unconfirmed(), cutShort, o.losses.report()} {
+	for _, err := range []*Error{
+		o.reportEarly(), o.unconfirmed(), cutShort, o.endRepeats(), o.losses.report(),
+	} {
 		if o.result == nil {
 			o.result = err
 		}

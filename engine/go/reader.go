@@ -23,6 +23,7 @@ const (
 )
 
 // Range says what to read. Its zero value reads from offset 0 to the present end of the log.
+// A read has every record that was acknowledged to any client before it began.
 type Range struct {
 	// From is an offset, Start or End.
 	From uint64
@@ -34,6 +35,7 @@ type Range struct {
 	Count uint64
 
 	// Since leaves out older records, unless it is the zero time. Combine it with From: Start.
+	// The read fails with ErrOutOfRange if a trim has removed a part of the period.
 	Since time.Time
 
 	// Until ends the read before the first record that is not older, unless it is the zero time.
@@ -49,7 +51,13 @@ type Range struct {
 	// Follow waits for later records at the end of the log.
 	Follow bool
 
-	// Linearizable includes every record that was acknowledged to any client before the read began.
+	// Stale reads what one node has, which may lack acknowledged records. It needs no leader.
+	Stale bool
+
+	// AcceptTrimmed reads what remains of a period that is partly trimmed.
+	AcceptTrimmed bool
+
+	// Linearizable names the default. Only Stale changes it.
 	Linearizable bool
 
 	_ struct{}
@@ -105,9 +113,8 @@ type Bounds struct {
 // Reader returns committed records in order, each once, also when nodes restart or the leader
 // changes. Any goroutines may use it.
 type Reader struct {
-	client  *Client
-	follows bool
-	state   *reading // The owner refers only to this, so the finalizer can run.
+	client *Client
+	state  *reading // The owner refers only to this, so the finalizer can run.
 }
 
 type reading struct {
@@ -125,7 +132,7 @@ var errEndOfRange = newError(io.EOF, "the range has ended")
 // memory until its range has ended or it is closed.
 func (c *Client) Read(span Range) *Reader {
 	state := &reading{end: c.checkUse(context.Background())}
-	r := &Reader{client: c, state: state, follows: span.Follow}
+	r := &Reader{client: c, state: state}
 	if state.end == nil {
 		o := c.owner
 		o.post(func() { state.open(o, span) })
@@ -146,7 +153,7 @@ func (r *Reader) Next(ctx context.Context) (Record, error) {
 	for {
 		record, err := r.state.pop()
 		if err == errWait {
-			fetch := &task{step: r.state.fetch, explainsWait: !r.follows} // A log may be quiet.
+			fetch := &task{step: r.state.fetch, reading: r.state}
 			if err = r.client.do(ctx, fetch); err == nil {
 				continue
 			}
@@ -160,14 +167,14 @@ func (r *Reader) Next(ctx context.Context) (Record, error) {
 
 // Bounds waits until the reader has found its place. A read from [End] gets every record that is
 // appended afterwards. Bounds fetches no record, so it is also the way to find the
-// offset of a time.
+// offset of a time. That offset is too late if MayLackRecords is set.
 func (r *Reader) Bounds(ctx context.Context) (Bounds, error) {
 	if r == nil || r.state == nil {
 		return Bounds{}, newError(ErrInvalid, "the reader does not come from Read")
 	}
 	defer runtime.KeepAlive(r)
 	var bounds Bounds
-	err := r.client.do(ctx, &task{explainsWait: true, step: func(o *owner) *Error {
+	err := r.client.do(ctx, &task{reading: r.state, step: func(o *owner) *Error {
 		err := r.state.findBounds(o)
 		if err == nil {
 			bounds = *r.state.bounds
@@ -206,16 +213,18 @@ func (s *reading) pop() (Record, *Error) {
 
 func (s *reading) open(o *owner, span Range) {
 	native := C.struct_thole_range{
-		size:         C.sizeof_struct_thole_range,
-		from:         C.uint64_t(span.From),
-		last:         C.uint64_t(span.Last),
-		count:        C.uint64_t(span.Count),
-		since_ns:     nanoseconds(span.Since, 0),
-		until_ns:     nanoseconds(span.Until, 1),
-		node:         C.uint32_t(span.Node),
-		follow:       C.bool(span.Follow),
-		linearizable: C.bool(span.Linearizable),
-		large:        true,
+		size:           C.sizeof_struct_thole_range,
+		from:           C.uint64_t(span.From),
+		last:           C.uint64_t(span.Last),
+		count:          C.uint64_t(span.Count),
+		since_ns:       nanoseconds(span.Since, 0),
+		until_ns:       nanoseconds(span.Until, 1),
+		node:           C.uint32_t(span.Node),
+		follow:         C.bool(span.Follow),
+		linearizable:   C.bool(span.Linearizable),
+		large:          true,
+		stale:          C.bool(span.Stale),
+		accept_trimmed: C.bool(span.AcceptTrimmed),
 	}
 	var raw *C.struct_thole_reader
 	err := o.check(C.thole_reader_open(o.raw, &native, &raw))

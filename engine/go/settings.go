@@ -24,17 +24,17 @@ const (
 	AckEarly
 )
 
-// Repeats says which repeated records the client compares with the log. See Settings.First.
+// Repeats says whether the client compares repeated records with the log. See Settings.First.
 type Repeats int
 
 const (
-	// RepeatsCheck compares all. A difference stops the session with ErrDiffers.
+	// RepeatsCheck compares them. A difference stops the session with ErrDiffers.
 	RepeatsCheck Repeats = iota
 
-	// RepeatsCheckRecovered compares only with records that come from a recovery or a restore.
+	// RepeatsCheckRecovered is another name of RepeatsCheck.
 	RepeatsCheckRecovered
 
-	// RepeatsAccept compares none, and the log keeps the stored record.
+	// RepeatsAccept compares nothing, and the log keeps the stored record.
 	RepeatsAccept
 )
 
@@ -56,6 +56,9 @@ type Settings struct {
 	// First is the sequence number of the first append. With it a restarted program repeats its
 	// records: those that the log has get their old offsets, and the others are appended. Until
 	// Reopen the client withdraws no record, because the next one would take its number.
+	//
+	// A trimmed repeat succeeds if the log still has a later record of the session. Unless the
+	// repeat of such a record matches, a later append, Flush or Close fails. So check that error.
 	First uint64
 
 	// Repeats says how the client checks the repeated records.

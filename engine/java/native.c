@@ -136,6 +136,7 @@ jlong Java_thole_Native_open(
         (*env)->SetByteArrayRegion(env, why, 0, bytes, (const jbyte *)error.text);
         return -error.code;
     }
+    thole_presume_repeats(client); /* append() waits. A flush and a close check the proof. */
     return handle_of(client);
 }
 
@@ -181,6 +182,11 @@ void Java_thole_Native_early(JNIEnv *env, jclass type, jlong client, jlongArray 
                                early.failed,     early.failed_sequence,
                                early.reason,     thole_unconfirmed_offset(pointer_of(client))};
     put_values(env, out, values, sizeof values);
+}
+
+jint Java_thole_Native_endRepeats(JNIEnv *env, jclass type, jlong client)
+{
+    return thole_end_repeats(pointer_of(client));
 }
 
 jlong Java_thole_Native_uncompared(JNIEnv *env, jclass type, jlong client)
@@ -337,8 +343,8 @@ jint Java_thole_Native_withdraw(JNIEnv *env, jclass type, jlong client, jint cou
 
 jlong Java_thole_Native_openReader(JNIEnv *env, jclass type, jlong client, jlongArray numbers)
 {
-    uint64_t values[9];
-    (*env)->GetLongArrayRegion(env, numbers, 0, 9, (jlong *)values);
+    uint64_t values[11];
+    (*env)->GetLongArrayRegion(env, numbers, 0, 11, (jlong *)values);
     if ((*env)->ExceptionCheck(env)) {
         return -EINVAL;
     }
@@ -351,10 +357,12 @@ jlong Java_thole_Native_openReader(JNIEnv *env, jclass type, jlong client, jlong
                                       .node = (uint32_t)values[5],
                                       .follow = values[6] != 0,
                                       .linearizable = values[7] != 0,
-                                      .large = true};
+                                      .large = true,
+                                      .stale = values[8] != 0,
+                                      .accept_trimmed = values[9] != 0};
     struct thole_reader *reader = NULL;
     int result = thole_reader_open(pointer_of(client), &range, &reader);
-    result = result != 0 ? result : thole_reader_expect(reader, values[8]);
+    result = result != 0 ? result : thole_reader_expect(reader, values[10]);
     if (result != 0) {
         thole_reader_close(reader);
         return result;
@@ -384,6 +392,13 @@ jint Java_thole_Native_bounds(JNIEnv *env, jclass type, jlong reader, jlongArray
                                bounds.may_lack_records};
     put_values(env, out, values, sizeof values);
     return result;
+}
+
+jbyteArray
+Java_thole_Native_explainReaderWait(JNIEnv *env, jclass type, jlong reader, jlong waited_ns)
+{
+    const char *text = thole_reader_explain_wait(pointer_of(reader), (uint64_t)waited_ns);
+    return text == NULL ? NULL : new_text(env, text);
 }
 
 void Java_thole_Native_closeReader(JNIEnv *env, jclass type, jlong reader)

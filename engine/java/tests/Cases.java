@@ -108,7 +108,7 @@ abstract class Cases {
     }
 
     List<String> stored() throws TholeException {
-        return texts(readAll(open(settings), Range.all().linearizable()));
+        return texts(readAll(open(settings), Range.all()));
     }
 
     static List<LogRecord> readAll(Client log, Range range) throws TholeException {

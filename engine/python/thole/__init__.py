@@ -7,7 +7,7 @@
         appends = [log.submit(b"line %d" % i) for i in range(1000)]
         log.flush(check=True)                                 # raises if one has failed
         print(appends[-1].result())                           # an offset, or raises
-        for record in log.read(linearizable=True):
+        for record in log.read():
             print(record.offset, record.data)
         for record in log.tail(10):                           # continues with new records
             ...

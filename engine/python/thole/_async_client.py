@@ -42,7 +42,7 @@ class AsyncClient:
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0, ack: str = "durable",
-                 repeats: str = "check_recovered", touch_memory: bool = False) -> None:
+                 repeats: str = "check", touch_memory: bool = False) -> None:
         if config is not None:  # It is opened later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(text_of("config", config)))
         self._settings = Settings(
@@ -81,6 +81,8 @@ class AsyncClient:
             if self._must_flush():
                 self._is_closing = True
                 await self.flush()
+            if self._driver is not None and self._driver.connection is not None:
+                self._driver.connection.end_repeats()
         finally:
             self._close_now()
 
@@ -204,8 +206,9 @@ class AsyncClient:
         """Wait until every earlier append has an outcome. Returns or raises like that of Client."""
         check = flag_of("check", check)
         connection = await self._flushed()
+        await self._get_driver().until(lambda _: not connection.awaits_repeats())
         connection.report_early(asyncio.current_task())
-        connection.uncompared.warn()
+        connection.end_repeats()
         return connection.tallies.report(asyncio.current_task(), check)
 
     # ---- The session ----
@@ -309,26 +312,31 @@ class AsyncClient:
     # ---- Reads and requests ----
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
-             linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None, previous: int = 0) -> AsyncRecords:
+             node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
+             previous: int = 0, stale: bool = False, accept_trimmed: bool = False,
+             linearizable: Optional[bool] = None) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._get_driver, Reader(
-            range_of(start, count, last, follow, linearizable, node, since, until), previous))
+            range_of(start, count, last, follow=follow, node=node, since=since, until=until,
+                     stale=stale, accept_trimmed=accept_trimmed, linearizable=linearizable),
+            previous))
 
-    def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
-             node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None) -> AsyncRecords:
+    def tail(self, last: Optional[int] = None, *, count: int = 0, node: int = 0,
+             since: Optional[Time] = None, until: Optional[Time] = None, stale: bool = False,
+             accept_trimmed: bool = False, linearizable: Optional[bool] = None) -> AsyncRecords:
         """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
         counts from where the log ends at the first iteration, or at bounds() of the iterator."""
-        return self.read(END, count, last=tail_length(last, since), follow=True,
-                         linearizable=linearizable, node=node, since=since, until=until)
+        return self.read(END, count, last=tail_length(last, since), follow=True, node=node,
+                         since=since, until=until, stale=stale, accept_trimmed=accept_trimmed,
+                         linearizable=linearizable)
 
-    async def offset_at(self, when: Time) -> int:
+    async def offset_at(self, when: Time, *, stale: bool = False,
+                        accept_trimmed: bool = False) -> int:
         """The offset of the first record with at least this time, or else the end of the log."""
         nanoseconds(when)  # For read() None would be no error.
-        read = self.read(linearizable=True, since=when)
+        read = self.read(since=when, stale=stale, accept_trimmed=accept_trimmed)
         try:
-            return period_start(await read.bounds())
+            return period_start(await read.bounds(), accept_trimmed)
         finally:
             await read.aclose()
 

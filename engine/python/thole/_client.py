@@ -120,10 +120,11 @@ class Client:
     With `ack="early"` an append may return once every voter has the record in memory. flush() and
     close() then wait until it is durable, or raise Unconfirmed.
 
-    `repeats` says what happens if a record that set_first() repeats differs from the stored one.
-    With "check" the session stops before it appends anything, with the reason `differs`. If trimmed
-    records could not be compared, flush() or close() then warns. "check_recovered" compares only
-    records that come from a recovery or a restore, and "accept" none.
+    The client compares the records that set_first() repeats with the log. At a difference the
+    session stops before it appends anything, with the reason `differs`. Trimmed repeats count as
+    stored if a later repeat matches. Otherwise a later append, flush(), close() or the end of a
+    `with` block raises. With `repeats="accept"` the client compares nothing. "check" and
+    "check_recovered" name the default.
 
     A client takes memory when it needs it. With `touch_memory=True` it takes all of `memory_bytes`
     when it opens, which spares the first appends their page faults.
@@ -137,7 +138,7 @@ class Client:
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0, ack: str = "durable",
-                 repeats: str = "check_recovered", touch_memory: bool = False) -> None:
+                 repeats: str = "check", touch_memory: bool = False) -> None:
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
             net, group_count, ack, repeats, touch_memory))
@@ -169,6 +170,7 @@ class Client:
             if self._connection.is_early and self._connection.is_usable():
                 self._connection.is_closing = True
                 self.flush()
+            self._connection.end_repeats()
         finally:
             self._close_now()
 
@@ -300,7 +302,7 @@ class Client:
         instead. The flush of another thread does not hide the failures of this thread's records.
 
         With `ack="early"` it also waits until the records are durable, and raises Unconfirmed
-        whatever `check` is."""
+        whatever `check` is. Trimmed repeats without a later match always raise Unknown."""
         connection = self._connection
         check = flag_of("check", check)
         with connection.exclusive():
@@ -308,7 +310,8 @@ class Client:
             last = next(reversed(connection.appends.copy().values()), None)
 
         def is_flushed() -> object:
-            return self.pending == 0 or (len(connection.threads) > 1 and last and last.done())
+            return self.pending == 0 or (len(connection.threads) > 1 and last and last.done() and
+                                         not connection.awaits_repeats())
         limit = Limit(timeout)
         if not self._waiting.until(is_flushed, limit):
             raise Error(errno.ETIMEDOUT, connection.with_cause(
@@ -318,7 +321,7 @@ class Client:
                 f"some records are not durable after {timeout} s", limit))
         with connection.exclusive():
             connection.report_early(threading.current_thread())
-            connection.uncompared.warn()
+            connection.end_repeats()
             return connection.tallies.report(threading.current_thread(), check)
 
     # ---- The session ----
@@ -422,16 +425,21 @@ class Client:
     # ---- Reads ----
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
-             linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None, timeout: Optional[float] = None,
-             previous: int = 0) -> Records:
+             node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
+             timeout: Optional[float] = None, previous: int = 0, stale: bool = False,
+             accept_trimmed: bool = False, linearizable: Optional[bool] = None) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
         `last` records before that, and ends after `count` records or at the committed end. With
         `follow` it waits there for further records. `timeout` limits each wait. The read begins
         with the first next() or bounds() of the iterator.
 
+        The read has every record that was acknowledged before it began; `linearizable` only names
+        that default. With `stale` it has what one node has, and needs no leader.
+
         Only records from the time `since` on and before `until` count. A time is a datetime, a
         timedelta before now, nanoseconds as from time.time_ns(), or a text such as "yesterday".
+        If a trim has removed a part of that period, the read raises Error with errno.ERANGE. With
+        `accept_trimmed` it returns what remains.
 
         Raises Error with errno.ERANGE if the log does not have the offset, and with errno.ESTALE if
         the nodes serve another log than the one that this client has read before: read the new one
@@ -440,25 +448,31 @@ class Client:
         `previous` is the fingerprint() of the record before `start`, or 0. The read then also
         raises errno.ESTALE if the log has another record there, or ends before `start`. If just
         that record is trimmed, the read continues with a warning."""
-        reader = Reader(range_of(start, count, last, follow, linearizable, node, since, until),
-                        previous)
+        reader = Reader(range_of(start, count, last, follow=follow, node=node, since=since,
+                                 until=until, stale=stale, accept_trimmed=accept_trimmed,
+                                 linearizable=linearizable), previous)
         return Records(collections.deque.popleft,
                        Queues(self._waiting, self._latest, reader, timeout))
 
-    def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
-             node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
-             timeout: Optional[float] = None) -> Records:
+    def tail(self, last: Optional[int] = None, *, count: int = 0, node: int = 0,
+             since: Optional[Time] = None, until: Optional[Time] = None,
+             timeout: Optional[float] = None, stale: bool = False, accept_trimmed: bool = False,
+             linearizable: Optional[bool] = None) -> Records:
         """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
         counts from where the log ends at the first next(). So call bounds() of the iterator before
         you cause a record that it must return."""
         return self.read(END, count, last=tail_length(last, since), follow=True, node=node,
-                         linearizable=linearizable, since=since, until=until, timeout=timeout)
+                         since=since, until=until, timeout=timeout, stale=stale,
+                         accept_trimmed=accept_trimmed, linearizable=linearizable)
 
-    def offset_at(self, when: Time, timeout: Optional[float] = None) -> int:
-        """The offset of the first record with at least this time, or else the end of the log."""
+    def offset_at(self, when: Time, timeout: Optional[float] = None, *, stale: bool = False,
+                  accept_trimmed: bool = False) -> int:
+        """The offset of the first record with at least this time, or else the end of the log. It
+        fails like a read() since that time."""
         nanoseconds(when)  # For read() None would be no error.
-        with contextlib.closing(self.read(linearizable=True, since=when, timeout=timeout)) as read:
-            return period_start(read.bounds())
+        read = self.read(since=when, timeout=timeout, stale=stale, accept_trimmed=accept_trimmed)
+        with contextlib.closing(read):
+            return period_start(read.bounds(), accept_trimmed)
 
     # ---- Positions and status ----
 

@@ -26,10 +26,9 @@ from ._arguments import Limit, number_of, text_of
 from ._early import Confirmations
 from ._native import Part, as_size, as_tag, bare_append, blocking, library
 from ._outcomes import Cause, Outcome, Tallies
-from ._repeats import Uncompared
 from ._settings import Key, Settings
-from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error, InvalidValue,
-                      Session, Unnoticed, closed_error)
+from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, UNCOMPARED, Error,
+                      InvalidValue, Session, Unknown, Unnoticed, closed_error)
 
 COMPLETIONS_AT_ONCE = 256
 
@@ -46,7 +45,21 @@ def _count_fork() -> None:
 os.register_at_fork(after_in_child=_count_fork)
 
 
-def _after_close(appends: Dict[int, Outcome], early: Confirmations, uncompared: Uncompared,
+def _with_python_names(text: str) -> str:
+    """Give the remedies in a message of libthole the names of this package."""
+    text = re.sub(r"\brange\.(stale|accept_trimmed|linearizable)\b", r"\1=True", text)
+    text = text.replace("range.node", "`node`").replace("THOLE_REPEATS_ACCEPT", 'repeats="accept"')
+    return re.sub(r"\bthole_(?=\w+\(\))", "", text)
+
+
+class _Presumed:
+    """The trimmed repeats that count as committed, although no later repeat has matched yet."""
+
+    count = 0
+    was_raised = False
+
+
+def _after_close(appends: Dict[int, Outcome], early: Confirmations, presumed: _Presumed,
                  descriptors: List[int], forks: int) -> None:
     while descriptors:
         os.close(descriptors.pop())
@@ -57,8 +70,9 @@ def _after_close(appends: Dict[int, Outcome], early: Confirmations, uncompared: 
     if early.unnoticed_count > 0 and forks == _forks:
         warnings.warn(f"the client was closed before {early.unnoticed_count} replicated records "
                       "were known to be durable: call flush() first", Unnoticed)
-    if forks == _forks:
-        uncompared.warn()
+    if presumed.count > 0 and not presumed.was_raised and forks == _forks:
+        warnings.warn(f"the client was closed while {presumed.count} repeated records were not "
+                      "known to be in the log: call flush() first", Unnoticed)
 
 
 class Connection:
@@ -72,9 +86,9 @@ class Connection:
         self.settled_count = 0
         self.tallies = Tallies()
         self.threads: Set[int] = set()
-        self.uncompared = Uncompared()
         self.uses_lock = False
-        self._checks_repeats = settings.repeats == "check"
+        self._presumed = _Presumed()
+        self._may_repeat = False
         self._tags = itertools.count(1)
         self._completions = (_native.Completion * COMPLETIONS_AT_ONCE)()
         self._parts: Dict[weakref.ref[Any], Tuple[Any, Part]] = {}
@@ -83,7 +97,7 @@ class Connection:
         self._forks = _forks
         self._handle = settings.open()
         self._handle.after_close = functools.partial(_after_close, self.appends, self.early,
-                                                     self.uncompared, self.descriptors, _forks)
+                                                     self._presumed, self.descriptors, _forks)
 
     # ---- Calls ----
 
@@ -122,7 +136,7 @@ class Connection:
 
     def error(self, result: int) -> Error:
         text = self.call_held(library.thole_error_text).decode(errors="replace")
-        return Error(-result, re.sub(r"\bthole_(?=\w+\(\))", "", text))  # The names in Python.
+        return Error(-result, _with_python_names(text))
 
     def with_cause(self, text: str, limit: Limit) -> str:
         """Add why appends have no outcome within the limit. A mere look needs no cause."""
@@ -231,8 +245,8 @@ class Connection:
 
     def settle(self) -> None:
         """Store the outcomes that have arrived in their appends, within exclusive()."""
-        if self._checks_repeats:
-            self.uncompared.count = self.call_held(library.thole_uncompared)
+        if self._may_repeat:
+            self._presumed.count = self.call_held(library.thole_uncompared)
         end = ctypes.c_uint64()
         count = COMPLETIONS_AT_ONCE
         while count == COMPLETIONS_AT_ONCE:
@@ -280,13 +294,32 @@ class Connection:
         self.call_checked(library.thole_set_key, text_of("key", key))
 
     def set_first(self, sequence: int) -> None:
+        """A program may wait for each outcome, and could then never reach the later repeat that
+        proves a trimmed one. So libthole presumes those, and end_repeats() checks the proof."""
+        self._may_repeat = True
+        self.call(library.thole_presume_repeats)
         self.call_checked(library.thole_set_first, number_of("sequence", sequence, 2**62))
+
+    def awaits_repeats(self) -> bool:
+        """Whether pending appends can still prove trimmed repeats."""
+        return self._presumed.count > 0 and self.call(library.thole_pending) > 0
+
+    def end_repeats(self) -> None:
+        """Raise if trimmed repeats count as committed, and no later repeat has matched."""
+        if self._may_repeat and self.is_usable():
+            with self.exclusive():
+                result = self.call_held(library.thole_end_repeats)
+                self._presumed.was_raised = result < 0
+                if result < 0:
+                    raise Unknown("unknown", "differs", UNCOMPARED, 0,
+                                  str(self.error(result).strerror))
 
     def reopen(self) -> None:
         with self.exclusive():
             self.settle()
             self.call_checked(blocking.thole_reopen)
             self.early.note_reopen()
+            self._presumed.count, self._presumed.was_raised = 0, False
 
     def holds_lock(self) -> bool:
         return self.uses_lock and bool(self.call(library.thole_lock_left_ms) >= 0)

@@ -58,5 +58,4 @@ class Confirmations:
             "unknown", REASONS[counts.reason], self.failed_offset, counts.failed_sequence,
             f"{count} replicated records may be lost or at other offsets, most recently those from "
             f"offset {self.failed_offset} (sequence number {counts.failed_sequence}) on. Look "
-            "for them after the last confirmed record with a linearizable read, and continue with "
-            "reopen()")
+            "for them after the last confirmed record, and continue with reopen()")

@@ -111,7 +111,8 @@ class Range(ctypes.Structure):
                 ("count", ctypes.c_uint64), ("since_ns", ctypes.c_uint64),
                 ("until_ns", ctypes.c_uint64), ("node", ctypes.c_uint32),
                 ("follow", ctypes.c_bool), ("linearizable", ctypes.c_bool),
-                ("large", ctypes.c_bool)]
+                ("large", ctypes.c_bool), ("stale", ctypes.c_bool),
+                ("accept_trimmed", ctypes.c_bool)]
 
 
 class Item(ctypes.Structure):
@@ -208,6 +209,8 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_session": (None, [Handle, ctypes.POINTER(Session)]),
     "thole_set_first": (ctypes.c_int, [Handle, ctypes.c_uint64]),
     "thole_uncompared": (ctypes.c_uint64, [Handle]),
+    "thole_presume_repeats": (None, [Handle]),
+    "thole_end_repeats": (ctypes.c_int, [Handle]),
     "thole_reopen": (ctypes.c_int, [Handle]),
     "thole_lock": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
     "thole_lock_left_ms": (ctypes.c_int, [Handle]),

@@ -15,7 +15,8 @@ from ._arguments import UINT64_MAX, flag_of, number_of
 from ._connection import Connection
 from ._native import NO_POLL, library
 from ._times import Time, nanoseconds
-from ._values import END, NODE_ID_MAX, START, Bounds, InvalidType, InvalidValue, Record, Unnoticed
+from ._values import (END, NODE_ID_MAX, START, Bounds, Error, InvalidType, InvalidValue, Record,
+                      Unnoticed)
 
 # What a read fetches at once, until it meets a larger batch.
 RECORDS_HELD_MAX = 1024
@@ -28,8 +29,9 @@ _ITEM_BYTES = ctypes.sizeof(_native.Item)
 _set_attributes = vars(Record)["__dict__"].__set__
 
 
-def range_of(start: int, count: int, last: int, follow: bool, linearizable: bool, node: int,
-             since: Optional[Time], until: Optional[Time]) -> _native.Range:
+def range_of(start: int, count: int, last: int, *, follow: bool, node: int, since: Optional[Time],
+             until: Optional[Time], stale: bool, accept_trimmed: bool,
+             linearizable: Optional[bool]) -> _native.Range:
     if isinstance(start, int) and start < 0:
         raise InvalidValue(errno.EINVAL, f"there is no offset {start}: count from the end with "
                            f"read(END, last={-start})")
@@ -41,7 +43,8 @@ def range_of(start: int, count: int, last: int, follow: bool, linearizable: bool
         ctypes.sizeof(_native.Range), start if start in (START, END) else number_of("start", start),
         number_of("last", last, UINT64_MAX), number_of("count", count, UINT64_MAX), since_ns,
         until_ns, number_of("node", node, NODE_ID_MAX), flag_of("follow", follow),
-        flag_of("linearizable", linearizable), True)
+        flag_of("linearizable", linearizable), large=True, stale=flag_of("stale", stale),
+        accept_trimmed=flag_of("accept_trimmed", accept_trimmed))
 
 
 def fingerprint(record: Record) -> int:
@@ -52,15 +55,11 @@ def fingerprint(record: Record) -> int:
     return int(library.thole_fingerprint(record.time_ns or 0, record.data, len(record.data)))
 
 
-def _warn_trimmed(start: int) -> None:
-    warnings.warn(f"the records since that time may be incomplete: those before offset {start} are "
-                  "trimmed", Unnoticed)
-
-
-def period_start(bounds: Bounds) -> int:
+def period_start(bounds: Bounds, accept_trimmed: bool) -> int:
     """The result of offset_at()."""
-    if bounds.may_lack_records:
-        _warn_trimmed(bounds.start)
+    if bounds.may_lack_records and not accept_trimmed:
+        raise Error(errno.ERANGE, "a trim may have removed records since that time: the log starts "
+                    f"at offset {bounds.start}. accept_trimmed=True returns that offset")
     return bounds.period_start
 
 
@@ -110,7 +109,6 @@ class Reader:
         self._wanted = wanted
         self._previous = number_of("previous", previous, UINT64_MAX)
         self._is_named = previous == 0  # Whether libthole knows `_previous`.
-        self._may_warn = wanted.since_ns != 0
         self._part = _native.Part()
         self._bounds = _native.Bounds(ctypes.sizeof(_native.Bounds))
         self._has_bounds = False
@@ -156,9 +154,6 @@ class Reader:
         held = self.held
         if held.end == 0:  # Until the first record a trim may change the bounds.
             self.has_bounds(connection)
-        if self._may_warn and self._bounds.may_lack_records:
-            self._may_warn = False
-            _warn_trimmed(self._bounds.start)
         if held.records or self.has_stopped():
             return True
         room = self._room
@@ -205,7 +200,6 @@ class Reader:
         if not self._has_bounds:
             self.raise_error()
             raise InvalidValue(errno.EBADF, "the read is closed")
-        self._may_warn = self._may_warn and not self._bounds.may_lack_records
         return Bounds(*[getattr(self._bounds, name) for name in Bounds._fields])
 
     def take_batch(self) -> List[Record]:

@@ -42,8 +42,8 @@ class Settings(NamedTuple):
         if self.ack not in ACKS:
             raise InvalidValue(errno.EINVAL, f"`ack` is {self.ack!r}: give 'durable' or 'early'")
         if self.repeats not in REPEATS:
-            raise InvalidValue(errno.EINVAL, f"`repeats` is {self.repeats!r}: give 'check', "
-                               "'check_recovered' or 'accept'")
+            raise InvalidValue(errno.EINVAL, f"`repeats` is {self.repeats!r}: give 'check' or "
+                               "'accept'")
         checks_file = isinstance(self.group, GroupOfKey) and self.config is not None
         settings = _native.Settings(
             size=ctypes.sizeof(_native.Settings),

@@ -165,7 +165,8 @@ class TooManyNames(Refused):
 class Unknown(NotCommitted):
     """The record is in the log once or not at all. There was no answer in time or, with the reason
     `expired` and the detail FORGOTTEN, the session no longer knows whether the condition of a
-    repeated record held."""
+    repeated record held. With the reason `differs`, repeated records are trimmed, and no later
+    repeat has matched."""
 
 
 class Unconfirmed(Unknown):

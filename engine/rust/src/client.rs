@@ -11,6 +11,10 @@ use std::os::raw::c_int;
 use std::os::unix::io::{AsRawFd, RawFd};
 use std::time::Duration;
 
+/// The offset of a [repeated](Client::set_first) record that is in the log, at an offset that the
+/// cluster no longer knows.
+pub const NO_OFFSET: u64 = sys::THOLE_NO_OFFSET;
+
 /// The outcome of a submitted record.
 #[derive(Clone, Debug)]
 #[must_use]
@@ -148,12 +152,15 @@ impl Client {
     ///
     /// It also waits until all [early](crate::Ack::Early) records are durable at their offsets. If
     /// the session has stopped before that, the error has the sequence number of the first one, and
-    /// its offset as the [detail](Error::detail).
+    /// its offset as the [detail](Error::detail). It also fails if
+    /// [trimmed repeats](Self::set_first) have no later match.
     pub fn flush(&self) -> Result<()> {
         self.handle
             .wait(None, |_| unsafe { sys::thole_flush(self.handle.raw) })
             .map_err(|error| match error.errno() {
-                Some(sys::EIO) => Error::unconfirmed(&self.early(), self.unconfirmed_offset()),
+                Some(sys::EIO) => self.end_repeats().err().unwrap_or_else(|| {
+                    Error::unconfirmed(&self.early(), self.unconfirmed_offset())
+                }),
                 _ => error,
             })
             .map(drop)
@@ -198,14 +205,18 @@ impl Client {
     }
 
     /// Gives the first append this sequence number, to [repeat](crate::Repeats) records.
+    ///
+    /// A trimmed repeat succeeds if the log still has a later record of the session. Unless the
+    /// repeat of such a record matches, a later append or the [flush](Self::flush) fails. Without
+    /// either, dropping the client panics, so that the program cannot end with success.
     pub fn set_first(&self, sequence: u64) -> Result<()> {
+        unsafe { sys::thole_presume_repeats(self.handle.raw) }; // An append waits for its outcome.
         self.handle
             .check(unsafe { sys::thole_set_first(self.handle.raw, sequence) })
             .map(drop)
     }
 
-    /// How many repeated records count as committed although the check could not compare them,
-    /// because the log is trimmed.
+    /// How many trimmed repeats have succeeded, and still lack a later repeat that matches.
     pub fn uncompared(&self) -> u64 {
         unsafe { sys::thole_uncompared(self.handle.raw) }
     }
@@ -223,6 +234,22 @@ impl Client {
         self.handle
             .check(unsafe { sys::thole_set_key(self.handle.raw, key.as_ptr()) })
             .map(drop)
+    }
+
+    /// Fails if trimmed repeats have succeeded, and no later repeat has matched.
+    pub(crate) fn end_repeats(&self) -> Result<()> {
+        match unsafe { sys::thole_end_repeats(self.handle.raw) } {
+            0 => Ok(()),
+            _ => Err(Error::unproven(self.handle.error_text())),
+        }
+    }
+
+    /// Like `end_repeats()`, unless a stop of the session has failed a call of the program already.
+    pub(crate) fn end_unreported_repeats(&self) -> Result<()> {
+        match self.session().stopped {
+            None => self.end_repeats(),
+            Some(_) => Ok(()),
+        }
     }
 
     pub(crate) fn explain_stop(&self, error: Error) -> Error {
@@ -250,11 +277,8 @@ impl Client {
             return None;
         }
         self.open_count.set(self.open_count.get() - 1);
-        let offset = match (done.outcome, done.offset) {
-            (sys::THOLE_COMMITTED, sys::THOLE_NO_OFFSET) => {
-                Err(Error::of_outcome(&done, "the offset is forgotten"))
-            }
-            (sys::THOLE_COMMITTED | sys::THOLE_REPLICATED, offset) => Ok(offset),
+        let offset = match done.outcome {
+            sys::THOLE_COMMITTED | sys::THOLE_REPLICATED => Ok(done.offset),
             _ => Err(Error::of_outcome(&done, self.handle.error_text())),
         };
         Some(Outcome {
@@ -319,6 +343,14 @@ impl Client {
         let first = self.next_outcome().expect("the own outcome is left");
         while self.next_outcome().is_some() {}
         first.offset
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        if let (false, Err(error)) = (std::thread::panicking(), self.end_unreported_repeats()) {
+            panic!("{error}");
+        }
     }
 }
 

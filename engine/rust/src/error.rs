@@ -34,8 +34,7 @@ pub enum Reason {
     Moved,
     /// The client has given up [early](crate::Ack::Early) records, so the log may lack them.
     /// [`Error::detail`] is the offset that the first had got. Before you reopen, look for them in
-    /// the log after your last confirmed record. Use a [linearizable](crate::Range::linearizable)
-    /// read, because another one may end before them.
+    /// the log after your last confirmed record.
     Unconfirmed,
     /// This [repeated](crate::Repeats) record, or an earlier one, differs from the stored one.
     /// [`Error::detail`] is the offset of that, or `u64::MAX` if it is not known.
@@ -65,7 +64,6 @@ impl Reason {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Kind {
     Errno(i32),
-    Committed,
     Refused,
     Unknown,
     /// A call that was to learn an outcome has failed with this errno.
@@ -83,8 +81,8 @@ pub(crate) struct Origin {
 
 /// A failure, whose text names the cause.
 ///
-/// After an append the record is not in the log, unless [`is_unknown`](Self::is_unknown) or
-/// [`is_committed`](Self::is_committed) says otherwise.
+/// After an append the record is not in the log, unless [`is_unknown`](Self::is_unknown) says
+/// otherwise.
 #[derive(Clone, Debug)]
 pub struct Error {
     kind: Kind,
@@ -112,7 +110,6 @@ impl Error {
         text: impl Into<Cow<'static, str>>,
     ) -> Self {
         let kind = match done.outcome {
-            sys::THOLE_COMMITTED => Kind::Committed,
             sys::THOLE_REFUSED => Kind::Refused,
             _ => Kind::Unknown,
         };
@@ -133,6 +130,15 @@ impl Error {
         }
     }
 
+    /// Trimmed repeats have succeeded, and no later repeat has matched.
+    pub(crate) fn unproven(text: String) -> Self {
+        Self {
+            reason: Some(Reason::Differs),
+            detail: sys::THOLE_UNCOMPARED,
+            ..Self::unknown(text)
+        }
+    }
+
     pub(crate) fn unconfirmed(early: &sys::thole_early, offset: u64) -> Self {
         let first = sys::thole_completion {
             outcome: sys::THOLE_UNKNOWN,
@@ -143,8 +149,8 @@ impl Error {
         };
         let text = format!(
             "the early records from offset {} (sequence number {}) on may be lost or at other \
-             offsets ({:?}). Look for them after the last confirmed record with a linearizable \
-             read, and continue with reopen()",
+             offsets ({:?}). Look for them after the last confirmed record, and continue with \
+             reopen()",
             first.detail,
             first.sequence,
             Reason::from_raw(first.reason).unwrap_or(Reason::Other)
@@ -182,10 +188,10 @@ impl Error {
         matches!(self.kind, Kind::Unknown | Kind::Unresolved(_))
     }
 
-    /// A [repeated](crate::Client::set_first) record is in the log, but the cluster has forgotten
-    /// its offset.
+    /// It is always false.
+    #[deprecated = "a repeated record whose offset is forgotten succeeds with NO_OFFSET"]
     pub fn is_committed(&self) -> bool {
-        self.kind == Kind::Committed
+        false
     }
 
     /// The session has stopped before it could compare this [repeated](crate::Repeats) record. Its
@@ -233,7 +239,6 @@ impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let outcome = match self.kind {
             Kind::Errno(_) => "",
-            Kind::Committed => "committed: ",
             Kind::Refused => "refused: ",
             Kind::Unknown | Kind::Unresolved(_) => "unknown: ",
         };

@@ -7,6 +7,20 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// The remedies in the messages of libthole, and their names in this crate.
+const NAMES: [(&str, &str); 10] = [
+    ("thole_reopen()", "reopen()"),
+    ("thole_lock()", "lock()"),
+    ("thole_unlock()", "unlock()"),
+    ("thole_flush()", "flush()"),
+    ("thole_set_first()", "set_first()"),
+    ("range.stale", "Range::stale()"),
+    ("range.accept_trimmed", "Range::accept_trimmed()"),
+    ("range.linearizable", "Range::linearizable()"),
+    ("range.node", "Range::node()"),
+    ("THOLE_REPEATS_ACCEPT", "Repeats::Accept"),
+];
+
 /// Closes the client when its handle and all wakers are gone, so no wake comes too late.
 struct Open(NonNull<sys::thole>);
 
@@ -64,8 +78,8 @@ impl Handle {
     pub fn error_text(&self) -> String {
         // SAFETY: the text stays valid until the next call.
         let text = unsafe { CStr::from_ptr(sys::thole_error_text(self.raw)) };
-        let rename = |text: String, call| text.replace(&format!("thole_{call}"), call);
-        ["reopen()", "lock()", "unlock()", "flush()"]
+        let rename = |text: String, (in_c, in_rust)| text.replace(in_c, in_rust);
+        NAMES
             .into_iter()
             .fold(text.to_string_lossy().into(), rename)
     }

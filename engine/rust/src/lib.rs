@@ -25,7 +25,7 @@ mod settings;
 mod shared;
 mod sys;
 
-pub use client::{Client, Outcome, Session};
+pub use client::{Client, Outcome, Session, NO_OFFSET};
 pub use error::{Error, Reason, Result};
 pub use reader::{Bounds, Range, Reader, Record};
 pub use settings::{Ack, Repeats, Settings};

@@ -7,6 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{mem, ptr, slice};
 
 /// What to read. An offset converts to the range from there to the committed end.
+///
+/// A read has every record that was acknowledged to any client before it began.
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub struct Range {
@@ -50,7 +52,8 @@ impl Range {
         self
     }
 
-    /// Only records with at least this time.
+    /// Only records with at least this time. The read fails with `ERANGE` if a trim has removed a
+    /// part of the period.
     pub fn since(mut self, time: SystemTime) -> Self {
         self.raw.since_ns = since_epoch_ns(time);
         self
@@ -74,7 +77,19 @@ impl Range {
         self
     }
 
-    /// Includes every record that was acknowledged to any client before the read began.
+    /// Reads what one node has, which may lack acknowledged records. It needs no leader.
+    pub fn stale(mut self) -> Self {
+        self.raw.stale = true;
+        self
+    }
+
+    /// Reads what remains of a [period](Self::since) that is partly trimmed.
+    pub fn accept_trimmed(mut self) -> Self {
+        self.raw.accept_trimmed = true;
+        self
+    }
+
+    /// Names the default.
     pub fn linearizable(mut self) -> Self {
         self.raw.linearizable = true;
         self

@@ -27,11 +27,11 @@ pub enum Ack {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Repeats {
-    /// Like `Check`, but the client compares only records that come from a recovery or a restore.
-    #[default]
+    /// Another name of `Check`.
     CheckRecovered,
     /// The session stops with [`Reason::Differs`](crate::Reason::Differs) before it appends
-    /// anything. See also [`uncompared`](crate::Client::uncompared).
+    /// anything. It also stops if trimmed repeats have no later match.
+    #[default]
     Check,
     /// The record counts as committed, and the log keeps the stored one.
     Accept,
@@ -125,7 +125,7 @@ impl Settings {
         self
     }
 
-    /// Which repeated records the client compares with the log.
+    /// Whether the client compares repeated records with the log.
     pub fn repeats(mut self, repeats: Repeats) -> Self {
         self.repeats = repeats;
         self

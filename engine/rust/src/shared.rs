@@ -263,6 +263,10 @@ impl Drop for Link {
             .filter(|owner| was_open && is_other(owner))
         {
             let _ = owner.join(); // The appends report a panic.
+            let unproven = lock(&self.queue).unproven.take();
+            if let Some(error) = unproven.filter(|_| !thread::panicking()) {
+                panic!("{error}"); // Like a `Client`.
+            }
         }
     }
 }

@@ -168,7 +168,9 @@ header! {
         follow: bool,
         linearizable: bool,
         large: bool,
-        reserved: [u8; 1],
+        stale: bool,
+        accept_trimmed: bool,
+        reserved: [u8; 7],
     }
 
     struct thole_item {
@@ -252,6 +254,8 @@ extern "C" {
 
     pub fn thole_session(client: *mut thole, session: &mut thole_session);
     pub fn thole_uncompared(client: *mut thole) -> u64;
+    pub fn thole_presume_repeats(client: *mut thole);
+    pub fn thole_end_repeats(client: *mut thole) -> c_int;
     pub fn thole_set_first(client: *mut thole, sequence: u64) -> c_int;
     pub fn thole_reopen(client: *mut thole) -> c_int;
     pub fn thole_lock_left_ms(client: *mut thole) -> c_int;

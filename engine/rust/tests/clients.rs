@@ -75,7 +75,7 @@ fn batches_conditions_ranges_and_positions_work() -> thole::Result<()> {
     );
     assert_eq!(node.records(), [&b""[..], b"debit", b"credit"]);
 
-    let mut tail = client.read(Range::last(2).follow().linearizable())?;
+    let mut tail = client.read(Range::last(2).follow())?;
     assert_eq!(tail.bounds()?.log, 0..3);
     let first = tail.next().unwrap()?;
     assert!(first.continues && !tail.try_lend()?.unwrap().continues);
@@ -184,13 +184,13 @@ fn a_checked_repeat_stops_at_other_bytes() -> thole::Result<()> {
     open(Repeats::Check)?
         .send_batch(&[b"a", b"b"], None)
         .wait()?;
-    assert_eq!(open(Repeats::default())?.send(b"X").wait()?, 0);
+    assert_eq!(open(Repeats::Accept)?.send(b"X").wait()?, 0);
     let log = open(Repeats::Check)?;
     let (same, other, new) = (log.send(b"a"), log.send(b"X"), log.send(b"c"));
     assert_eq!(same.wait()?, 0);
     let error = other.wait().unwrap_err();
     assert_eq!((error.reason(), error.detail()), (Some(Reason::Differs), 1));
-    assert!(!error.is_unknown() && !error.is_committed(), "{error}");
+    assert!(!error.is_unknown(), "{error}");
     assert_eq!(new.wait().unwrap_err().reason(), Some(Reason::Differs));
     assert_eq!((log.uncompared(), node.client().append(b"d")?), (0, 2));
     Ok(())

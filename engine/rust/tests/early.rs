@@ -107,7 +107,7 @@ fn an_append_precedes_the_disks_and_a_flush_needs_them() {
     assert_eq!(refusal.reason(), Some(Reason::Unconfirmed));
     assert_eq!((error.detail(), refusal.detail()), (4, 4));
     for text in [error.to_string(), refusal.to_string()] {
-        assert!(text.contains("linearizable"), "{text}");
+        assert!(text.contains("offset 4"), "{text}");
     }
 }
 

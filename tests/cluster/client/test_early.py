@@ -77,7 +77,7 @@ class GivenUp(Three):
 
     def assert_names_it(self, caught):
         self.assertEqual((caught.exception.reason, caught.exception.detail), ("unconfirmed", 1))
-        self.assertRegex(str(caught.exception), "offset 1 .* linearizable")
+        self.assertRegex(str(caught.exception), "offset 1 ")
 
     def test_the_next_append_and_the_flush_name_the_first_offset(self):
         log = self.lose_a_record()

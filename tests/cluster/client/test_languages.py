@@ -95,7 +95,7 @@ class Examples(Language):
         printed += process.stdout
         self.assert_exit(self.finished(process), 0)
         with thole.Client(made.path) as log:
-            stored = [f"{one.offset} {one.data.decode()}\n" for one in log.read(linearizable=True)]
+            stored = [f"{one.offset} {one.data.decode()}\n" for one in log.read()]
         self.assertEqual(len(stored), THREADS * COUNT)
         self.assertCountEqual(printed, stored)
 

@@ -102,9 +102,6 @@ class Readers(Records, Level):
             end = log.append(b"x" * 60000) + 1
         self.assertEqual(log.read(since="1h").bounds(), (0, end, 0, end, False))
         self.assert_ran(run("trim", "-c", made.path, "--before", str(end - 1)), 0)
-        with self.assertWarns(thole.Unnoticed):
-            self.assertEqual(next(log.read(since="1h")).offset, log.read().bounds().start)
-        self.assertWarns(thole.Unnoticed, log.offset_at, "1h")
         for words, warns in ("read --since 1h", True), ("tail --since 1h", True), (
                 "tail --since 1h -n 1", False), ("read --since now", False), ("read", False):
             done = run(*words.split(), "-c", made.path)

@@ -231,7 +231,7 @@ class Clocks(Timed):
         made, _ = self.healthy(count=1, raft=HASTY, storage="retention_age = 1 second\n")
         made.append((b"x" * 50000 + b"\n") * 30)
         with thole.Client(made.path) as log:
-            made.wait(lambda: log.offset_at(0) > 0, "the first segment expires")
+            made.wait(lambda: log.offset_at(0, accept_trimmed=True) > 0, "a segment expires")
 
     def test_append_and_check_name_the_age_of_a_full_log(self):
         made, _ = self.healthy(count=1, raft=HASTY, size="8MiB", storage="retention_age = 1d\n")

@@ -397,7 +397,7 @@ class Clients(Interrupts):
         self.assertEqual(os.waitpid(child, 0)[1], 0)
         log.flush()
         self.assertEqual({append.outcome for append in appends}, {"committed"})
-        records = [record.data for record in log.read(linearizable=True)]
+        records = [record.data for record in log.read()]
         self.assertEqual([data for data in records if data != b"own"],
                          [b"%d" % number for number in range(100)])
         self.assertEqual(len(records), 101)

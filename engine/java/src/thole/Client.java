@@ -209,9 +209,9 @@ public final class Client implements AutoCloseable {
      * Waits until all earlier appends have their final outcomes, and early records are durable.
      *
      * @param timeout how long to wait
-     * @throws TholeException if the log may lack an early record or has moved it, until
-     *     {@link #reopen}; and once for failed sends whose futures the program has neither awaited
-     *     nor given a stage
+     * @throws TholeException if the log may lack an early record or has moved it, or if
+     *     {@linkplain Settings#first trimmed repeats} have no later match, until {@link #reopen};
+     *     and once for failed sends whose futures the program has neither awaited nor given a stage
      */
     public void flush(Duration timeout) throws TholeException {
         long deadlineNs = System.nanoTime() + Values.nanos(timeout);
@@ -268,8 +268,8 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * {@return how many repeated records have succeeded without a comparison} The client cannot
-     * compare those that are trimmed. See {@link Settings#first}.
+     * {@return how many trimmed repeats have succeeded, and still lack a later repeat that matches}
+     * See {@link Settings#first}.
      */
     public long uncompared() {
         return owner.uncompared;

@@ -4,7 +4,6 @@ import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.ArrayDeque;
-import thole.Task.Trait;
 
 /**
  * Returns committed records in order, each once, also when nodes restart or the leader changes. Any
@@ -13,14 +12,12 @@ import thole.Task.Trait;
 public final class LogReader implements AutoCloseable {
     private final Client client;
     private final State state;
-    private final boolean follows;
     private final Cleaner.Cleanable cleanable;
 
     LogReader(Client client, Owner owner, Range range) {
         var opened = new State(owner);
         this.client = client;
         state = opened;
-        follows = range.follows();
         cleanable = Owner.CLEANER.register(this, opened::close);
         owner.post(() -> opened.open(range));
     }
@@ -41,11 +38,7 @@ public final class LogReader implements AutoCloseable {
             LogRecord record = state.pop();
             long deadlineNs = record == null ? System.nanoTime() + timeoutNs : 0;
             for (; record == null && !state.hasEnded(); record = state.pop()) {
-                var task = new Task(self -> state.fetch());
-                if (!follows) { // A log may be quiet.
-                    task.traits.add(Trait.BLAMES_CLUSTER);
-                }
-                client.call(task, deadlineNs - System.nanoTime()).get();
+                call(self -> state.fetch(), deadlineNs - System.nanoTime());
             }
             return record;
         } finally {
@@ -56,7 +49,7 @@ public final class LogReader implements AutoCloseable {
     /**
      * Waits until the reader has found its place. A read from the end of the log gets every record
      * that is appended afterwards. The call fetches no record, so it is also the way to find the
-     * offset of a time.
+     * offset of a time. That offset is too late if {@link Bounds#mayLackRecords} is true.
      *
      * @param timeout how long to wait
      * @return what the reader found when it began
@@ -64,8 +57,7 @@ public final class LogReader implements AutoCloseable {
      */
     public Bounds bounds(Duration timeout) throws TholeException {
         try {
-            var task = new Task(self -> state.findBounds(), Trait.BLAMES_CLUSTER);
-            client.call(task, Values.nanos(timeout)).get();
+            call(self -> state.findBounds(), Values.nanos(timeout));
             return state.bounds;
         } finally {
             Reference.reachabilityFence(this);
@@ -76,6 +68,12 @@ public final class LogReader implements AutoCloseable {
     @Override
     public void close() {
         cleanable.clean();
+    }
+
+    private void call(Task.Step step, long timeoutNs) throws TholeException {
+        var task = new Task(step);
+        task.explainWait = state::explainWait;
+        client.call(task, timeoutNs).get();
     }
 
     /** The owner refers only to this, so the cleaner can run. */
@@ -147,6 +145,10 @@ public final class LogReader implements AutoCloseable {
             int result = Native.bounds(handle, owner.values);
             bounds = result == 0 ? new Bounds(owner.values) : bounds;
             return owner.check(result);
+        }
+
+        byte[] explainWait(long waitedNs) {
+            return Native.explainReaderWait(handle, waitedNs);
         }
 
         private void free() {

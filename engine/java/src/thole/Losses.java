@@ -14,6 +14,7 @@ final class Losses {
 
     /** It bounds the failures that wait for a flush. */
     private static final int FAILURES_MAX = 1 << 16;
+    private static final long UNCOMPARED = 2; // THOLE_UNCOMPARED
 
     private final Owner owner;
     private final List<AppendFuture> failures = new ArrayList<>(); // Since the last report.
@@ -57,7 +58,9 @@ final class Losses {
 
             @Override
             public Outcome take(Task task) {
-                if (!owner.writer.hasEndedBefore(task.appendCount)) {
+                // Later appends can still prove trimmed repeats.
+                long count = owner.uncompared > 0 ? Long.MAX_VALUE : task.appendCount;
+                if (!owner.writer.hasEndedBefore(count)) {
                     return null;
                 }
                 Early early = early();
@@ -66,6 +69,7 @@ final class Losses {
                     return null;
                 }
                 Failure failure = reportEarly();
+                failure = failure == null ? endRepeats() : failure;
                 failure = failure == null ? reportSends() : failure;
                 return failure == null ? Outcome.DONE : Outcome.of(failure);
             }
@@ -74,8 +78,15 @@ final class Losses {
 
     /** Returns the gravest failure, or null. */
     Failure reportAtClose(Failure cutShort) {
-        return Stream.of(reportEarly(), unconfirmed(), cutShort, reportSends())
+        return Stream.of(reportEarly(), unconfirmed(), cutShort, endRepeats(), reportSends())
             .filter(Objects::nonNull).findFirst().orElse(null);
+    }
+
+    /** Returns a failure if trimmed repeats have succeeded, and no later repeat has matched. */
+    private Failure endRepeats() {
+        return Native.endRepeats(owner.client) == 0 ? null
+            : new Failure(Kind.UNKNOWN, Reason.DIFFERS,
+                Values.message(Native.errorText(owner.client)), 0, UNCOMPARED, true);
     }
 
     /** It never reports a refusal, because other records of the flush may be in the log. */
@@ -104,7 +115,7 @@ final class Losses {
         String text = "the early records from offset " + early.offset() + " (sequence number "
             + early.sequence() + ") on may be lost or at other offsets: "
             + Values.message(Native.reasonName((int) early.reason())) + ". Look for them after the "
-            + "last confirmed record with a linearizable read, and continue with reopen()";
+            + "last confirmed record, and continue with reopen()";
         return new Failure(Kind.UNKNOWN, Reason.ofNative(early.reason()), text, early.sequence(),
             early.offset(), isStopped);
     }
@@ -117,7 +128,7 @@ final class Losses {
             return null;
         }
         String text = "close() has given up before the commit of the last " + count
-            + " of the early records. Look for them with a linearizable read";
+            + " of the early records. Look for them in the log";
         return new Failure(Kind.UNKNOWN, Reason.UNCONFIRMED, text, 0, Client.NO_OFFSET, false);
     }
 }

@@ -85,6 +85,8 @@ final class Native {
     /** It gets the members of struct thole_early after its size, and the unconfirmed offset. */
     static native void early(long client, long[] out);
 
+    static native int endRepeats(long client);
+
     static native long uncompared(long client);
 
     static native int lockLeftMs(long client);
@@ -129,7 +131,7 @@ final class Native {
 
     static native int withdraw(long client, int count);
 
-    /** The numbers are the members of struct thole_range up to linearizable, and a fingerprint. */
+    /** The numbers are the members of struct thole_range except large, and a fingerprint. */
     static native long openReader(long client, long[] numbers);
 
     /**
@@ -140,6 +142,9 @@ final class Native {
 
     /** It gets the members of struct thole_bounds after its size. */
     static native int bounds(long reader, long[] out);
+
+    /** Returns null if the reader only waits for new records. */
+    static native byte[] explainReaderWait(long reader, long waitedNs);
 
     static native void closeReader(long reader);
 

@@ -210,8 +210,7 @@ final class Owner {
             if (outcome == null && news.isClosing && !task.traits.contains(Trait.OUTLASTS_CLOSE)) {
                 outcome = task.giveUp(Failure.CLOSED);
             } else if (outcome == null && givenUp != null) {
-                boolean blames = task.traits.contains(Trait.BLAMES_CLUSTER);
-                outcome = task.giveUp(blames ? explain(givenUp, task.takenNs) : givenUp);
+                outcome = task.giveUp(explain(givenUp, task));
             }
             if (outcome != null) {
                 task.end.run();
@@ -222,14 +221,31 @@ final class Owner {
         return barrier() != barrier;
     }
 
+    private Failure explain(Failure givenUp, Task task) {
+        if (task.explainWait == null) {
+            boolean blames = task.traits.contains(Trait.BLAMES_CLUSTER);
+            return blames ? explain(givenUp, task.takenNs) : givenUp;
+        }
+        long waitedNs = explainedNs(givenUp, task.takenNs);
+        byte[] text = waitedNs == 0 ? null : task.explainWait.apply(waitedNs);
+        return text == null ? givenUp
+            : givenUp.withText(givenUp.text() + ": " + Values.message(text));
+    }
+
+    /** Returns the wait in whole milliseconds, or 0 if its end needs no explanation. */
+    private long explainedNs(Failure givenUp, long sinceNs) {
+        long waitedMs = (nowNs - sinceNs + NS_PER_MS / 2) / NS_PER_MS;
+        return givenUp == Failure.TIMED_OUT ? waitedMs * NS_PER_MS : 0;
+    }
+
     /** The calls that time out in one turn share the explanation, because it costs system calls. */
     Failure explain(Failure givenUp, long sinceNs) {
-        long waitedMs = (nowNs - sinceNs + NS_PER_MS / 2) / NS_PER_MS;
-        if (givenUp != Failure.TIMED_OUT || waitedMs == 0) {
+        long waitedNs = explainedNs(givenUp, sinceNs);
+        if (waitedNs == 0) {
             return givenUp;
         }
         if (explanation == null) {
-            byte[] text = Native.explainWait(client, waitedMs * NS_PER_MS);
+            byte[] text = Native.explainWait(client, waitedNs);
             explanation = givenUp.text() + ": " + Values.message(text);
         }
         return givenUp.withText(explanation);

@@ -4,13 +4,16 @@ import java.time.Instant;
 
 /**
  * Says what to read. A range is immutable: each method returns a changed copy. Without
- * {@link #follow} it ends at the present end of the log.
+ * {@link #follow} it ends at the present end of the log. A read has every record that was
+ * acknowledged to any client before it began.
  *
  * <pre>{@code Range.from(offset).previous(fingerprint).follow()}</pre>
  */
 public final class Range {
     /** In the order of Native.openReader(). */
-    private enum Field { FROM, LAST, COUNT, SINCE, UNTIL, NODE, FOLLOW, LINEARIZABLE, PREVIOUS }
+    private enum Field {
+        FROM, LAST, COUNT, SINCE, UNTIL, NODE, FOLLOW, LINEARIZABLE, STALE, ACCEPT_TRIMMED, PREVIOUS
+    }
 
     private static final Range DEFAULTS = new Range(new long[Field.values().length]);
     private static final long START = -1;
@@ -58,7 +61,8 @@ public final class Range {
     }
 
     /**
-     * {@return a copy that leaves out older records}
+     * {@return a copy that leaves out older records} The read fails with
+     * {@link Reason#OUT_OF_RANGE} if a trim has removed a part of the period.
      *
      * @param time the earliest time of a record
      */
@@ -99,13 +103,22 @@ public final class Range {
         return with(Field.FOLLOW, 1);
     }
 
-    /** {@return a copy with every record that was acknowledged to any client before the read} */
-    public Range linearizable() {
-        return with(Field.LINEARIZABLE, 1);
+    /**
+     * {@return a copy that reads what one node has} It may lack acknowledged records, and needs no
+     * leader.
+     */
+    public Range stale() {
+        return with(Field.STALE, 1);
     }
 
-    boolean follows() {
-        return numbers[Field.FOLLOW.ordinal()] != 0;
+    /** {@return a copy that reads what remains of a period that is partly trimmed} */
+    public Range acceptTrimmed() {
+        return with(Field.ACCEPT_TRIMMED, 1);
+    }
+
+    /** {@return a copy that names the default} */
+    public Range linearizable() {
+        return with(Field.LINEARIZABLE, 1);
     }
 
     private Range with(Field field, long value) {

@@ -41,7 +41,7 @@ public enum Reason {
     NO_LOCK,
     /** There is no session of this name. */
     NOT_FOUND,
-    /** An offset is trimmed, or lies after the end of the log. */
+    /** An offset or a part of a period is trimmed, or an offset lies after the end of the log. */
     OUT_OF_RANGE,
     /** The log has another history than the one that was read before. */
     STALE,

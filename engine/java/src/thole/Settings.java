@@ -22,13 +22,13 @@ public final class Settings {
         EARLY
     }
 
-    /** Which repeated records the client compares with the log. See {@link Settings#first}. */
+    /** Whether the client compares repeated records with the log. See {@link Settings#first}. */
     public enum Repeats {
-        /** All. A difference stops the session with {@link Reason#DIFFERS}. This is the default. */
+        /** A difference stops the session with {@link Reason#DIFFERS}. This is the default. */
         CHECK,
-        /** Only those whose stored record comes from a recovery or a restore. */
+        /** Another name of {@link #CHECK}. */
         CHECK_RECOVERED,
-        /** None, and the log keeps the stored record. */
+        /** It compares nothing, and the log keeps the stored record. */
         ACCEPT
     }
 
@@ -103,6 +103,9 @@ public final class Settings {
      * appended. Until {@link Client#reopen} the client withdraws no record, because the next one
      * would take its number.
      *
+     * <p>A trimmed repeat succeeds if the log still has a later record of the session. Unless the
+     * repeat of such a record matches, a later append, a flush or the close fails.
+     *
      * @param sequence 1 or more
      */
     public Settings first(long sequence) {
@@ -115,7 +118,7 @@ public final class Settings {
     /**
      * {@return a copy with this check of repeated records}
      *
-     * @param repeats which records to compare
+     * @param repeats whether to compare them
      */
     public Settings repeats(Repeats repeats) {
         return change(it -> it.repeats = Objects.requireNonNull(repeats, "repeats"));

@@ -4,6 +4,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.LongFunction;
 
 /** Any call but an append. */
 final class Task {
@@ -27,6 +28,7 @@ final class Task {
     final Runnable end; // The owner runs it however the task ends.
     final Set<Trait> traits = EnumSet.noneOf(Trait.class);
     final CompletableFuture<Outcome> answer = new CompletableFuture<>();
+    LongFunction<byte[]> explainWait; // Only for a reader: see Native.explainReaderWait().
     volatile Failure givenUp;
     long appendCount; // How many appends the inbox has accepted before.
     long takenNs;

@@ -40,7 +40,11 @@ final class Values {
             .replace("thole_lock()", "lock()").replace("thole_unlock()", "unlock()")
             .replace("thole_set_first()", "Settings.first()")
             .replace("settings.memory_bytes", "Settings.memoryBytes()")
-            .replace("settings.session", "Settings.session()");
+            .replace("settings.session", "Settings.session()")
+            .replace("range.stale", "Range.stale()").replace("range.node", "Range.node()")
+            .replace("range.accept_trimmed", "Range.acceptTrimmed()")
+            .replace("range.linearizable", "Range.linearizable()")
+            .replace("THOLE_REPEATS_ACCEPT", "Repeats.ACCEPT");
     }
 
     static long nanos(Duration timeout) {

@@ -23,7 +23,7 @@ impl Shared {
     pub fn resolve(&self, error: &Error) -> Call<bool> {
         let error = error.clone();
         if !error.is_unknown() {
-            return Call::new(self, async move { Ok(error.is_committed()) });
+            return Call::new(self, async { Ok(false) });
         }
         let reply = self.begin_job(Job::Connect);
         Call::new(self, async move {

@@ -66,10 +66,8 @@ pub struct Caller {
 impl Caller {
     /// Call it before the promise is settled.
     pub fn note_failure(&self, all: &mut Losses, error: &Error) {
-        if !error.is_committed() {
-            all.add(self.promise.receipt(), error.clone());
-            lock(&self.losses).add(self.promise.receipt(), error.clone());
-        }
+        all.add(self.promise.receipt(), error.clone());
+        lock(&self.losses).add(self.promise.receipt(), error.clone());
     }
 
     pub fn note_withdrawal(&self, all: &mut Losses) {

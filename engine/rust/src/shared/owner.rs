@@ -141,11 +141,17 @@ impl<'client> Owner<'client> {
         let oldest = self.early.waiting.front();
         let end = oldest.map_or(self.oldest_tag, |append| append.tag);
         let count = self.flushes.partition_point(|(tag, _)| *tag <= end);
-        if count > 0 && self.client.session().stopped.is_some() {
+        // Later appends can still prove trimmed repeats.
+        if count == 0 || (self.uncompared > 0 && !self.sent.is_empty()) {
+            return;
+        }
+        let repeats = self.client.end_repeats();
+        self.note_stop();
+        if self.is_stopped {
             self.note_unconfirmed();
         }
         for (_, promise) in self.flushes.drain(..count) {
-            promise.settle(Ok(()));
+            promise.settle(repeats.clone());
         }
     }
 
@@ -240,6 +246,7 @@ impl Drop for Owner<'_> {
         };
         let refusal = Error::of_call(sys::ESHUTDOWN, why);
         let mut queue = lock(self.queue);
+        queue.unproven = self.client.end_unreported_repeats().err();
         self.backlog.append(&mut queue.jobs);
         self.backlog
             .extend(mem::take(&mut queue.waiting).into_values());
@@ -247,7 +254,7 @@ impl Drop for Owner<'_> {
         if thread::panicking() || !self.is_settled() || !self.backlog.is_empty() {
             self.end = Err(Error::unknown(why));
         } else if self.end.is_ok() {
-            self.end = queue.losses.check_failures();
+            self.end = queue.losses.check_failures().and(self.client.end_repeats());
         }
         (queue.closed, queue.end) = (Some(why), Some(self.end.clone()));
         let closers = mem::take(&mut queue.closers);

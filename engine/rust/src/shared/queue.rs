@@ -127,6 +127,8 @@ pub struct Queue {
     /// The session has stopped, and no [`Job::Reopen`] is in progress.
     pub needs_reopen: bool,
     pub uncompared: u64,
+    /// The owner has ended with trimmed repeats that lack their match, and no call has said so.
+    pub unproven: Option<Error>,
     /// Why it accepts nothing more.
     pub closed: Option<&'static str>,
     /// One for each call of `close()`, until the owner has set `end`.
