@@ -126,6 +126,7 @@ python_tests += {
   'cluster_fingerprints': ['client/test_fingerprints.py', ['commands', 'asan']],
   'cluster_languages': ['client/test_languages.py', ['tools'], {'depends': java_targets}],
   'cluster_language_defaults': ['client/test_language_defaults.py', ['ci'], {'depends': java_targets, 'priority': 20}],
+  'cluster_whole_batches': ['python/test_whole_batches.py', ['ci']],
   'cluster_go_and_java': ['client/test_go_and_java.py', ['tools'], {'depends': installed_targets + java_targets, 'timeout': 900}],
   'cluster_bad_days': ['client/test_bad_days.py', ['tools'], {'depends': java_targets, 'priority': 10}],
   'cluster_diverged': ['storage/test_diverged.py', ['faults']],

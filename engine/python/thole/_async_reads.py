@@ -4,6 +4,7 @@ from __future__ import annotations
 import asyncio
 from typing import Callable, List, Optional
 
+from ._batches import Batches
 from ._driver import Driver, yields_on_error
 from ._reader import Reader
 from ._values import Bounds, Record
@@ -17,6 +18,7 @@ class AsyncRecords:
         self._get_driver = get_driver
         self._driver: Optional[Driver] = None
         self._reader = reader
+        self._batches = Batches(reader)
         self._turn = asyncio.Lock()  # Tasks may share the iterator.
 
     def __aiter__(self) -> AsyncRecords:
@@ -36,7 +38,7 @@ class AsyncRecords:
         return self._reader.bounds()
 
     def batches(self) -> AsyncBatches:
-        """The same records, as one list for each batch. A record outside of a batch comes alone."""
+        """One list for each whole batch, like that of a Client."""
         return AsyncBatches(self)
 
     async def aclose(self) -> None:
@@ -44,6 +46,7 @@ class AsyncRecords:
         self._reader.is_over = True
         if self._driver is not None and self._driver.connection is not None:
             self._reader.close(self._driver.connection)
+            self._batches.close(self._driver.connection)
             self._driver.step_soon()
 
     @yields_on_error
@@ -58,6 +61,13 @@ class AsyncRecords:
         if reader.is_over:
             raise StopAsyncIteration
 
+    @yields_on_error
+    async def _search(self) -> None:
+        """Wait for a step of the search for the first held batch."""
+        async with self._turn:
+            await self._get_driver().until(self._batches.advance)
+        self._batches.raise_error()
+
 
 class AsyncBatches:
     """It is no generator, because a cancelled wait would end that."""
@@ -69,5 +79,8 @@ class AsyncBatches:
         return self
 
     async def __anext__(self) -> List[Record]:
-        await self._records._fetch()
-        return self._records._reader.take_batch()
+        while True:
+            await self._records._fetch()
+            if batch := self._records._batches.take():
+                return batch
+            await self._records._search()

@@ -8,7 +8,7 @@ import errno
 import io
 import itertools
 import warnings
-from typing import Callable, Deque, List, NamedTuple, Optional
+from typing import Callable, Deque, NamedTuple, Optional
 
 from . import _native
 from ._arguments import UINT64_MAX, flag_of, number_of
@@ -113,7 +113,16 @@ class Reader:
         self._bounds = _native.Bounds(ctypes.sizeof(_native.Bounds))
         self._has_bounds = False
         self._room = _Room(RECORDS_HELD_MAX, DATA_HELD_MAX)
-        self._error: Optional[OSError] = None
+        self.error: Optional[OSError] = None
+
+    def beside(self, offset: int, last: int, count: int) -> Reader:
+        """A reader of other records from the same source. It waits for a node that lags."""
+        wanted = _native.Range.from_buffer_copy(self._wanted)
+        wanted.from_, wanted.last, wanted.count, wanted.follow = offset, last, count, True
+        wanted.since_ns = wanted.until_ns = 0
+        if wanted.node != 0:  # Its log may start later than that of the leader.
+            wanted.linearizable, wanted.stale = False, True
+        return Reader(wanted, 0)
 
     # ---- Within exclusive() ----
 
@@ -179,7 +188,7 @@ class Reader:
 
     def _note(self, connection: Connection, result: int) -> None:
         if result < 0 and result != -errno.EINPROGRESS:
-            self._error = connection.error(result)
+            self.error = connection.error(result)
             if -result not in _PASSING_ERRORS:
                 self.close(connection)
 
@@ -187,13 +196,13 @@ class Reader:
 
     def has_stopped(self) -> bool:
         """Whether the read is over, or waits for raise_error()."""
-        return self.is_over or self._error is not None
+        return self.is_over or self.error is not None
 
     def raise_error(self) -> None:
         """Raise an error that may pass once, and one that has ended the read at every call."""
-        error = self._error
+        error = self.error
         if error is not None:
-            self._error = None if error.errno in _PASSING_ERRORS else error
+            self.error = None if error.errno in _PASSING_ERRORS else error
             raise error.with_traceback(None)
 
     def bounds(self) -> Bounds:
@@ -201,13 +210,3 @@ class Reader:
             self.raise_error()
             raise InvalidValue(errno.EBADF, "the read is closed")
         return Bounds(*[getattr(self._bounds, name) for name in Bounds._fields])
-
-    def take_batch(self) -> List[Record]:
-        """Remove the first held batch in one step, so that no exception leaves a part of it."""
-        records = self.held.records
-        count = 0
-        for record in records:
-            count += 1
-            if not record.continues:
-                break
-        return [*itertools.starmap(records.popleft, [()] * count)]

@@ -6,6 +6,7 @@ import weakref
 from typing import TYPE_CHECKING, Callable, Deque, Iterator, List, Optional
 
 from ._arguments import Limit
+from ._batches import Batches
 from ._reader import Reader
 from ._values import Bounds, Error, Record
 from ._waiting import Waiting, yield_to_greenlets
@@ -69,6 +70,7 @@ class Records(_RecordMap):
     # has it.
     def __init__(self, take: Callable[[Deque[Record]], Record], queues: Queues) -> None:
         self._queues = queues
+        self._batches = Batches(queues.reader)
 
     def bounds(self) -> Bounds:
         """Begin the read now if it has not begun, and return where the log started and ended."""
@@ -76,12 +78,17 @@ class Records(_RecordMap):
         return self._queues.reader.bounds()
 
     def batches(self) -> Iterator[List[Record]]:
-        """The same records, as one list for each batch. A record outside of a batch comes alone."""
+        """One list for each batch. A record outside of a batch comes alone. Each batch is whole,
+        even if the range or next() has divided it. So the lists can exceed the range."""
         return filter(None, map(self._take_batch, self._queues))
 
     def _take_batch(self, _: object) -> List[Record]:
         with self._queues.waiting.connection.exclusive():
-            return self._queues.reader.take_batch()
+            batch = self._batches.take()
+        if not batch:
+            self._queues.wait(self._batches.advance)
+            self._batches.raise_error()
+        return batch
 
     def close(self) -> None:
         """End the read. Dropping the iterator has the same effect."""
@@ -90,4 +97,5 @@ class Records(_RecordMap):
         if waiting.connection.is_usable():
             with waiting.connection.exclusive():
                 reader.close(waiting.connection)
+                self._batches.close(waiting.connection)
                 waiting.notify()

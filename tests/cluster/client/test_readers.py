@@ -47,9 +47,8 @@ class Readers(Records, Level):
                 return await asyncio.gather(*[read(log.read()) for _ in range(12)])
         self.assertTrue(asyncio.run(main()) == [sum(batches, [])] * 12)
 
-    def test_only_a_count_or_an_offset_divides_a_batch(self):
-        made, log, batches = self.filled()
-        self.assertEqual(batches_of(log.read(1, 3)), [batches[0][1:], batches[1][:1]])
+    def test_an_outage_divides_no_batch(self):
+        made, log, _ = self.filled()
         records = log.read(timeout=2)
         last = next(records)
         made[1].kill()
