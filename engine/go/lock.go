@@ -36,7 +36,7 @@ func (c *Client) Lock(ctx context.Context, name string, lease time.Duration) (*L
 	t := &task{isBarrier: true}
 	t.step = func(o *owner) *Error {
 		if o.lock != nil && o.lock != l {
-			return newError(ErrBusy, fmt.Sprintf("the client still uses lock `%s`", o.lock.name))
+			return newError(ErrBusy, fmt.Sprintf("the client still uses lock %q", o.lock.name))
 		}
 		if o.lock = l; !o.writer.hasEndedBefore(t.appendCount) {
 			return errWait
@@ -134,7 +134,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // unlock takes a step of the release. That need not outlast the lease.
 func (o *owner) unlock(r *request) *Error {
 	if r.raw == nil && o.lock != nil && o.lock.isHeld {
-		o.endLock(newError(ErrNoLock, fmt.Sprintf("lock `%s` is released", o.lock.name)))
+		o.endLock(newError(ErrNoLock, fmt.Sprintf("lock %q is released", o.lock.name)))
 	}
 	return r.step(o, query{verb: C.THOLE_UNLOCK, timeoutNs: uint64(o.lease)})
 }

@@ -43,7 +43,7 @@ class LockWatch:
         if self._holder is not None:
             self._has_cancelled = self._holder.cancel()
         elif self.listener_count == 0:
-            warnings.warn(f"lock `{name}` is lost, and its block still runs: pass cancel=True to "
+            warnings.warn(f"lock {name!r} is lost, and its block still runs: pass cancel=True to "
                           "lock(), or await lost()", Unnoticed)
 
     def stop(self) -> bool:

@@ -403,7 +403,7 @@ class Client:
             if not is_held:
                 with contextlib.suppress(Error):  # The cluster may have granted it just now.
                     self._ask(_native.UNLOCK, GIVE_UP_S)
-                raise Error(errno.ETIMEDOUT, f"lock `{name}` was not acquired within {timeout} s")
+                raise Error(errno.ETIMEDOUT, f"lock {name!r} was not acquired within {timeout} s")
         except BaseException:
             self._locker = locker
             raise

@@ -75,7 +75,7 @@ class Request:
         if self.value != self._query.value:
             remedy = ("rewind_position() sets it back" if self.value > self._query.value else
                       "set_position() advances it")
-            warnings.warn(f"the position of `{self._query.name.decode()}` has not changed: "
+            warnings.warn(f"the position of {self._query.name.decode()!r} has not changed: "
                           f"{remedy}", Unnoticed, stacklevel=3)
         return self.value
 

@@ -98,7 +98,7 @@ public final class FencedLock implements AutoCloseable {
         var request = new Request(owner, Request.LOCK, name, leaseNs);
         Task.Step step = task -> {
             if (owner.lock != null && owner.lock != this) {
-                String text = "the client still uses lock `" + owner.lock.name + "`";
+                String text = "the client still uses lock " + Values.shown(owner.lock.name);
                 return Outcome.of(new Failure(Reason.BUSY, text));
             }
             owner.lock = this;
@@ -130,7 +130,7 @@ public final class FencedLock implements AutoCloseable {
     void noteRelease() {
         if (isHeld) {
             isReleased = true;
-            endWith(new Failure(Reason.NO_LOCK, "lock `" + name + "` is released"));
+            endWith(new Failure(Reason.NO_LOCK, "lock " + Values.shown(name) + " is released"));
         }
     }
 

@@ -28,6 +28,11 @@ final class Values {
         return text;
     }
 
+    /** Returns a name for a message, without its control characters. */
+    static String shown(String name) {
+        return "`" + name.replaceAll("\\p{Cc}", "?") + "`";
+    }
+
     /** Each text ends with a zero byte. */
     static byte[] encode(String... texts) {
         return (String.join("\0", texts) + '\0').getBytes(StandardCharsets.UTF_8);
