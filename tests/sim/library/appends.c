@@ -319,6 +319,6 @@ void appends_pursue_goal(struct library *library)
     reopen_if_due(library);
     if (thole_pending(library->client) == 0) {
         append_one(library);
-        (void)thole_end_repeats(library->client);
     }
+    (void)thole_end_repeats(library->client); /* Or a trimmed repeat waits for its time limit. */
 }
