@@ -22,7 +22,8 @@ def offsets(out):
 
 class Batches(Records):
     def atomic(self, made, lines, *more):
-        return run("append", "-c", made.path, "--atomic", *more, stdin=b"\n".join(lines))
+        return run("append", "-c", made.path, "--atomic", *more,
+                   stdin=b"".join(line + b"\n" for line in lines))
 
     def test_the_largest_batches_are_appended_and_larger_ones_are_refused(self):
         made, _ = self.healthy(count=1)
@@ -96,8 +97,8 @@ class Batches(Records):
         committed, refused = ("committed", "none"), ("refused", "condition")
         unknown = ("unknown", "expired")
         self.assertEqual(work(), [committed, refused, refused] + [committed, refused] * 7)
-        self.assertEqual(work(), [unknown] * 3 + [committed, unknown] + [committed, refused] * 6)
-        # The command searches the log for the outcome.
+        self.assertEqual(work(), [committed, unknown, unknown, committed, unknown]
+                         + [committed, refused] * 6)  # The log has the first batch.
         first = ("--session", "orders", "--first")
         found = self.atomic(made, [b"a", b"b"], *first, "1", "--expect", "0")
         self.assertEqual((found.returncode, offsets(found.stdout)), (0, [0, 1]))

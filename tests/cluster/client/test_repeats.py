@@ -8,9 +8,10 @@ from pathlib import Path
 import harness
 from harness import keys, thole
 from harness.disks.logfile import PAYLOAD, LogFile, dump
-from harness.records import Light, Stream, renamed
+from harness.records import NEW_ID, Light, Stream, renamed
 
 ACCEPT = "--accept-differences"
+MARK = "restore:without-state"
 PADDING = [b"x" * 50000] * 45  # More than two segments.
 RUNS = 16  # More than a session remembers.
 
@@ -252,6 +253,46 @@ class Recovered(Repeats):
         self.interleave(old, {"other": numbered("other", RUNS), "orders": numbered("order", RUNS)})
         self.assertEqual(self.repeat(self.recovered(old), ["claim"], "--expect", "0", code=1,
                                      says=["--expect"]), [])
+
+
+@harness.part("ci")
+class Restored(Repeats):
+    def restored(self, old, *flags, new_id=NEW_ID):
+        new = renamed(self.cluster(1), new=new_id)
+        backup = Path(new.folder, "log.bak")
+        self.assert_exit(thole("backup", "-c", old.path, "-o", backup, *flags), 0)
+        self.assert_exit(thole("restore", "-c", new.path, backup), 0)
+        new.start()
+        return new
+
+    def test_without_the_state_an_old_import_is_refused_and_a_new_one_is_not(self):
+        old = self.one_node()
+        old.append(PADDING)
+        self.repeat(old, "ab")
+        new = self.restored(old, "--stale")
+        end = len(PADDING) + 2
+        for _ in range(2):
+            self.assertEqual(self.repeat(new, "abc", code=1, says=[f"offset {end - 2}"]), [])
+        self.repeat(new, "XYZ", ACCEPT, code=1, says=[MARK])
+        self.assertEqual(self.repeat(new, "de", name="later"), [end, end + 1])
+        self.assertEqual(self.repeat(new, "def", name="later"), [end, end + 1, end + 2])
+        self.assertEqual(self.repeat(new, "d", name="third"), [end + 3])
+        again = self.restored(new, new_id="c8")
+        self.repeat(again, "abc", code=1, says=[MARK])
+        self.assertEqual(again.append(b"c\n", "--session", "orders"), [end + 4])
+        self.assertEqual(self.repeat(again, "cg"), [end + 4, end + 5])
+
+    def test_a_log_without_its_first_records_refuses_imports_until_the_mark_is_ended(self):
+        old = self.one_node()
+        self.repeat(old, "a")
+        self.trim(old)
+        self.repeat(old, "b", first=2)
+        new = self.restored(old, "--stale")
+        self.repeat(new, "ab", code=1, says=[MARK])
+        self.trim(new)
+        self.repeat(new, "ab", code=1, says=[MARK])
+        self.assert_exit(thole("sessions", "-c", new.path, "--end", MARK), 0)
+        self.repeat(new, "XY", name="later")
 
 
 @harness.part("faults")

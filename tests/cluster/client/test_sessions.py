@@ -20,7 +20,7 @@ class Sessions(Records):
         made, _ = self.healthy()
         self.append(made, b"before\n")
         lines = [b"%d" % i for i in range(300)]
-        stdin = b"\n".join(lines)
+        stdin = b"\n".join([*lines, b""])
         numbered = ["--session", "orders", "--first", "1"]
         first = self.append(made, stdin, *numbered)
         self.assertEqual(first, b"".join(b"%d\n" % (i + 1) for i in range(300)))
@@ -42,7 +42,7 @@ class Sessions(Records):
             self.append(made, b"between\n")
         offsets = [3 * (i // 2) + i % 2 for i in range(80)]
         numbered = ["--session", "s", "--first", "1"]
-        again = self.append(made, b"\n".join(lines), *numbered, "--json")
+        again = self.append(made, b"\n".join([*lines, b""]), *numbered, "--json")
         self.assertEqual(again, b"".join(b'{"offset":%d}\n' % offset for offset in offsets))
         self.assertEqual(len(self.read(made)), 120)
 
@@ -65,7 +65,7 @@ class Sessions(Records):
             done = run("append", "-c", made.path, "--session", "s", "--expect", "99", stdin=b"x\n")
             self.assertEqual(done.returncode, 1, done.stderr)
         done = run("append", "-c", made.path, "--session", "s", "--first", "2", stdin=b"x\n")
-        self.assert_ran(done, 1, "line 1", "its number 2", "refused by --expect")
+        self.assert_ran(done, 1, "line 1", "number 2", "refused", "--first 16")
         self.assertEqual(done.stdout, b"")
         self.assertEqual(len(self.read(made)), 1)
 
@@ -78,9 +78,10 @@ class Sessions(Records):
         self.append(made, b"\n".join([b"x" * 50000] * 200))
         numbered = ["append", "-c", made.path, "--session", "s", "--first"]
         done = run(*numbered, "2", stdin=b"1\n2\n")
-        self.assert_ran(done, 1, "line 1", "its number 2", "trimmed")
+        self.assert_ran(done, 1, "line 1", "number 2", "trimmed", "--first 21")
         self.assertEqual(done.stdout, b"")
-        self.assert_ran(run(*numbered, "20", stdin=b"19\n20\n"), 0)
+        self.assert_ran(run(*numbered, "20", stdin=b"19\n20\n"), 1, "--first 21")
+        self.assert_ran(run(*numbered, "21", stdin=b"20\n"), 0)
 
     def test_numbers_left_out_are_refused_with_the_one_expected(self):
         made, _ = self.healthy(count=1)
@@ -151,7 +152,7 @@ class Kills(Records):
         self.assertEqual(stream.end(), (0, ""))
         self.assertEqual([int(line) for line in stream.lines], list(range(len(lines))))
         self.assertEqual(self.read(made), list(enumerate(lines)))
-        again = self.append(made, b"\n".join(lines), "--session", "long", "--first", "1")
+        again = self.append(made, b"\n".join([*lines, b""]), "--session", "long", "--first", "1")
         self.assertEqual([int(line) for line in again.splitlines()], list(range(len(lines))))
         self.read_everywhere(made, lines)
 
@@ -166,7 +167,7 @@ class Kills(Records):
             stream.wait_lines(rng.randrange(1, 4000))
             stream.process.kill()
             writer.join()
-        done = run(*numbered, stdin=b"\n".join(lines))
+        done = run(*numbered, stdin=b"\n".join([*lines, b""]))
         self.assert_ran(done, 0)
         self.assertEqual(self.read(made), list(enumerate(lines)))
 

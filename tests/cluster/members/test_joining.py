@@ -15,7 +15,7 @@ LINE = b"x" * 50000
 class Joining(Light):
     def test_a_learner_that_is_added_before_it_runs_gets_the_snapshot_and_can_lead(self):
         made = self.serving()
-        once = ["--session", "once", "--first", "1"]
+        once = ["--session", "once", "--first", "1", "--accept-differences"]  # It gets trimmed.
         self.assertEqual(made.append([b"first"], *once), [0])
         self.assert_exit(made.command("position", "billing", 1), 0)
         lines = [b"%d" % i + LINE for i in range(60)]

@@ -27,7 +27,8 @@ class Behind(Light):
 class LogStart(Behind, Level):
     def test_a_follower_whose_entries_are_trimmed_gets_a_snapshot_and_can_lead(self):
         made, away = self.one_away(size="16MiB", storage="retention = 4MiB\n")
-        once = ["append", "-c", made.path, "--session", "once", "--first", "1"]
+        once = ["append", "-c", made.path, "--session", "once", "--first", "1",
+                "--accept-differences"]  # It gets trimmed.
         self.assertEqual(run(*once, stdin=b"first\n").stdout, b"0\n")
         lines = [b"%d" % i + b"x" * 50000 for i in range(400)]
         self.append(made, lines)

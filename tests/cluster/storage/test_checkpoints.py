@@ -110,7 +110,7 @@ class Checkpoints(changing.Light):
         self.restart(made)
         self.join(made, made.launch(2))
         made.lead(made[2])
-        self.assertEqual(made.append(*named), [0, 1])
+        self.assertEqual(made.append(*named, "--accept-differences"), [0, 1])  # Trimmed.
         kept = made.read("--linearizable")
         self.assertLess(len(kept), ENOUGH - 20)
         self.assertTrue(kept == lines(0, ENOUGH + 2)[-len(kept):])
@@ -129,7 +129,7 @@ class Checkpoints(changing.Light):
         small.start()
         self.assert_exit(made.member("replace", 1, small.argument, "--accept-trim"), 0)
         made.forget(made[1])
-        self.assertEqual(made.append(*named), [0])
+        self.assertEqual(made.append(*named, "--accept-differences"), [0])  # Trimmed.
 
     @harness.part("faults")
     def test_a_cluster_of_one_fails_the_reads_of_damaged_records_and_its_check(self):

@@ -221,7 +221,7 @@ class PostgreSQL(Pipe):
                 self.query("shop", "INSERT INTO orders (note) SELECT E'it''s\\nlong' || "
                            f"repeat('x', 300) FROM generate_series(0, {count})")
             if number == 0:
-                self.shell("shop", DYING_PSQL + recipe("peek_changes"), code=9)
+                self.shell("shop", DYING_PSQL + recipe("peek_changes"), code=1)
             self.restart_scripts()
             time.sleep(self.rng.uniform(0, 0.5))  # This only varies where the fault strikes.
             faults[number % len(faults)]()
