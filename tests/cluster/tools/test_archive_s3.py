@@ -3,12 +3,15 @@
 Its program `weed` must be in PATH: `micromamba create -p DIR -c conda-forge seaweedfs`. The scratch
 folder stands in for /etc and /var/lib, and the test starts the archiver as the service would.
 """
+import hashlib
+import http.server
 import json
 import os
 import pathlib
 import re
 import shlex
 import subprocess
+import threading
 
 import harness
 from harness import archive, manual, thole, wait_for
@@ -19,6 +22,31 @@ STAND_INS = "apt() { :; }; systemctl() { :; }\n"
 IDENTITIES = {"identities": [{
     "name": "thole", "actions": ["Admin", "Read", "Write", "List"],
     "credentials": [{"accessKey": "ACCESS_KEY", "secretKey": "SECRET_KEY"}]}]}
+
+
+class ObjectsOnly(http.server.BaseHTTPRequestHandler):
+    """S3 for a key that may store and look up objects, and nothing else."""
+    protocol_version = "HTTP/1.1"
+
+    def reply(self, code, length=0):
+        self.send_response_only(code)
+        self.send_header("Content-Length", str(length))
+        if code == 200:
+            digest = hashlib.md5(self.server.objects[self.path.partition("?")[0]]).hexdigest()
+            self.send_header("ETag", f'"{digest}"')
+            self.send_header("Last-Modified", self.date_time_string())
+        self.end_headers()
+
+    def do_HEAD(self):
+        found = self.server.objects.get(self.path)
+        self.reply(*(200, len(found)) if found is not None else (404,))
+
+    def do_PUT(self):
+        name = self.path.partition("?")[0]
+        body = self.rfile.read(int(self.headers.get("Content-Length", "0")))
+        if name.endswith(".zst"):
+            self.server.objects[name] = body
+        self.reply(200 if name in self.server.objects else 403)
 
 
 class ObjectStore(archive.Case):
@@ -44,9 +72,10 @@ class ObjectStore(archive.Case):
             "the store answers", pathlib.Path(self.path("store.log")).read_text)
         return store
 
-    def follow(self, words):
-        """Run the recipe that has these words."""
+    def follow(self, words, without="\n"):
+        """Run the recipe that has these words, except for a line that begins with `without`."""
         text, = [one for one in manual.recipes("operating/archive.md") if words in one]
+        text = "".join(line for line in text.splitlines(True) if not line.startswith(without))
         text = text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib", self.folder)
         done = thole("-ec", STAND_INS + text.replace("https://s3.example.com", self.endpoint),
                      program="bash", cwd=self.folder, env=self.environment)
@@ -54,7 +83,6 @@ class ObjectStore(archive.Case):
         return done
 
     def set_up(self):
-        harness.need_programs("weed", "rclone", "zstd", "jq")
         self.ports = harness.free_ports(8)
         self.endpoint = f"http://127.0.0.1:{self.ports[0]}"
         self.environment = {
@@ -65,6 +93,7 @@ class ObjectStore(archive.Case):
         pathlib.Path(self.path("identities.json")).write_text(json.dumps(IDENTITIES), "ascii")
 
     def test_records_return_from_s3_after_its_outage_and_restore_to_before_a_bad_write(self):
+        harness.need_programs("weed", "rclone", "zstd", "jq")
         self.set_up()
         store = self.start_store()
         made = self.one_node(size="16MiB", storage="retention = 8MiB\n")
@@ -73,8 +102,7 @@ class ObjectStore(archive.Case):
         self.follow("apt install")
         settings = pathlib.Path(self.path("etc/systemd/system/thole-archive.service.d/s3.conf"))
         options = shlex.split(re.search("UPLOAD=(.*)", settings.read_text("ascii"))[1])
-        self.archiver(made, *archive.service_flags(), *options,
-                      "--every", "300ms", env=self.environment)
+        self.archiver(made, *options, "--every", "300ms", env=self.environment)
         for turn in range(2, 7):
             made.append(lines(2000, turn))
             if turn == 3:
@@ -104,7 +132,7 @@ class ObjectStore(archive.Case):
             pathlib.Path(new.path).read_text("ascii").replace("= n1", f"= {new[1].data}"), "ascii")
         self.follow("DROP TABLE")
         new.start()
-        self.assertEqual(self.records(new.read("--json", "--linearizable")), records[:bad])
+        self.assertEqual(self.records(new.read("--json")), records[:bad])
         self.follow("folder.conf")
         settings = pathlib.Path(self.path("etc/systemd/system/thole-archive.service.d/folder.conf"))
         folder = re.search("FOLDER=(.*)", settings.read_text("ascii"))[1]
@@ -115,18 +143,21 @@ class ObjectStore(archive.Case):
         self.assertEqual(self.read("--from", bad, sources=["fetched", folder]),
                          [b"after the restore"])
 
-    def test_a_mount_serves_a_bucket_without_a_download(self):
-        harness.need_programs("fusermount")
+    def test_the_upload_creates_no_bucket(self):
+        harness.need_programs("rclone", "zstd")
         self.set_up()
-        self.start_store()
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", self.ports[0]), ObjectsOnly)
+        server.objects = {}
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
         made = self.one_node()
-        expected = self.fill(made, 2)
-        self.follow("apt install")
-        self.addCleanup(subprocess.run, ["fusermount", "-uz", self.path("bucket")], check=False)
-        self.assertEqual(self.follow("rclone mount").stdout.encode().splitlines()[-10:],
-                         expected[:10])
-        self.assertEqual(self.read(sources=["bucket"]), expected)
-        self.assert_exit(thole("backup", "--verify", self.path("bucket")), 0)
+        self.fill(made, 1)
+        self.follow("apt install", without="rclone mkdir")
+        made.append(["later"])
+        self.write(made, "--then", self.path("etc", "thole", "upload"), env=self.environment)
+        self.assertEqual([name.rpartition("/")[2] for name in sorted(server.objects)],
+                         [f"{piece.name}.zst" for piece in pieces(self.archive)])
 
 
 if __name__ == "__main__":

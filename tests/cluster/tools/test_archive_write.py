@@ -7,7 +7,7 @@ import shutil
 import time
 
 import harness
-from harness import archive, thole, wait_for
+from harness import archive, manual, thole, wait_for
 from harness.archive import RETENTION, UPLOAD, extent, lines, pieces
 from harness.records import renamed
 
@@ -67,6 +67,26 @@ class Pieces(archive.Case):
         for entry in pathlib.Path(self.archive).iterdir():
             shutil.rmtree(entry)
         self.write(made, "--position", "other", code=3, says=["another archiver"])
+
+    def test_the_manuals_rules_delete_old_pieces_beside_an_archiver_also_after_a_restore(self):
+        harness.need_programs("systemd-tmpfiles")
+        rules = re.findall(r"(?m)^e .*\n", manual.recipe("operating/three-machines.md", "tmpfiles"))
+        later, = re.findall("FOLDER=(.*)", manual.recipe("operating/archive.md", "folder.conf"))
+        conf = pathlib.Path(self.path("rules.conf"))
+        conf.write_text("".join(rules).replace("/var/lib", self.folder), "utf-8")
+        made = self.one_node()
+        for folder in self.path("thole-archive"), later.replace("/var/lib", self.folder):
+            process = self.archiver(made, folder=folder)
+            for _ in range(2):
+                self.wait_position(made, made.append(["a", "b"])[-1] + 1)
+            *old, newest = sorted(pathlib.Path(folder).glob("[0-9]*/*.bak"))
+            for piece in old:
+                os.utime(piece, (0, 1))
+            self.assert_exit(thole("--clean", str(conf), program="systemd-tmpfiles"), 0)
+            self.assertEqual(list(pathlib.Path(folder).glob("[0-9]*/*.bak")), [newest])
+            self.assertIsNone(process.poll())
+            process.kill()
+            process.wait()
 
     def test_an_archiver_ends_when_its_folder_is_replaced(self):
         made = self.one_node()
