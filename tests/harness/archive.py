@@ -121,7 +121,8 @@ class Case(cluster.Light):
         return all_lines
 
     def warnings(self, log: cluster.Cluster) -> set[str]:
-        return set(re.findall(r'"(archive_\w+|reader_passed)"', json.dumps(log.wait_healthy())))
+        return set(re.findall(r'"(archive_\w+|reader_passed|reader_threatened)"',
+                              json.dumps(log.wait_healthy())))
 
     def reformat(self, made):
         made.stop()

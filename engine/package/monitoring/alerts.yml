@@ -70,8 +70,9 @@ groups:
       - alert: TholeCheckWarns
         expr: |
           max by (cluster_id, group, finding)
-            (thole_finding{kind="warning", finding!="lifeline_missing"} == 1
-            or avg_over_time(thole_finding{kind="warning", finding!="lifeline_missing"}[2m]) > 0.7)
+            (thole_finding{kind="warning", finding!~"lifeline_missing|archive_holds"} == 1
+            or avg_over_time(
+              thole_finding{kind="warning", finding!~"lifeline_missing|archive_holds"}[2m]) > 0.7)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -100,7 +101,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The log of group {{ $labels.group }} is full, and the leader refuses appends."
-          description: Enlarge the log with `thole log resize`, use `thole trim`, or set a retention.
+          description: "`thole check` names the cause, such as a stalled archiver, and the remedy."
 
       # A retention in bytes keeps a log from filling, however much of it is used.
       - alert: TholeLogFilling
@@ -162,9 +163,19 @@ groups:
           summary: "Records of group {{ $labels.group }} were trimmed before they were archived."
           description: >-
             `thole backup --verify FOLDER` names them. Accept the gap with
-            `thole position {{ $labels.reader }} --group {{ $labels.group }} --forget`.
+            `thole position gap:NAME --group {{ $labels.group }} --forget`, as `thole check` spells it.
 
-      # It compares the archiver's position with the end that the log had two minutes ago.
+      # TholeCheckWarns would wait for ten minutes, in which the log may fill.
+      - alert: TholeArchiveHolds
+        expr: max by (cluster_id, group) (thole_finding{finding="archive_holds"}) == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "An archiver holds the retention of group {{ $labels.group }}, so its log fills."
+          description: "`thole check` names the archiver. Writers stop unless it goes on."
+
+      # It compares the service's position with the end that the log had two minutes ago. An
+      # archiver with another name may have any interval.
       - alert: TholeArchiveBehind
         expr: |
           max by (cluster_id, group, reader) (

@@ -88,7 +88,7 @@ int archive_end_load(struct archive_copy *copy, struct archive_end *end, struct 
 
 int archive_copy_begin(struct archive_copy *copy, struct fault *fault)
 {
-    copy->reader.range = (struct thole_range){.from = THOLE_START, .linearizable = true};
+    copy->reader.range = (struct thole_range){.from = THOLE_START};
     return record_reader_begin(&copy->reader, fault);
 }
 

@@ -1,34 +1,35 @@
 /* archive_position.c: see archive_position.h. */
 #include "engine/tools/archive/archive_position.h"
 
-#include "engine/tools/health/health.h"
+#include "engine/base/reader_position.h"
+#include "engine/base/text/name.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A mark loses the end of a long name. */
-static const char *
-name_with(const char *prefix, struct archive_position position, char name[READER_NAME_MAX + 1])
+/* The position with this prefix; "" gives NAME itself. */
+static struct reader_position named(struct archive_position position, const char *prefix)
 {
-    (void)snprintf(name, READER_NAME_MAX + 1, "%s%.*s", prefix,
-                   (int)(READER_NAME_MAX - strlen(prefix)), position.name);
-    return name;
+    struct reader_position reader = {};
+    bool fits = reader_set_name(&reader, position.name);
+    ASSERT(fits);
+    return reader_mark(&reader, prefix);
 }
 
 /* Returns like thole_ask(). Only -ENOENT sets no fault. */
-static int ask(struct archive_position position,
-               const char *prefix,
+static int ask(struct thole *client,
+               struct reader_position reader,
                enum thole_verb verb,
                uint64_t *offset,
                struct fault *fault)
 {
-    char name[READER_NAME_MAX + 1];
+    char name[READER_NAME_MAX + 1] = "";
+    memcpy(name, reader.name, READER_NAME_MAX);
     bool has_offset = verb == THOLE_SET_POSITION || verb == THOLE_REWIND_POSITION;
-    const struct thole_query query = {sizeof query, name_with(prefix, position, name),
-                                      has_offset ? *offset : 0, .verb = verb};
+    const struct thole_query query = {sizeof query, name, has_offset ? *offset : 0, .verb = verb};
     struct thole_answer answer = {sizeof answer};
-    int result = thole_ask(position.client, &query, &answer);
+    int result = thole_ask(client, &query, &answer);
     *offset = result == 0 ? answer.value : NO_OFFSET;
     if (result != 0 && result != -ENOENT) {
         fault_set(fault, result == -EACCES ? FAULT_DENIED : FAULT_UNAVAILABLE,
@@ -36,42 +37,69 @@ static int ask(struct archive_position position,
                   has_offset                   ? "store"
                   : verb == THOLE_GET_POSITION ? "get"
                                                : "forget",
-                  name, thole_error_text(position.client));
+                  name, thole_error_text(client));
     }
     return result;
 }
 
 int archive_position_get(struct archive_position position, uint64_t *offset, struct fault *fault)
 {
-    return ask(position, "", THOLE_GET_POSITION, offset, fault);
+    return ask(position.client, named(position, ""), THOLE_GET_POSITION, offset, fault);
 }
 
 int archive_position_get_refused(struct archive_position position,
                                  uint64_t *offset,
                                  struct fault *fault)
 {
-    return ask(position, HEALTH_MARK_REFUSED, THOLE_GET_POSITION, offset, fault);
+    return ask(position.client, named(position, MARK_REFUSED), THOLE_GET_POSITION, offset, fault);
 }
 
-static int forget(struct archive_position position, const char *prefix, struct fault *fault)
+static int forget(struct thole *client, struct reader_position reader, struct fault *fault)
 {
     uint64_t offset = 0;
-    int result = ask(position, prefix, THOLE_FORGET_POSITION, &offset, fault);
+    int result = ask(client, reader, THOLE_FORGET_POSITION, &offset, fault);
     return result == -ENOENT ? 0 : result;
 }
 
-int archive_position_store(struct archive_position position, uint64_t offset, struct fault *fault)
+/* Set or end the hold of a stored position. */
+static int set_hold(struct archive_position position,
+                    struct reader_position reader,
+                    bool *is_held,
+                    struct fault *fault)
 {
+    struct reader_position mark = reader_mark(&reader, MARK_HOLD);
+    if (!position.holds) {
+        return forget(position.client, mark, fault);
+    }
+    int result = ask(position.client, mark, THOLE_SET_POSITION, &mark.offset, fault);
+    *is_held = result == 0;
+    if (result == -ERANGE) { /* A leader of 0.9.0 would not wait anyway. */
+        *fault = (struct fault){};
+        return 0;
+    }
+    return result;
+}
+
+int archive_position_store(struct archive_position position,
+                           uint64_t offset,
+                           bool *is_held,
+                           struct fault *fault)
+{
+    const struct reader_position reader = named(position, "");
     uint64_t stored = offset;
-    int result = ask(position, "", THOLE_SET_POSITION, &stored, fault);
+    /* A hold ends first, because it may be why the log has no room for the position. */
+    int result = position.holds ? 0 : set_hold(position, reader, is_held, fault);
+    if (result == 0) {
+        result = ask(position.client, reader, THOLE_SET_POSITION, &stored, fault);
+    }
     if (result == 0 && stored > offset) {
         fprintf(stderr,
                 "warning: the position `%s` is at offset %" PRIu64 ", beyond this archive, and "
                 "returns to %" PRIu64 ". If another reader has that name, give --position NAME\n",
-                position.name, stored, offset);
-        result = ask(position, "", THOLE_REWIND_POSITION, &offset, fault);
+                name_shown(position.name).text, stored, offset);
+        result = ask(position.client, reader, THOLE_REWIND_POSITION, &offset, fault);
     }
-    return result != 0 ? result : forget(position, HEALTH_MARK_REFUSED, fault);
+    return result == 0 && position.holds ? set_hold(position, reader, is_held, fault) : result;
 }
 
 int archive_position_mark_gap(struct archive_position position,
@@ -79,32 +107,43 @@ int archive_position_mark_gap(struct archive_position position,
                               bool is_new,
                               struct fault *fault)
 {
+    const struct reader_position mark = named(position, MARK_GAP);
     uint64_t marked = NO_OFFSET;
     if (!is_new) {
-        (void)ask(position, HEALTH_MARK_GAP, THOLE_GET_POSITION, &marked, fault);
+        (void)ask(position.client, mark, THOLE_GET_POSITION, &marked, fault);
     }
     return is_new || marked < offset
-               ? ask(position, HEALTH_MARK_GAP, THOLE_SET_POSITION, &offset, fault)
+               ? ask(position.client, mark, THOLE_SET_POSITION, &offset, fault)
                : fault_errno(fault);
 }
 
 int archive_position_accept_gap(struct archive_position position, struct fault *fault)
 {
-    return forget(position, HEALTH_MARK_GAP, fault);
+    return forget(position.client, named(position, MARK_GAP), fault);
 }
 
 int archive_position_mark_refused(struct archive_position position,
                                   uint64_t log_start,
                                   struct fault *fault)
 {
+    const struct reader_position mark = named(position, MARK_REFUSED);
     uint64_t offset = NO_OFFSET;
-    if (archive_position_get_refused(position, &offset, fault) != -ENOENT) {
+    bool is_held = false;
+    if (!position.holds && set_hold(position, named(position, ""), &is_held, fault) != 0) {
         return fault_errno(fault);
     }
-    if (archive_position_get(position, &offset, fault) == -ENOENT) {
-        offset = log_start;
+    if (archive_position_get_refused(position, &offset, fault) == -ENOENT) {
+        if (archive_position_get(position, &offset, fault) == -ENOENT) {
+            offset = log_start;
+        }
+        if (fault->code == 0) {
+            (void)ask(position.client, mark, THOLE_SET_POSITION, &offset, fault);
+        }
     }
-    return fault->code != 0
-               ? fault_errno(fault)
-               : ask(position, HEALTH_MARK_REFUSED, THOLE_SET_POSITION, &offset, fault);
+    return fault->code != 0 ? fault_errno(fault) : set_hold(position, mark, &is_held, fault);
+}
+
+int archive_position_end_refusal(struct archive_position position, struct fault *fault)
+{
+    return forget(position.client, named(position, MARK_REFUSED), fault);
 }

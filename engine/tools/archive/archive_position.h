@@ -1,11 +1,9 @@
 /* archive_position.h: what an archiver stores in the cluster, all as positions of readers.
  *
- *     NAME            the first offset that the archive still needs
- *     gap:NAME        NAME has passed a gap that no operator has accepted
- *     refused:NAME    the folder has another history, so nothing is archived from this offset on
- *
- * The last two are marks, which `thole check` reports. The mark of a gap moves on before NAME does,
- * so that it holds up no trim of any version. Does not know pieces.
+ * NAME is the first offset that the archive still needs, and engine/base/reader_position.h lists
+ * its marks. The mark of a gap moves on before NAME does, so that it holds up no trim of any
+ * version. The mark of a refusal has a hold mark of its own, because NAME may be absent. Does not
+ * know pieces.
  */
 #ifndef ENGINE_TOOLS_ARCHIVE_ARCHIVE_POSITION_H
 #define ENGINE_TOOLS_ARCHIVE_ARCHIVE_POSITION_H
@@ -19,6 +17,7 @@
 struct archive_position {
     struct thole *client;
     const char *name;
+    bool holds; /* The retention shall wait for it. */
 };
 
 /* These return like thole_ask(). Only -ENOENT sets no fault, and the offset is then NO_OFFSET. */
@@ -27,9 +26,13 @@ int archive_position_get_refused(struct archive_position position,
                                  uint64_t *offset,
                                  struct fault *fault);
 
-/* Store the offset, also if it is lower, and end the mark of a refusal. Returns 0 or -errno, like
- * the following ones. */
-int archive_position_store(struct archive_position position, uint64_t offset, struct fault *fault);
+/* Store the offset, also if it is lower, and set or end its hold. Repeating that commits nothing.
+ * `is_held` stays false under a leader that knows no holds. Returns 0 or -errno, like the following
+ * ones. */
+int archive_position_store(struct archive_position position,
+                           uint64_t offset,
+                           bool *is_held,
+                           struct fault *fault);
 
 /* Move the mark of a gap to this offset. Only `is_new` creates it. */
 int archive_position_mark_gap(struct archive_position position,
@@ -42,5 +45,6 @@ int archive_position_accept_gap(struct archive_position position, struct fault *
 int archive_position_mark_refused(struct archive_position position,
                                   uint64_t log_start,
                                   struct fault *fault);
+int archive_position_end_refusal(struct archive_position position, struct fault *fault);
 
 #endif

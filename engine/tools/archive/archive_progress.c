@@ -35,7 +35,7 @@ int archive_progress_load(const struct archive_folder *folder,
     char line[LINE_BYTES + 2] = "";
     char expected[LINE_BYTES + 1];
     *progress = (struct archive_progress){0};
-    int fd = open(progress_path(folder, path), O_RDONLY | O_CLOEXEC);
+    int fd = open(progress_path(folder, path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     ssize_t bytes = fd < 0 ? -1 : read(fd, line, LINE_BYTES + 1);
     if (bytes < 0 && errno != ENOENT) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot read %.200s: %s", path, strerror(errno));
@@ -65,7 +65,7 @@ int archive_progress_save(const struct archive_folder *folder,
     char path[PATH_MAX];
     char line[LINE_BYTES + 1];
     struct stat before;
-    int fd = open(progress_path(folder, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    int fd = open(progress_path(folder, path), O_WRONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666);
     if (fd < 0 || fstat(fd, &before) != 0 ||
         pwrite(fd, format_line(progress, line), LINE_BYTES, 0) != LINE_BYTES ||
         (before.st_size == 0 && (fsync(fd) != 0 || file_sync_entry(path) != 0))) {

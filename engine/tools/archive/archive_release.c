@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -95,20 +96,14 @@ static int fill_gap(struct archive_release *release, uint64_t limit, struct faul
     if (archive_copy_begin(copy, fault) != 0) {
         return fault_errno(fault);
     }
-    if (copy->reader.bounds.start <= end.offset) {
-        bool is_copied = archive_copy_piece(copy, &end, limit, 0, fault) == 0;
-        release->pending = is_copied ? end.piece : (struct archive_piece){0};
-        archive_folder_forget(&copy->folder);
-    } else if (release->passes_gaps) {
+    if (copy->reader.bounds.start > end.offset) {
         release->offset = min_u64(copy->reader.bounds.start, limit);
         release->has_passed_gap = true;
         return 1;
-    } else {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "the records from offset %" PRIu64 " to before %" PRIu64 " were trimmed, and no "
-                  "piece has them. The position waits until you give --accept-gap",
-                  release->offset, limit);
     }
+    bool is_copied = archive_copy_piece(copy, &end, limit, 0, fault) == 0;
+    release->pending = is_copied ? end.piece : (struct archive_piece){0};
+    archive_folder_forget(&copy->folder);
     return fault_errno(fault);
 }
 
@@ -173,7 +168,8 @@ static int collect_command(struct archive_release *release, struct fault *fault)
     (void)archive_piece_path(&release->copy->folder, release->pending, path);
     if (!child_has_ended(&release->command)) {
         if (clock_now_ns() - release->command_ns >= SLOW_COMMAND_NS) {
-            fprintf(stderr, "thole: --then still runs for %s, and the position waits\n", path);
+            fprintf(stderr, "thole: --then still runs for %s, and the position waits\n",
+                    name_shown(path).text);
             release->command_ns = clock_now_ns();
         }
         return 0;

@@ -11,12 +11,11 @@
 #include "engine/os/child.h"
 #include "engine/tools/archive/archive_copy.h"
 
-/* The caller sets the first four members, and stops `command` at the end. */
+/* The caller sets the first three members, and stops `command` at the end. */
 struct archive_release {
     struct archive_copy *copy;
     const struct archive_end *end;
     const char *then; /* NULL: there is no command. */
-    bool passes_gaps;
 
     bool has_passed_gap;          /* The caller clears it. */
     uint64_t offset;              /* The first one that is not released. */

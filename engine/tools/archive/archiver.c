@@ -3,11 +3,13 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/archive/archive_position.h"
 #include "engine/tools/archive/archive_progress.h"
 #include "engine/tools/archive/archive_release.h"
 #include "engine/tools/archive/log_watch.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/health/health.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -39,6 +41,7 @@ struct archiver {
     bool has_announced; /* The proof, to settings->proof_fd. */
     uint64_t round_end; /* The end of the log when the round began, or NO_OFFSET. */
     uint64_t first_offset; /* Of this run. */
+    uint64_t due_offset;   /* A new folder that begins after this one has a gap. */
     struct archive_release release;
     bool has_gap; /* This run has gone on after one. */
     struct log_watch watch;
@@ -46,6 +49,8 @@ struct archiver {
     struct archive_progress progress; /* As the folder has it. */
     uint64_t stored;                  /* The position; NO_OFFSET: it must be stored again. */
     uint64_t stored_ns;
+    uint64_t roomless; /* The offset for which the log has just had no room, or NO_OFFSET. */
+    bool is_held;      /* The retention waits for the position. */
     struct task copying, releasing, storing;
 };
 
@@ -67,19 +72,34 @@ static int save_progress(struct archiver *archiver, struct fault *fault)
 /* Returns like thole_ask(). */
 static int store_position(struct archiver *archiver, struct fault *fault)
 {
+    const struct archive_position position = archiver->position;
     struct archive_release *release = &archiver->release;
-    int result = archiver->settings->accepts_gap
-                     ? archive_position_accept_gap(archiver->position, fault)
-                     : archive_position_mark_gap(archiver->position, release->offset,
-                                                 release->has_passed_gap, fault);
+    int result =
+        archiver->settings->accepts_gap
+            ? archive_position_accept_gap(position, fault)
+            : archive_position_mark_gap(position, release->offset, release->has_passed_gap, fault);
     if (result != 0 || save_progress(archiver, fault) != 0) {
         return result != 0 ? result : -EIO;
     }
     archiver->has_gap |= release->has_passed_gap;
     release->has_passed_gap = false;
-    result = archive_position_store(archiver->position, release->offset, fault);
-    archiver->stored = result == 0 ? release->offset : archiver->stored;
+    result = archive_position_store(position, release->offset, &archiver->is_held, fault);
+    if (result == 0 && archive_position_end_refusal(position, fault) == 0) {
+        archiver->stored = release->offset;
+    }
     return result;
+}
+
+/* Hold the records before the first piece, which may take long or fail. For pieces without a log id
+ * the position would pass for a proof, so it waits for the joint. A failure is left to
+ * store_position(), so that the records of a full log are saved first. */
+static void hold_early(struct archiver *archiver)
+{
+    struct fault ignored = {};
+    if (!archiver->is_proven && !archiver->end.piece.is_short) {
+        (void)archive_position_store(archiver->position, archiver->release.offset,
+                                     &archiver->is_held, &ignored);
+    }
 }
 
 /* ---- Copying. ---- */
@@ -119,43 +139,30 @@ static void announce_proof(struct archiver *archiver)
     }
 }
 
-/* A new archive begins at the start of the log. */
-static int begin_archive(struct archiver *archiver, struct fault *fault)
+/* For a folder without pieces. It begins at the start of the log, unless --then has `released` its
+ * earlier records. It must have the records from the position on, or else from a refusal. */
+static int
+begin_folder(struct archiver *archiver, uint64_t position, uint64_t released, struct fault *fault)
 {
+    const struct archiver_settings *settings = archiver->settings;
     struct archive_copy *copy = &archiver->copy;
-    bool is_late = archiver->settings->is_latecomer; /* The archive needs all its records. */
-    if (archiver->settings->is_emptied) {
+    const struct thole_bounds *bounds = &copy->reader.bounds;
+    uint64_t due = min_u64(position, released);
+    if (due == NO_OFFSET && settings->is_emptied) {
         return refuse_unproven(archiver, fault);
     }
-    copy->may_begin_later = !is_late && copy->reader.bounds.start < copy->reader.bounds.end;
-    archiver->release.offset = is_late ? 0 : copy->reader.bounds.start;
-    archiver->end.offset = archiver->release.offset;
-    archiver->end.joint_offset = archiver->release.offset;
-    if (store_position(archiver, fault) == -ENOSPC && copy->may_begin_later) {
-        *fault = (struct fault){0}; /* Save the records of a full log first, and try again. */
+    if (due == NO_OFFSET) {
+        (void)archive_position_get_refused(archiver->position, &due, fault);
     }
-    return fault_errno(fault);
-}
-
-/* For a folder without pieces. Without a position, it takes over from a folder that was refused. */
-static int begin_folder(struct archiver *archiver, uint64_t offset, struct fault *fault)
-{
-    struct archive_copy *copy = &archiver->copy;
-    if (offset == NO_OFFSET && !archiver->settings->is_emptied) {
-        (void)archive_position_get_refused(archiver->position, &offset, fault);
+    if (due == NO_OFFSET && settings->is_latecomer) {
+        due = 0; /* The archive needs all records of a further group. */
     }
-    if (fault->code != 0 || offset == NO_OFFSET) {
-        return fault->code != 0 ? fault_errno(fault) : begin_archive(archiver, fault);
-    }
+    uint64_t offset = released != NO_OFFSET ? due : min_u64(due, bounds->start);
+    copy->may_begin_later = offset < due && bounds->start < bounds->end;
+    archiver->due_offset = due;
     archiver->release.offset = offset;
     archiver->end.offset = offset;
-    if (offset > copy->reader.bounds.start) {
-        fprintf(stderr,
-                "thole: the folder has no piece, so it begins at the position `%s`, offset %" PRIu64
-                "\n",
-                archiver->settings->position, offset);
-    }
-    return save_progress(archiver, fault) != 0
+    return fault->code != 0 || save_progress(archiver, fault) != 0
                ? fault_errno(fault)
                : archive_copy_find_joint(copy, &archiver->end, fault);
 }
@@ -177,13 +184,11 @@ static int begin(struct archiver *archiver, struct fault *fault)
                         record_origins_match(progress->origin, archiver->origin);
     uint64_t released = has_progress ? progress->offset : NO_OFFSET;
     if (!end->piece.exists) {
-        (void)begin_folder(archiver, min_u64(offset, released), fault);
+        (void)begin_folder(archiver, offset, released, fault);
         /* Even without a new record, a piece links a new folder to the one before it. */
         archiver->needs_piece = end->offset > 0 && !is_emptied;
-    } else if (archive_release_begin(&archiver->release,
-                                     offset != NO_OFFSET ? min_u64(offset, released) : NO_OFFSET,
-                                     fault) == 0) {
-        archiver->release.offset = min_u64(archiver->release.offset, released);
+    } else {
+        (void)archive_release_begin(&archiver->release, min_u64(offset, released), fault);
     }
     archiver->has_begun = fault->code == 0;
     archiver->first_offset = end->offset;
@@ -216,34 +221,30 @@ static int check_history(struct archiver *archiver, struct fault *fault)
     return 0;
 }
 
-static int check_gap(struct archiver *archiver, struct fault *fault)
+/* Go on at the start of the log, if a trim has passed the archive. */
+static void pass_trimmed(struct archiver *archiver)
 {
     const struct thole_bounds *bounds = &archiver->copy.reader.bounds;
     struct archive_end *end = &archiver->end;
     if (bounds->start <= end->offset) {
-        return 0;
+        return;
     }
     announce_proof(archiver); /* A gap must not hold up the other groups. */
+    uint64_t from = end->offset;
     if (archiver->copy.may_begin_later) {
-        archiver->release.offset = bounds->start;
-        archiver->first_offset = bounds->start;
-    } else if (archiver->release.passes_gaps) {
+        from = min_u64(bounds->start, archiver->due_offset);
+        archiver->release.offset = from;
+    }
+    if (from < bounds->start) {
         fprintf(stderr,
                 "warning: the archive goes on without the records from offset %" PRIu64
                 " to before %" PRIu64 ", which were trimmed\n",
-                end->offset, bounds->start);
+                from, bounds->start);
         archiver->has_gap = true;
         archiver->needs_piece = true;
-        archiver->first_offset += bounds->start - end->offset;
-    } else {
-        return fault_set(fault, FAULT_FAILED,
-                         "the records from offset %" PRIu64 " to before %" PRIu64
-                         " were trimmed before they were archived. Give --accept-gap to go on "
-                         "without them",
-                         end->offset, bounds->start);
     }
+    archiver->first_offset += bounds->start - end->offset;
     *end = (struct archive_end){end->piece, end->cluster, bounds->start, bounds->start};
-    return 0;
 }
 
 /* Set the day if the round must write a piece without new records. Each day gets a piece of each
@@ -270,8 +271,12 @@ static int try_piece(struct archiver *archiver, struct fault *fault)
     struct archive_end *end = &archiver->end;
     uint32_t quiet_day = 0;
     if ((!archiver->has_begun && begin(archiver, fault) != 0) ||
-        archive_copy_begin(copy, fault) != 0 || check_history(archiver, fault) != 0 ||
-        check_gap(archiver, fault) != 0 || choose_quiet_day(archiver, &quiet_day, fault) != 0) {
+        archive_copy_begin(copy, fault) != 0 || check_history(archiver, fault) != 0) {
+        return fault_errno(fault);
+    }
+    hold_early(archiver);
+    pass_trimmed(archiver);
+    if (choose_quiet_day(archiver, &quiet_day, fault) != 0) {
         return fault_errno(fault);
     }
     if (archiver->round_end == NO_OFFSET) {
@@ -365,6 +370,7 @@ static int step_copying(struct archiver *archiver, struct fault *fault)
     }
     task->due_ns = now_ns;
     (void)copy_piece(archiver, &failure);
+    archiver->stored = NO_OFFSET; /* It may be forgotten, or a new leader may know holds. */
     if (failure.code != 0 && failure.code != FAULT_UNAVAILABLE &&
         failure.code != FAULT_ENVIRONMENT) {
         *fault = failure;
@@ -405,15 +411,20 @@ static uint64_t storing_due_ns(const struct archiver *archiver)
 {
     bool has_backlog = (archiver->round_end != NO_OFFSET && archiver->copying.fault.code == 0) ||
                        (has_unreleased(archiver) && archiver->releasing.fault.code == 0);
-    return max_u64(archiver->storing.due_ns, has_backlog ? archiver->stored_ns + STORE_NS : 0);
+    /* A full log refuses a small step, but has room for one that lets it trim. */
+    bool may_fit = archiver->release.offset > archiver->roomless;
+    return max_u64(may_fit ? 0 : archiver->storing.due_ns,
+                   has_backlog ? archiver->stored_ns + STORE_NS : 0);
 }
 
 static void step_storing(struct archiver *archiver)
 {
     struct fault failure = {0};
     if (has_unstored(archiver) && clock_now_ns() >= storing_due_ns(archiver)) {
-        (void)store_position(archiver, &failure);
+        bool lacks_room = store_position(archiver, &failure) == -ENOSPC;
+        archiver->roomless = lacks_room ? archiver->release.offset : NO_OFFSET;
         archiver->stored_ns = clock_now_ns();
+        archiver->storing.due_ns = 0;
         end_attempt(archiver, &archiver->storing, &failure);
     }
 }
@@ -469,6 +480,24 @@ static int run_tasks(struct archiver *archiver, struct fault *fault)
     return fault_errno(fault);
 }
 
+/* The hold outlasts a single run, and stops the writers if no further run follows. */
+static void report_hold(const struct archiver *archiver)
+{
+    const char *name = archiver->settings->position;
+    char command[HEALTH_COMMAND_BYTES];
+    uint64_t group = groups_file()->group_count > 1 ? groups_current() : HEALTH_NO_GROUP;
+    if (archiver->is_held) {
+        fprintf(stderr,
+                "the position `%s` now holds the retention: later records stay until they are "
+                "archived, even if the log fills. To end that, run `%s`\n",
+                name_shown(name).text, health_forget_command(name, group, command));
+    } else if (archiver->stored != NO_OFFSET && archiver->position.holds) {
+        fprintf(stderr,
+                "warning: the retention does not wait for this archive until the leader has "
+                "version 0.10.0 and a further run marks the position\n");
+    }
+}
+
 /* The result of a single round. */
 static int report_round(const struct archiver *archiver, struct fault *fault)
 {
@@ -499,7 +528,8 @@ static void mark_refusal(struct archiver *archiver)
     struct fault failure = {0};
     if (archive_position_mark_refused(archiver->position, archiver->copy.reader.bounds.start,
                                       &failure) != 0) {
-        fprintf(stderr, "thole: `thole check` cannot warn of this archive: %s\n", failure.text);
+        fprintf(stderr, "thole: the cluster has no mark of this refusal, or no hold: %s\n",
+                failure.text);
     }
 }
 
@@ -509,13 +539,15 @@ int archiver_run(const struct archiver_settings *settings, struct fault *fault)
     struct archive_copy *copy = &archiver.copy;
     archiver = (struct archiver){
         .settings = settings,
-        .copy = {.reader = {.path = settings->config_path, .timeout_ns = settings->timeout_ns},
+        .copy = {.reader = {.path = settings->config_path,
+                            .timeout_ns = settings->timeout_ns,
+                            .lacks_stale_flag = true},
                  .folder = {.path = settings->folder, .group = groups_current()},
                  .piece_bytes = settings->piece_bytes},
-        .release = {copy, &archiver.end, settings->then,
-                    settings->accepts_gap || settings->continues_after_gap},
+        .release = {copy, &archiver.end, settings->then},
         .watch.due_ns = UINT64_MAX,
         .stored = NO_OFFSET,
+        .roomless = NO_OFFSET,
         .round_end = NO_OFFSET,
         .copying.name = "copying",
         .releasing.name = settings->then != NULL ? "--then" : "checking the pieces",
@@ -526,11 +558,15 @@ int archiver_run(const struct archiver_settings *settings, struct fault *fault)
         record_reader_connect(&copy->reader, fault) != 0) {
         return fault_errno(fault);
     }
-    archiver.position = (struct archive_position){copy->reader.client, settings->position};
+    archiver.position =
+        (struct archive_position){copy->reader.client, settings->position, !settings->lacks_hold};
     if (run_tasks(&archiver, fault) == 0 && settings->every_ns == 0) {
         (void)report_round(&archiver, fault);
     } else if (copy->has_refused && settings->every_ns != 0) {
         mark_refusal(&archiver);
+    }
+    if (settings->every_ns == 0) {
+        report_hold(&archiver);
     }
     child_stop(&archiver.release.command, CHILD_STOP_NS);
     thole_close(copy->reader.client);

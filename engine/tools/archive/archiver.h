@@ -3,7 +3,7 @@
  *     the log's end  >=  in a durable piece  >=  released by --then  >=  the stored position
  *
  * The piece that reaches furthest says where to copy on. The position says which pieces still need
- * the command, unless the folder's own progress is lower. It stores neither before the log has
+ * the command, unless the folder's own progress is lower. Neither advances before the log has
  * proved to continue the archive, and neither passes a gap that is not accepted or marked.
  */
 #ifndef ENGINE_TOOLS_ARCHIVE_ARCHIVER_H
@@ -27,7 +27,7 @@ struct archiver_settings {
     uint64_t timeout_ns;  /* 0: the default. */
     uint64_t piece_bytes;
     bool accepts_gap;
-    bool continues_after_gap;
+    bool lacks_hold;   /* The retention does not wait for the position. */
     int folder_fd;     /* It holds the lock. */
     bool is_emptied;   /* The folder had pieces once, and has none now. */
     bool is_latecomer; /* The folder has pieces, but none of this group. */

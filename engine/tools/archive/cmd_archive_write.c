@@ -31,6 +31,7 @@ struct archive_write {
     char folder[PATH_MAX];
     struct archive_folder names; /* As they were at the start. */
     bool starts_latecomers;
+    bool is_default;             /* Nothing reads it. */
     pid_t archivers[GROUPS_MAX]; /* 0: it does not run. */
 };
 
@@ -49,13 +50,12 @@ static const struct option_row write_options[] = {
      OPTION_NAME(struct archive_write, settings.position, READER_NAME_MAX)},
     {"piece-size", "SIZE", "End a piece when it has reached this size (64MiB)",
      OPTION_SIZE(struct archive_write, settings.piece_bytes, 1, UINT64_MAX)},
-    {"continue-after-gap", NULL,
-     "Go on although records were trimmed before they were archived, and let `thole check` warn",
-     OPTION_SWITCH(struct archive_write, settings.continues_after_gap)},
-    {"accept-gap", NULL,
-     "Go on although records were trimmed before they were archived, and end that warning of "
-     "`thole check`",
+    {"no-hold", NULL,
+     "Let the retention pass this archive, so that it gets a gap and no writer stops",
+     OPTION_SWITCH(struct archive_write, settings.lacks_hold)},
+    {"accept-gap", NULL, "End the warning of `thole check` about a gap, and do not fail for one",
      OPTION_SWITCH(struct archive_write, settings.accepts_gap)},
+    {"continue-after-gap", NULL, "The default", OPTION_SWITCH(struct archive_write, is_default)},
     {"timeout", "DURATION", "Count this time without an answer as a failure (5s)",
      OPTION_DURATION(struct archive_write, settings.timeout_ns, 1, UINT64_MAX)},
     {0},
@@ -270,9 +270,9 @@ const struct command command_archive_write = {
     .usage = "[-c FILE] FOLDER",
     .help =
         "Copy the committed records that FOLDER lacks into new backups there, called pieces, for "
-        "all groups. Then store a reader's position after them, so that `thole trim` and the "
-        "warnings protect what is not archived yet. A key with the role reader suffices. A folder "
-        "without pieces begins at that position, or else at the log start.\n\n"
+        "all groups. A new folder begins at the start of the log. A reader's position follows the "
+        "pieces, and holds the retention, also between two runs: the log keeps the records that "
+        "wait, and refuses appends when they fill it. A key with the role reader suffices.\n\n"
         "--then gets the path of each piece as its last argument, or as \"$1\" if it has that "
         "outside of single quotes. "
         "The position waits until the command has succeeded for all earlier pieces, and new pieces "
@@ -280,8 +280,8 @@ const struct command command_archive_write = {
         "outlasts a failing command, a full disk and an outage of the cluster. If it ends because "
         "the cluster has another history, `thole check` warns. It is safe to kill "
         "at any moment."
-        "\vExit codes: 0 archived; 1 the cluster has another history, records were trimmed before "
-        "they were archived, or --then has failed; 2 the configuration lacks groups; 3 cannot "
+        "\vExit codes: 0 archived; 1 the cluster has another history, this run has gone on after a "
+        "gap, or --then has failed; 2 the configuration lacks groups; 3 cannot "
         "write, or another archiver has the folder; 4 there is no leader, or the position cannot "
         "be stored.\n\n"
         "Example:\n  thole archive write -c cluster.ini archive --every 10s --then ./upload",

@@ -3,12 +3,14 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/base/reader_position.h"
 #include "engine/tools/backup/backup_source.h"
 
 #define LOOK_NS          CONNECT_WAIT_MAX_NS /* The client wakes up that often anyway. */
 #define RETENTION_SHARE  8u          /* The rest is left for a burst that outruns the copy. */
 #define GROWTH_BYTES_MAX (64u << 20) /* A piece of the default size. */
-#define AGE_SHARE        4u          /* An entry stays for at least half of the age. */
+#define HOLD_LOOK_NS     (HOLD_STALL_NS / 10) /* Writers are only delayed until a stall. */
+#define AGE_SHARE        4u                   /* An entry stays for at least half of the age. */
 
 static bool ask_status(struct thole *client, uint8_t node, struct wire_status_reply *status)
 {
@@ -27,7 +29,8 @@ void log_watch_begin(struct log_watch *watch, const struct record_reader *reader
     uint64_t now_ns = clock_now_ns();
     struct wire_status_reply status;
     *watch = (struct log_watch){every_ns > LOOK_NS ? now_ns + LOOK_NS : UINT64_MAX,
-                                .node = thole_reader_fetch(reader->reader)->view.node};
+                                .node = thole_reader_fetch(reader->reader)->view.node,
+                                .begin_ns = now_ns, .hold_due_ns = now_ns + HOLD_LOOK_NS};
     if (watch->due_ns == UINT64_MAX || !ask_status(reader->client, watch->node, &status)) {
         return;
     }
@@ -47,7 +50,8 @@ void log_watch_begin(struct log_watch *watch, const struct record_reader *reader
     watch->growth_bytes_max =
         retention_bytes != 0 ? min_u64(kept_bytes / RETENTION_SHARE, GROWTH_BYTES_MAX) : UINT64_MAX;
     watch->aged_ns = wait_ns != 0 && wait_ns < every_ns ? now_ns + wait_ns : UINT64_MAX;
-    watch->due_ns = retention_bytes != 0 ? watch->due_ns : watch->aged_ns;
+    watch->due_ns =
+        retention_bytes != 0 ? watch->due_ns : min_u64(watch->aged_ns, watch->hold_due_ns);
 }
 
 /* Without the node's count of pages, the bound by the entries decides. */
@@ -62,6 +66,19 @@ static bool has_grown(const struct log_watch *watch, struct thole *client, uint6
            pages - watch->written_pages >= watch->growth_bytes_max / PAGE_BYTES;
 }
 
+/* A wait that is older than the last round is for another archiver. */
+static bool
+is_awaited(struct log_watch *watch, struct thole *client, uint8_t leader, uint64_t now_ns)
+{
+    if (now_ns < watch->hold_due_ns) {
+        return false;
+    }
+    watch->hold_due_ns = now_ns + HOLD_LOOK_NS;
+    const struct report *report = backup_source_report(client, leader, REPORT_FACTS);
+    uint64_t waited_ns = report != NULL ? report_number_or(report, REPORT_hold_waited_ns, 0) : 0;
+    return waited_ns != 0 && waited_ns < clock_now_ns() - watch->begin_ns;
+}
+
 bool log_watch_is_urgent(struct log_watch *watch, struct thole *client, uint64_t offset)
 {
     uint64_t now_ns = clock_now_ns();
@@ -69,11 +86,13 @@ bool log_watch_is_urgent(struct log_watch *watch, struct thole *client, uint64_t
     if (now_ns < watch->due_ns) {
         return false;
     }
-    watch->due_ns = now_ns + LOOK_NS;
+    bool is_near = watch->growth_bytes_max != UINT64_MAX || now_ns >= watch->aged_ns;
+    watch->due_ns = is_near ? now_ns + LOOK_NS : min_u64(watch->aged_ns, now_ns + HOLD_LOOK_NS);
     if (!watch->has_answered || !ask_status(client, watch->node, &status) ||
         status.term != watch->term || status.leader == 0) {
         return true;
     }
     return status.end_offset > offset &&
-           (now_ns >= watch->aged_ns || has_grown(watch, client, status.commit_index));
+           (now_ns >= watch->aged_ns || has_grown(watch, client, status.commit_index) ||
+            is_awaited(watch, client, status.leader, now_ns));
 }

@@ -1,8 +1,9 @@
 /* log_watch.h: warns an archiver between two rounds that the retention is coming closer.
  *
  * It counts the bytes that the log has grown by, because records differ in size, and a commit takes
- * whole pages. A look costs one small request, unless many entries were committed. A log that its
- * retention cannot trim before the next round is not watched. Does not know the archive.
+ * whole pages. A look costs one small request, unless many entries were committed. Now and then it
+ * also asks whether the retention waits already, as for a voter with a small log. Does not know the
+ * archive.
  */
 #ifndef ENGINE_TOOLS_ARCHIVE_LOG_WATCH_H
 #define ENGINE_TOOLS_ARCHIVE_LOG_WATCH_H
@@ -13,11 +14,13 @@ struct log_watch {
     uint64_t due_ns; /* Of the next look; UINT64_MAX: none. */
     bool has_answered;
     uint8_t node;
-    uint64_t term; /* When the round began, like the next two. */
+    uint64_t begin_ns; /* Of the round. The next three are of that time. */
+    uint64_t term;
     uint64_t commit_index;
     uint64_t written_pages;
     uint64_t growth_bytes_max;
     uint64_t aged_ns; /* When the records that wait may have a good part of the retention age. */
+    uint64_t hold_due_ns; /* When to ask whether the retention waits. */
 };
 
 /* When a round begins, and the reader has its bounds. */

@@ -164,12 +164,7 @@ bool examine_readers(struct cluster_view *view)
         return false;
     }
     if (is_answered && positions->reply.outcome == WIRE_POSITION_DONE) {
-        uint64_t start_offset = positions->reply.start_offset;
-        leader->passed = health_find_late(positions, 0, start_offset);
-        leader->threatened =
-            health_find_late(positions, start_offset, positions->reply.threatened_offset);
-        leader->gaps = health_find_marks(positions, HEALTH_MARK_GAP);
-        leader->refusals = health_find_marks(positions, HEALTH_MARK_REFUSED);
+        health_sort_readers(leader, positions);
     } else {
         positions->count = 0;
         leader->lacks_lists = true;

@@ -84,6 +84,8 @@ struct node_answer {
     struct late_readers threatened; /* ... and the retention will soon pass these. */
     struct late_readers gaps;       /* The marks of archivers, like the next. */
     struct late_readers refusals;
+    struct late_readers holds; /* The positions that hold the retention, ... */
+    bool hold_is_near;         /* ... which will soon want records of the lowest one. */
 
     enum answer_member member;
     bool is_displaced; /* The member runs elsewhere, and the file's address serves another log. */

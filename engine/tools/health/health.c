@@ -5,6 +5,7 @@
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/min_max.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/health/health_retention.h"
 #include "engine/tools/health/health_rules.h"
@@ -30,7 +31,7 @@ void health_add(struct health *health, enum finding finding, const char *format,
     note->finding = finding;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(note->text, sizeof note->text, format, arguments);
+    name_format_line(note->text, sizeof note->text, format, arguments);
     va_end(arguments);
 }
 
@@ -129,14 +130,15 @@ static uint8_t find_named_leader(struct health *health, const struct health_node
     return leader;
 }
 
-/* A node without retention whose log elections have filled beyond the room that clients may use: a
- * new leader has no room for its first entry. 0: none. */
+/* A node whose log no retention frees, and elections have filled beyond the room that clients may
+ * use: a new leader has no room for its first entry. 0: none. */
 static uint8_t find_full_log(const struct health_nodes *nodes)
 {
+    bool is_held = answer_exceeds(nodes->leader, REPORT_hold_waited_ns, 0);
     for (uint32_t i = 0; i < nodes->count; i++) {
         const struct node_answer *answer = &nodes->answers[i];
         if (answer_describes_log(answer) && answer_full_percent(answer) >= 100 &&
-            answer_retention_bytes(answer) == 0) {
+            (is_held || answer_retention_bytes(answer) == 0)) {
             return nodes->ids[i];
         }
     }
@@ -250,6 +252,9 @@ static void note_rolled_back(struct health *health, const struct health_nodes *n
 static void note_full(struct health *health, const struct health_nodes *nodes, uint8_t smallest)
 {
     char which[48] = "";
+    if (health_note_held_log(health, nodes)) {
+        return;
+    }
     if (smallest != 0) {
         (void)snprintf(which, sizeof which, " (node %u has the least room)", smallest);
     }

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #define HEALTH_NOTES_MAX    (13u * NODES_MAX + 24u)
-#define HEALTH_NOTE_BYTES   352u
+#define HEALTH_NOTE_BYTES   640u
 #define HEALTH_WARNINGS_MAX 32u
 
 /* A process younger than this may still be reading its log; it answers after that. */
@@ -95,10 +95,8 @@ const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 /* Why a node with this enum fitness must not lead, and what helps. */
 const char *health_explain_fitness(uint64_t fitness);
 
-/* An archiver marks its trouble by a position whose name has one of these before its own. */
-#define HEALTH_MARK_GAP     "gap:"
-#define HEALTH_MARK_REFUSED "refused:"
-struct late_readers health_find_marks(const struct position_list *positions, const char *prefix);
+/* Set what the leader's answer has about readers and archivers. */
+void health_sort_readers(struct node_answer *leader, const struct position_list *positions);
 
 /* Those of the readers whose positions are from `from` on and below `end`. The mark of a gap needs
  * no record, so it is no reader. */
@@ -106,8 +104,14 @@ struct late_readers
 health_find_late(const struct position_list *positions, uint64_t from, uint64_t end);
 
 /* Print "reader `a`, at offset 5", or "3 readers, the last of them `a` at offset 5". */
-#define HEALTH_READERS_BYTES 128u
+#define HEALTH_READERS_BYTES 240u
 const char *health_name_readers(const struct late_readers *late, char text[HEALTH_READERS_BYTES]);
+
+/* Print the command that removes this position, for a shell, and return it. */
+#define HEALTH_COMMAND_BYTES 280u
+#define HEALTH_NO_GROUP      UINT64_MAX
+const char *
+health_forget_command(const char *name, uint64_t group, char text[HEALTH_COMMAND_BYTES]);
 
 /* Print the verdict and its first reason as one line without newline, and return it. */
 #define HEALTH_LINE_BYTES (512u + HEALTH_WARNINGS_MAX * HEALTH_NOTE_BYTES)

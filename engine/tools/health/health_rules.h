@@ -107,6 +107,9 @@ health_rule health_warn_keys;
 /* Warn about a log that fills, about session names, and about readers. */
 health_rule health_warn_log;
 
+/* Note a log that is full because an archiver holds it. Returns whether that is so. */
+bool health_note_held_log(struct health *health, const struct health_nodes *nodes);
+
 /* Warn about disks that have had damage, or are not searched for it. */
 health_rule health_warn_disks;
 

@@ -74,18 +74,24 @@ static void add_readers(const struct series *group, const struct position_list *
 {
     for (uint32_t i = 0; i < positions->count; i++) {
         const struct reader_position *position = &positions->readers[i];
+        if (reader_is_hold_mark(position)) {
+            continue;
+        }
+        const struct wire_position_reply *reply = &positions->reply;
+        bool holds = readers_is_marked(positions->readers, positions->count, position);
         char name[READER_NAME_MAX + 1] = "";
         memcpy(name, position->name, READER_NAME_MAX);
         struct series reader = series_with(group, "reader", name);
         gauge(&reader, "reader_offset", "The stored position of a named reader.", position->offset);
         gauge(&reader, "reader_lag_records", "Committed records behind the reader's position.",
-              lag(positions->reply.end_offset, position->offset));
+              lag(reply->end_offset, position->offset));
+        gauge(&reader, "reader_holds", "Whether the retention waits for the reader.", holds);
         gauge(
             &reader, "reader_threatened_records",
             "Records that the reader needs, and that the retention will soon trim or has trimmed.",
-            lag(positions->reply.threatened_offset, position->offset));
+            lag(holds ? reply->start_offset : reply->threatened_offset, position->offset));
         gauge(&reader, "reader_trimmed_records", "Records that the reader needs, but are trimmed.",
-              lag(positions->reply.start_offset, position->offset));
+              lag(reply->start_offset, position->offset));
     }
 }
 

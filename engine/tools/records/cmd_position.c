@@ -1,6 +1,7 @@
 /* cmd_position.c: `thole position`: list, store and remove the positions of readers. */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -28,7 +29,8 @@ static const struct option_row position_options[] = {
     {NULL, "OFFSET", NULL,
      OPTION_NUMBER(struct position, request.reader.offset, 0, CLIENT_OFFSET_MAX),
      OPTION_GIVEN(struct position, stores)},
-    {"forget", NULL, "Remove the position of NAME", OPTION_SWITCH(struct position, forget)},
+    {"forget", NULL, "Remove the position of NAME, which ends an archiver's hold",
+     OPTION_SWITCH(struct position, forget)},
     OPTION_JSON(struct position, flags.json),
     {0},
 };
@@ -71,10 +73,11 @@ static void fault_refused(struct cluster_view *cluster, const struct wire_positi
         fault_set(&cluster->fault, FAULT_FAILED,
                   "nothing was stored: the log ends at offset %" PRIu64, reply->end_offset);
     } else if (reply->outcome == WIRE_POSITION_TOO_MANY) {
-        fault_set(&cluster->fault, FAULT_FAILED,
-                  "nothing was stored: the cluster has the positions of %u readers already. Remove "
-                  "one with `thole position NAME --forget`",
-                  READERS_MAX);
+        fault_set(
+            &cluster->fault, FAULT_FAILED,
+            "nothing was stored: the cluster has the positions of %u readers already, and a hold "
+            "counts as one. Remove one with `thole position NAME --forget`",
+            READERS_MAX);
     } else {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "nothing was changed: the log is full. Its last room is for readers that leave "
@@ -112,7 +115,12 @@ static bool ask_cluster(struct cluster_view *cluster, void *context)
         fault_refused(cluster, &answer->reply);
     } else if (position->forget && !was_stored) {
         fprintf(stderr, "reader `%s` had no position to forget: `thole position` lists all\n",
-                position->name);
+                name_shown(position->name).text);
+    } else if (position->stores && was_stored &&
+               answer->readers[0].offset > position->request.reader.offset) {
+        fault_set(&cluster->fault, FAULT_FAILED,
+                  "the position stays at %" PRIu64 ": to lower it, --forget it first",
+                  answer->readers[0].offset);
     } else if (position->name != NULL && !was_stored) {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "reader `%s` has stored no position: `thole position` lists all", position->name);
@@ -122,30 +130,39 @@ static bool ask_cluster(struct cluster_view *cluster, void *context)
 
 /* ---- The result. ---- */
 
+static bool holds(const struct position_list *answer, const struct reader_position *reader)
+{
+    return readers_is_marked(answer->readers, answer->count, reader);
+}
+
+/* A hold mark needs no record, so the list shows it only as a property of its reader. */
 static void print_table(const struct position_list *answer)
 {
     printf("%12s %12s  name\n", "offset", "unread");
     for (uint32_t i = 0; i < answer->count; i++) {
         const struct reader_position *reader = &answer->readers[i];
+        if (reader_is_hold_mark(reader)) {
+            continue;
+        }
         printf("%12" PRIu64 " %12" PRIu64 "  ", reader->offset,
                answer->reply.end_offset - reader->offset);
         payload_print_text(reader->name, reader_name_bytes(reader));
-        puts(reader->offset < answer->reply.start_offset ? "  (a trim has passed it)" : "");
+        printf("%s%s\n", holds(answer, reader) ? "  (holds the retention)" : "",
+               reader->offset < answer->reply.start_offset ? "  (a trim has passed it)" : "");
     }
 }
 
-/* Say when the stored position may not be what the operator meant. */
-static void note_stored(const struct position *position)
+static json_t *list_readers(const struct position_list *answer)
 {
-    const struct position_list *answer = &position->answer;
-    uint64_t stored = answer->readers[0].offset;
-    if (stored > position->request.reader.offset) {
-        fprintf(stderr, "the position stays at %" PRIu64 ": to lower it, --forget it first\n",
-                stored);
-    } else if (stored < answer->reply.start_offset) {
-        fprintf(stderr, "a trim has passed this position: the log begins at offset %" PRIu64 "\n",
-                answer->reply.start_offset);
+    json_t *list = output_readers(answer->readers, answer->count);
+    for (uint32_t i = answer->count; i-- > 0;) {
+        if (reader_is_hold_mark(&answer->readers[i])) {
+            (void)json_array_remove(list, i);
+        } else if (holds(answer, &answer->readers[i])) {
+            (void)json_object_set_new(json_array_get(list, i), "holds", json_true());
+        }
     }
+    return list;
 }
 
 static int print_result(struct cluster_view *cluster, void *context)
@@ -153,14 +170,15 @@ static int print_result(struct cluster_view *cluster, void *context)
     (void)cluster;
     const struct position *position = context;
     const struct position_list *answer = &position->answer;
-    if (position->stores) {
-        note_stored(position);
+    if (position->stores && answer->readers[0].offset < answer->reply.start_offset) {
+        fprintf(stderr, "a trim has passed this position: the log begins at offset %" PRIu64 "\n",
+                answer->reply.start_offset);
     }
     if (position->flags.json) {
         json_t *object = output_object((struct output_member[]){
             {"log_start_offset", output_number(answer->reply.start_offset)},
             {"log_end_offset", output_number(answer->reply.end_offset)},
-            {"readers", output_readers(answer->readers, answer->count)},
+            {"readers", list_readers(answer)},
             {0},
         });
         return output_print_json(object, JSON_COMPACT);
@@ -190,7 +208,8 @@ const struct command command_position = {
             "trim` and `thole status` then warn before a trim passes it. A position only rises; to "
             "lower it, --forget it first. With NAME alone print its position, for `thole read "
             "--from`, and without NAME those of all readers."
-            "\vExit codes: 0 done; 1 NAME has no position, or the cluster refuses it; 4 no leader "
+            "\vExit codes: 0 done; 1 NAME has no position or a higher one, or the cluster refuses "
+            "it; 4 no leader "
             "answered in time.\n\n"
             "Examples:\n  thole position -c cluster.ini billing 5000\n"
             "  thole position -c cluster.ini billing",

@@ -42,13 +42,14 @@ class Alerts(cluster.Light):
         found = metrics.Samples(thole("metrics", "-c", self.cluster(1).path).stdout)
         often = ([1] * 9 + [0]) * (SAMPLES // 10)
         inputs = [series("cluster_member_up", [0] * SAMPLES, member=3)]
-        fired = list(SILENT)
+        fired = [*SILENT, 'alertname="TholeArchiveHolds"']
         for kind, alert in ("failure", "TholeCheckFails"), ("warning", "TholeCheckWarns"):
             names = set(found.by("finding", "finding", kind=kind))
             self.assertTrue(names)
             inputs += [series("finding", often, finding=name, kind=kind) for name in names]
             fired += [f'alertname="{alert}",finding="{name}"'
-                      for name in names - {"node_silent", "learner_silent", "lifeline_missing"}]
+                      for name in names - {"node_silent", "learner_silent", "lifeline_missing",
+                                           "archive_holds"}]
         self.assertEqual(len(inputs) - 1, len(found.by("finding", "finding")))
         self.assert_fired((inputs, fired))
 
@@ -101,6 +102,12 @@ class Alerts(cluster.Light):
             (reader("archive-s3", lambda at: 50 * at, lambda at: 100 * at), behind),
             (reader("gap:archive", lambda at: 7, lambda at: 7), ['alertname="TholeArchiveGap"']),
             (reader("billing", lambda at: 0, lambda at: 100 * at), []))
+
+    def test_a_hold_fires_within_a_minute_unless_it_is_only_a_burst(self):
+        def holds(values):
+            return [series("finding", values, finding="archive_holds", kind="warning")]
+        self.assert_fired((holds([0] * (SAMPLES - 4) + [1] * 4), ['alertname="TholeArchiveHolds"']),
+                          (holds([0, 1] * (SAMPLES // 2)), []))
 
     def test_a_machine_that_dies_with_its_exporter_is_named(self):
         inputs = [series("node_up", [1] * 8 + ["stale"], node=3, instance="c"),

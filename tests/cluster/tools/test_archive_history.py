@@ -99,7 +99,7 @@ class History(archive.Case):
         new.start()
         self.assert_service_refused(new)
         self.write(new, folder="new")
-        self.assertEqual([extent(piece) for piece in pieces(self.path("new"))], [(1, 2)])
+        self.assertEqual([extent(piece) for piece in pieces(self.path("new"))], [(0, 2)])
         self.assertEqual(self.warnings(new), set())
         self.assertEqual(new.append(["a", "b", "c"], "--session", "orders", "--first", 1),
                          [0, 1, 2])
@@ -144,7 +144,7 @@ class History(archive.Case):
         self.write(made)
         self.read("--before", 1, "--output", "cut.bak")
         new = self.restore(**RETENTION)
-        self.assert_service_refused(new)
+        self.assert_service_refused(new, "--no-hold")
         new.append(lines(5000))
         self.wait_trimmed(new, 1000)
         self.write(new, folder="new", code=1, says=["offset 0 to before"])

@@ -96,15 +96,27 @@ class Pieces(archive.Case):
         self.assertEqual(self.finished(process).returncode, 1)
 
     @harness.part("ci")
-    def test_a_new_folder_continues_at_the_position_with_a_joint(self):
+    def test_a_new_folder_begins_at_the_start_of_the_log_whatever_the_position(self):
+        made = self.one_node()
+        made.append(lines(2200))
+        self.write(made, folder="lost")
+        self.assert_exit(thole("trim", "-c", made.path, "--before", "1500"), 0)
+        made.append(["later"])
+        self.write(made, "--then", "false", code=1)
+        self.assertEqual((self.read(), self.position(made)), (made.read(), self.log_start(made)))
+
+    @harness.part("ci")
+    def test_a_fifo_blocks_no_archiver(self):
         made = self.one_node()
         made.append(["a"])
-        made.append(list("bcdefgh"), "--atomic")
         self.write(made)
-        made.append(["i"])
-        self.write(made, folder=self.path("new"))
-        self.assertEqual([extent(piece) for piece in pieces(self.path("new"))], [(1, 9)])
-        self.assertEqual(self.read(sources=[self.archive, self.path("new")]), made.read())
+        os.mkfifo(os.path.join(self.archive, ".progress.0"))
+        self.write(made, "--then", "true", code=3, says=[".progress.0"])
+        os.unlink(os.path.join(self.archive, ".progress.0"))
+        piece, = pieces(self.archive)
+        piece.unlink()
+        os.mkfifo(piece)
+        self.write(made, code=1, says=[piece.name])
 
     @harness.part("ci")
     def test_short_names_are_continued(self):
@@ -144,17 +156,14 @@ class Pieces(archive.Case):
         self.wait_position(made, 1001)
         self.assertEqual(self.read(), expected)
 
-    def test_a_log_that_has_no_room_for_the_position_is_archived_too(self):
+    def test_a_log_that_has_no_room_for_other_positions_is_archived_too(self):
         made = self.one_node()
         thole("append", "-c", made.path, input=b"\n".join(lines(9000)), text=False)
         for offset in range(1, 1000):
             if thole("position", "-c", made.path, "other", str(offset)).returncode != 0:
                 break
-        self.write(made, code=4, says=["cannot store the position"])
-        self.assertEqual(self.read(), made.read())
-        self.assert_exit(thole("trim", "-c", made.path, "--before", "4000", "--force"), 0)
         self.write(made)
-        self.assertEqual(self.position(made), len(self.read()))
+        self.assertEqual((self.read(), self.position(made)), (made.read(), len(made.read())))
 
     def test_an_archiver_outlasts_an_outage_also_at_its_start(self):
         made = self.one_node()
@@ -226,16 +235,15 @@ class Then(archive.Case):
         self.assertEqual(self.read(sources=self.uploaded()), expected[999:])
 
     @harness.part("ci")
-    def test_the_position_waits_for_records_that_neither_a_piece_nor_the_log_has(self):
+    def test_records_that_neither_a_piece_nor_the_log_has_are_a_gap(self):
         made = self.one_node(**RETENTION)
         for _ in range(6):
             made.append(lines(1000))
-            self.write(made, "--then", "false", code=1)
+            self.write(made, "--then", "false", "--no-hold", code=1)
         self.wait_trimmed(made, 0)
         pieces(self.archive)[0].unlink()
-        self.write(made, "--then", UPLOAD, code=4, says=["offset 0 to before 999"])
-        self.assertEqual(self.position(made), 0)
-        self.write(made, "--then", UPLOAD, "--accept-gap")
+        self.write(made, "--then", UPLOAD, code=1)
+        self.assertEqual(self.warnings(made), {"archive_gap"})
         self.assertEqual((self.position(made), len(self.uploaded())), (6000, 5))
 
     @harness.part("ci")
@@ -266,9 +274,11 @@ class Then(archive.Case):
         self.assertEqual(self.read(sources=self.uploaded()), made.read())
 
     @harness.part("ci")
-    def test_a_damaged_progress_is_named_and_a_missing_one_leaves_the_position(self):
+    def test_progress_and_position_replace_each_other_and_a_damaged_progress_is_named(self):
         made = self.one_node()
         made.append(["a"])
+        self.write(made, "--then", UPLOAD)
+        self.assert_exit(thole("position", "-c", made.path, "archive", "--forget"), 0)
         self.write(made, "--then", UPLOAD)
         progress = pathlib.Path(self.archive, ".progress.0")
         progress.write_bytes(progress.read_bytes()[:-5])
@@ -286,6 +296,8 @@ class Then(archive.Case):
         made.append(["c"])
         self.write(made, "--then", "false", code=1)
         made.append(["d", "e"])
+        os.mkdir(self.path("moved"))
+        shutil.copy(os.path.join(self.archive, ".progress.0"), self.path("moved"))
         self.write(made, "--then", "cp -t bucket", folder="moved")
         for piece in pieces(self.archive):
             shutil.copy(piece, self.path("bucket"))
@@ -395,7 +407,7 @@ class Groups(archive.Case):
         self.write(made, "--then", "false", place=traced, code=1)
         writes = [text for trace in pathlib.Path(self.folder).glob("trace.*")
                   for text in re.findall(r'write\(2, "(.*)"', trace.read_text())]
-        self.assertEqual([text[:5] + text[-2:] for text in writes], ["group\\n"] * 4)
+        self.assertEqual([text[:5] + text[-2:] for text in writes], ["group\\n"] * 6)
 
     def test_a_file_that_lacks_groups_is_refused(self):
         made = self.one_node(groups=2)
@@ -438,17 +450,15 @@ class Groups(archive.Case):
         made.group(1).append(lines(6000))
         self.wait_trimmed(made.group(1), 0)
         self.write(made, code=1, says=["offset 0 to before"])
-        self.write(made, "--accept-gap", "--then", "true")
         self.assertEqual(self.position(made.group(1)), 6000)
 
-    def test_a_gap_in_one_group_ends_the_archiver_after_the_others_are_copied(self):
-        made = self.one_node(groups=2, **RETENTION)
+    def test_a_failure_of_one_group_ends_the_archiver_after_the_others_are_copied(self):
+        made = self.one_node(groups=2)
         self.write(made)
         made.group(0).append(["zero"])
-        made.group(1).append(lines(6000))
-        self.wait_trimmed(made.group(1), 0)
+        pathlib.Path(self.archive, ".progress.1").write_text("damaged", "ascii")
         self.assertEqual(self.finished(self.archiver(made)).returncode, 1)
-        self.assertIn("group 1: thole: the records from offset 0", self.said())
+        self.assertRegex(self.said(), r"group 1: .*\.progress\.1")
         self.assertEqual(self.read("--group", 0), [b"zero"])
 
 

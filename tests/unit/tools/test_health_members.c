@@ -241,10 +241,47 @@ static void reader_that_a_trim_passes_is_a_warning(void **state)
     (void)state;
     begin(3, ANSWER_VOTER);
     answers[0].threatened = (struct late_readers){1, {5, "a\nb"}};
-    assert_healthy_with_warning("will soon pass reader `a?b` at offset 5");
+    assert_healthy_with_warning("will soon pass reader `a\\x0ab` at offset 5");
     answers[0].threatened.count = 0;
     answers[0].passed = (struct late_readers){2, {5, "a"}};
     assert_healthy_with_warning("has passed 2 readers");
+}
+
+/* The log begins at offset 10, and the retention soon wants the records below 20. */
+static void judge_archiver(uint64_t offset)
+{
+    struct position_list positions = {
+        {.start_offset = 10, .threatened_offset = 20, .end_offset = 30}, 2, {{offset, "e u"}}};
+    positions.readers[1] = reader_mark(&positions.readers[0], MARK_HOLD);
+    health_sort_readers(&answers[0], &positions);
+    health_judge(&health, &config, answers);
+}
+
+static void hold_warns_before_it_fills_the_log_and_then_fails(void **state)
+{
+    (void)state;
+    const char *way_out = "`thole position 'e u' --forget`";
+    begin(3, ANSWER_VOTER);
+    judge_archiver(20);
+    assert_int_equal(health.warning_count, 0);
+    judge_archiver(19);
+    assert_healthy_with_warning(way_out);
+    assert_true(health.found[FINDING_archive_holds]);
+    set_fact(&answers[0], REPORT_hold_waited_ns, HOLD_STALL_NS);
+    judge_archiver(20);
+    assert_healthy_with_warning(way_out);
+    answers[0].status.full = true;
+    assert_available_with_note(way_out);
+    assert_true(health.found[FINDING_log_full]);
+    answers[0].status.full = answers[0].status.accepts_proposals = false;
+    set_log(&answers[0], 1000, 1000);
+    set_fact(&answers[0], REPORT_log_retention_in_force, 100);
+    health_judge(&health, &config, answers);
+    assert_int_equal(health.notes[0].finding, FINDING_log_full);
+    answers[0].status.accepts_proposals = true;
+    set_fact(&answers[0], REPORT_hold_overdue, 1);
+    assert_available_with_note(way_out);
+    assert_true(health.found[FINDING_archive_overdue]);
 }
 
 static void all_warnings_at_once_fit_into_the_line(void **state)
@@ -278,6 +315,7 @@ int main(void)
         cmocka_unit_test(voter_with_another_store_is_named_with_the_replacement),
         cmocka_unit_test(member_that_sends_from_another_address_is_named_with_the_move),
         cmocka_unit_test(reader_that_a_trim_passes_is_a_warning),
+        cmocka_unit_test(hold_warns_before_it_fills_the_log_and_then_fails),
         cmocka_unit_test(all_warnings_at_once_fit_into_the_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
