@@ -54,6 +54,22 @@ lose_entries(void *context, struct nic_address from, struct nic_address to, cons
     return data[offsetof(struct header_layout, kind)] == WIRE_ENTRY;
 }
 
+static bool
+lose_all(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context, (void)from, (void)to, (void)data;
+    return true;
+}
+
+/* No heartbeat in flight brings a node the commit index that it had. */
+static void restart_without_frames(struct world *w)
+{
+    w->net.lose = lose_all;
+    world_run(w, 3);
+    world_restart(w, 0);
+    w->net.lose = NULL;
+}
+
 static void trim_and_append(struct world *w, uint64_t before)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {before}};
@@ -117,14 +133,14 @@ static void full_log_serves_a_new_archiver_after_any_number_of_restarts(void **s
     const struct reader_position archiver = {fill(w, 1000), "archive"};
     for (uint32_t i = 0; i == 0 || world_leader(w) < WORLD_NODES; i++) {
         assert_true(i < 100);
-        world_restart(w, 0);
+        restart_without_frames(w);
         world_run_by(w, 150, 5 * WORLD_MS);
     }
     check_serves_reads(w, archiver.offset);
     const struct reader_position steps[] = {archiver, reader_mark(&archiver, MARK_HOLD)};
     for (uint32_t i = 0; i < 8; i++) {
         assert_int_equal(change_position(w, WIRE_POSITION_SET, steps[i % 2]), WIRE_POSITION_DONE);
-        world_restart(w, 0);
+        restart_without_frames(w);
         check_serves_reads(w, archiver.offset);
     }
     trim_and_append(w, archiver.offset);
@@ -137,7 +153,7 @@ static void leader_that_cannot_commit_its_records_serves_no_read(void **state)
     (void)state;
     struct world *w = world_open_sizes(8192, 0, small_disks);
     assert_int_equal(fill(w, 3), 3);
-    world_restart(w, 0);
+    restart_without_frames(w);
     w->net.lose = lose_entries;
     struct wire_frame read = {.header = {.kind = WIRE_READ, .token = 1}, .read.linearizable = true};
     for (uint32_t i = 0; i < 500; i++) {
