@@ -4,6 +4,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/crc.h"
 #include "engine/base/text/date.h"
+#include "engine/base/text/name.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -110,7 +111,7 @@ int thole_parse_time(const char *text, uint64_t *time_ns, struct thole_error *er
     const char *wrong = date_parse(text, clock_wall_ns(), time_ns);
     if (wrong != NULL && error != NULL) {
         error->code = EINVAL;
-        (void)snprintf(error->text, sizeof error->text, "`%.100s` %s", text, wrong);
+        name_format(error->text, sizeof error->text, "`%.100s` %s", text, wrong);
     }
     return wrong != NULL ? -EINVAL : 0;
 }

@@ -16,6 +16,7 @@ python_tests += {
   'cli_key': ['test_key.py', ['default', 'asan']],
   'cli_manifests': ['test_manifests.py', ['ci']],
   'cli_memory': ['test_memory.py', ['commands'], {'timeout': 1200}],
+  'cli_names': ['test_names.py', ['ci']],
   'cli_package': ['test_package.py', ['packages'], {'timeout': 1200, 'priority': 30}],
   'cli_quickstart': ['test_quickstart.py', ['commands'], {'timeout': 1200}],
   'cli_readme': ['test_readme.py', ['default']],

@@ -2,6 +2,7 @@
  * change the members. member_steps.h has their steps. */
 #include "engine/base/level.h"
 #include "engine/base/text/ascii.h"
+#include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
 #include "engine/tools/admin/member_steps.h"
@@ -67,8 +68,9 @@ read_node(const struct option_row *row, const char *text, void *member, struct f
             fault,
             "has an address that is not IPV4:PORT, [IPV6]:PORT or HOST:PORT, e.g. 10.0.0.4:7001");
     } else if (!config_resolve_address(steps->text, &steps->address)) {
-        return option_refuse(
-            fault, "has a host that is not found: check it with `getent ahosts %s`", host);
+        return option_refuse(fault,
+                             "has a host that is not found: check it with `getent ahosts %s`",
+                             name_last_argument(host).text);
     }
     return 0;
 }

@@ -8,6 +8,7 @@
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/cluster/status_print.h"
@@ -63,9 +64,9 @@ static void fault_no_answer(struct cluster_view *cluster)
     }
     fault_set(&cluster->fault, FAULT_FAILED,
               "node %u leads, and its version knows no feature levels: install a newer one there "
-              "and on every node that `thole status -c %.100s` shows, restart them one by one, "
+              "and on every node that `thole status -c %s` shows, restart them one by one, "
               "then repeat this command",
-              health->leader, cluster->path);
+              health->leader, name_quoted(cluster->path).text);
 }
 
 /* Why the leader does not remove the node; NULL: the reply has another outcome. */
@@ -120,14 +121,14 @@ static void fault_refused(struct cluster_view *cluster, const struct upgrade *up
     } else if (reply->outcome == WIRE_UPGRADE_BUSY && upgrade->request.remove != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "the cluster stays at feature level %u: the voters other than node %u have not "
-                  "caught up, or the leader is busy. See `thole status -c %.100s`, then repeat "
+                  "caught up, or the leader is busy. See `thole status -c %s`, then repeat "
                   "this command",
-                  reply->level, upgrade->request.remove, cluster->path);
+                  reply->level, upgrade->request.remove, name_quoted(cluster->path).text);
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "feature level %u was not seen in force within %u s, but it may still come into "
-                  "force: see `thole status -c %.100s`, then repeat this command",
-                  reply->wanted, UPGRADE_TIMEOUT_S, cluster->path);
+                  "force: see `thole status -c %s`, then repeat this command",
+                  reply->wanted, UPGRADE_TIMEOUT_S, name_quoted(cluster->path).text);
     }
 }
 

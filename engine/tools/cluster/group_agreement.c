@@ -1,6 +1,7 @@
 /* group_agreement.c: see group_agreement.h. */
 #include "engine/tools/cluster/group_agreement.h"
 
+#include "engine/base/text/name.h"
 #include "engine/tools/cluster/group_leaders.h"
 #include "engine/tools/cluster/group_silence.h"
 #include "engine/tools/common/groups.h"
@@ -151,8 +152,8 @@ bool group_agreement_covers(struct cluster_view *cluster)
     if (most == 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "nothing was done: no node has reported how many groups it runs: see `thole "
-                  "status -c %.200s`, then repeat this command",
-                  cluster->path);
+                  "status -c %s`, then repeat this command",
+                  name_quoted(cluster->path).text);
     } else if (most > own || (most < own && !groups_has_choice())) {
         (void)refuse(cluster, false, &cluster->fault);
     }

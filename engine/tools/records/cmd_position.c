@@ -49,8 +49,8 @@ static int position_check(void *arguments, struct fault *fault)
 static void fault_old_level(struct cluster_view *cluster)
 {
     fault_set(&cluster->fault, FAULT_FAILED,
-              "positions of readers need feature level %u: raise it with `thole upgrade -c %.100s`",
-              LEVEL_MEMBERS, cluster->path);
+              "positions of readers need feature level %u: raise it with `thole upgrade -c %s`",
+              LEVEL_MEMBERS, name_quoted(cluster->path).text);
 }
 
 static void fault_timeout(struct cluster_view *cluster)
