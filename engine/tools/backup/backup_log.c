@@ -116,7 +116,7 @@ int backup_log_copy(struct backup_log *backup, const char *path, bool replace, s
     const struct backup_extent extent = {.cluster = found->cluster,
                                          .log_id = find_log_id(backup),
                                          .end_offset = found->next_offset,
-                                         .has_state = backup->keeps_state};
+                                         .replaces_state = true};
     if (strcmp(path, "-") != 0 && is_at(backup, path)) {
         return fault_set(fault, FAULT_USAGE,
                          "--output: %.200s is the log itself: name another file", path);

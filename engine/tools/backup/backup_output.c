@@ -203,7 +203,7 @@ static int check_replaced(const char *path, const struct backup_extent *extent, 
                   "; nothing was copied: this is log %016" PRIx64
                   ", so the cluster was formatted anew. Name another file, or give --replace",
                   path, old.header.log_id, extent->log_id);
-    } else if (backup_stores_state(&old.header) && !extent->has_state) {
+    } else if (backup_stores_state(&old.header) && !extent->replaces_state) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%.200s holds a backup with sessions or positions, which the new one would lack; "
                   "nothing was copied: name another file, or give --replace",

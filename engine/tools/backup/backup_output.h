@@ -63,7 +63,7 @@ struct backup_extent {
     uint64_t cluster;
     uint64_t log_id;     /* 0: not known. */
     uint64_t end_offset; /* Behind the last record. */
-    bool has_state;
+    bool replaces_state; /* It has the state, or the user has asked to drop that. */
 };
 
 /* Open the output, unless an existing backup at `path` must be kept; with `extent` NULL replace

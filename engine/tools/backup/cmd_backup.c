@@ -343,7 +343,8 @@ static int back_up_group(void *arguments)
     const struct backup_extent extent = {.cluster = backup->config->cluster,
                                          .log_id = backup->log_id,
                                          .end_offset = backup->reader.bounds.period_end,
-                                         .has_state = keeps_state(backup)};
+                                         .replaces_state =
+                                             keeps_state(backup) || backup->flags.drops_state};
     int code = 0;
     if (backup_output_open(&backup->output, backup->flags.path,
                            backup->flags.replace ? NULL : &extent, &fault) == 0) {

@@ -93,7 +93,8 @@ class Kept(State):
         old = self.one_node()
         lines = [b"order %d" % number for number in range(1100)]
         old.append(lines[:1000], "--session", "orders", "--first", 1)
-        self.on(old, "position", "billing", 700)
+        for name in "billing", "gap:billing":
+            self.on(old, "position", name, 700)
         self.on(old, "backup", "--output", self.path("running"))
         old[1].kill()
         self.on(old, "log", "backup", old[1].data, "--output", self.path("stopped"))
@@ -102,6 +103,7 @@ class Kept(State):
             self.assertEqual([summary[key] for key in ("state", "sessions", "positions")],
                              ["whole", 1, 1])
             self.assertEqual(self.on(new, "position", "billing"), "700\n")
+            self.on(new, "position", "gap:billing", code=1)
             self.assertEqual(new.append(lines, "--session", "orders", "--first", 1),
                              list(range(1100)))
             self.assertEqual(new.read(), lines)
@@ -133,7 +135,7 @@ class Kept(State):
         self.assertEqual(new.append(list("123"), "--session", "orders", "--first", 1), [0, 1, 42])
 
     @harness.part("ci")
-    def test_a_stale_backup_needs_no_leader_and_its_restore_marks_the_missing_state(self):
+    def test_a_stale_backup_needs_no_leader_and_its_restore_refuses_a_repeated_import(self):
         old, found = self.healthy()
         old.append(["a", "b"], "--session", "orders")
         whole, stale = self.path("whole"), self.path("stale")
@@ -152,6 +154,8 @@ class Kept(State):
         self.assertEqual(int(second["log"], 16), int(first["log"], 16))
         new, _ = self.restored(stale)
         self.assertEqual(self.sessions(new), {RESTORE_MARK: 2})
+        new.append(list("abc"), "--session", "orders", "--first", 1, code=1)
+        self.assertEqual(new.append(["d"], "--session", "other", "--first", 1), [2])
 
     def test_a_held_lock_is_free_and_its_tokens_rise_in_a_log_without_records(self):
         old = self.one_node()
@@ -352,6 +356,9 @@ class Formats(State):
             self.assertEqual(
                 (format_of(self.path(name)) < STATE_FORMAT, summary["state"], self.sessions(new)),
                 (False, "whole", {}) if name == "empty" else (True, "none", {RESTORE_MARK: 2}))
+            data = Path(self.path(name)).read_bytes()  # Version 0.9.0 would write no mark.
+            released = f"{harness.crc32c(data[:60] + data[-48:-4]):08x}"
+            self.assertEqual(summary["restore_id"].endswith(released), name == "empty")
 
     def test_a_backup_of_another_log_with_the_same_id_is_not_replaced(self):
         for code in 0, 3:
@@ -396,11 +403,11 @@ class Limits(State):
         # The leader keeps the reserve for the trim, so it has no room even for its no-op.
         new.wait_status(lambda found: "log_full" in [one["name"] for one in found["findings"]],
                         "the log is full")
+        summary = json.loads(self.on(new, "backup", "--output", self.path("again"), "--json"))
+        self.assertEqual((summary["records"], summary["sessions"]), (160, 10000))
         self.on(new, "trim", "--before", 160)
         self.assertEqual(new.append(["a"], "--session", "w9999", "--first", 13), [160])
         self.assertEqual(len(self.sessions(new)), 10000)
-        summary = json.loads(self.on(new, "backup", "--output", self.path("again"), "--json"))
-        self.assertEqual(summary["sessions"], 10000)
 
     def test_a_log_that_is_too_small_for_the_sessions_is_refused(self):
         old = self.one_node(size="32MiB")
