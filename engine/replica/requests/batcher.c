@@ -69,6 +69,7 @@ void batcher_answer(const struct replica_context *context, const struct batcher_
     frame.header.token = run->token;
     frame.position_reply = (struct wire_position_reply){.outcome = WIRE_POSITION_FULL, .count = 1};
     outbox_put(context->outbox, run->address, &frame);
+    (void)outbox_flush(context->outbox); /* The next request may change the position. */
 }
 
 void batcher_refuse(const struct replica_context *context,
