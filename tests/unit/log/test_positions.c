@@ -63,6 +63,20 @@ static void name_has_1_to_40_bytes(void **state)
     assert_true(decode(&reader, sizeof reader));
 }
 
+/* An older leader removes a position without its mark. */
+static void hold_mark_without_its_position_is_dropped(void **state)
+{
+    (void)state;
+    table.count = 0;
+    assert_true(set("a", 1) && set("hold:a", HOLD_MARK_OFFSET) && set("hold:b", HOLD_MARK_OFFSET));
+    assert_true(set("c", 1) && set("hold:c", 5) && set("hold:d", 5)); /* Ordinary readers. */
+    positions_drop_orphans(&table);
+    assert_int_equal(table.count, 5);
+    assert_null(positions_find(&table, &(struct reader_position){0, "hold:b"}));
+    assert_true(readers_is_marked(table.readers, table.count, &table.readers[0]));
+    assert_false(readers_is_marked(table.readers, table.count, &table.readers[1]));
+}
+
 static void bytes_that_no_leader_creates_are_refused(void **state)
 {
     (void)state;
@@ -90,6 +104,7 @@ int main(void)
         cmocka_unit_test(table_is_sorted_and_has_each_name_once),
         cmocka_unit_test(full_table_refuses_only_new_names),
         cmocka_unit_test(name_has_1_to_40_bytes),
+        cmocka_unit_test(hold_mark_without_its_position_is_dropped),
         cmocka_unit_test(bytes_that_no_leader_creates_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
