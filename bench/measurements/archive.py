@@ -61,7 +61,7 @@ def add_load(table: Table, setup: Setup) -> None:
         call(*command)
         with running(*command, "--every", "500ms"):
             result = write()
-        call(*command, "--accept-gap")
+        call(*command, "--accept-gap", "--no-hold")  # The next turn may have no archiver.
         missing.append(int(not call(cluster.thole, "backup", "--verify", "load", good=(0, 1))))
         shutil.rmtree("load")
         return result

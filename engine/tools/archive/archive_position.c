@@ -61,17 +61,12 @@ static int forget(struct thole *client, struct reader_position reader, struct fa
     return result == -ENOENT ? 0 : result;
 }
 
-/* Set or end the hold of a stored position. */
-static int set_hold(struct archive_position position,
-                    struct reader_position reader,
-                    bool *is_held,
-                    struct fault *fault)
+/* Mark a stored position. */
+static int
+hold(struct thole *client, struct reader_position reader, bool *is_held, struct fault *fault)
 {
     struct reader_position mark = reader_mark(&reader, MARK_HOLD);
-    if (!position.holds) {
-        return forget(position.client, mark, fault);
-    }
-    int result = ask(position.client, mark, THOLE_SET_POSITION, &mark.offset, fault);
+    int result = ask(client, mark, THOLE_SET_POSITION, &mark.offset, fault);
     *is_held = result == 0;
     if (result == -ERANGE) { /* A leader of 0.9.0 would not wait anyway. */
         *fault = (struct fault){};
@@ -87,11 +82,7 @@ int archive_position_store(struct archive_position position,
 {
     const struct reader_position reader = named(position, "");
     uint64_t stored = offset;
-    /* A hold ends first, because it may be why the log has no room for the position. */
-    int result = position.holds ? 0 : set_hold(position, reader, is_held, fault);
-    if (result == 0) {
-        result = ask(position.client, reader, THOLE_SET_POSITION, &stored, fault);
-    }
+    int result = ask(position.client, reader, THOLE_SET_POSITION, &stored, fault);
     if (result == 0 && stored > offset) {
         fprintf(stderr,
                 "warning: the position `%s` is at offset %" PRIu64 ", beyond this archive, and "
@@ -99,7 +90,15 @@ int archive_position_store(struct archive_position position,
                 name_shown(position.name).text, stored, offset);
         result = ask(position.client, reader, THOLE_REWIND_POSITION, &offset, fault);
     }
-    return result == 0 && position.holds ? set_hold(position, reader, is_held, fault) : result;
+    return result == 0 && position.holds ? hold(position.client, reader, is_held, fault) : result;
+}
+
+int archive_position_end_holds(struct archive_position position, struct fault *fault)
+{
+    const struct reader_position reader = named(position, "");
+    const struct reader_position refused = named(position, MARK_REFUSED);
+    int result = forget(position.client, reader_mark(&reader, MARK_HOLD), fault);
+    return result != 0 ? result : forget(position.client, reader_mark(&refused, MARK_HOLD), fault);
 }
 
 int archive_position_mark_gap(struct archive_position position,
@@ -129,9 +128,6 @@ int archive_position_mark_refused(struct archive_position position,
     const struct reader_position mark = named(position, MARK_REFUSED);
     uint64_t offset = NO_OFFSET;
     bool is_held = false;
-    if (!position.holds && set_hold(position, named(position, ""), &is_held, fault) != 0) {
-        return fault_errno(fault);
-    }
     if (archive_position_get_refused(position, &offset, fault) == -ENOENT) {
         if (archive_position_get(position, &offset, fault) == -ENOENT) {
             offset = log_start;
@@ -140,7 +136,8 @@ int archive_position_mark_refused(struct archive_position position,
             (void)ask(position.client, mark, THOLE_SET_POSITION, &offset, fault);
         }
     }
-    return fault->code != 0 ? fault_errno(fault) : set_hold(position, mark, &is_held, fault);
+    return fault->code == 0 && position.holds ? hold(position.client, mark, &is_held, fault)
+                                              : fault_errno(fault);
 }
 
 int archive_position_end_refusal(struct archive_position position, struct fault *fault)

@@ -26,13 +26,14 @@ int archive_position_get_refused(struct archive_position position,
                                  uint64_t *offset,
                                  struct fault *fault);
 
-/* Store the offset, also if it is lower, and set or end its hold. Repeating that commits nothing.
+/* Store the offset, also if it is lower, and mark it if it holds. Repeating that commits nothing.
  * `is_held` stays false under a leader that knows no holds. Returns 0 or -errno, like the following
  * ones. */
 int archive_position_store(struct archive_position position,
                            uint64_t offset,
                            bool *is_held,
                            struct fault *fault);
+int archive_position_end_holds(struct archive_position position, struct fault *fault);
 
 /* Move the mark of a gap to this offset. Only `is_new` creates it. */
 int archive_position_mark_gap(struct archive_position position,

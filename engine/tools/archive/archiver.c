@@ -355,6 +355,19 @@ static uint64_t watch_due_ns(const struct archiver *archiver)
     return archiver->copying.fault.code == 0 ? archiver->watch.due_ns : UINT64_MAX;
 }
 
+/* Without a hold of its own, the archiver ends an earlier one. It first copies the records that the
+ * hold has kept, unless that fails. */
+static void end_holds(struct archiver *archiver, struct fault *failure)
+{
+    struct fault ignored = {};
+    bool is_due = failure->code != 0 ? failure->code != FAULT_UNAVAILABLE
+                                     : archiver->end.offset >= archiver->round_end;
+    if (!archiver->position.holds && is_due) {
+        (void)archive_position_end_holds(archiver->position,
+                                         failure->code != 0 ? &ignored : failure);
+    }
+}
+
 /* Returns -errno for a failure that no repetition ends. */
 static int step_copying(struct archiver *archiver, struct fault *fault)
 {
@@ -370,6 +383,7 @@ static int step_copying(struct archiver *archiver, struct fault *fault)
     }
     task->due_ns = now_ns;
     (void)copy_piece(archiver, &failure);
+    end_holds(archiver, &failure);
     archiver->stored = NO_OFFSET; /* It may be forgotten, or a new leader may know holds. */
     if (failure.code != 0 && failure.code != FAULT_UNAVAILABLE &&
         failure.code != FAULT_ENVIRONMENT) {

@@ -69,13 +69,17 @@ class Holds(archive.Case, keys.Case):
         self.assertEqual(commits_of(lambda: self.wait_position(made, made.append(["c"])[0] + 1)),
                          alone + 1)
 
-    def test_an_archiver_holds_before_it_has_written_a_piece(self):
+    def test_an_archiver_that_cannot_write_a_piece_begins_and_ends_its_hold(self):
         made = self.one_node()
         self.fill(made, 1, "--no-hold")
         made.append(lines(1000))
-        self.write(made, code=3, restore_signals=False,  # Python ignores SIGXFSZ.
-                   preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000)))
+        without_room = {
+            "restore_signals": False,  # Python ignores SIGXFSZ.
+            "preexec_fn": lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))}
+        self.write(made, code=3, **without_room)
         self.assertEqual((self.position(made), self.held(made)), (1000, ["archive"]))
+        self.write(made, "--no-hold", code=3, **without_room)
+        self.assertEqual(self.held(made), [])
 
     def test_a_hold_without_room_for_its_mark_fails_the_run(self):
         made = self.one_node()
@@ -121,8 +125,10 @@ class Holds(archive.Case, keys.Case):
         self.wait_trimmed(made, 0)
         self.write(made, folder="new", code=1, env=reader)
         self.assertEqual((self.held(made), self.warnings(made)), (["archive"], {"archive_gap"}))
-        self.write(made, "--no-hold", folder="new", env=reader)
-        self.assertEqual(self.held(made), [])
+        made.append(lines(6000))
+        self.write(made, "--no-hold", "--piece-size", "100KiB", folder="new", env=reader)
+        self.assertEqual((self.held(made), self.read("--from", 4000, sources=["new"])),
+                         ([], lines(6000)))
 
 
 class Gaps(archive.Case):
