@@ -201,7 +201,6 @@ int appender_verify(struct appender *appender, struct verify_result *errors, str
             continue;
         }
         struct thole_read read = {.from = appender->unread_offset,
-                                  .linearizable = true,
                                   .node = (uint8_t)node,
                                   .on_record = check_record,
                                   .context = appender};

@@ -51,7 +51,7 @@ int thole_fail_early(struct thole *client, int code, const char *cause)
     return thole_fail(client, code,
                       "the replicated records from offset %" PRIu64 " (sequence number %" PRIu64
                       ") on may be lost or at other offsets. Look for them after the last "
-                      "confirmed record with a linearizable read, and continue with "
+                      "confirmed record, and continue with "
                       "thole_reopen(). The cause: %s",
                       early->failed_offset, early->failed_sequence, cause);
 }

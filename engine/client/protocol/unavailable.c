@@ -55,8 +55,8 @@ explain_log(const struct unavailable *unavailable, const char *file, struct faul
                   logs, name_quoted(file).text);
     } else if (log_identity_relation(log, unavailable->node) == LOG_OTHER) {
         fault_set(fault, FAULT_UNAVAILABLE,
-                  "node %u does not serve the log of the cluster: %s. To read its own log, use a "
-                  "file that lists only this node",
+                  "node %u does not serve the log of the cluster: %s. For a stale read of its own "
+                  "log, use a file that lists only this node",
                   unavailable->node, logs);
     } else {
         return false;

@@ -95,16 +95,21 @@ class Readers(Records, Level):
             copy.start()
             self.assertTrue(batches_of(self.client(copy).read(linearizable=True)) == batches)
 
-    def test_a_period_that_a_trim_may_have_shortened_warns(self):
+    def test_a_period_that_a_trim_has_shortened_fails(self):
         made, log, _ = self.filled()
         for _ in range(40):
             end = log.append(b"x" * 60000) + 1
         self.assertEqual(log.read(since="1h").bounds(), (0, end, 0, end, False))
         self.assert_ran(run("trim", "-c", made.path, "--before", str(end - 1)), 0)
-        for words, warns in ("read --since 1h", True), ("tail --since 1h", True), (
-                "tail --since 1h -n 1", False), ("read --since now", False), ("read", False):
-            done = run(*words.split(), "-c", made.path)
-            self.assertEqual((done.returncode, bool(done.stderr)), (0, warns), words)
+        rest = len(made.read("--json"))
+        for words, code, count in (
+                ("read --since 1h", 1, rest), ("tail --since 1h", 1, rest),
+                ("tail --since 1h -f", 1, 0), ("read --since 1h --accept-trimmed", 0, rest),
+                ("tail --since 1h -n 1", 0, 1), ("read --since now", 0, 0),
+                ("read --until now", 0, rest)):
+            done = run(*words.split(), "-c", made.path, "--json")
+            self.assertEqual((done.returncode, len(done.stdout.splitlines())), (code, count), words)
+            self.assertEqual(b"--accept-trimmed" in done.stderr, code == 1, words)
 
     def test_a_trim_before_the_first_record_keeps_the_count_and_fails_a_tail(self):
         made, log, _ = self.filled()

@@ -139,7 +139,8 @@ class FirstStart(Files):
                       made[1].said())
         self.assert_exit(thole("check", "-c", three, "--wait", WAIT), 0)
         self.assert_warning(made.path, "in this file, but not a member of the cluster: node 4")
-        self.assert_exit(thole("read", "-c", made.path, "--node", "4"), 4, "is not a member")
+        self.assert_exit(thole("read", "-c", made.path, "--stale", "--node", "4"), 4,
+                         "is not a member")
 
     def test_a_node_that_sends_from_another_address_is_named_with_it(self):
         made = self.cluster()
