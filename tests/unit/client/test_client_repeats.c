@@ -283,12 +283,12 @@ static void refused_number_keeps_its_outcome_among_compared_ones(void **state)
 /* Trim the session's records. If it `keeps_some`, it then appends further ones. */
 static void trim(bool keeps_some)
 {
-    constexpr uint32_t padding = 2 * SEGMENT_BYTES_MIN / RECORD_BYTES;
+    constexpr uint32_t PADDING_COUNT = 2 * SEGMENT_BYTES_MIN / RECORD_BYTES;
     open_client(nullptr, CHECK, 0);
-    append(0, padding, 0);
-    (void)expect(padding, THOLE_COMMITTED);
+    append(0, PADDING_COUNT, 0);
+    (void)expect(PADDING_COUNT, THOLE_COMMITTED);
     const struct thole_query query = {
-        .size = sizeof query, .verb = THOLE_TRIM, .value = RECORD_COUNT + padding};
+        .size = sizeof query, .verb = THOLE_TRIM, .value = RECORD_COUNT + PADDING_COUNT};
     assert_int_equal(thole_ask(client, &query, nullptr), 0);
     if (keeps_some) {
         open_client("orders", CHECK, 0);
