@@ -1,14 +1,17 @@
-"""An archive that the archivers of version 0.8.0 and of today take turns to write."""
+"""An archive that the archivers of version 0.9.0 and of today take turns to write."""
 import harness
 import released
 from harness import archive, thole
 
 
 class Turns(archive.Case):
-    def test_both_continue_an_archive_and_the_old_reader_refuses_a_new_one(self):
-        old = released.V0_8_0.build().thole
+    def setUp(self):
+        super().setUp()
+        self.old = released.V0_9_0.build().thole
+
+    def test_both_continue_and_read_an_archive(self):
         made = self.one_node(groups=2)
-        for program in (old, None, old, None):
+        for program in (self.old, None, self.old, None):
             for group in made.groups:
                 group.append(["a", "b"])
             self.write(made, "--then", archive.UPLOAD, program=program)
@@ -16,22 +19,35 @@ class Turns(archive.Case):
                 self.assertEqual(self.read("--group", group.number), group.read())
                 self.assertEqual(self.position(group), len(group.read()))
         self.assertEqual(set(self.uploaded()), set(map(str, archive.pieces(self.archive))))
-        self.assert_exit(thole("backup", "--verify", self.archive), 0)
-        self.write(made, "--position", "archive-new", folder="new")
-        self.assert_exit(thole("archive", "read", self.path("new"), program=old), 1, "no piece")
-        piece = archive.pieces(self.path("new"))[0]
-        self.assertEqual(thole("archive", "read", str(piece), program=old).stdout, "a\nb\n" * 4)
+        for program in (self.old, None):
+            self.assert_exit(thole("backup", "--verify", self.archive, program=program), 0)
 
-    def test_the_mark_of_a_gap_stops_no_trim_of_the_old_program(self):
-        old = released.V0_8_0.build().thole
+    def test_the_marks_stop_no_trim_of_the_old_program(self):
         made = self.one_node()
-        self.write(made, program=old)
+        self.write(made, program=self.old)
         made.append(archive.lines(2200))
         self.assert_exit(thole("trim", "-c", made.path, "--force", "--before", "2200"), 0)
-        self.write(made, "--continue-after-gap", code=1)
+        self.write(made, code=1)
         made.append(archive.lines(2200))
-        self.write(made, "--continue-after-gap")
-        self.assert_exit(thole("trim", "-c", made.path, "--before", "4400", program=old), 0)
+        self.write(made)
+        self.assert_exit(thole("trim", "-c", made.path, "--before", "4400", program=self.old), 0)
+
+    def test_a_hold_begins_with_the_upgrade_and_outlasts_a_return_to_the_release(self):
+        made = self.cluster(1, groups=1, **archive.RETENTION)
+        made[1].program = self.old
+        made.format()
+        for program in (self.old, None, self.old):
+            made[1].program = program
+            made.start()
+            made.append(["early"])
+            self.write(made)
+            self.assert_exit(thole("check", "-c", made.path, "--wait", "30s", program=self.old), 0)
+            made.stop()
+        made[1].program = None
+        made.start()
+        made.append(archive.lines(6000))
+        self.write(made)
+        self.assertEqual(self.read(), [b"early"] * 3 + archive.lines(6000))
 
 
 if __name__ == "__main__":

@@ -50,12 +50,12 @@ class Groups(cluster.Light):
             self.assertEqual([(log["records"], log["configuration"]["level"]) for log in logs],
                              [(0, 4), (1, 4)])
 
-    def test_a_restore_id_of_0_8_0_continues_with_host_names(self):
-        old = released.V0_8_0.build().thole
+    def test_a_restore_id_of_0_9_0_continues_with_host_names(self):
+        old = released.V0_9_0.build().thole
         for groups in 1, 2:
             made, _ = self.healthy(count=1, groups=groups)
             backup = os.path.join(made.folder, "backup")
-            self.assert_exit(thole("backup", "-c", made.path, "-o", backup), 0)
+            self.assert_exit(thole("backup", "-c", made.path, "-o", backup, program=old), 0)
             new = renamed(self.cluster(groups=groups))
             config = pathlib.Path(new.path)
             config.write_text(config.read_text("ascii").replace("127.0.0.1", "localhost"), "ascii")

@@ -269,6 +269,8 @@ class Library(Programs):
                 lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
             for member in re.findall(r"(\w+)(?:\[\w+\])*;", members):
                 place = f"offsetof(struct {name}, {member})"
+                if member == "reserved" and name in GROWING:
+                    continue  # Its last bytes move with the end.
                 if member == "reserved":  # New members take its first bytes.
                     place += f" + sizeof((struct {name} *)0)->reserved"
                 lines.append(f'printf("{name}.{member} %zu\\n", {place});')

@@ -60,8 +60,11 @@ class Stored(cluster.Case):
 
     def assert_sessions_go_on(self, made):
         for name, session in self.told["sessions"].items():
-            again = made.append(session["lines"], "--session", name, "--first", "1")
-            self.assertEqual(again, session["offsets"], name)
+            repeat = [session["lines"], "--session", name, "--first", "1"]
+            if session["offsets"][-1] < self.records[0][0]:  # No record can confirm its lines.
+                self.assertEqual(made.append(*repeat, code=1), [], name)
+                repeat.append("--accept-differences")
+            self.assertEqual(made.append(*repeat), session["offsets"], name)
         self.assertEqual(made.read(offsets=True), self.records, "nothing was appended")
 
     def assert_holds(self, now, then, place=""):

@@ -228,8 +228,9 @@ class AllVersions(Versions):
             self.assertEqual(hasattr(ctypes.CDLL(release.library), "thole_lock"), is_second)
 
 
-@released.each_release
 class Together(Versions):
+    release = released.RELEASES[-1]
+
     def test_nodes_of_both_versions_begin_a_cluster_whoever_leads(self):
         for first in (1, 2, 3):
             for programs in ([self.old, self.old, self.new], [self.old, self.new, self.new]):
@@ -241,7 +242,7 @@ class Together(Versions):
                 self.write(f"first{first}", 10)
                 made.stop()
 
-    def test_a_benchmark_says_what_it_lacks_of_an_older_node(self):
+    def test_a_benchmark_measures_an_older_node(self):
         made = self.make([self.new, self.new, self.old], **RING)
         made.start()
         made.wait_healthy()
@@ -249,16 +250,10 @@ class Together(Versions):
                      "--warmup", "0s", "--no-floor", "--json")
         self.assertIn(done.returncode, [0, 1], done.stderr)
         found = json.loads(done.stdout)
-        reports_cost = self.release.level >= 4
         self.assertEqual([node["version"] for node in found["nodes"]],
-                         [found["tool"]["version"]] * 2 +
-                         [self.release.version if reports_cost else None])
+                         [found["tool"]["version"]] * 2 + [self.release.version])
         self.assertEqual([node["port"] for node in found["nodes"]], ["udp"] * 3)
-        if reports_cost:
-            self.assertGreater(found["cost_per_record"]["servers_cpu_ns"], 0)
-        else:
-            self.assertIn("node 3", found["lacks"][0])
-            self.assertIsNone(found["cost_per_record"]["servers_cpu_ns"])
+        self.assertGreater(found["cost_per_record"]["servers_cpu_ns"], 0)
         self.assertGreater(found["cost_per_record"]["wire_bytes"], 0)
         done = thole("net", "stat", "-c", made.path, "--json", program=self.old)
         self.assert_exit(done, 0)
@@ -282,8 +277,7 @@ class Together(Versions):
                     for reason in ("bad_field", "unknown_kind")]
         found = scrape()
         self.assertEqual(found.by("node", "node_up"), dict.fromkeys("123", 1))
-        self.assertEqual(set(found.by("node", "commit_duration_seconds_count")),
-                         set("123" if self.release.level >= 4 else "12"))
+        self.assertEqual(set(found.by("node", "commit_duration_seconds_count")), set("123"))
         # A client asks a node in the new way too if that node's version comes late.
         made.wait(lambda: drops() == drops(), "a scrape causes no drop")
 
@@ -328,9 +322,9 @@ class Together(Versions):
         for leader in (1, 2):
             self.lead(leader)
             told = []
-            for program in (self.old, self.new):
+            for program, flag in ((self.old, "--linearizable"), (self.new, "--without-state")):
                 copy = os.path.join(made.folder, "copy.bak")
-                self.assert_exit(thole("backup", *path, "--output", copy, program=program), 0)
+                self.assert_exit(thole("backup", *path, flag, "-o", copy, program=program), 0)
                 with open(copy, "rb") as file:
                     told.append([file.read()])
                 os.remove(copy)
@@ -341,6 +335,7 @@ class Together(Versions):
                 done = thole("net", "stat", *path, program=program)
                 self.assert_exit(done, 0)
             self.assertEqual(told[0], told[1])
+            self.assert_exit(thole("backup", *path, "--output", f"{copy}{leader}"), 0)
 
     def test_commands_fail_with_the_exit_codes_that_they_had(self):
         made = self.make([self.old, self.new, self.new], size="8MiB")
