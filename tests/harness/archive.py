@@ -16,12 +16,6 @@ def lines(count, label="record"):
     return [f"{label} {number} ".encode().ljust(1000, b"x") for number in range(count)]
 
 
-def service_flags() -> list[str]:
-    """What the shipped service gives the archiver besides its folder and its interval."""
-    unit = pathlib.Path(REPOSITORY, "engine", "package", "archive.service.in").read_text("ascii")
-    return re.findall(r"(?m)^ExecStart=.*--every \S+([^$\n]*)", unit)[0].split()
-
-
 def time_text(time_ns: int) -> str:
     return f"@{time_ns // 10**9}.{time_ns % 10**9:09}"
 

@@ -1,8 +1,8 @@
 """A cluster with its archiver and its bucket, and the steps that an operator takes there.
 
 Each step keeps the true history up to date, and checks the offsets and cuts that commands return.
+No command gets a flag that asks for safety.
 """
-import contextlib
 import json
 import os
 import pathlib
@@ -10,7 +10,6 @@ import random
 import re
 import shutil
 import subprocess
-from collections.abc import Iterator
 from typing import Any
 
 import harness
@@ -41,29 +40,24 @@ class Site:
         self.transfer = rng.choice(["cp", "cp", "mv"])
         self.node_count = rng.choice([1] * 7 + [3])
         self.serial = 0
-        self.permission = self.root / "new-log"
+        self.retention = rng.choice(["", f"retention = {SEGMENT_KIB}KiB\n"])
         self.histories: list[History] = []
-        self.imported: dict[int, list[str]] = {}  # The input file of each group's import.
+        self.imported: dict[int, tuple[str, list[str]]] = {}  # Each group's session and its input.
         self.survivor: tuple[pathlib.Path, list[int]] | None = None
         self.rescues: list[pathlib.Path] = []
         self.excused: list[set[int]] = []  # Offsets that the archiver no longer owes the bucket.
+        self.given_up: list[set[int]] = []  # Offsets that the operator has forced out of the log.
+        self.stateless: set[int] = set()  # Groups that were restored without their sessions.
         self.is_refused = False  # The service still has the folder of an earlier history.
         made = self.new_cluster(rng.choice([1, 1, 2]))
         made.format()
-        with self.new_log_permitted():
-            self.begin(made, [[] for _ in made.groups])
+        self.begin(made, [[] for _ in made.groups])
 
     # ---- What the steps share. ----
 
     @property
     def now(self) -> History:
         return self.histories[-1]
-
-    @contextlib.contextmanager
-    def new_log_permitted(self) -> Iterator[None]:
-        self.permission.touch()
-        yield
-        self.permission.unlink()
 
     def new_path(self, kind: str) -> pathlib.Path:
         self.serial += 1
@@ -83,6 +77,11 @@ class Site:
         found = json.loads(self.ask("position", group, "--json"))
         return found["log_start_offset"], {one["name"]: one["offset"] for one in found["readers"]}
 
+    def trimmable(self, group: int) -> int:
+        """The log begins at this offset at most, until the archiver runs again."""
+        start, positions = self.positions(group)
+        return max(start, positions.get("archive", 0)) if self.retention else start
+
     def any_group(self) -> int:
         """Higher groups are quieter."""
         return min(self.rng.randrange(len(self.now.records)) for _ in range(2))
@@ -90,7 +89,8 @@ class Site:
     def new_cluster(self, groups: int) -> cluster.Cluster:
         """It has the ports of all groups that may be added."""
         made = self.case.cluster(self.node_count, groups=GROUPS_MAX, size="5MiB",
-                                 segment=f"{SEGMENT_KIB}KiB", raft=cluster.HASTY)
+                                 segment=f"{SEGMENT_KIB}KiB", storage=self.retention,
+                                 raft=cluster.HASTY)
         self.set_groups(renamed(made, new=f"{len(self.histories) + 1:016x}"), groups)
         return made
 
@@ -104,7 +104,7 @@ class Site:
         """Start a history. The operator may keep the old bucket, or forget the new folder."""
         old = self.now if self.histories else None
         for node in made.nodes:
-            node.flags += ["--new-log-if", str(self.permission)]
+            node.flags += ["--format"]
         if old is not None:
             old.made.close()
         made.start()
@@ -113,20 +113,22 @@ class Site:
         self.histories.append(History(made, f"{len(self.histories) + 1:016x}", records, bucket))
         self.survivor = None
         self.rescues = []
-        self.excused = []
-        for group in range(len(records)):
-            start, positions = self.positions(group)
-            self.excused.append(set(range(positions.get("archive", start))))
+        self.excused = [set() for _ in records]
+        self.given_up = [set() for _ in records]
         self.is_refused = bool(old and old.folders and archive.pieces(old.folders[-1])
                                and self.rng.random() < 0.4)
         if old and self.is_refused:
             self.case.assert_exit(self.write(old.folders[-1], "--every", "1h"), 1, "new folder")
         else:
             self.move_archiver()
+        for group, excused in enumerate(self.excused):  # The log has begun, or was trimmed, here.
+            edges = holdings(bucket, group, [self.now]).edges.union(
+                *(holdings(folder, group, [self.now]).edges for folder in self.now.folders))
+            excused.update(range(min(edges, default=self.positions(group)[0])))
 
     def write(self, folder: pathlib.Path, *flags: object) -> subprocess.CompletedProcess[str]:
         return self.run("archive", "write", "-c", self.now.made.path, folder, "--then", "./upload",
-                        *archive.service_flags(), *flags, env=self.uploading_to(self.now.bucket))
+                        *flags, env=self.uploading_to(self.now.bucket))
 
     def uploading_to(self, bucket: pathlib.Path) -> dict[str, str]:
         return {**os.environ, "BUCKET": str(bucket), "TRANSFER": self.transfer}
@@ -135,18 +137,24 @@ class Site:
         self.serial += count
         return [f"line {self.serial - back} ".ljust(width, "x") for back in range(count)]
 
-    def put(self, group: int, lines: list[str], *flags: object) -> None:
-        """Lines that the log has already get their old offsets or none, and others the next."""
+    def put(self, group: int, lines: list[str], *flags: object, may_fail: bool = False) -> bool:
+        """Lines that the log has already get their old offsets or none, and others the next. A
+        command that fails appends nothing. Returns whether it has succeeded."""
         records = self.now.records[group]
         known = [record.data for record in records]
         all_lines = known + [line for line in lines if line not in known]
-        printed = self.ask("append", group, *flags, input="".join(f"{one}\n" for one in lines))
-        for line, offset in zip(lines, printed.split(), strict=True):
+        done = self.run("append", "-c", self.now.made.path, "--group", group, *flags,
+                        input="".join(f"{one}\n" for one in lines))
+        has_failed = may_fail and done.returncode == 1
+        self.case.assert_exit(done, 1 if has_failed else 0)
+        for line, offset in zip(lines, done.stdout.split(), strict=not has_failed):
             self.case.assertIn(offset, [str(all_lines.index(line))] + ["-"] * (line in known))
-        added = self.ask("read", group, "--linearizable", "--json", "--from", len(records))
+        added = self.ask("read", group, "--json", "--from", len(records))
         records += [Record(one["data"], one["time_ns"])
                     for one in map(json.loads, added.splitlines())]
-        self.case.assertTrue([record.data for record in records] == all_lines)
+        self.case.assertTrue([record.data for record in records]
+                             == (known if has_failed else all_lines), done.stderr)
+        return not has_failed
 
     def draw_sources(self, may_end_early: bool = False) -> list[pathlib.Path]:
         """The bucket or the folders of most histories, the oldest first."""
@@ -172,10 +180,31 @@ class Site:
             self.put(group, self.new_lines(SEGMENT_KIB * 1024 // FILLER_BYTES + 2, FILLER_BYTES))
 
     def repeat_import(self) -> None:
+        """It may fail only if the log cannot confirm a line. The operator then begins another."""
         group = self.any_group()
-        lines = self.imported.setdefault(group, [])
+        name, lines = self.imported.setdefault(group, (self.new_path("import").name, []))
+        stored = [offset for offset, one in enumerate(self.now.records[group]) if one.data in lines]
         lines += self.new_lines(self.rng.randint(0 if lines else 1, 3))
-        self.put(group, lines, "--session", "import", "--first", 1, "--check-repeats")
+        is_trimmed = bool(stored) and stored[-1] < self.trimmable(group)
+        if not self.put(group, lines, "--session", name, "--first", 1,
+                        may_fail=is_trimmed or group in self.stateless):
+            del self.imported[group]
+
+    def import_other_lines(self) -> None:
+        """The next job uses the numbers of the last one again."""
+        group = self.any_group()
+        name, lines = self.imported.get(group, ("", []))
+        is_stored = any(one.data in lines for one in self.now.records[group])
+        if is_stored and group not in self.stateless:
+            self.case.assertFalse(self.put(group, self.new_lines(len(lines) + 1), "--session", name,
+                                           "--first", 1, may_fail=True))
+
+    def import_half_a_line(self) -> None:
+        group = self.any_group()
+        done = self.run("append", "-c", self.now.made.path, "--group", group, "--atomic",
+                        input="whole\nhal")
+        self.case.assertEqual((done.returncode, done.stdout), (1, ""), done.stderr)
+        self.put(group, [])
 
     # ---- The archiver. ----
 
@@ -250,10 +279,23 @@ class Site:
             self.ask("trim", group, "--up-to-readers", "--before", max(start, positions["archive"]))
 
     def trim_all(self) -> None:
-        """As a retention does, whatever is archived."""
+        """Whatever is archived."""
         group = self.any_group()
         self.fill_segment(group)
         self.ask("trim", group, "--force", "--before", len(self.now.records[group]))
+        self.given_up[group].update(range(self.positions(group)[0]))
+
+    def outgrow_retention(self) -> None:
+        group = self.any_group()
+        for _ in range(2):
+            self.fill_segment(group)
+
+    def restart_all(self) -> None:
+        """The next command meets a new leader, which does not know yet what is committed."""
+        self.append()
+        for node in self.now.made.nodes:
+            node.kill()
+        self.now.made.start()
 
     def add_group(self) -> None:
         made = self.now.made
@@ -262,11 +304,11 @@ class Site:
                 node.kill()
             self.set_groups(made, len(made.groups) + 1)
             made.format()
-            with self.new_log_permitted():
-                made.start()
-                made.wait_healthy()
+            made.start()
+            made.wait_healthy()
             self.now.records.append([])
             self.excused.append(set())
+            self.given_up.append(set())
             self.survivor = None
             self.archive()
 
@@ -276,7 +318,6 @@ class Site:
             node = self.rng.choice(made.nodes)
             node.kill()
             shutil.rmtree(node.data)
-            node.format()
             node.start()
             done = self.run("member", "join", node.number, "-c", made.path, "--timeout",
                             f"{harness.PATIENCE_S}s")
@@ -293,7 +334,6 @@ class Site:
         volumes = {node: self.new_path("volume") for node in nodes}
         for node, volume in volumes.items():
             os.rename(node.data, volume)
-            node.format()
         made.start()
         if len(nodes) == self.node_count:
             made.wait_status(lambda found: "--new-log-if" in found["notes"], "status says why")
@@ -321,7 +361,7 @@ class Site:
         made, copy = self.now.made, self.new_path("survivor")
         node = self.rng.choice(made.nodes)
         for group in range(len(made.groups)):
-            self.ask("tail", group, "--linearizable", "--node", node.number, "-n", 1)
+            self.ask("tail", group, "--node", node.number, "-n", 1)
         node.pause()
         shutil.copytree(node.data, copy)
         node.resume()
@@ -337,7 +377,17 @@ class Site:
                                        self.new_path("recovered")), 0)
         self.begin(made, [records[:end] for records, end in zip(self.now.records, ends)])
 
-    def restore(self) -> None:
+    def restore_backup(self) -> None:
+        """The backup is made just after a restart, and the cluster goes on after it."""
+        self.restart_all()
+        backup, kept = self.new_path("backup"), [records[:] for records in self.now.records]
+        self.case.assert_exit(self.run("backup", "-c", self.now.made.path, "--output", backup), 0)
+        self.append()
+        made = self.new_cluster(len(kept))
+        self.case.assert_exit(self.run("restore", "-c", made.path, backup), 0)
+        self.begin(made, kept)
+
+    def restore_cut(self) -> None:
         """To just before a drawn record, from a drawn time on."""
         self.archive()
         sources, cut, all_records = self.draw_sources(), self.new_path("cut"), self.now.records
@@ -358,12 +408,12 @@ class Site:
             self.case.assertTrue(self.run("archive", "read", file).stdout.splitlines()
                                  == [record.data for record in records[first:end]])
             wanted = sum(record.time_ns < until_ns for record in records)
-            if not re.search("may be|missing", done.stderr) and first < end:
+            if first < end:
                 self.case.assertEqual(end, wanted)
             if wanted - 1 in holdings(sources[-1], group, [self.now]).offsets:
                 self.case.assertLess(first, end, "the cut links the two histories")
             kept.append(records[:end])
         made = self.new_cluster(len(kept))
         self.case.assert_exit(self.run("restore", "-c", made.path, cut), 0)
-        self.imported = {}
+        self.stateless = set(range(len(kept)))
         self.begin(made, kept)

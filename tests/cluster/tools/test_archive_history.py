@@ -26,7 +26,7 @@ class History(archive.Case):
     def assert_service_refused(self, made, *flags):
         self.assertEqual(self.warnings(made), set())
         for _ in range(2):
-            self.write(made, "--every", "1h", *archive.service_flags(), *flags, code=1,
+            self.write(made, "--every", "1h", *flags, code=1,
                        says=["new folder"])
             self.assertEqual(self.warnings(made), {"archive_refused"})
 

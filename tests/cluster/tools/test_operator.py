@@ -1,7 +1,9 @@
-"""An operator takes drawn steps with real processes, and each step is followed by three checks:
+"""An operator takes drawn steps with real processes, and each step is followed by four checks:
 
 - No command prints a record or an offset that contradicts the true history.
-- A read fails only if a gap or an unproven link is in its way, and it says which.
+- A read that exits with 0 is whole. It fails only if a gap or an unproven link is in its way, and
+  it says which.
+- Only a forced trim, or a copy by hand, takes records away from the archiver.
 - If history is being lost, `thole check` says so.
 """
 import json
@@ -22,7 +24,8 @@ WEIGHTS = {
     "append": 8, "repeat_import": 3, "archive": 8, "switch_outage": 2, "upload_late": 2,
     "kill_archiver_after_upload": 1, "copy_by_hand": 1, "move_archiver": 2, "lose_folder": 1,
     "trim_archived": 3, "trim_all": 3, "accept_gaps": 1, "add_group": 1, "lose_volume": 1,
-    "empty_volumes": 1, "late_volumes": 1, "recover": 3, "restore": 3,
+    "empty_volumes": 1, "late_volumes": 1, "recover": 3, "restore_cut": 3, "restore_backup": 2,
+    "outgrow_retention": 3, "restart_all": 2, "import_other_lines": 1, "import_half_a_line": 1,
 }
 CAUSES = {"gap": "are missing|not in the archive|has no piece", "link": "another history"}
 
@@ -41,6 +44,8 @@ class Operator(archive.Case):
             due = set(range(len(records) if is_uploaded else site.positions(group)[0]))
             lost[group] = due.difference(site.excused[group], *(
                 holdings(place, group, [site.now]).offsets for place in places))
+            self.assertLessEqual(lost[group], site.given_up[group].union(*(
+                holdings(rescue, group, [site.now]).offsets for rescue in site.rescues)))
         if any(lost.values()) or site.is_refused:
             site.now.made.wait(lambda: site.now.made.status()["healthy"], "it is healthy")
             self.assertTrue(self.warns(site), f"`check` is silent, and these are lost: {lost}")
@@ -60,7 +65,7 @@ class Operator(archive.Case):
             self.assertEqual(done.returncode, 1, said)
             self.assertTrue(any(re.search(CAUSES[one], done.stderr) for one in in_the_way),
                             f"in the way: {in_the_way or 'nothing'}; {said}")
-        elif not (in_the_way and "may be" in done.stderr):
+        else:
             self.assertEqual(offsets, list(wanted), said)
         self.assertEqual(offsets[1:], [offset + 1 for offset in offsets[:-1]], said)
 
@@ -102,8 +107,8 @@ class Operator(archive.Case):
         in_the_way = obstacles([*sources, log], group, needed)
         if needed.start < start:  # The sources are checked also where the log replaces them.
             in_the_way |= obstacles(sources, group, needed) & {"link"}
-        done = site.run("read", "-c", site.now.made.path, "--group", group, "--linearizable",
-                        "--json", *flags, *(f"--archive={path}" for path in paths))
+        done = site.run("read", "-c", site.now.made.path, "--group", group, "--json", *flags,
+                        *(f"--archive={path}" for path in paths))
         self.judge(site, done, group, wanted, in_the_way)
 
     def take_step(self, site: Site, name: str) -> None:
