@@ -159,8 +159,8 @@ class ThirdLevel(changing.Case):
                              [("reader", end)])
             self.assertEqual([one["name"] for one in self.ask(program, "sessions")["sessions"]],
                              ["early"])
-            self.assertEqual(made.append(["early"], "--session", "early", "--first", "1",
-                                         program=program), [0])
+        self.assertEqual(made.append(["early"], "--session", "early", "--first", "1",
+                                     "--accept-differences"), [0])
         self.assert_voters(made)
         self.assertEqual(made.read("--linearizable", "--node", 4),
                          made.read("--linearizable", "--node", 1))
