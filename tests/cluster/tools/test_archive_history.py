@@ -162,7 +162,7 @@ class History(archive.Case):
         self.write(made)
         self.read("--from", 1, "--before", 2, "--output", "cut.bak")
         new = self.restore(**RETENTION)
-        self.write(new, folder="new")
+        self.write(new, "--no-hold", folder="new")
         new.append(lines(4000))
         self.wait_trimmed(new, 2)
         self.assertEqual(new.read("--archive", self.archive, "--archive", self.path("new"),

@@ -473,6 +473,7 @@ class Consumers(archive.Case):
     @harness.part("ci")
     def test_records_that_are_in_neither_place_fail_the_read(self):
         made, all_lines = self.trimmed()
+        self.write(made, "--no-hold")
         made.append(lines(6000))
         self.wait_trimmed(made, 8000)
         done = thole("read", "-c", made.path, "--archive", self.archive, text=False)
