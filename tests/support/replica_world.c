@@ -315,6 +315,7 @@ static void client_receive(struct world *w)
         } else if (frame.header.kind == WIRE_POSITION_REPLY) {
             w->position_reply = frame.position_reply;
         } else if (frame.header.kind == WIRE_OPEN_REPLY) {
+            w->open_reply = frame.open_reply;
             w->open_replies++;
         } else if (frame.header.kind == WIRE_SESSIONS_REPLY) {
             w->sessions_reply = frame.sessions_reply;

@@ -69,6 +69,7 @@ struct world {
     struct wire_members_reply members_reply;
     struct wire_trim_reply trim_reply;
     struct wire_position_reply position_reply;
+    struct wire_open_reply open_reply;
     uint32_t open_replies;
     struct wire_sessions_reply sessions_reply;
     uint32_t sessions_replies;

@@ -163,10 +163,16 @@ bool batcher_may_seal(const struct batcher *batcher, const struct replica_contex
     return batcher_is_open(batcher) && gate_decide(&batcher->gate, &request).verdict == GATE_OPEN;
 }
 
+static bool
+has_space_beside(const struct batcher *batcher, const struct log *log, uint64_t kept_bytes)
+{
+    uint64_t end = log->end_position + ENTRY_BYTES_MAX + kept_bytes;
+    return end + batcher->limits.reserve_bytes <= batcher->limits.space_position;
+}
+
 bool batcher_has_space(const struct batcher *batcher, const struct replica_context *context)
 {
-    uint64_t end = context->log->end_position + ENTRY_BYTES_MAX;
-    return end + batcher->limits.reserve_bytes <= batcher->limits.space_position;
+    return has_space_beside(batcher, context->log, batcher->limits.renewal_bytes);
 }
 
 bool batcher_is_full(const struct batcher *batcher, const struct replica_context *context)
@@ -192,15 +198,12 @@ batcher_reserve(struct batcher *batcher, const struct replica_context *context, 
     return log_reserve(context->log, context->log->end_position, bytes, context->reusable_position);
 }
 
-enum wire_status batcher_check_entry(const struct batcher *batcher,
-                                     const struct replica_context *context)
+/* What a client entry needs beside space in the smallest log. */
+static inline enum wire_status check_pipeline(const struct batcher *batcher,
+                                              const struct replica_context *context)
 {
     const struct log *log = context->log;
     uint64_t end = log->end_position + ENTRY_BYTES_MAX;
-    enum wire_status room = batcher_check_space(batcher, context);
-    if (room != WIRE_OK) {
-        return room;
-    }
     if (UNLIKELY(end + batcher->limits.reserve_bytes > batcher->limits.quorum_position)) {
         return WIRE_BUSY;
     }
@@ -216,16 +219,37 @@ enum wire_status batcher_check_entry(const struct batcher *batcher,
     return WIRE_OK;
 }
 
-enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context)
+enum wire_status batcher_check_entry(const struct batcher *batcher,
+                                     const struct replica_context *context)
 {
-    enum wire_status status = batcher_check_entry(batcher, context);
+    enum wire_status room = batcher_check_space(batcher, context);
+    return room == WIRE_OK ? check_pipeline(batcher, context) : room;
+}
+
+static inline enum wire_status open_in_space(struct batcher *batcher,
+                                             const struct replica_context *context)
+{
+    enum wire_status status = check_pipeline(batcher, context);
     if (status != WIRE_OK) {
         return status;
     }
     batcher->slot = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
-    ASSERT(batcher->slot != NULL); /* batcher_check_entry() has found room in the ring. */
+    ASSERT(batcher->slot != NULL); /* check_pipeline() has found room in the ring. */
     batcher->opened_ns = context->now_ns;
     return WIRE_OK;
+}
+
+enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context)
+{
+    enum wire_status room = batcher_check_space(batcher, context);
+    return room == WIRE_OK ? open_in_space(batcher, context) : room;
+}
+
+enum wire_status batcher_open_renewal(struct batcher *batcher,
+                                      const struct replica_context *context)
+{
+    return has_space_beside(batcher, context->log, 0) ? open_in_space(batcher, context)
+                                                      : batcher_check_space(batcher, context);
 }
 
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need)
@@ -478,6 +502,10 @@ static void append_or_refuse(struct batcher *batcher,
             refuse_rest(context, request, status, 0);
             return;
         }
+    } else if (UNLIKELY(batcher->limits.renewal_bytes != 0) &&
+               !batcher_has_space(batcher, context)) {
+        refuse_rest(context, request, WIRE_BUSY, 0); /* A renewal has opened this entry. */
+        return;
     }
     if (is_met) {
         append_records(batcher, context, request);

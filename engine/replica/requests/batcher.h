@@ -51,6 +51,9 @@ struct batcher_limits {
     uint64_t space_position; /* Where the smallest log among the voters is full. */
     uint64_t ring_bytes;     /* The size of that log. */
     uint64_t reserve_bytes;  /* The part of that log that client entries must leave free. */
+    /* While the retention waits for an archiver, only new epochs of sessions may use this many
+     * bytes before the reserve. So locks are renewed while writers wait. */
+    uint64_t renewal_bytes;
     /* The size of the smallest log that a member has reported, including members that do not count
      * for space_position. */
     uint64_t member_ring_bytes;

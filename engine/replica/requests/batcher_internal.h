@@ -78,6 +78,9 @@ enum wire_status batcher_check_entry(const struct batcher *batcher,
 
 /* Open an entry at the end of the log. Returns WIRE_OK, or the reason why that is not possible. */
 enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context);
+/* The same for a new epoch of a session, which may also use `renewal_bytes`. */
+enum wire_status batcher_open_renewal(struct batcher *batcher,
+                                      const struct replica_context *context);
 
 /* Add one record of a kind other than RECORD_APPEND to the open entry. */
 void batcher_put_record(struct batcher *batcher,

@@ -24,7 +24,7 @@ bool batcher_fits_batch(const struct batcher *batcher, const struct replica_cont
     const struct batcher_limits *limits = &batcher->limits;
     const struct portion_cutter *cutter = &batcher->cutting.cutter;
     uint64_t end = context->log->end_position + portion_rest_bytes(cutter) + limits->reserve_bytes;
-    bool has_room = end <= limits->space_position;
+    bool has_room = end + limits->renewal_bytes <= limits->space_position;
     if (has_room && !limits->is_held && (!limits->trims || limits->trims_once)) {
         return true;
     }

@@ -167,7 +167,8 @@ static enum wire_status open_session(struct batcher *batcher,
     enum wire_status status =
         session == NULL ? check_registration(batcher, context, has_name) : WIRE_OK;
     if (status == WIRE_OK && batcher->slot == NULL) {
-        status = batcher_open_entry(batcher, context);
+        status = session != NULL ? batcher_open_renewal(batcher, context)
+                                 : batcher_open_entry(batcher, context);
     }
     if (status != WIRE_OK) {
         return status;

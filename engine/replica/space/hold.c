@@ -8,6 +8,11 @@
 
 #include "engine/base/min_max.h"
 
+/* The room for renewals is a share of a segment, because a trim frees only that much. The most
+ * suffices for 128 locks with the default lease until an archiver counts as stalled. */
+constexpr uint64_t RENEWAL_SHARE = 4;
+constexpr uint64_t RENEWAL_BYTES_MAX = 1024ull * PAGE_BYTES;
+
 /* ---- The lowest marked position. ---- */
 
 /* The time of a stall begins anew, if the retention waits. */
@@ -120,6 +125,9 @@ void replica_limit_by_hold(struct replica *r)
     const bool is_cause = hold->waiting_since_ns != 0 || replica_size_is_held(r);
     limits->is_held = replica_size_is_held(r);
     limits->awaits_archiver = is_cause && !is_stalled;
+    /* The last entry with records may reach into that room with its whole size. */
+    const uint64_t share = min_u64(r->replicated.segment_bytes / RENEWAL_SHARE, RENEWAL_BYTES_MAX);
+    limits->renewal_bytes = is_cause ? share + ENTRY_BYTES_MAX : 0;
     const bool is_named = is_cause && hold->marked_count > 0 &&
                           (is_stalled || !batcher_has_space(&r->batcher, &r->context));
     r->context.archiver = is_named ? &hold->lowest : nullptr;

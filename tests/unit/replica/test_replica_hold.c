@@ -95,6 +95,45 @@ static void only_a_stalled_archiver_causes_full(void **state)
     world_close(w);
 }
 
+/* Raise the epoch of the session s0, as the holder of a lock does. A record follows at once. */
+static enum wire_status renew_beside_a_writer(struct world *w, uint32_t epoch)
+{
+    const uint32_t leader = world_wait_leader(w);
+    struct wire_frame open = {.header = {.kind = WIRE_OPEN, .token = 1, .from_store = 600 + epoch},
+                              .open = {.epoch = epoch, .name_bytes = 2, .name = "s0"}};
+    w->open_replies = w->answer_count = 0;
+    world_ask(w, leader, &open);
+    world_send_record(w, leader, 0, 8);
+    world_run_by(w, 20, WORLD_MS);
+    assert_int_equal(w->answer_count, 1);
+    assert_int_equal(w->answers[0].status, WIRE_BUSY);
+    assert_int_equal(w->open_replies, 1);
+    return w->open_reply.status;
+}
+
+static void locks_are_renewed_while_writers_wait_for_the_archiver(void **state)
+{
+    (void)state;
+    for (uint32_t is_age = 0; is_age < 2; is_age++) {
+        struct world *w = open_held(is_age ? 0 : SHORT, is_age ? AGE_NS : 0);
+        open_names(w, 1);
+        assert_int_equal(fill(w, 30), 30);
+        pass(w, is_age ? 2 * AGE_NS : 0);
+        uint32_t epoch = 1;
+        for (uint64_t offset = 10; offset <= 20; offset += 10) {
+            (void)fill_until(w, 1000, WIRE_BUSY);
+            const uint32_t first = epoch;
+            while (renew_beside_a_writer(w, epoch) == WIRE_OK) {
+                epoch++;
+            }
+            assert_in_range(epoch - first, 16, 100);
+            store(w, offset);
+            assert_in_range(start_offset(w), offset - 5, offset);
+        }
+        world_close(w);
+    }
+}
+
 static void age_waits_for_the_archiver_and_reports_twice_the_age(void **state)
 {
     (void)state;
@@ -250,6 +289,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retention_uses_the_free_room_and_then_waits_for_the_archiver),
         cmocka_unit_test(only_a_stalled_archiver_causes_full),
+        cmocka_unit_test(locks_are_renewed_while_writers_wait_for_the_archiver),
         cmocka_unit_test(age_waits_for_the_archiver_and_reports_twice_the_age),
         cmocka_unit_test(held_log_serves_the_archiver_after_small_steps_and_any_elections),
         cmocka_unit_test(forgetting_the_archiver_or_its_mark_frees_a_log_without_reserve),
