@@ -544,9 +544,9 @@ int thole_set_first(struct thole *client, uint64_t sequence);
 int thole_end_repeats(struct thole *client);
 
 /* For a program that waits for each outcome before it appends the next record: from now on, presume
- * that a trimmed repeat is committed if the log still has a later record of the session. The
- * program must not report success before thole_flush() or a last thole_end_repeats() has returned
- * 0. */
+ * that a trimmed repeat is committed if the log still has a later record of the session. Wait with
+ * thole_poll(), because a flush ends the repeats. Report success only after a last thole_flush() or
+ * thole_end_repeats() has returned 0. */
 void thole_presume_repeats(struct thole *client);
 
 /* How many trimmed repeats are presumed to be committed, while no later repeat has matched. */

@@ -4,6 +4,7 @@
 #include "engine/base/clock.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
 /* After this time in callbacks a step leaves further batches to the next one, so that appends and
  * the lease of a lock do not wait for a slow reader. */
@@ -88,10 +89,17 @@ int thole_offset_at(struct thole *client, uint64_t time_ns, uint64_t *offset)
     int result = thole_reader_open(client, &range, &reader);
     result = result != 0 ? result : thole_reader_bounds(reader, &bounds, -1);
     thole_reader_close(reader);
-    if (result == 0) {
-        *offset = bounds.period_start;
+    if (result != 0) {
+        return result;
     }
-    return result;
+    *offset = bounds.period_start;
+    if (bounds.may_lack_records) {
+        return thole_fail(client, -ERANGE,
+                          "a trim may have removed records since that time: the log starts at "
+                          "offset %" PRIu64,
+                          bounds.start);
+    }
+    return 0;
 }
 
 /* ---- Reads with a callback ---- */

@@ -89,8 +89,8 @@ int thole_read(struct thole *client, const struct thole_read *read);
 uint64_t thole_record_time_ns(const struct thole *client);
 
 /* Find the first record that has at least this time, or else the end of the log. The search
- * includes all records that were committed before the call, and are not trimmed. It returns
- * like thole_read(). */
+ * includes all records that were committed before the call. It returns like thole_read(), or
+ * -ERANGE if a trim may have removed that record: `offset` is then the start of the log. */
 int thole_offset_at(struct thole *client, uint64_t time_ns, uint64_t *offset);
 
 struct thole_period {
@@ -121,8 +121,7 @@ int thole_read_period(struct thole *client,
  */
 int thole_set_position(struct thole *client, const char *name, uint64_t offset);
 
-/* Get a stored position. Returns like
- * thole_set_position(), or -ENOENT if there is none. */
+/* Get a stored position. Returns like thole_set_position(), or -ENOENT if there is none. */
 int thole_get_position(struct thole *client, const char *name, uint64_t *offset);
 
 /* Request the status of every member, and wait until all have answered or the time has passed.

@@ -240,7 +240,7 @@ static void find_offset(struct library *library)
         return;
     }
     search.end = sim->offset_end;
-    if (result == 0) {
+    if (result == 0 || (result == -ERANGE && sim->clocks.trimmed_offset > 0)) {
         fetching_check_search(sim, library->program, search);
     } else if (result == -EMSGSIZE || !readers_have_cause(library, &model, result)) {
         sim_violation(sim, "thole_offset_at() returns %d without a cause", result);
