@@ -145,6 +145,16 @@ class Connection:
         cause = self.call(library.thole_explain_wait, round(limit.seconds * 1e9))
         return f"{text}; the cause: {cause.decode(errors='replace')}"
 
+    def with_read_cause(self, text: str, limit: Limit, reader: Part) -> str:
+        """The same for a reader. A tail needs no cause, because its log may be quiet."""
+        with self.exclusive():
+            if limit.seconds == 0 or not (self._handle and reader):
+                return text
+            cause = library.thole_reader_explain_wait(reader, round(limit.seconds * 1e9))
+        if cause is None:
+            return text
+        return f"{text}; the cause: {_with_python_names(cause.decode(errors='replace'))}"
+
     def is_closed(self) -> bool:
         return not self._handle
 

@@ -223,6 +223,7 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_reader_bounds": (ctypes.c_int, [Part, ctypes.POINTER(Bounds), ctypes.c_int]),
     "thole_reader_copy": (ctypes.c_int, [Part, ctypes.c_uint64, ctypes.POINTER(Buffer),
                                          ctypes.c_int]),
+    "thole_reader_explain_wait": (ctypes.c_char_p, [Part, ctypes.c_uint64]),
     "thole_reader_close": (None, [Part]),
     "thole_request_begin": (ctypes.c_int, [Handle, ctypes.POINTER(Query), ctypes.POINTER(Part)]),
     "thole_request_wait": (ctypes.c_int, [Part, ctypes.POINTER(Answer), ctypes.c_int]),

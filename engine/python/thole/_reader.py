@@ -11,7 +11,7 @@ import warnings
 from typing import Callable, Deque, NamedTuple, Optional
 
 from . import _native
-from ._arguments import UINT64_MAX, flag_of, number_of
+from ._arguments import UINT64_MAX, Limit, flag_of, number_of
 from ._connection import Connection
 from ._native import NO_POLL, library
 from ._times import Time, nanoseconds
@@ -204,6 +204,10 @@ class Reader:
         if error is not None:
             self.error = None if error.errno in _PASSING_ERRORS else error
             raise error.with_traceback(None)
+
+    def timeout_error(self, connection: Connection, limit: Limit) -> Error:
+        text = f"nothing was read within {limit.seconds:g} s; the read continues with the next call"
+        return Error(errno.ETIMEDOUT, connection.with_read_cause(text, limit, self._part))
 
     def bounds(self) -> Bounds:
         if not self._has_bounds:

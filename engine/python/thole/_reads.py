@@ -1,14 +1,13 @@
 """The iterators of a Client."""
 from __future__ import annotations
 
-import errno
 import weakref
 from typing import TYPE_CHECKING, Callable, Deque, Iterator, List, Optional
 
 from ._arguments import Limit
 from ._batches import Batches
 from ._reader import Reader
-from ._values import Bounds, Error, Record
+from ._values import Bounds, Record
 from ._waiting import Waiting, yield_to_greenlets
 
 
@@ -48,9 +47,9 @@ class Queues:
         raise StopIteration
 
     def wait(self, check: Callable[..., bool]) -> None:
-        if not self.waiting.until(lambda: check(self.waiting.connection), Limit(self._timeout)):
-            raise Error(errno.ETIMEDOUT, f"nothing was read within {self._timeout:g} s; the read "
-                        "continues with the next call")
+        connection, limit = self.waiting.connection, Limit(self._timeout)
+        if not self.waiting.until(lambda: check(connection), limit):
+            raise self.reader.timeout_error(connection, limit)
 
 
 if TYPE_CHECKING:

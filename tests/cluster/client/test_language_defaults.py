@@ -194,6 +194,19 @@ class Python(OneNode):
             repeat()
             gc.collect()
 
+    def test_the_timeout_of_a_read_names_stale_while_no_node_leads(self):
+        def names_stale():
+            with self.assertRaises(thole.Error) as caught:
+                next(log.read(timeout=0.2))
+            return "stale=True" in str(caught.exception)
+        made = self.cluster(3, durability="memory", raft=HASTY)
+        made.start()
+        made.wait_healthy()
+        for node in made.nodes[1:]:
+            node.kill()
+        log = self.enterContext(thole.Client(made.path))
+        made.wait(names_stale, "the error names the setting")
+
     @on_a_loop
     async def test_a_writer_continues_with_new_numbers_after_a_difference(self):
         self.client(session="s").append_batch([b"a", b"b"])
