@@ -71,6 +71,8 @@ class AsyncClient:
             elif isinstance(value, Exception) and self._must_flush():
                 with contextlib.suppress(asyncio.TimeoutError, Error):
                     await asyncio.wait_for(self._confirmed(), GIVE_UP_S)
+            elif self._driver is not None and self._driver.connection is not None:
+                self._driver.connection.end_repeats_at_exit(value)
         finally:
             self._close_now()
 

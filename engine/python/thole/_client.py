@@ -123,8 +123,8 @@ class Client:
     The client compares the records that set_first() repeats with the log. At a difference the
     session stops before it appends anything, with the reason `differs`. Trimmed repeats count as
     stored if a later repeat matches. Otherwise a later append, flush(), close() or the end of a
-    `with` block raises. With `repeats="accept"` the client compares nothing. "check" and
-    "check_recovered" name the default.
+    `with` block raises; without any of these the program exits with 1. With `repeats="accept"` the
+    client compares nothing. "check" and "check_recovered" name the default.
 
     A client takes memory when it needs it. With `touch_memory=True` it takes all of `memory_bytes`
     when it opens, which spares the first appends their page faults.
@@ -160,6 +160,7 @@ class Client:
                 self.flush()
             elif self._connection.is_usable():
                 self._await_confirmations(Limit(GIVE_UP_S))
+                self._connection.end_repeats_at_exit(value)
         finally:
             self._close_now()
 

@@ -10,12 +10,14 @@ receives. _waiting.py and _driver.py decide when to call it.
 """
 from __future__ import annotations
 
+import atexit
 import ctypes
 import errno
 import functools
 import itertools
 import os
 import re
+import sys
 import threading
 import warnings
 import weakref
@@ -52,15 +54,26 @@ def _with_python_names(text: str) -> str:
     return re.sub(r"\bthole_(?=\w+\(\))", "", text)
 
 
-class _Presumed:
-    """The trimmed repeats that count as committed, although no later repeat has matched yet."""
-
-    count = 0
-    was_raised = False
+# The clients whose trimmed repeats have succeeded, and which neither a match nor an error has
+# followed yet. The set keeps a dropped one open.
+_unproven: Set[Connection] = set()
 
 
-def _after_close(appends: Dict[int, Outcome], early: Confirmations, presumed: _Presumed,
-                 descriptors: List[int], forks: int) -> None:
+@atexit.register
+def _fail_unproven() -> None:
+    """A program that never closes such a client must not end with success. Python ignores the
+    exceptions of exit handlers, so the C library sets the exit code after Python's own cleanup."""
+    for connection in list(_unproven):
+        try:
+            connection.end_repeats()
+        except Unknown as error:
+            libc = ctypes.CDLL(None)
+            libc["__cxa_atexit"](libc["_exit"], ctypes.c_void_p(1), None)
+            print(f"thole: {error}", file=sys.stderr)
+
+
+def _after_close(appends: Dict[int, Outcome], early: Confirmations, descriptors: List[int],
+                 forks: int) -> None:
     while descriptors:
         os.close(descriptors.pop())
     count = len([append for append in appends.values() if append._is_awaited])
@@ -70,9 +83,6 @@ def _after_close(appends: Dict[int, Outcome], early: Confirmations, presumed: _P
     if early.unnoticed_count > 0 and forks == _forks:
         warnings.warn(f"the client was closed before {early.unnoticed_count} replicated records "
                       "were known to be durable: call flush() first", Unnoticed)
-    if presumed.count > 0 and not presumed.was_raised and forks == _forks:
-        warnings.warn(f"the client was closed while {presumed.count} repeated records were not "
-                      "known to be in the log: call flush() first", Unnoticed)
 
 
 class Connection:
@@ -87,7 +97,6 @@ class Connection:
         self.tallies = Tallies()
         self.threads: Set[int] = set()
         self.uses_lock = False
-        self._presumed = _Presumed()
         self._may_repeat = False
         self._tags = itertools.count(1)
         self._completions = (_native.Completion * COMPLETIONS_AT_ONCE)()
@@ -97,7 +106,7 @@ class Connection:
         self._forks = _forks
         self._handle = settings.open()
         self._handle.after_close = functools.partial(_after_close, self.appends, self.early,
-                                                     self._presumed, self.descriptors, _forks)
+                                                     self.descriptors, _forks)
 
     # ---- Calls ----
 
@@ -165,6 +174,7 @@ class Connection:
         if self._forks != _forks:
             self._mutex = threading.RLock()  # Its holder may be a thread of the parent.
         with self._mutex:
+            _unproven.discard(self)
             if self._handle:
                 self._handle.close()
 
@@ -256,7 +266,7 @@ class Connection:
     def settle(self) -> None:
         """Store the outcomes that have arrived in their appends, within exclusive()."""
         if self._may_repeat:
-            self._presumed.count = self.call_held(library.thole_uncompared)
+            self._note_unproven()
         end = ctypes.c_uint64()
         count = COMPLETIONS_AT_ONCE
         while count == COMPLETIONS_AT_ONCE:
@@ -312,24 +322,36 @@ class Connection:
 
     def awaits_repeats(self) -> bool:
         """Whether pending appends can still prove trimmed repeats."""
-        return self._presumed.count > 0 and self.call(library.thole_pending) > 0
+        return (self._may_repeat and self.call(library.thole_uncompared) > 0 and
+                self.call(library.thole_pending) > 0)
+
+    def _note_unproven(self) -> None:
+        if self.call_held(library.thole_uncompared) > 0 and self.session().stopped == "none":
+            _unproven.add(self)
+        else:
+            _unproven.discard(self)
 
     def end_repeats(self) -> None:
         """Raise if trimmed repeats count as committed, and no later repeat has matched."""
         if self._may_repeat and self.is_usable():
             with self.exclusive():
                 result = self.call_held(library.thole_end_repeats)
-                self._presumed.was_raised = result < 0
+                self._note_unproven()
                 if result < 0:
                     raise Unknown("unknown", "differs", UNCOMPARED, 0,
                                   str(self.error(result).strerror))
+
+    def end_repeats_at_exit(self, cause: Optional[BaseException]) -> None:
+        """For a block that ends with `cause`: sys.exit(0) would report success too."""
+        if isinstance(cause, SystemExit) and not cause.code:
+            self.end_repeats()
 
     def reopen(self) -> None:
         with self.exclusive():
             self.settle()
             self.call_checked(blocking.thole_reopen)
             self.early.note_reopen()
-            self._presumed.count, self._presumed.was_raised = 0, False
+            _unproven.discard(self)
 
     def holds_lock(self) -> bool:
         return self.uses_lock and bool(self.call(library.thole_lock_left_ms) >= 0)

@@ -6,11 +6,11 @@ Each language has a program in languages/. It exits with 1 after an error of its
     write CONFIG SESSION PACE REPEATS FIRST RECORD...
 
 With the pace `single` it waits for each outcome and closes, and with `pipelined` it flushes.
-`dropped` is like `single` without the close.
+`dropped` is like `single` without the close, and `exiting` leaves its block with the exit code 0.
 """
 import ctypes
 import errno
-import gc
+import os
 import shlex
 import subprocess
 import sys
@@ -114,7 +114,8 @@ class Defaults(Language):
         self.env["PYTHONPATH"] = str(ENGINE / "python")
         program = shlex.join([sys.executable, str(PROGRAMS / "defaults.py"), kind])
         self.check_reads(program, "stale=True", "accept_trimmed=True")
-        self.check_repeats([program], 'repeats="accept"')
+        self.check_repeats([program], 'repeats="accept"',
+                           ("single", "pipelined", "dropped", "exiting"))
 
     def test_python_has_safe_defaults(self):
         self.check_python("sync")
@@ -182,17 +183,16 @@ class Python(OneNode):
         self.assertEqual(offset_at(1), (-errno.ERANGE, start))
         self.assertEqual(offset_at(last.time_ns), (0, last.offset))
 
-    def test_a_client_without_a_block_reports_trimmed_repeats_without_a_match(self):
-        def repeat():
-            log = thole.Client(self.made.path, session="s")
-            log.set_first(1)
-            log.append(b"other")
-            return log
+    def test_a_program_that_has_heard_of_unmatched_repeats_chooses_its_exit_code(self):
         self.trimmed()
-        self.assertRaises(thole.Unknown, repeat().close)
-        with self.assertWarns(thole.Unnoticed):
-            repeat()
-            gc.collect()
+        for ending in "log.close()", "log.flush()", "log.append(b'X')", "with log: log.trim(-1)":
+            program = (f"import thole\nlog = thole.Client({str(self.made.path)!r}, session='s')\n"
+                       f"log.set_first(1)\nlog.append(b'other')\ntry:\n    {ending}\n"
+                       "except thole.Error:\n    print('caught')")
+            done = subprocess.run([sys.executable, "-c", program], text=True, capture_output=True,
+                                  env={**os.environ, "PYTHONPATH": str(ENGINE / "python")},
+                                  timeout=harness.PATIENCE_S)
+            self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "caught\n", ""))
 
     def test_the_timeout_of_a_read_names_stale_while_no_node_leads(self):
         def names_stale():

@@ -1,5 +1,6 @@
 """The program of test_language_defaults.py for Python. Its first argument is `sync` or `async`."""
 import asyncio
+import contextlib
 import sys
 
 import thole
@@ -22,30 +23,38 @@ def open_read(log):
     return log.read(node=int(WORDS[0]), since="1h" if "since" in WORDS else None, **options)
 
 
+def block_of(log):
+    return contextlib.nullcontext(log) if WORDS[1:2] == ["dropped"] else log
+
+
 def run_sync():
-    with thole.Client(CONFIG, **client_options()) as log:
+    with block_of(thole.Client(CONFIG, **client_options())) as log:
         if VERB == "read":
             for record in open_read(log):
                 print(record.offset)
             return
         log.set_first(int(WORDS[3]))
         for word in WORDS[4:]:
-            (log.append if WORDS[1] == "single" else log.submit)(word.encode())
-        if WORDS[1] != "single":
+            (log.submit if WORDS[1] == "pipelined" else log.append)(word.encode())
+        if WORDS[1] == "pipelined":
             log.flush(check=True)
+        elif WORDS[1] == "exiting":
+            sys.exit()
 
 
 async def run_async():
-    async with thole.AsyncClient(CONFIG, **client_options()) as log:
+    async with block_of(thole.AsyncClient(CONFIG, **client_options())) as log:
         if VERB == "read":
             async for record in open_read(log):
                 print(record.offset)
             return
         await log.set_first(int(WORDS[3]))
         for word in WORDS[4:]:
-            await (log.append if WORDS[1] == "single" else log.submit)(word.encode())
-        if WORDS[1] != "single":
+            await (log.submit if WORDS[1] == "pipelined" else log.append)(word.encode())
+        if WORDS[1] == "pipelined":
             await log.flush(check=True)
+        elif WORDS[1] == "exiting":
+            sys.exit()
 
 
 try:
