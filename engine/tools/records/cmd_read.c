@@ -176,11 +176,10 @@ const struct command command_read = {
     .help =
         "Print committed records, each followed by a newline: from the log start or --from, to the "
         "last one that was committed before the call, or --count records. The leader confirms "
-        "where "
-        "the log ends, and a node given by --node is read up to there once it has these "
-        "records. " RECORDS_HELP "\vExit codes: 0 printed; 1 --from or a part of the period is "
-                                 "trimmed, --from is beyond the "
-        "end of the log, or --previous differs; 4 there is no leader, or no answer.\n\n"
+        "where the log ends, and a node given by --node is read up to there once it has these "
+        "records. " RECORDS_HELP
+        "\vExit codes: 0 printed; 1 --from or a part of the period is trimmed, --from is beyond "
+        "the end of the log, or --previous differs; 4 there is no leader, or no answer.\n\n"
         "Examples:\n  thole read -c cluster.ini --from 100 --count 10 --json\n"
         "  thole read -c cluster.ini --since yesterday --until 10min",
     .options = read_options,
@@ -261,11 +260,10 @@ const struct command command_tail = {
         "before --from. With -f continue with new records until interrupted, also when nodes "
         "restart or the leader changes; no record is missing or repeated. -n 0 -f prints only "
         "new records. The command counts from an end that includes every record committed before "
-        "the call. " RECORDS_HELP "\vExit codes: 0 printed; 1 --from or a part of the period is "
-                                  "trimmed, --from is beyond the "
-        "end of the log, --previous differs, or with -f the nodes serve another log now; 4 there "
-        "is no leader, or no "
-        "answer.\n\n"
+        "the call. " RECORDS_HELP
+        "\vExit codes: 0 printed; 1 --from or a part of the period is trimmed, --from is beyond "
+        "the end of the log, --previous differs, or with -f the nodes serve another log now; 4 "
+        "there is no leader, or no answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,
     .arguments = &(struct read_command){.reader.range.from = THOLE_START, .count = TAIL_RECORDS},
