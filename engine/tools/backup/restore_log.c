@@ -308,7 +308,7 @@ static uint32_t names_max(uint64_t ring_bytes)
 
 /* A log with the same [storage] may have held records up to its reserve, also beyond its retention:
  * a leader keeps what a member lacks. So only more than that is refused. */
-static void check_room(const struct restore *restore, uint64_t largest_bytes, struct fault *fault)
+static void check_room(struct restore *restore, uint64_t largest_bytes, struct fault *fault)
 {
     const struct config *config = restore->config;
     struct geometry geometry;
@@ -323,6 +323,7 @@ static void check_room(const struct restore *restore, uint64_t largest_bytes, st
         return;
     }
     uint64_t room_bytes = segment_room_bytes(geometry.ring_bytes);
+    restore->room_bytes = room_bytes;
     uint32_t name_count = restore->reader.state.header.session_count;
     if (name_count > names_max(geometry.ring_bytes)) {
         fault_set(
@@ -344,12 +345,22 @@ static void check_room(const struct restore *restore, uint64_t largest_bytes, st
                   restore->backup_path,
                   units_format_size(2 * (largest_bytes + LOG_RESERVE_BYTES), needed),
                   units_format_size(geometry.ring_bytes, room), restore->path);
-    } else if (config->retention_bytes != 0 && restore->log_bytes > config->retention_bytes) {
+    }
+}
+
+static void warn_room(const struct restore *restore)
+{
+    const struct config *config = restore->config;
+    char needed[UNITS_TEXT_BYTES];
+    char retention[UNITS_TEXT_BYTES];
+    char advice[ADVICE_BYTES];
+    if (config->retention_bytes != 0 && restore->log_bytes > config->retention_bytes) {
         fprintf(stderr,
                 "thole: the records take %s, so `retention = %s` may trim the oldest ones as soon "
                 "as the cluster starts. To keep them, increase it or leave it out before that\n",
-                needed, units_exact_size(config->retention_bytes, room));
-    } else if (occupied_bytes(restore) + PAGE_BYTES > room_bytes) { /* With a leader's no-op. */
+                units_format_size(restore->log_bytes, needed),
+                units_exact_size(config->retention_bytes, retention));
+    } else if (occupied_bytes(restore) + PAGE_BYTES > restore->room_bytes) { /* With a no-op. */
         fprintf(stderr,
                 "thole: the records fill the log, so the cluster will refuse appends. Set "
                 "`retention`, or remove the new logs, %s, and repeat this command\n",
@@ -400,10 +411,14 @@ int restore_check(struct restore *restore,
     if (fault->code == 0) {
         check_room(restore, packer.largest_bytes, fault);
     }
-    if (fault->code == 0) {
-        warn_age(config, packer.retention_ns);
-    }
+    restore->first_time_ns = packer.retention_ns;
     return fault_errno(fault);
+}
+
+void restore_warn(const struct restore *restore)
+{
+    warn_room(restore);
+    warn_age(restore->config, restore->first_time_ns);
 }
 
 int restore_join(struct restore *restore, const struct restore_id *given, struct fault *fault)

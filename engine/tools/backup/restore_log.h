@@ -42,19 +42,23 @@ struct restore {
     bool has_adapted_state;           /* The log gets another state than the backup has. */
     uint32_t level;                   /* The least feature level of the new logs. */
     uint64_t start_position;
-    uint64_t log_bytes;  /* Of the entries. */
-    uint32_t protection; /* That the new logs require. */
+    uint64_t log_bytes;     /* Of the entries. */
+    uint64_t room_bytes;    /* What a log of the configuration has for them. */
+    uint64_t first_time_ns; /* Of the records; 0: none has a time. */
+    uint32_t protection;    /* That the new logs require. */
     struct restore_id id;
     struct raft_configuration configuration;
 };
 
-/* Read the whole backup, and check that it fits a cluster of this configuration. Writes nothing,
- * but warns on stderr if the cluster will begin with a trim or with a full log. The log gets at
- * least the arguments' level; without a backup it is empty. Returns 0 or -errno. */
+/* Read the whole backup, and check that it fits a cluster of this configuration. Writes nothing.
+ * The log gets at least the arguments' level; without a backup it is empty. Returns 0 or -errno. */
 MUST_USE int restore_check(struct restore *restore,
                            const struct config *config,
                            const struct restore_arguments *arguments,
                            struct fault *fault);
+
+/* After restore_check(): warn on stderr if the cluster will begin with a trim or a full log. */
+void restore_warn(const struct restore *restore);
 
 /* After restore_check(): start a new restore (NULL), or continue the one with the id `given`, which
  * was interrupted or runs on other machines. Returns 0; or -errno, when that restore has another

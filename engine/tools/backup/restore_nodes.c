@@ -269,6 +269,7 @@ static int create_logs(struct restore *restore,
     if (check_nodes(restore, arguments, &restored, fault) != 0) {
         return fault_errno(fault);
     }
+    restore_warn(restore);
     fprintf(stderr,
             "restore id %s: needed with --restore-id on other machines, and to continue after an "
             "interruption\n",

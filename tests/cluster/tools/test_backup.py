@@ -99,6 +99,15 @@ class Backups(Records):
         new.start()
         new.wait_healthy()
 
+    @harness.part("ci")
+    def test_a_restore_of_several_groups_warns_once_for_each(self):
+        made, _ = self.healthy(count=1, groups=2)
+        made.group(1).append([b"x" * 1000] * 3000)
+        self.assert_exit(thole("backup", "-c", made.path, "-o", self.path("set")), 0)
+        new = self.new_cluster(count=1, groups=2, storage="retention = 2MiB\n")
+        done = thole("restore", "-c", new.path, self.path("set"))
+        self.assertEqual((done.returncode, done.stderr.count("`retention = 2MiB`")), (0, 1))
+
     @harness.part("commands")
     def test_records_beyond_the_retention_are_restored_with_a_warning(self):
         made, _ = self.healthy(count=1)
