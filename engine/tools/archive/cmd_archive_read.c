@@ -100,6 +100,13 @@ static bool reaches_until(const struct archive_read *command)
     return reaches;
 }
 
+static bool has_other_group(const struct archive_read *command)
+{
+    const struct backup_header *header = &command->reader.header;
+    return groups_has_choice() && header->group != command->reader.group &&
+           (header->group_count != 0 || command->group_count == 1);
+}
+
 /* Read the range, and check that the sources cover it. Returns 0 or -errno. */
 static int read_range(struct archive_read *command, struct fault *fault)
 {
@@ -109,9 +116,7 @@ static int read_range(struct archive_read *command, struct fault *fault)
     if (archive_read(reader, fault) != 0) {
         return fault_errno(fault);
     }
-    const struct backup_header *header = &reader->header;
-    if (groups_has_choice() && header->group != reader->group &&
-        (header->group_count != 0 || command->group_count == 1)) {
+    if (has_other_group(command)) {
         return option_refuse(fault, "that backup is not of group %u", reader->group);
     }
     if (archive_check_packed(reader, fault) != 0) {
@@ -143,6 +148,9 @@ static int read_range(struct archive_read *command, struct fault *fault)
 static bool print_record(void *context, const struct thole_item *record)
 {
     struct archive_read *command = context;
+    if (has_other_group(command)) {
+        return false;
+    }
     if (command->count > 0) {
         record_print(record);
     }
@@ -418,7 +426,7 @@ const struct command command_archive_read = {
         "and leaves out one that --before or --count divides. With several groups, group G goes to "
         "FILE.G. " RECORD_TIME_HELP
         "\vExit codes: 0 done; 1 records are missing, or a piece is damaged or of another history; "
-        "3 cannot read or write, or FILE holds a backup that reaches further.\n\n"
+        "3 cannot read or write, or FILE holds a backup that needs --replace.\n\n"
         "Examples:\n  thole archive read archive --from 100 --count 10 --json\n"
         "  thole archive read archive --since 1h --before 5000 --output cut.bak",
     .options = read_options,

@@ -170,6 +170,7 @@ class Ranges(Made):
         self.assertEqual(self.read(sources=[second, first], code=1, says=["oldest"]), [])
         self.assertEqual(self.read("--since", at(5), sources=[first, third]), expected(5, 7))
         self.read(sources=[first, third], code=1, says=["3 to before 4"])
+        self.assertEqual(self.read("--group", 1, sources=[first], code=2, says=["group 1"]), [])
         done = thole("archive", "read", "-", input=second.read_bytes(), text=False)
         self.assertEqual(done.stdout.splitlines(), expected(2, 5))
 
