@@ -7,7 +7,10 @@
 
 #include "engine/base/assert.h"
 
-#define CHANCE_PARTS 1000000u
+#define CHANCE_PARTS    1000000u
+#define SPLITMIX_STEP   0x9e3779b97f4a7c15u
+#define SPLITMIX_FIRST  0xbf58476d1ce4e5b9u
+#define SPLITMIX_SECOND 0x94d049bb133111ebu
 
 __extension__ typedef unsigned __int128 uint128;
 
@@ -18,10 +21,10 @@ static uint64_t rotate_left(uint64_t value, unsigned bits)
 
 static uint64_t splitmix64(uint64_t *state)
 {
-    *state += 0x9e3779b97f4a7c15u;
+    *state += SPLITMIX_STEP;
     uint64_t mixed = *state;
-    mixed = (mixed ^ (mixed >> 30)) * 0xbf58476d1ce4e5b9u;
-    mixed = (mixed ^ (mixed >> 27)) * 0x94d049bb133111ebu;
+    mixed = (mixed ^ (mixed >> 30)) * SPLITMIX_FIRST;
+    mixed = (mixed ^ (mixed >> 27)) * SPLITMIX_SECOND;
     return mixed ^ (mixed >> 31);
 }
 
@@ -47,6 +50,31 @@ uint64_t prng_next(struct prng *prng)
     state[2] ^= shifted;
     state[3] = rotate_left(state[3], 45);
     return result;
+}
+
+/* The inverse of an odd number modulo 2^64. Each of Newton's steps doubles the correct bits. */
+static uint64_t invert(uint64_t odd)
+{
+    uint64_t inverse = odd;
+    for (unsigned bits = 3; bits < 64; bits *= 2) {
+        inverse *= 2 - odd * inverse;
+    }
+    return inverse;
+}
+
+/* Undo `value ^= value >> bits`, for at least 22 bits. */
+static uint64_t unshift(uint64_t value, unsigned bits)
+{
+    return value ^ (value >> bits) ^ (value >> 2 * bits);
+}
+
+/* The first number depends only on the second output of splitmix64. */
+uint64_t prng_seed_of(uint64_t first)
+{
+    uint64_t mixed = rotate_left(first * invert(9), 64 - 7) * invert(5);
+    mixed = unshift(mixed, 31) * invert(SPLITMIX_SECOND);
+    mixed = unshift(mixed, 27) * invert(SPLITMIX_FIRST);
+    return unshift(mixed, 30) - 2 * SPLITMIX_STEP;
 }
 
 uint64_t prng_below(struct prng *prng, uint64_t bound)

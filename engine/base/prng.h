@@ -14,6 +14,9 @@ struct prng {
 void prng_init(struct prng *prng, uint64_t seed);
 uint64_t prng_next(struct prng *prng);
 
+/* The seed after which prng_next() first returns this number. */
+uint64_t prng_seed_of(uint64_t first);
+
 /* A uniform number in [0, bound); bound > 0. */
 uint64_t prng_below(struct prng *prng, uint64_t bound);
 

@@ -39,6 +39,9 @@ static int check_group(void *context)
         fault_set(&fault, FAULT_FAILED, "the backup was replaced while it was read");
         return command_fail(&fault);
     }
+    if (state->number == 0) {
+        state->number = restore_id_new_number(&config, random_id());
+    }
     restore.id = restore_id_of(state->number, &config, &restore.source, &restore.trailer);
     state->ids[groups_current()] = restore.id;
     return restore_check_nodes(&restore, arguments, &fault) != 0 ? command_fail(&fault) : 0;
@@ -80,10 +83,7 @@ int restore_groups(const struct restore_job *job)
 {
     const struct restore_arguments *arguments = job->arguments;
     struct fault fault = {0};
-    struct restore_state state = {
-        .job = job,
-        .number = arguments->id.number != 0 ? arguments->id.number : random_id(),
-    };
+    struct restore_state state = {.job = job, .number = arguments->id.number};
     if (groups_load_for_node(arguments->path, &fault) != 0 ||
         restore_set_read(&state.set, arguments, &fault) != 0) {
         return command_fail(&fault);

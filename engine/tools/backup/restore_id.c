@@ -1,8 +1,10 @@
 /* restore_id.c: see restore_id.h. */
 #include "engine/tools/backup/restore_id.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/crc.h"
 #include "engine/base/prng.h"
+#include "engine/tools/common/restored_log.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -48,6 +50,14 @@ static uint32_t backup_crc(const struct backup_header *header, const struct back
     timeless.run_ns = 0;
     uint32_t crc = crc32c(0, &timeless, offsetof(struct backup_header, crc));
     return crc32c(crc, trailer, offsetof(struct backup_trailer, crc));
+}
+
+/* The log id is the store id of the first node. All versions must derive the same one from a
+ * number, so this inverts restore_id_store(). */
+uint64_t restore_id_new_number(const struct config *config, uint64_t random)
+{
+    uint64_t log_id = restored_log_id(clock_wall_ns(), random);
+    return prng_seed_of(prng_seed_of(log_id) ^ config->nodes[0].id);
 }
 
 struct restore_id restore_id_of(uint64_t number,

@@ -2,7 +2,7 @@
  *
  *     9f3c0a4e5b6d7788-1a2b3c4d-5e6f7a8b
  *
- * It has a random number, from which the store ids of all nodes derive; a checksum of the
+ * It has a number, from which the store ids of all nodes derive; a checksum of the
  * configuration as far as it must be the same on all machines; and a checksum of the backup. With
  * the same id, nodes restored on different machines expect each other's store ids. Nodes of another
  * restore of the same backup have other store ids and are ignored.
@@ -16,7 +16,7 @@
 #define RESTORE_ID_BYTES 40u /* Of its text, terminator included. */
 
 struct restore_id {
-    uint64_t number; /* Random, not 0. */
+    uint64_t number; /* Not 0. */
     uint32_t configuration_crc;
     uint32_t backup_crc;
     /* Not part of the text: the `configuration_crc` of versions up to 0.8.0, which also covers the
@@ -24,7 +24,10 @@ struct restore_id {
     uint32_t resolved_crc;
 };
 
-/* Make the id from a random `number` and a backup that was read to its end. */
+/* The number of a new restore, whose log then has an id as restored_log.h describes it. */
+uint64_t restore_id_new_number(const struct config *config, uint64_t random);
+
+/* Make the id from its `number` and a backup that was read to its end. */
 struct restore_id restore_id_of(uint64_t number,
                                 const struct config *config,
                                 const struct backup_header *header,

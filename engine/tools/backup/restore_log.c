@@ -424,7 +424,7 @@ void restore_warn(const struct restore *restore)
 int restore_join(struct restore *restore, const struct restore_id *given, struct fault *fault)
 {
     const struct config *config = restore->config;
-    uint64_t number = given != NULL ? given->number : random_id();
+    uint64_t number = given != NULL ? given->number : restore_id_new_number(config, random_id());
     restore->id = restore_id_of(number, config, &restore->source, &restore->trailer);
     if (given != NULL && !restore_id_accepts_configuration(&restore->id, given)) {
         fault_set(

@@ -3,6 +3,7 @@
 
 #include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
+#include "engine/tools/common/restored_log.h"
 
 #include <inttypes.h>
 
@@ -145,15 +146,22 @@ int archive_link_order(struct archive_source *earlier,
     bool agree = has_both && old.mark.offset == new.mark.offset &&
                  old.mark.fingerprint == new.mark.fingerprint;
     bool is_shorter = new_end.end_offset < old_end.end_offset;
+    bool is_longer = new_end.end_offset > old_end.end_offset;
+    bool may_be_same_log = record_origins_match(old_end.origin, new_end.origin);
+    uint64_t old_restore_ns = restored_log_time_ns(old_end.origin.log);
+    uint64_t new_restore_ns = restored_log_time_ns(new_end.origin.log);
     if (has_both && (replaces(&old, &new) || replaces(&new, &old))) {
         *order = replaces(&new, &old) ? ARCHIVE_ORDER_RIGHT : ARCHIVE_ORDER_WRONG;
-    } else if (record_origins_match(old_end.origin, new_end.origin) &&
-               (agree || (old_end.origin.log != 0 && new_end.origin.log != 0))) {
+    } else if (may_be_same_log && (agree || (old_end.origin.log != 0 && new_end.origin.log != 0))) {
         *order = is_shorter ? ARCHIVE_ORDER_WRONG : ARCHIVE_ORDER_RIGHT;
+    } else if (!may_be_same_log && old_restore_ns != new_restore_ns) {
+        *order = old_restore_ns < new_restore_ns ? ARCHIVE_ORDER_RIGHT : ARCHIVE_ORDER_WRONG;
     } else if (is_shorter && continues(earlier, &new_end)) {
         *order = ARCHIVE_ORDER_WRONG;
-    } else if (new_end.end_offset > old_end.end_offset ? continues(later, &old_end) : agree) {
+    } else if (is_longer ? continues(later, &old_end) : agree) {
         *order = ARCHIVE_ORDER_RIGHT;
+    } else if (is_longer && old_end.written_ns > new_end.written_ns) {
+        *order = ARCHIVE_ORDER_DOUBTFUL;
     }
     return 0;
 }

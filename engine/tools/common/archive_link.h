@@ -55,7 +55,8 @@ MUST_USE int archive_link_prove(struct archive_link *link, struct fault *fault);
 enum archive_order {
     ARCHIVE_ORDER_UNKNOWN,
     ARCHIVE_ORDER_RIGHT,
-    ARCHIVE_ORDER_WRONG, /* The earlier one has the newer history, or more of the same log. */
+    ARCHIVE_ORDER_WRONG,    /* The earlier one has the newer history, or more of the same log. */
+    ARCHIVE_ORDER_DOUBTFUL, /* The earlier one is a restore of the longer later one, or a copy. */
 };
 
 /* Returns 0 or -errno. It ends the current pass. */

@@ -29,18 +29,24 @@ static int check_order(struct archive_source *earlier,
         return fault_errno(fault);
     }
     if (order == ARCHIVE_ORDER_WRONG) {
-        return fault_set(
-            fault, FAULT_FAILED,
-            "%.150s has later records than %.150s, which would replace it and may have "
-            "another history. Name the sources from the oldest to the newest, or read "
-            "each by itself",
-            earlier->name, later->name);
+        return fault_set(fault, FAULT_FAILED,
+                         "%.150s is newer than %.150s, which would replace it and may have "
+                         "another history. Name the sources from the oldest to the newest, or read "
+                         "each by itself",
+                         earlier->name, later->name);
     }
-    if (order == ARCHIVE_ORDER_UNKNOWN && is_replaced) {
+    if (order != ARCHIVE_ORDER_RIGHT && is_replaced) {
         return fault_set(fault, FAULT_FAILED,
                          "%.150s is not used, because %.150s begins no later. That one may have "
                          "another history, and nothing shows which is the newer: name only the "
                          "newer one",
+                         earlier->name, later->name);
+    }
+    if (order == ARCHIVE_ORDER_DOUBTFUL) {
+        return fault_set(fault, FAULT_FAILED,
+                         "%.130s has a younger file than %.130s, which would replace it and may "
+                         "have another history. Name the sources from the oldest to the newest. If "
+                         "a download has changed the times of the files, read each by itself",
                          earlier->name, later->name);
     }
     return 0;

@@ -68,6 +68,37 @@ class History(archive.Case):
         self.assertEqual(self.read(sources=[self.archive, "late.bak"], code=1,
                                    says=["another history"]), [])
 
+    def test_the_order_of_restores_needs_no_new_record_and_no_time_of_a_file(self):
+        """Each folder begins before the one that it replaces, which has discarded records."""
+        made = self.one_node(groups=2)
+        made.append(["a", "b", "c"], "--group", 1)
+        self.assert_exit(thole("backup", "-c", made.path, "-o", self.path("cut.bak")), 0)
+        for turn in range(2):
+            made.append(["discarded"], "--group", 1)
+            self.write(made, folder=f"whole{turn}")
+            self.read("--group", 1, "--from", 1, "--output", "old.bak", "--replace",
+                      sources=[f"whole{turn}"])
+            made = self.restore(groups=2)
+            self.write(made, folder=f"new{turn}")
+            for old_s in (0, 2**32):
+                os.utime(self.path("old.bak"), (0, old_s))
+                for old in ("old.bak", f"whole{turn}"):
+                    self.assertEqual(self.read("--group", 1, sources=[old, f"new{turn}"]),
+                                     [b"a", b"b", b"c"])
+                    self.assertEqual(self.read("--group", 1, sources=[f"new{turn}", old], code=1,
+                                               says=["oldest"]), [])
+
+    def test_a_downloaded_folder_that_ends_before_the_restore_comes_first(self):
+        made = self.one_node()
+        made.append(["a", "b"])
+        self.write(made)
+        made.append(["c"])
+        self.assert_exit(thole("backup", "-c", made.path, "-o", self.path("cut.bak")), 0)
+        self.write(self.restore(), folder="new")
+        shutil.copytree(self.archive, self.path("fetched"), copy_function=shutil.copy)
+        self.assertEqual(self.read(sources=["fetched", "new"]), [b"a", b"b", b"c"])
+        self.assertEqual(self.read(sources=["new", "fetched"], code=1, says=["oldest"]), [])
+
     def test_a_recovery_that_lacks_archived_records_replaces_them_in_a_read(self):
         made = self.one_node()
         made.append(["a", "b"], "--session", "orders")

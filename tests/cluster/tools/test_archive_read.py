@@ -356,6 +356,14 @@ class Links(Made):
                 self.assert_no_record("other", "old")
                 self.assertEqual(self.read(sources=["old", "other"]), expected(0, 4))
 
+    def test_only_the_times_of_files_order_the_logs_of_an_older_restore(self):
+        new = self.put(0, end=4, cluster_id=2, folder="new")
+        old = self.put(2, end=10, fork=4, folder="late")
+        os.utime(old, (0, EPOCH_S + 20))
+        os.utime(new, (0, EPOCH_S + 30))
+        self.assert_no_record("new", "late")
+        self.assertEqual(self.read(sources=["late", "new"]), expected(0, 4))
+
     def test_every_link_is_proven_before_the_first_record(self):
         self.put(2, end=9, fork=5, cluster_id=2, folder="second")
         self.put(7, cluster_id=3, folder="third")

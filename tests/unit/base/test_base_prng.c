@@ -115,6 +115,16 @@ static void chance_zero_never_happens_and_a_million_always(void **state)
     assert_in_range(quarter, 2200, 2800);
 }
 
+static void first_number_reveals_the_seed(void **state)
+{
+    (void)state;
+    struct prng prng;
+    for (uint64_t i = 0, seed = 0; i < 1000; i++, seed = prng_next(&prng)) {
+        prng_init(&prng, seed);
+        assert_int_equal(prng_seed_of(prng_next(&prng)), seed);
+    }
+}
+
 static void empty_ranges_assert(void **state)
 {
     (void)state;
@@ -135,6 +145,7 @@ int main(void)
         cmocka_unit_test(numbers_below_a_huge_bound_stay_below_it),
         cmocka_unit_test(numbers_between_include_both_ends),
         cmocka_unit_test(chance_zero_never_happens_and_a_million_always),
+        cmocka_unit_test(first_number_reveals_the_seed),
         cmocka_unit_test(empty_ranges_assert),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
