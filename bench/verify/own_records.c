@@ -21,7 +21,6 @@
 struct census {
     struct cluster_view view;
     struct session_page page;
-    uint64_t start_offset;
     uint64_t end_offset;
     uint32_t count;
     struct counted_session {
@@ -75,7 +74,6 @@ static bool take_census(struct census *census)
         !cluster_exchange(&census->view, page->reply.leader, ANSWER_NS, &frame)) {
         return false;
     }
-    census->start_offset = frame.status_reply.start_offset;
     census->end_offset = frame.status_reply.end_offset;
     census->count = 0;
     for (uint64_t after = 0; ask_page(census, after);
@@ -139,9 +137,9 @@ examine(struct census *census, uint32_t group, struct own_records *own, struct f
                                group);
     }
     uint32_t needed = find_proof(census);
-    if (needed == 0 && census->start_offset < census->end_offset) {
+    if (needed == 0 && census->end_offset > 0) {
         return fault_set(fault, FAULT_FAILED,
-                         "nothing was appended: the log of group %u has records of another "
+                         "nothing was appended: the log of group %u has had records of another "
                          "program. The load would reach their readers, and could fill the log or "
                          "make its retention trim them. Measure a cluster without such records, or "
                          "give --force",

@@ -1,4 +1,4 @@
-/* own_records.h: keeps a benchmark out of a log that has records of another program.
+/* own_records.h: keeps a benchmark out of a log that another program has appended to.
  *
  * It reads no record, so its time does not depend on the size of the log. It counts instead: each
  * writer of a run has a session named bench:BASE:RUN:WRITER, whose numbers the cluster keeps

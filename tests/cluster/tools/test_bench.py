@@ -148,6 +148,13 @@ class Bench(Roomy):
         self.assert_refused(made, "sweep", "--rates", "100", "--no-floor", *SHORT)
         self.assert_refused(made, "failover", "--fault-command", "true", "--heal-command", "true")
 
+    @harness.part("ci")
+    def test_a_quiet_log_whose_records_have_aged_is_still_in_use(self):
+        made, _ = self.healthy(count=1, groups=2, storage="retention_age = 1s\n")
+        made.group(1).append(["aged"])
+        harness.wait_for(lambda: not made.group(1).read(), "the record is trimmed")
+        self.assert_refused(made, "run", "--no-floor", "--rate", "100", *SHORT)
+
     def test_records_of_another_client_are_told_apart(self):
         made, _ = self.healthy()
         process = self.running(made, *ENDLESS)
