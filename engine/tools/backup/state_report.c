@@ -23,7 +23,8 @@ static const char lost_advice[] =
     "    `thole position`.\n"
     "  - Fencing tokens begin at 1. Reset the highest token that their receivers remember.\n";
 
-static const char archive_advice[] = "  - An archiver needs a new folder.\n";
+static const char archive_advice[] =
+    "  - An archiver needs a new folder, and holds the retention only from its first run on.\n";
 
 /* Several groups share one copy of each advice. */
 static void advise(const char *advice, bool *is_printed, FILE *out)
