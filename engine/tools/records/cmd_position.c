@@ -205,9 +205,9 @@ const struct command command_position = {
     .summary = "Store or show how far named readers have read",
     .usage = "[-c FILE] [NAME [OFFSET]]",
     .help = "Store in the cluster that the reader NAME needs the records from OFFSET on. `thole "
-            "trim` and `thole status` then warn before a trim passes it. A position only rises; to "
-            "lower it, --forget it first. With NAME alone print its position, for `thole read "
-            "--from`, and without NAME those of all readers."
+            "trim` then refuses to pass it, and `thole check` warns before the retention does. A "
+            "position only rises; to lower it, --forget it first. With NAME alone print its "
+            "position, for `thole read --from`, and without NAME those of all readers."
             "\vExit codes: 0 done; 1 NAME has no position or a higher one, or the cluster refuses "
             "it; 4 no leader "
             "answered in time.\n\n"
