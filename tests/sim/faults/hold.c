@@ -118,6 +118,7 @@ static void settle(struct sim *sim)
 {
     struct prng *prng = &sim->random_mode;
     const bool has_retention = sim->swarm.retention_bytes != 0 || sim->swarm.retention_age_ns != 0;
+    archivers.stalled_until_ns = 0; /* A drawn stall ends with the other faults. */
     if (!has_retention || !upgrade_is_done(sim) || prng_below(prng, 2) == 0) {
         return;
     }
