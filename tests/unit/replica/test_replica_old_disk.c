@@ -19,7 +19,8 @@ static struct traffic {
     uint32_t append_count; /* From node 1. */
     uint32_t list_count;   /* Lists of members that have reached node 1, ... */
     uint32_t list_max;     /* ... and how many may. */
-    bool lacks_third;      /* Node 3 reaches no node. */
+    bool lacks_third;      /* Node 3 reaches no node, ... */
+    bool third_reports;    /* ... except node 2 with its list of members. */
 } traffic;
 
 static bool
@@ -29,7 +30,7 @@ watch_frames(void *context, struct nic_address from, struct nic_address to, cons
     const struct nic_address first = w->net.ports[0].nic.self;
     uint8_t kind = data[offsetof(struct header_layout, kind)];
     if (traffic.lacks_third && nic_address_equal(from, w->net.ports[2].nic.self)) {
-        return true;
+        return !traffic.third_reports || kind != WIRE_MEMBERS_REPLY || nic_address_equal(to, first);
     }
     traffic.append_count += kind == WIRE_APPEND && nic_address_equal(from, first);
     bool is_list = kind == WIRE_MEMBERS_REPLY && nic_address_equal(to, first);
@@ -166,14 +167,16 @@ static void learner_whose_damage_hides_later_members_is_not_led(void **state)
     assert_int_equal(traffic.append_count, 0);
 }
 
-/* Add node 3, and cut the power. Node 2 has learned of the commit, and has written its superblock
- * but not the entry. */
-static void lose_committed_change(struct world *w)
+static const struct raft_change add_third = {RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2};
+
+/* Make the change, and cut the power. Node 2 has learned of the commit, and has written its
+ * superblock but not the entry. */
+static void lose_committed_change(struct world *w, struct raft_change change)
 {
     static alignas(PAGE_BYTES) uint8_t before[WORLD_DISK_BYTES];
     static alignas(PAGE_BYTES) uint8_t after[WORLD_DISK_BYTES];
     world_copy_disk(w, 1, DISK_READ, before);
-    world_change(w, (struct raft_change){RAFT_ADD, .node = 3, .store = WORLD_FIRST_STORE + 2});
+    world_change(w, change);
     world_copy_disk(w, 1, DISK_READ, after);
     for (uint32_t i = 0; i < 4; i++) {
         uint64_t at = layout_superblock_at(i / 2, i % 2);
@@ -185,10 +188,25 @@ static void lose_committed_change(struct world *w)
     w->net.context = w;
 }
 
+/* Node 2 passes that report on as uncommitted, and must not add the outdated members of its log. */
+static void learner_that_has_only_a_report_of_later_members_is_not_led(void **state)
+{
+    struct world *w = *state;
+    world_change(w, add_third);
+    world_copy_disk(w, 0, DISK_READ, old_disk);
+    lose_committed_change(w, (struct raft_change){RAFT_REPLACE, .node = 3, .old = 1});
+    traffic.third_reports = true;
+    world_copy_disk(w, 0, DISK_WRITE, old_disk);
+    world_restart(w, 0);
+    world_run_by(w, 3 * PATIENCE_MS, WORLD_MS);
+    assert_true(traffic.list_count > 4);
+    assert_int_equal(traffic.append_count, 0);
+}
+
 static void learner_whose_crash_has_taken_committed_members_is_not_led(void **state)
 {
     struct world *w = *state;
-    lose_committed_change(w);
+    lose_committed_change(w, add_third);
     world_copy_disk(w, 0, DISK_WRITE, old_disk);
     for (uint32_t start = 0; start < 2; start++) { /* The superblock must keep what it knows. */
         world_restart(w, 0);
@@ -200,7 +218,7 @@ static void learner_whose_crash_has_taken_committed_members_is_not_led(void **st
 static void such_a_learner_is_led_by_an_only_voter_that_has_those_members(void **state)
 {
     struct world *w = *state;
-    lose_committed_change(w);
+    lose_committed_change(w, add_third);
     world_restart(w, 0);
     world_run_by(w, 3 * PATIENCE_MS, WORLD_MS);
     assert_int_equal(raft_configuration(replica_raft(w->replica[1]))->learners,
@@ -319,6 +337,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_voter_with_a_threshold_keeps_its_committed_members,
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_is_led_again_after_a_crash_has_taken_its_promotion,
+                                        open_with_a_learner, close_world),
+        cmocka_unit_test_setup_teardown(learner_that_has_only_a_report_of_later_members_is_not_led,
                                         open_with_a_learner, close_world),
         cmocka_unit_test_setup_teardown(learner_whose_crash_has_taken_committed_members_is_not_led,
                                         open_with_a_learner, close_world),
