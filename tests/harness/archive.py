@@ -5,7 +5,7 @@ import pathlib
 import re
 import struct
 
-from harness import REPOSITORY, cluster, crc32c, thole, wait_for
+from harness import cluster, crc32c, thole, wait_for
 
 UPLOAD = 'test ! -e down && echo "$1" >>uploaded'
 RETENTION = {"size": "16MiB", "storage": "retention = 2MiB\n"}
