@@ -57,7 +57,7 @@ struct node_config {
      * node_print_low_mtu_peers() has news, and when a repair ends. May be NULL. */
     void (*look)(void);
     /* Set `log_path`, on a thread that may hang. Returns 0, or -errno with `fault` set: -ENOENT if
-     * the log may still come, -EXDEV if a log is in the wrong place. NULL: the path is set, and the
+     * the log may still come, -EXDEV if the whole start must fail. NULL: the path is set, and the
      * main thread opens the disk. */
     int (*find_log)(const struct node_config *config, struct fault *fault);
 };

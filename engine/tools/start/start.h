@@ -40,8 +40,9 @@ MUST_USE int start_join_begin(const struct node_config *config, struct fault *fa
 /* Report if that process has ended without success. Never blocks. */
 void start_join_watch(void);
 
-/* Set the path of a group's log and check whose log it is, as `find_log` of struct node_config. It
- * reads no log of another group, except that group 0 looks for groups which the file lacks. */
+/* Set the path of a group's log, and check its owner and its size, as `find_log` of struct
+ * node_config. It reads no log of another group, except that group 0 looks for groups which the
+ * file lacks. */
 MUST_USE int start_find_log(const struct node_config *config, struct fault *fault);
 
 /* Set the fault of a node whose data holds no log. Returns -errno. */

@@ -2,11 +2,13 @@
 #include "engine/tools/start/start.h"
 
 #include "engine/base/text/name.h"
+#include "engine/base/text/units.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/start/notify.h"
 #include "storage/kernel/disk_file.h"
+#include "storage/layout/segment.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -81,20 +83,53 @@ static int check_places(const struct node_config *config, struct fault *fault)
     return group_logs_check_places(file, config->self->id, places, fault);
 }
 
-/* Recovery reports a superblock that cannot be read, and the owner of a node's only log. */
-static int check_owner(const struct node_config *config, struct fault *fault)
+/* Recovery reports the owner of a node's only log. */
+static int
+check_owner(const struct node_config *config, const struct superblock *found, struct fault *fault)
 {
-    struct superblock found;
-    if (config->file->group_count == 1 || !local_log_superblock(config->log_path, &found) ||
-        (found.cluster == config->cluster->cluster && found.node == config->self->id)) {
+    if (config->file->group_count == 1) {
         return 0;
     }
     return fault_set(
         fault, FAULT_ENVIRONMENT,
         "%.200s belongs to node %u of cluster %016llx, not to node %u of %016llx: check "
         "`--node`, `id =`, `data =`, and the mounts and links",
-        config->log_path, found.node, (unsigned long long)found.cluster, config->self->id,
+        config->log_path, found->node, (unsigned long long)found->cluster, config->self->id,
         (unsigned long long)config->cluster->cluster);
+}
+
+/* The file's `size` counts only when a log is formatted or resized. A voter with a smaller log
+ * would make all nodes trim records that the retention is to keep. */
+static int check_retention(const struct node_config *config,
+                           const struct superblock *found,
+                           struct fault *fault)
+{
+    struct geometry geometry;
+    if (!geometry_init(&geometry, found->ring_bytes, found->segment_bytes, WRITE_WINDOW_BYTES) ||
+        config->cluster->retention_bytes <= geometry_retention_max(&geometry)) {
+        return 0;
+    }
+    char wanted[UNITS_TEXT_BYTES];
+    char most[UNITS_TEXT_BYTES];
+    return fault_set(fault, FAULT_USAGE,
+                     "%.200s is too small for `retention = %s`: it can keep %s. Lower `retention`, "
+                     "or apply a larger `size` with `thole log resize -c %s --node %u`",
+                     config->log_path, units_exact_size(config->cluster->retention_bytes, wanted),
+                     units_exact_size(geometry_retention_max(&geometry), most),
+                     name_quoted(config->file_path).text, config->self->id);
+}
+
+/* Recovery reports a superblock that cannot be read. */
+static int check_superblock(const struct node_config *config, struct fault *fault)
+{
+    struct superblock found;
+    if ((config->file->group_count == 1 && config->cluster->retention_bytes == 0) ||
+        !local_log_superblock(config->log_path, &found)) {
+        return 0;
+    }
+    return found.cluster == config->cluster->cluster && found.node == config->self->id
+               ? check_retention(config, &found, fault)
+               : check_owner(config, &found, fault);
 }
 
 int start_find_log(const struct node_config *config, struct fault *fault)
@@ -103,7 +138,7 @@ int start_find_log(const struct node_config *config, struct fault *fault)
         return -EXDEV;
     }
     int result = find_path(config->file_path, config->self, config->log_path, fault);
-    return result == 0 && check_owner(config, fault) != 0 ? -EXDEV : result;
+    return result == 0 && check_superblock(config, fault) != 0 ? -EXDEV : result;
 }
 
 const char *start_discard_flag(enum wal_accept accept)

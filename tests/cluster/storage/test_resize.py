@@ -90,6 +90,18 @@ class Resize(records.Records):
             self.assertGreaterEqual(log.stat().st_blocks * 512, 16 * MIB)
             self.assertFalse(log.with_suffix(".resizing").exists())
 
+    @harness.part("ci")
+    def test_a_node_refuses_a_retention_that_its_log_has_not_grown_for(self) -> None:
+        for groups in 1, 2:
+            made = self.cluster(1, groups=groups, size="8MiB")
+            made.format()
+            set_size(made, "24MiB\nretention = 12MiB")
+            for group in range(groups):
+                self.assert_exit(thole("start", "-c", made.path, "--node", "1"), 2, "log resize")
+                self.assert_exit(resize(made[1], "--quick", "--group", str(group)), 0)
+            made[1].start()
+            made[1].stop()
+
     def test_a_refusal_leaves_the_log_as_it_is(self) -> None:
         made, _ = self.healthy(count=1)
         made.append(b"one\n")
