@@ -88,7 +88,7 @@ class Site:
 
     def new_cluster(self, groups: int) -> cluster.Cluster:
         """It has the ports of all groups that may be added."""
-        made = self.case.cluster(self.node_count, groups=GROUPS_MAX, size="5MiB",
+        made = self.case.cluster(self.node_count, groups=GROUPS_MAX, size="6MiB",
                                  segment=f"{SEGMENT_KIB}KiB", storage=self.retention,
                                  raft=cluster.HASTY)
         self.set_groups(renamed(made, new=f"{len(self.histories) + 1:016x}"), groups)

@@ -27,7 +27,7 @@ ROOM = "thole (trim|check)"
 SKIP = "Continue from there"
 STATE = "state file of a current copy"
 BACKUP = "thole restore"
-LOST = r"from offset \d+ .* may be lost"  # After a power cut, if it appends early.
+LOST = r"from offset \d+ .* last confirmed record"  # After a power cut, if it appends early.
 
 DAYS = ["outage", "killed_holder", "full_log", "trim_past_the_reader", "restored_cluster",
         "power_cut"]

@@ -46,7 +46,7 @@ class Roles(keys.Case):
         reads = ["status", "status --watch", "check", "check --wait 1h", "read", "tail -f",
                  "net stat", "metrics", "leader show", "member list", "sessions",
                  "position", f"backup --output {self.path('backup')}"]
-        writes = ["append", "lock l -- true", "bench run --no-floor"]
+        writes = ["append", "lock l -- true", "bench run --no-floor --force"]
         changes = ["trim --before 1", f"leader transfer {other}", f"member remove {other}",
                    "sessions --end s", "position r --forget", "member add 4=127.0.0.1:1",
                    f"member move {other}=127.0.0.1:1"]

@@ -194,8 +194,9 @@ class Full(Records):
         made.wait_other_leader(leader)
         self.assertLess(self.append_until_refused(made, 10), 4)
         self.check_equal(made, full=True)
-        # A retention that only the large logs have room for: the small one is heeded.
         self.change(made, "size = 8MiB", "size = 16MiB\nretention = 8MiB")
+        self.assert_exit(thole("start", "-c", made.path, "--node", "3"), 2, "log resize")
+        self.change(made, "retention = 8MiB", "retention = 3MiB")
         made.start()
         made.wait_status(lambda found: all(node["log_start_offset"] > 0 for node in found["nodes"]),
                          "the log is trimmed")
