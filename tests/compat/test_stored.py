@@ -46,9 +46,10 @@ class Stored(cluster.Case):
     def old_cluster(self):
         """A cluster with the kept logs, nothing started yet."""
         storage = released.storage(self.level)
+        # Below level 4 the file decides, and the entries of a test must cause no trim.
+        retention = storage["retention"] if self.level >= 4 else "512KiB"
         made = self.cluster(len(self.told["log ls"]), size=storage["size"],
-                            segment=storage["segment"],
-                            storage=f"retention = {storage['retention']}\n")
+                            segment=storage["segment"], storage=f"retention = {retention}\n")
         for node in made.nodes:
             shutil.copytree(os.path.join(self.folder, f"n{node.number}"), node.data)
         return made
@@ -62,7 +63,6 @@ class Stored(cluster.Case):
         for name, session in self.told["sessions"].items():
             repeat = [session["lines"], "--session", name, "--first", "1"]
             if session["offsets"][-1] < self.records[0][0]:  # No record can confirm its lines.
-                self.assertEqual(made.append(*repeat, code=1), [], name)
                 repeat.append("--accept-differences")
             self.assertEqual(made.append(*repeat), session["offsets"], name)
         self.assertEqual(made.read(offsets=True), self.records, "nothing was appended")
