@@ -129,12 +129,7 @@ int archive_position_mark_refused(struct archive_position position,
     uint64_t offset = NO_OFFSET;
     bool is_held = false;
     if (archive_position_get_refused(position, &offset, fault) == -ENOENT) {
-        if (archive_position_get(position, &offset, fault) == -ENOENT) {
-            offset = log_start;
-        }
-        if (fault->code == 0) {
-            (void)ask(position.client, mark, THOLE_SET_POSITION, &offset, fault);
-        }
+        (void)ask(position.client, mark, THOLE_SET_POSITION, &log_start, fault);
     }
     return fault->code == 0 && position.holds ? hold(position.client, mark, &is_held, fault)
                                               : fault_errno(fault);

@@ -42,7 +42,7 @@ int archive_position_mark_gap(struct archive_position position,
                               struct fault *fault);
 int archive_position_accept_gap(struct archive_position position, struct fault *fault);
 
-/* Mark a refusal, unless it is marked: at the position, or else at the start of the log. */
+/* Mark a refusal, unless it is marked. A new folder begins at `log_start`, so the mark is there. */
 int archive_position_mark_refused(struct archive_position position,
                                   uint64_t log_start,
                                   struct fault *fault);

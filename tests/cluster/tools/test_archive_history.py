@@ -26,9 +26,18 @@ class History(archive.Case):
     def assert_service_refused(self, made, *flags):
         self.assertEqual(self.warnings(made), set())
         for _ in range(2):
-            self.write(made, "--every", "1h", *flags, code=1,
-                       says=["new folder"])
+            self.write(made, "--every", "1h", *flags, code=1, says=["new folder"])
             self.assertEqual(self.warnings(made), {"archive_refused"})
+
+    def test_a_refusal_holds_the_restored_records_that_link_a_new_folder(self):
+        made = self.one_node()
+        self.fill(made, 2)
+        self.assert_exit(thole("backup", "-c", made.path, "--output", self.path("cut.bak")), 0)
+        new = self.restore()
+        new.wait_healthy()
+        self.assert_service_refused(new)
+        self.assertEqual([self.position(new, name) for name in ("archive", "refused:archive")],
+                         [2000, 0])
 
     def test_a_cluster_that_was_formatted_anew_is_refused_at_any_length(self):
         made = self.one_node(**RETENTION)
