@@ -61,10 +61,17 @@ def are_linked(earlier: Holdings, later: Holdings, group: int) -> bool:
                             and one.records[group][offset] == other.records[group][offset])
 
 
+def are_in_order(sources: list[Holdings]) -> bool:
+    """A bucket that the operator has kept can be newer than the sources after it."""
+    ends = [(max(history.cluster_id for history in source.histories), max(source.edges))
+            for source in sources if source.histories]
+    return ends == sorted(ends)
+
+
 def obstacles(sources: list[Holdings], group: int, wanted: range) -> set[str]:
     """What may stop a read of these offsets: "gap", "link", both or nothing. Each source counts
     up to where a later one begins."""
-    found = set()
+    found = set() if are_in_order(sources) else {"link"}
     lacking = set(wanted)
     later = None
     for source in reversed(sources):
