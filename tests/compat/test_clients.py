@@ -23,23 +23,65 @@ FILES = (
     "client/client_ports", "client/early", "client/fingerprints", "client/forks",
     "client/group_count", "client/kv", "client/languages", "client/large", "client/library",
     "client/lock", "client/manual", "client/positions", "client/readers", "client/reads",
-    "client/records", "client/repeats", "client/sessions", "client/times", "python/cancel",
-    "python/interrupts", "python/outcomes", "python/python", "python/submit")
+    "client/records", "client/sessions", "client/times", "python/cancel", "python/interrupts",
+    "python/outcomes", "python/python", "python/submit")
 
 EXCEPTED_FILES = {
     "client/go_and_java": "It needs the JNI library of the release's own build.",
+    "client/repeats": "Its subject is the former default, which only warned.",
     "python/pip": "It builds and tests the release's own library.",
     "python/python_speed": "It measures, which needs an idle machine.",
 }
-# By file: the cases that cannot pass, and why.
+HALF_LINE = "Its last line has no line end."
+NO_LEADER = "It reads without a leader, and without --stale."
+OWN_JAR = "It needs the jar of the release's own build."
+REPEATS = "It expects the outcome or the message of a repeat that is not compared."
+# By file: the cases that cannot pass, and why. The changelog has a step for each new default.
 EXCEPTED_CASES = {
+    "client/bad_days": {
+        f"{kind}.test_{program}_in_java_meets_each_bad_day": OWN_JAR
+        for kind, program in [("BadDays", "tail"), ("BadDays", "threads"),
+                              ("EarlyBadDays", "threads")]},
+    "client/batches": {
+        "Batches.test_a_batch_is_appended_once_and_only_at_its_expected_offset": HALF_LINE,
+        "Batches.test_a_repeated_condition_whose_outcome_is_forgotten_is_unknown": REPEATS,
+        "Batches.test_batches_of_several_writers_stay_whole_while_the_leader_is_killed": HALF_LINE,
+        "Batches.test_the_largest_batches_are_appended_and_larger_ones_are_refused": HALF_LINE,
+    },
     "client/languages": {
+        "Examples.test_java_with_keys_groups_an_age_and_seven_nodes": OWN_JAR,
+        "Rust.test_the_crate_refuses_the_library_of_the_version_before":
+            "It derives that version from today's.",
         "Rust.test_the_tests_of_the_crate_pass":
             "It wants equal versions of crate and library. `Crate` below runs those tests.",
     },
     "client/library": {
         "FromC.test_the_binding_declares_what_the_header_does":
             "It wants equal versions of binding and header. test_programs.py compares the layouts.",
+    },
+    "client/positions": {
+        "Storing.test_the_command_stores_raises_lists_and_forgets_a_position":
+            "It expects success for a position that is not stored.",
+    },
+    "client/readers": {
+        "Readers.test_a_period_that_a_trim_may_have_shortened_warns": "Such a read fails.",
+    },
+    "client/reads": {
+        "Linearizable.test_without_a_quorum_no_linearizable_read_is_answered": NO_LEADER,
+    },
+    "client/records": {"Faults.test_no_quorum_exits_4_and_a_chosen_node_still_reads": NO_LEADER},
+    "client/sessions": {
+        "Kills.test_a_leader_killed_twice_under_a_long_append_costs_no_line": HALF_LINE,
+        "Kills.test_an_append_killed_and_repeated_appends_each_line_once": HALF_LINE,
+        "Sessions.test_a_forgotten_number_that_was_refused_is_named_at_once": REPEATS,
+        "Sessions.test_a_forgotten_offset_that_was_trimmed_is_named": REPEATS,
+        "Sessions.test_offsets_that_the_session_no_longer_keeps_are_read_from_the_log": HALF_LINE,
+        "Sessions.test_the_same_numbers_again_print_the_same_offsets_and_append_nothing": HALF_LINE,
+    },
+    "client/times": {
+        "Backups.test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level":
+            "Backups have format 6.",
+        "Outages.test_tail_waits_for_a_record_of_its_period_that_is_committed_late": NO_LEADER,
     },
 }
 
@@ -80,6 +122,9 @@ class Clients(Case):
 
     def test_its_cases_pass(self):
         file = self.source / "tests/cluster" / (self.name.replace("/", "/test_") + ".py")
+        # The advice for lost early records no longer needs to name a kind of read.
+        file.write_text(file.read_text("utf-8").replace(
+            '.* linearizable"', '.* (linearizable|last confirmed record)"'), "utf-8")
         listed = json.loads(self.call(sys.executable, file, "--list").splitlines()[-1])
         cases = {member for case in listed for member in case["members"]}
         excepted = set(EXCEPTED_CASES.get(self.name, ()))
@@ -102,9 +147,11 @@ class Crate(Case):
         variables = {"PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
                      "THOLE_LIBRARY": str(LIBRARY), "LD_LIBRARY_PATH": str(LIBRARY.parent),
                      "CARGO_HOME": self.path("cargo"), "TMPDIR": self.folder}
-        self.call("cargo", "test", "--frozen", cwd=crate, **variables)
+        unchecked = ["--", "--skip", "a_checked_repeat_stops_at_other_bytes"]  # The former default.
+        self.call("cargo", "test", "--frozen", *unchecked, cwd=crate, **variables)
         self.call("cp", "-r", Path(harness.REPOSITORY, "engine/rust/src"), crate)
-        self.call("cargo", "test", "--frozen", "--test", "clients", cwd=crate, **variables)
+        self.call("cargo", "test", "--frozen", "--test", "clients", *unchecked, cwd=crate,
+                  **variables)
 
 
 if __name__ == "__main__":

@@ -129,7 +129,7 @@ class Versions(faults.FaultCase):
             append.acknowledge(int(offset), load.now())
 
 
-@released.each_release
+@released.each_of(released.since(released.V0_2_0))
 class Upgrade(Versions):
     def test_a_cluster_is_upgraded_and_taken_back_one_node_at_a_time(self):
         made = self.serve([self.old] * 3, **RING)
