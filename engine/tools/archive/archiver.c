@@ -263,6 +263,17 @@ static int choose_quiet_day(const struct archiver *archiver, uint32_t *day, stru
     return fault_errno(fault);
 }
 
+/* The watch counts the growth after its first look, so a round must end no earlier than that. */
+static int begin_copy(struct archiver *archiver, struct fault *fault)
+{
+    struct archive_copy *copy = &archiver->copy;
+    if (archive_copy_begin(copy, fault) != 0 || archiver->round_end != NO_OFFSET) {
+        return fault_errno(fault);
+    }
+    log_watch_begin(&archiver->watch, &copy->reader, archiver->settings->every_ns);
+    return archiver->watch.has_answered ? archive_copy_begin(copy, fault) : 0;
+}
+
 /* Even without new records it asks the node, which may have gained groups. Returns like
  * archive_copy_piece(). */
 static int try_piece(struct archiver *archiver, struct fault *fault)
@@ -271,16 +282,13 @@ static int try_piece(struct archiver *archiver, struct fault *fault)
     struct archive_end *end = &archiver->end;
     uint32_t quiet_day = 0;
     if ((!archiver->has_begun && begin(archiver, fault) != 0) ||
-        archive_copy_begin(copy, fault) != 0 || check_history(archiver, fault) != 0) {
+        begin_copy(archiver, fault) != 0 || check_history(archiver, fault) != 0) {
         return fault_errno(fault);
     }
     hold_early(archiver);
     pass_trimmed(archiver);
     if (choose_quiet_day(archiver, &quiet_day, fault) != 0) {
         return fault_errno(fault);
-    }
-    if (archiver->round_end == NO_OFFSET) {
-        log_watch_begin(&archiver->watch, &copy->reader, archiver->settings->every_ns);
     }
     uint64_t limit = copy->reader.bounds.end;
     archiver->round_end = min_u64(archiver->round_end, limit);

@@ -8,7 +8,7 @@ import shutil
 import signal
 
 import harness
-from harness import archive, keys, metrics, thole, wait_for
+from harness import archive, changing, keys, metrics, thole, wait_for
 from harness.archive import RETENTION, UPLOAD, extent, lines, pieces
 from harness.library import thole as binding
 
@@ -263,14 +263,10 @@ class Bursts(archive.Case):
         self.assertEqual(self.read("--count", 4000), lines(4000))
 
     def test_an_archiver_with_a_long_interval_frees_the_small_log_of_a_follower(self):
-        made = self.cluster(3, groups=1, size="256MiB", storage="retention = 128MiB\n")
-        config = pathlib.Path(made.path)
-        whole = config.read_text()
+        made = changing.Cluster(storage={"size": "256MiB", "retention": "128MiB"}, groups=1)
+        self.addCleanup(made.close)
+        made.write(made[3].path, made.nodes, storage={"size": "8MiB", "retention": "2MiB"})
         made.format()
-        shutil.rmtree(made[3].data)
-        config.write_text(whole.replace("256MiB", "8MiB").replace("128MiB", "2MiB"))
-        made[3].format()
-        config.write_text(whole)
         made.start()
         made.wait_healthy()
         self.assert_exit(thole("leader", "transfer", "1", "-c", made.path), 0)
