@@ -281,8 +281,8 @@ static int try_piece(struct archiver *archiver, struct fault *fault)
     struct archive_copy *copy = &archiver->copy;
     struct archive_end *end = &archiver->end;
     uint32_t quiet_day = 0;
-    if ((!archiver->has_begun && begin(archiver, fault) != 0) ||
-        begin_copy(archiver, fault) != 0 || check_history(archiver, fault) != 0) {
+    if ((!archiver->has_begun && begin(archiver, fault) != 0) || begin_copy(archiver, fault) != 0 ||
+        check_history(archiver, fault) != 0) {
         return fault_errno(fault);
     }
     hold_early(archiver);
