@@ -42,7 +42,7 @@ packages_part_measure=("${packages_processes[@]}" dpdk dpdk-dev fio valgrind)
 packages_part_key_cost=("${packages_processes[@]}")
 packages_part_compat=(
     "${packages_processes[@]}" git libinih-dev libssl-dev
-    cargo cmake ethtool g++ golang-go mypy python3-gevent
+    cargo cmake ethtool g++ golang-go librust-tokio-dev mypy python3-gevent
 )
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd

@@ -86,6 +86,11 @@ EXCEPTED_CASES = {
 }
 
 
+def reword_advice(test, old, new):
+    """The advice for lost early records no longer needs to name a kind of read."""
+    test.write_text(test.read_text("utf-8").replace(old, new), "utf-8")
+
+
 class Case(harness.Case):
     release = released.RELEASES[-1]
 
@@ -122,9 +127,7 @@ class Clients(Case):
 
     def test_its_cases_pass(self):
         file = self.source / "tests/cluster" / (self.name.replace("/", "/test_") + ".py")
-        # The advice for lost early records no longer needs to name a kind of read.
-        file.write_text(file.read_text("utf-8").replace(
-            '.* linearizable"', '.* (linearizable|last confirmed record)"'), "utf-8")
+        reword_advice(file, '.* linearizable"', '.* (linearizable|last confirmed record)"')
         listed = json.loads(self.call(sys.executable, file, "--list").splitlines()[-1])
         cases = {member for case in listed for member in case["members"]}
         excepted = set(EXCEPTED_CASES.get(self.name, ()))
@@ -147,6 +150,7 @@ class Crate(Case):
         variables = {"PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
                      "THOLE_LIBRARY": str(LIBRARY), "LD_LIBRARY_PATH": str(LIBRARY.parent),
                      "CARGO_HOME": self.path("cargo"), "TMPDIR": self.folder}
+        reword_advice(crate / "tests/early.rs", 'linearizable', 'last confirmed record')
         unchecked = ["--", "--skip", "a_checked_repeat_stops_at_other_bytes"]  # The former default.
         self.call("cargo", "test", "--frozen", *unchecked, cwd=crate, **variables)
         self.call("cp", "-r", Path(harness.REPOSITORY, "engine/rust/src"), crate)
