@@ -150,7 +150,7 @@ class Crate(Case):
         variables = {"PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
                      "THOLE_LIBRARY": str(LIBRARY), "LD_LIBRARY_PATH": str(LIBRARY.parent),
                      "CARGO_HOME": self.path("cargo"), "TMPDIR": self.folder}
-        reword_advice(crate / "tests/early.rs", 'linearizable', 'last confirmed record')
+        reword_advice(self.source / "engine/rust/tests/early.rs", "linearizable", "last confirmed")
         unchecked = ["--", "--skip", "a_checked_repeat_stops_at_other_bytes"]  # The former default.
         self.call("cargo", "test", "--frozen", *unchecked, cwd=crate, **variables)
         self.call("cp", "-r", Path(harness.REPOSITORY, "engine/rust/src"), crate)
