@@ -91,7 +91,7 @@ class Modes(EthernetCase):
         self.assertIn("generic", thole("status", "-c", made.path, place=made.place).stdout)
         done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--rate", "100",
                      "--warmup", "0s", "--duration", "100ms", "--net", "af_xdp:eth0,generic",
-                     "--address", "10.77.0.99", place=made.place, cwd=self.folder)
+                     "--address", "10.77.0.99", "--force", place=made.place, cwd=self.folder)
         self.assertIn("generic", str(self.object_of(done)["lacks"]))
 
 
