@@ -340,6 +340,7 @@ resume(struct read_cursor *cursor, const struct read_cache *cache, const struct 
     read_cursor_release(cursor);
     if (cursor->entry.position < log->start.position) {
         cursor->is_near = false;
+        cursor->has_older = false; /* The trim may have taken younger entries too. */
         cursor->batch.count = 0;
     }
 }

@@ -20,22 +20,32 @@ static void fill_log(struct fixture *f, bool is_even)
     }
 }
 
-/* Returns the number of disk reads. */
-static uint32_t search(struct fixture *f, uint64_t time_ns)
+static void begin_search(struct fixture *f, uint64_t time_ns)
 {
     const struct read_request request = {
         .read = {.offset = time_ns, .by_time = true},
         .client = {f->incarnation, ++f->token, f->net.ports[1].nic.self},
     };
-    const uint64_t start = f->log.start.offset;
-    f->misses_none = times_ns[start > FIRST ? (start - FIRST) / 2 - 1 : 0] < time_ns;
     f->disk_reads = 0;
     reader_request(&f->reader, &f->context, &request);
+}
+
+/* Returns the number of disk reads. */
+static uint32_t end_search(struct fixture *f, uint64_t time_ns)
+{
+    const uint64_t start = f->log.start.offset;
+    f->misses_none = times_ns[start > FIRST ? (start - FIRST) / 2 - 1 : 0] < time_ns;
     while (serve(f)) {
     }
     assert_true(receive_reply(f));
     assert_int_equal(f->reader.table.count, 0);
     return f->disk_reads;
+}
+
+static uint32_t search(struct fixture *f, uint64_t time_ns)
+{
+    begin_search(f, time_ns);
+    return end_search(f, time_ns);
 }
 
 static void assert_finds_all(struct fixture *f, uint32_t reads_max)
@@ -91,6 +101,18 @@ static void damaged_header_refuses_only_the_times_that_it_may_have(void **state)
     assert_int_equal(f->reply.offset, FIRST + 2 * 906);
 }
 
+/* The search has met an older entry, but the trim takes later ones too. */
+static void trim_that_overtakes_a_search_is_reported(void **state)
+{
+    struct fixture *f = *state;
+    fill_log(f, true);
+    begin_search(f, times_ns[2000]);
+    trim_to(f, 3001);
+    (void)end_search(f, times_ns[2000]);
+    assert_int_equal(f->reply.status, WIRE_OK);
+    assert_int_equal(f->reply.offset, f->reply.start_offset);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -101,6 +123,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(damaged_header_refuses_only_the_times_that_it_may_have,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(trim_that_overtakes_a_search_is_reported, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
