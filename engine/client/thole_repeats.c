@@ -343,6 +343,7 @@ void thole_repeats_withdraw(struct thole *client)
     if (client->may_repeat && is_first(client) && writer_pending(client->writer) == 0) {
         close_reader(check); /* The search begins anew for another first record. */
         ask_cancel(&check->ask);
+        check->ask = (struct ask){0}; /* It may have timed out in the last poll. */
         check->search.recovered_offset = 0;
     }
 }

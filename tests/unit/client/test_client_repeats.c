@@ -226,6 +226,33 @@ static void record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout(vo
     assert_int_equal(expect(3, THOLE_COMMITTED).offset, RECORD_COUNT - 2);
 }
 
+static bool
+lose_lists(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context;
+    (void)from;
+    (void)to;
+    return data[offsetof(struct header_layout, kind)] == WIRE_SESSIONS;
+}
+
+/* A new session's first record waits for the list of sessions. It is withdrawn just when that
+ * request has timed out. */
+static void first_record_inherits_no_time_limit_from_a_withdrawn_one(void **state)
+{
+    (void)state;
+    w->net.lose = lose_lists;
+    open_client("new", CHECK, 1);
+    append(1, 2, 0);
+    while (client->repeats.ask.state != ASK_TIMED_OUT && thole_pending(client) > 0) {
+        assert_true(thole_poll(client, 0) >= 0);
+    }
+    assert_int_equal(thole_withdraw(client, 1), 0);
+    const uint64_t begin_ns = w->now_ns;
+    append(1, 2, 0);
+    assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_TIMED_OUT);
+    assert_in_range((w->now_ns - begin_ns) / NS_PER_MS, TIMEOUT_MS * 7 / 8, TIMEOUT_MS * 9 / 8);
+}
+
 static void fenced_writer_says_which_records_it_has_not_compared(void **state)
 {
     (void)state;
@@ -414,6 +441,7 @@ int main(void)
         REPEATS_TEST(program_that_accepts_differences_reads_nothing),
         REPEATS_TEST(comparison_causes_no_event_without_an_outcome),
         REPEATS_TEST(record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout),
+        REPEATS_TEST(first_record_inherits_no_time_limit_from_a_withdrawn_one),
         REPEATS_TEST(fenced_writer_says_which_records_it_has_not_compared),
         REPEATS_TEST(slow_comparison_outlasts_the_time_limit_of_its_records),
         REPEATS_TEST(batch_of_used_and_new_numbers_waits_for_the_comparison_before_it),
