@@ -63,7 +63,9 @@ uint64_t replica_quorum_space(const struct replica *r);
 void replica_follow_hold(struct replica *r);
 /* A client has asked to store this position. A rise shows that its archiver advances. */
 void replica_note_position(struct replica *r, const struct reader_position *reader);
-/* How long this leader's retention has waited for an archiver to advance; 0: it does not wait. */
+/* Whether this leader's retention waits for an archiver now. */
+bool replica_waits_for_hold(const struct replica *r);
+/* How long it has waited for that archiver to advance; 0: it did not wait at the last heartbeat. */
 uint64_t replica_hold_waited_ns(const struct replica *r);
 
 /* log_sizes.c: the voters that a leader must query for the sizes of their logs. */

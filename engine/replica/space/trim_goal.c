@@ -221,7 +221,7 @@ static bool keeps_records_below(const struct replica *r, uint64_t position)
            replica_passes_hold(r, &start);
 }
 
-static bool is_waited_for(const struct replica *r)
+bool replica_waits_for_hold(const struct replica *r)
 {
     if (r->space->hold.marked_count == 0 || !raft_is_leader(r->raft)) {
         return false;
@@ -234,7 +234,7 @@ static bool is_waited_for(const struct replica *r)
 void replica_watch_hold(struct replica *r)
 {
     struct hold *hold = &r->space->hold;
-    if (!is_waited_for(r)) {
+    if (!replica_waits_for_hold(r)) {
         hold->waiting_since_ns = 0;
     } else if (hold->waiting_since_ns == 0) {
         hold->waiting_since_ns = r->context.now_ns;

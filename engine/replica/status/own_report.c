@@ -228,7 +228,7 @@ void replica_fill_report(struct replica *r, struct report *report)
     uint64_t of_keys = seal_is_layer(r->nic) ? report_list_bit(STATS_LIST_KEYS) : 0;
     uint64_t of_leader = leads(r) ? report_list_bit(STATS_LIST_FOLLOWERS) : 0;
     bool is_permitted = replica_has_permission(r);
-    uint64_t waited_ns = leads(r) ? replica_hold_waited_ns(r) : 0;
+    uint64_t waited_ns = leads(r) && replica_waits_for_hold(r) ? replica_hold_waited_ns(r) : 0;
     uint64_t rare = is_permitted || waited_ns != 0 ? report_list_bit(STATS_LIST_RARE) : 0;
     report_set(report, REPORT_hold_waited_ns, waited_ns);
     report_set(report, REPORT_hold_overdue, waited_ns != 0 && replica_hold_is_overdue(r));

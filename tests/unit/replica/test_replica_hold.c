@@ -71,6 +71,22 @@ static void retention_uses_the_free_room_and_then_waits_for_the_archiver(void **
     world_close(w);
 }
 
+/* The leader times that wait at its heartbeats, so the position comes at three moments between two.
+ */
+static void report_of_a_wait_ends_as_soon_as_the_position_is_stored(void **state)
+{
+    (void)state;
+    for (uint32_t delay_ms = 100; delay_ms < 115; delay_ms += 5) {
+        struct world *w = open_held(SHORT, 0);
+        const struct reader_position end = archiver_at(fill_until(w, 1000, WIRE_BUSY));
+        world_run_by(w, delay_ms, WORLD_MS);
+        assert_true(fact(w, REPORT_hold_waited_ns) > 0);
+        assert_int_equal(change_position(w, WIRE_POSITION_SET, end), WIRE_POSITION_DONE);
+        assert_int_equal(fact(w, REPORT_hold_waited_ns), 0);
+        world_close(w);
+    }
+}
+
 static void only_a_stalled_archiver_causes_full(void **state)
 {
     (void)state;
@@ -288,6 +304,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retention_uses_the_free_room_and_then_waits_for_the_archiver),
+        cmocka_unit_test(report_of_a_wait_ends_as_soon_as_the_position_is_stored),
         cmocka_unit_test(only_a_stalled_archiver_causes_full),
         cmocka_unit_test(locks_are_renewed_while_writers_wait_for_the_archiver),
         cmocka_unit_test(age_waits_for_the_archiver_and_reports_twice_the_age),
