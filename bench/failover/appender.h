@@ -42,7 +42,6 @@ struct appender {
     struct pauses_list paused;      /* In this repetition. Their sum is in the load's effect. */
     uint64_t watched_ns;            /* The last reading of the clock that `pauses` knows. */
     struct verify logs[VOTERS_MAX]; /* Of `nodes`, by ascending id. */
-    struct verify *reading;
     uint8_t payload[RECORD_BYTES_MAX];
     uint64_t acked_offset;  /* The highest one that an acknowledgement has named. */
     uint64_t unread_offset; /* Where the records of this repetition begin. */

@@ -39,9 +39,10 @@ static const char usage[] =
 
 struct member {
     struct thole *client;
-    uint64_t records;       /* Committed or read. */
-    uint64_t bytes;         /* Read. */
-    struct read_back *sent; /* NULL: its records are not verified. */
+    struct thole_reader *reader; /* NULL: it does not read, or its range has ended. */
+    uint64_t records;            /* Committed or read. */
+    uint64_t bytes;              /* Read. */
+    struct read_back *sent;      /* NULL: its records are not verified. */
 };
 
 static struct member members[CLIENTS_MAX];
@@ -82,14 +83,6 @@ static void count_completion(void *context, const struct thole_completion *compl
     }
 }
 
-static bool count_record(void *context, const struct thole_record *record)
-{
-    struct member *member = context;
-    member->records++;
-    member->bytes += record->bytes;
-    return true;
-}
-
 static struct member *add_member(const char *path)
 {
     if (member_count == CLIENTS_MAX) {
@@ -117,11 +110,36 @@ static struct member *add_writer(const char *path)
     return member;
 }
 
-static void begin_read(struct member *member, struct thole_read read)
+static struct member *add_reader(const char *path, struct thole_range range)
 {
-    read.on_record = count_record;
-    read.context = member;
-    check(member, thole_read_begin(member->client, &read));
+    struct member *member = add_member(path);
+    range.size = sizeof range;
+    check(member, thole_reader_open(member->client, &range, &member->reader));
+    return member;
+}
+
+/* Count the records that the member's reader has received. */
+static void count_records(struct member *member)
+{
+    const struct thole_item *record = nullptr;
+    int result = 0;
+    while ((result = thole_reader_next(member->reader, &record, THOLE_NO_POLL)) == 1) {
+        member->records++;
+        member->bytes += record->bytes;
+    }
+    check(member, result);
+    if (result == 0) {
+        thole_reader_close(member->reader);
+        member->reader = nullptr;
+    }
+}
+
+static void poll_member(struct member *member, int timeout_ms)
+{
+    check(member, thole_poll(member->client, timeout_ms));
+    if (member->reader != nullptr) {
+        count_records(member);
+    }
 }
 
 /* Wait for at most a millisecond, and poll the clients that have work. */
@@ -134,7 +152,7 @@ static void poll_members(void)
     (void)poll(sockets, member_count, wait_ms);
     for (uint32_t i = 0; i < member_count; i++) {
         if (sockets[i].revents != 0 || thole_timeout_ms(members[i].client) == 0) {
-            check(&members[i], thole_poll(members[i].client, 0));
+            poll_member(&members[i], 0);
             sockets[i].revents |= POLLIN; /* This poll may have outcomes too. */
         }
     }
@@ -184,13 +202,12 @@ run_writers(const char *path, uint64_t length_ns, uint64_t writers, size_t bytes
 /* Read `count` of the `last` records of the log. */
 static void run_reader(const char *path, uint64_t length_ns, uint64_t last, uint64_t count)
 {
-    struct member *reader = add_member(path);
+    struct member *reader =
+        add_reader(path, (struct thole_range){.from = THOLE_END, .last = last, .count = count});
     uint64_t begin_ns = clock_now_ns();
-    begin_read(reader, (struct thole_read){.from = THOLE_END, .last = last, .count = count});
-    while (thole_reading(reader->client) == -EINPROGRESS && clock_now_ns() - begin_ns < length_ns) {
-        check(reader, thole_poll(reader->client, 1));
+    while (reader->reader != nullptr && clock_now_ns() - begin_ns < length_ns) {
+        poll_member(reader, 1);
     }
-    check(reader, thole_reading(reader->client));
     print_rate(reader->bytes, begin_ns);
 }
 
@@ -198,7 +215,6 @@ static uint64_t readers_with(uint64_t records)
 {
     uint64_t count = 0;
     for (uint32_t i = 1; i < member_count; i++) {
-        check(&members[i], thole_reading(members[i].client));
         count += members[i].records == records;
     }
     return count;
@@ -219,11 +235,10 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
     append_until(writer, 1, TAIL_BYTES);
     check(writer, thole_flush(writer->client));
     for (uint64_t i = 0; i < readers; i++) {
-        struct member *reader = add_member(path);
-        begin_read(reader, (struct thole_read){.from = THOLE_END, .last = 1, .follow = true});
+        const struct member *reader =
+            add_reader(path, (struct thole_range){.from = THOLE_END, .last = 1, .follow = true});
         while (reader->records == 0) {
             poll_members();
-            check(reader, thole_reading(reader->client));
         }
     }
     uint64_t total = 1 + rate_per_s * length_ns / NS_PER_SEC;

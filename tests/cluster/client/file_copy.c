@@ -23,9 +23,19 @@ static void require_commit(void *context, const struct thole_completion *done)
     }
 }
 
-static bool print_record(void *context, const struct thole_record *record)
+static void print_log(struct thole *client)
 {
-    return fwrite(record->data, 1, record->bytes, context) == record->bytes;
+    const struct thole_range range = {.size = sizeof range, .from = THOLE_START};
+    struct thole_reader *reader = nullptr;
+    check(client, thole_reader_open(client, &range, &reader));
+    const struct thole_item *record = nullptr;
+    int result = 0;
+    while ((result = thole_reader_next(reader, &record, -1)) == 1) {
+        if (fwrite(record->data, 1, record->bytes, stdout) != record->bytes) {
+            err(1, "cannot print a record");
+        }
+    }
+    check(client, result);
 }
 
 int main(int argc, char **argv)
@@ -54,9 +64,7 @@ int main(int argc, char **argv)
         check(client, thole_poll(client, 0));
     }
     check(client, thole_flush(client));
-    struct thole_read read = {
-        .from = THOLE_START, .linearizable = true, .on_record = print_record, .context = stdout};
-    check(client, thole_read(client, &read));
+    print_log(client);
     thole_close(client);
     return 0;
 }

@@ -8,7 +8,6 @@ Each language has a program in languages/. It exits with 1 after an error of its
 With the pace `single` it waits for each outcome and closes, and with `pipelined` it flushes.
 `dropped` is like `single` without the close, and `exiting` leaves its block with the exit code 0.
 """
-import ctypes
 import errno
 import os
 import shlex
@@ -171,17 +170,6 @@ class Python(OneNode):
         self.assertRaises(thole.Error, next, log.tail(since="1h"))
         self.assertEqual(log.offset_at("1h", accept_trimmed=True), start)
         self.assertEqual(next(log.tail(since="1h", accept_trimmed=True, stale=True)).offset, start)
-
-    def test_the_offset_of_a_trimmed_time_is_an_error_in_c_too(self):
-        def offset_at(time_ns):
-            offset = ctypes.c_uint64()
-            result = log._connection.call(thole._native.blocking.thole_offset_at,
-                                          ctypes.c_uint64(time_ns), ctypes.byref(offset))
-            return result, offset.value
-        start, log = self.trimmed(), self.client()
-        *_, last = log.read()
-        self.assertEqual(offset_at(1), (-errno.ERANGE, start))
-        self.assertEqual(offset_at(last.time_ns), (0, last.offset))
 
     def test_a_program_that_has_heard_of_unmatched_repeats_chooses_its_exit_code(self):
         self.trimmed()

@@ -1,6 +1,5 @@
 """The times of records through the commands and the library, with real nodes."""
 import asyncio
-import ctypes
 import datetime
 import json
 import os
@@ -122,25 +121,6 @@ class Periods(Timed):
                 self.assertEqual(reads.result(), [list(range(first)), [first, first + 1]])
 
         asyncio.run(main())
-
-    def test_a_callback_of_the_c_library_gets_the_times_of_a_period(self):
-        library, structures = ctypes.CDLL(os.environ["THOLE_LIBRARY"]), thole.STRUCTURES
-        library.thole_open.restype = ctypes.c_void_p
-        library.thole_record_time_ns.restype = ctypes.c_uint64
-        options = structures["thole_options"](config_path=self.made.path.encode())
-        client = ctypes.c_void_p(library.thole_open(ctypes.byref(options), None))
-        self.addCleanup(library.thole_close, client)
-        at, found = self.times(self.made), []
-
-        @ctypes.CFUNCTYPE(ctypes.c_bool, ctypes.c_void_p, ctypes.c_void_p)
-        def on_record(_context, _record):
-            found.append(library.thole_record_time_ns(client))
-            return True
-
-        read = structures["thole_read"](on_record=ctypes.cast(on_record, ctypes.c_void_p))
-        period = structures["thole_period"](at[2], at[9])
-        result = library.thole_read_period(client, ctypes.byref(read), ctypes.byref(period))
-        self.assertEqual((result, found), (0, at[2:9]))
 
 
 class Outages(Timed):

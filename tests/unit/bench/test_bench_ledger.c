@@ -52,7 +52,7 @@ static void check_record(uint64_t number, uint64_t offset, uint8_t flip)
     uint8_t payload[RECORD_BYTES];
     record_payload_fill(7, number, payload, RECORD_BYTES);
     payload[RECORD_BYTES - 1] ^= flip;
-    struct thole_record record = {.offset = offset, .data = payload, .bytes = RECORD_BYTES};
+    struct thole_item record = {.offset = offset, .data = payload, .bytes = RECORD_BYTES};
     ledger_check_record(&ledger, &checked, &record);
 }
 

@@ -7,7 +7,6 @@
 #include "engine/replica/shared/shared.h"
 #include "engine/wire/layout.h"
 #include "tests/support/cmocka.h"
-#include "tests/support/emulator.h"
 #include "tests/support/replica_world.h"
 
 #include <errno.h>
@@ -536,25 +535,6 @@ static void timeout_is_ordinary_only_without_an_unconfirmed_record(void **state)
     assert_int_equal(stop_reason(), THOLE_TIMED_OUT);
 }
 
-static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **state)
-{
-    (void)state;
-    if (emulator_lacks_socket_options()) {
-        skip();
-    }
-    struct thole_settings settings = {.addresses = "127.0.0.1:1", .cluster = 1};
-    for (size_t bytes = 0; bytes <= sizeof settings.reserved; bytes += sizeof settings.reserved) {
-        settings.size = offsetof(struct thole_settings, reserved) + bytes;
-        struct thole *opened = thole_client_open(&settings, NULL);
-        assert_int_equal(opened->lacks_unconfirmed, bytes == 0);
-        thole_close(opened);
-    }
-    client->lacks_unconfirmed = true;
-    append_behind_an_early_record();
-    run_ms(TIMEOUT_MS);
-    expect_stop(THOLE_UNSUPPORTED);
-}
-
 static void no_cause_but_a_fence_hides_an_unconfirmed_record(void **state)
 {
     const struct {
@@ -600,7 +580,6 @@ int main(void)
         EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened, begin),
         EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush, begin),
         EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record, begin),
-        EARLY_TEST(program_of_an_earlier_version_gets_a_reason_that_it_knows, begin),
         EARLY_TEST(no_cause_but_a_fence_hides_an_unconfirmed_record, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -167,17 +167,16 @@ static void difference_refuses_its_record_and_all_later_ones(void **state)
     assert_int_equal(expect(1, THOLE_COMMITTED).offset, RECORD_COUNT);
 }
 
-static void program_of_an_earlier_version_gets_a_reason_that_it_knows(void **state)
+static void poll_that_stops_at_a_difference_has_all_outcomes(void **state)
 {
     (void)state;
     open_client("orders", CHECK, 1);
-    client->repeats.reason = THOLE_UNSUPPORTED;
     append(1, 2, 1);
     while (thole_stop_reason(client) == THOLE_NONE) {
         assert_true(thole_poll(client, 0) >= 0);
     }
-    assert_int_equal(thole_pending(client), 0); /* The poll that stops has all outcomes. */
-    assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_UNSUPPORTED);
+    assert_int_equal(thole_pending(client), 0);
+    assert_int_equal(expect(1, THOLE_REFUSED).reason, THOLE_DIFFERS);
     assert_non_null(strstr(thole_error_text(client), "offset 0"));
 }
 
@@ -437,7 +436,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         REPEATS_TEST(check_reads_the_repeated_records_once_and_then_appends),
         REPEATS_TEST(difference_refuses_its_record_and_all_later_ones),
-        REPEATS_TEST(program_of_an_earlier_version_gets_a_reason_that_it_knows),
+        REPEATS_TEST(poll_that_stops_at_a_difference_has_all_outcomes),
         REPEATS_TEST(program_that_accepts_differences_reads_nothing),
         REPEATS_TEST(comparison_causes_no_event_without_an_outcome),
         REPEATS_TEST(record_that_the_nodes_do_not_send_stays_unknown_after_one_timeout),

@@ -89,7 +89,8 @@ static int open_client(void **state)
     char text[32];
     (void)snprintf(text, sizeof text, "127.0.0.1:%u", ntohs(address.sin_port));
     struct thole_error error;
-    world.client = thole_open(&(struct thole_options){.addresses = text, .cluster = 1}, &error);
+    const struct thole_settings settings = {sizeof settings, .addresses = text, .cluster = 1};
+    world.client = thole_client_open(&settings, &error);
     assert_non_null(world.client);
     world.client->busy_poll.short_count = BUSY_POLL_SHORT_WAITS;
     handled = 0;

@@ -141,27 +141,6 @@ static void expect_read(struct thole_range range, uint64_t count, int result)
     thole_reader_close(reader);
 }
 
-static bool count_record(void *count, const struct thole_record *record)
-{
-    (void)record;
-    ++*(uint64_t *)count;
-    return true;
-}
-
-/* The same with the calls of thole_compat.h. */
-static void expect_old_read(uint8_t node, uint64_t since_ns, uint64_t count, int result)
-{
-    uint64_t found = 0;
-    const struct thole_read read = {THOLE_START, .node = node, .on_record = count_record,
-                                    .context = &found};
-    assert_int_equal(thole_read_period_begin(f.client, &read, &(struct thole_period){since_ns}), 0);
-    while (thole_reading(f.client) == -EINPROGRESS) {
-        step_by(WORLD_MS);
-    }
-    assert_int_equal(thole_reading(f.client), result);
-    assert_int_equal(found, count);
-}
-
 /* ---- The end of the log. ---- */
 
 static void read_from_a_lagging_node_ends_early_only_if_it_is_stale(void **state)
@@ -174,7 +153,6 @@ static void read_from_a_lagging_node_ends_early_only_if_it_is_stale(void **state
     append(1, 1);
     expect_read((struct thole_range){.node = lagging, .stale = true}, 2, 0);
     expect_read((struct thole_range){.node = lagging}, 2, -ETIMEDOUT);
-    expect_old_read(lagging, 0, 2, -ETIMEDOUT);
     f.apart = 0;
     expect_read((struct thole_range){.node = lagging}, 3, 0);
 }
@@ -245,16 +223,6 @@ static void read_of_a_trimmed_period_fails_unless_it_accepts_that(void **state)
     for (uint32_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
         expect_read(reads[i].range, reads[i].count, reads[i].result);
     }
-    expect_old_read(0, since_ns, rest, -ERANGE);
-
-    static uint8_t data[THOLE_RECORD_BYTES_MAX];
-    struct thole_record record;
-    struct thole_timed_cursor timed = {{{THOLE_START}, &record, data, 1, sizeof data}, {since_ns}};
-    int result;
-    while ((result = thole_fetch_period(f.client, &timed, 0, 0)) == -EAGAIN) {
-        step_by(WORLD_MS);
-    }
-    assert_int_equal(result, -ERANGE);
 }
 
 /* Each period begins at the log's first record. */
