@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tarfile
 import unittest
+from typing import Any
 
 import harness
 
@@ -47,6 +48,11 @@ SINCE_0_2_0 = ("version", *(f"{command} -c cluster.ini" for command in (
 SINCE_0_5_0 = ("backup -c cluster.ini --output new.bak --timeout 60s", "backup --verify new.bak")
 SINCE_0_8_0 = ("read -c cluster.ini --fingerprints", "archive read new.bak",
                "archive read new.bak --output cut.bak")
+
+# Keys in the JSON of the releases that today's commands print under another name, or not at all.
+RENAMED_KEYS = {"boot": "incarnation", "bounded": "has_vote_threshold", "cut": "truncation",
+                "unmended": "unrepaired", "vote_bound": "vote_threshold"}
+REMOVED_KEYS = ("readers.outdated", "readers.outdated_offset", "replica.reads_outdated")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -262,6 +268,15 @@ def each_level(template):
             define(template, release, f"_level{level}", level=level,
                    mark_part=first_part if level > earlier_level else "compat")
         earlier_level = release.level
+
+
+def read_told(folder: str) -> Any:
+    """What a release printed about the data in a folder of its archive, with today's keys."""
+    def with_todays_keys(found: dict[str, Any]) -> dict[str, Any]:
+        return {RENAMED_KEYS.get(key, key): value for key, value in found.items()
+                if key not in REMOVED_KEYS}
+    with open(os.path.join(folder, "told.json"), encoding="ascii") as file:
+        return json.load(file, object_hook=with_todays_keys)
 
 
 def objects(text):

@@ -17,6 +17,7 @@ GROWING = ("thole_settings", "thole_range", "thole_item", "thole_bounds", "thole
            "thole_answer")
 # In every version a leader has this figure only after an ACK has been late.
 OCCASIONAL_KEY = re.compile(r"follower\.\d+\.network_ns")
+REMOVED_OPTIONS = ("upgrade --remove",)
 thole = harness.thole
 
 # Every key of the configuration, as version 0.1.0 described it.
@@ -243,13 +244,12 @@ class Library(Programs):
         self.assertEqual(said.split()[-1], "42")
 
     def declared(self):
-        """The headers without their comments."""
-        text = "".join(self.kept(name) for name in self.release.client_files if name.endswith(".h"))
-        return re.sub(r"/\*.*?\*/", "", text, flags=re.S)
+        """thole.h without its comments. The calls of thole_compat.h served older programs."""
+        return re.sub(r"/\*.*?\*/", "", self.kept("thole.h"), flags=re.S)
 
     def test_every_function_is_still_there(self):
         names = set(re.findall(r"\b(thole_\w+)\(", self.declared()))
-        self.assertGreaterEqual(names, {"thole_open", "thole_append_at", "thole_read_begin"})
+        self.assertGreaterEqual(names, {"thole_client_open", "thole_append_at", "thole_close"})
         source = self.path("functions.c")
         with open(source, "w", encoding="ascii") as out:
             out.write("#include <thole.h>\nvoid (*const all[])(void) = {\n")
@@ -261,7 +261,7 @@ class Library(Programs):
         declared = self.declared()
         structures = re.findall(r"^struct (thole_\w+) {(.*?)^}", declared, re.M | re.S)
         constants = re.findall(r"\b(THOLE_\w+)", declared)
-        self.assertIn("thole_options", dict(structures))
+        self.assertIn("thole_settings", dict(structures))
         lines = [f'printf("{name} %llu\\n", (unsigned long long){name});'
                  for name in dict.fromkeys(constants)]
         for name, members in structures:
@@ -315,6 +315,8 @@ class Commands(Programs):
         for name, flags in then.items():
             now = help_texts.flags(name)
             for flag, short, has_value in flags:
+                if f"{name} {flag}" in REMOVED_OPTIONS:
+                    continue
                 self.assertIn(flag, now, name)
                 self.assertIn(short, ("", now[flag][0]), f"{name} {flag}")
                 self.assertEqual(now[flag][1] != "", has_value, f"{name} {flag}: a value")
@@ -342,7 +344,7 @@ class Commands(Programs):
     def test_json_has_the_keys_that_it_had(self):
         harness.need_io_uring()
         made, _ = self.healthy(size="8MiB")
-        told = json.loads(self.kept("told.json"))
+        told = released.read_told(self.folder)
         # Only a leader reports figures of followers, and node 1 has them in the kept output.
         made.wait(lambda: thole("leader", "transfer", "1", "-c", made.path).returncode == 0,
                   "node 1 leads")
