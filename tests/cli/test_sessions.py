@@ -17,9 +17,13 @@ CLUSTER = 0x9f3c0a4e5b6d7788
 HEADER = struct.Struct("<IHBBBBHIIIQQQQQQ16x")
 OPEN_REPLY, SESSIONS, SESSIONS_REPLY, END = 39, 46, 47, 48
 STATUS, STATUS_REPLY, STATS, STATS_REPLY = 36, 37, 42, 43
+MEMBERS, MEMBERS_REPLY, POSITION, POSITION_REPLY = 51, 52, 55, 56
+BOOTSTRAPPED, COMMITTED = 1, 2  # Flags of a MEMBERS_REPLY.
 OK, BUSY, FULL, NOT_LEADER, FENCED = 0, 1, 2, 3, 7
 FACT = 0  # A kind of item.
 LEADS = 2  # A role.
+LEVEL = 6
+STORE_BASE = 100  # Node N has the store id STORE_BASE + N.
 PAGE = 19  # Sessions in one reply.
 SO_TIMESTAMP = 29
 TIMEVAL = struct.Struct("@ll")
@@ -39,18 +43,17 @@ class Session:
 class Cluster:
     """What the nodes share: who leads, the sessions, and what they answer."""
 
-    def __init__(self, sessions=(), level=2, names_max=10000):
+    def __init__(self, sessions=(), names_max=10000):
         self.sessions = list(sessions)
-        self.level, self.names_max = level, names_max
+        self.names_max = names_max
         self.leader = 1
+        self.ports = {}  # By node.
         self.changes_after = None  # After this many pages, the next node leads.
         self.ends = []  # For each END how it is answered: a status, or None. Then OK.
         self.asked = []  # What each END to the leader named.
-        self.old = False  # Version 0.1.0.
         self.knows_committed = True  # Otherwise the leader lists no sessions.
         self.facts = {b"port.mtu": 1500}
         self.lost_from = 256  # A STATS from this item on gets no reply.
-        self.listed = 0  # How many SESSIONS came.
         self.was_late = False  # With an answer, because the host did not run this program.
 
     def status(self, node):
@@ -58,11 +61,17 @@ class Cluster:
         return struct.pack("<BBBBB3x11Q", LEADS if leads else 0, self.leader, 7 if leads else 3,
                            0, 0, 4, 9, 9, 0, 9, 6, 0, 0, 0, 0, 0)
 
+    def members(self):
+        voters = sum(1 << node for node in self.ports)
+        return struct.pack("<5QIBBBx", 1, 7, voters, 0, 0, LEVEL, len(self.ports), self.leader,
+                           BOOTSTRAPPED | COMMITTED) + b"".join(
+            struct.pack("<QIHBB16x", STORE_BASE + node, socket.INADDR_LOOPBACK, port, node, 1)
+            for node, port in self.ports.items())
+
     def stats(self, first):
         if first >= self.lost_from:
             return None
-        items = {} if self.old else {b"level": self.level, b"level.known": 2}
-        items.update(self.facts)
+        items = {b"level": LEVEL, b"level.known": LEVEL, **self.facts}
         page = list(items.items())[first:first + 3]
         return struct.pack("<HHHxx", len(items), first, len(page)) + b"".join(
             struct.pack("<QBBB5x", value, FACT, len(name), 0) + name + bytes(-len(name) % 8)
@@ -78,7 +87,7 @@ class Cluster:
             self.changes_after -= 1
             if self.changes_after == 0:
                 self.leader = self.leader % 2 + 1
-        return struct.pack("<IIIBBH", len(self.sessions), self.names_max, self.level, node, 1,
+        return struct.pack("<IIIBBH", len(self.sessions), self.names_max, LEVEL, node, 1,
                            len(listed)) + b"".join(session.packed() for session in listed)
 
     def end(self, node, number):
@@ -105,17 +114,21 @@ class Node(threading.Thread):
         self.socket.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMP, 1)
         self.socket.bind(("127.0.0.1", 0))
         self.port = self.socket.getsockname()[1]
+        cluster.ports[number] = self.port
 
     def answer(self, kind, fixed):
         """Kind and body of the answer; a body of None is no answer."""
         if kind == STATUS:
             return STATUS_REPLY, self.cluster.status(self.number)
+        if kind == MEMBERS:
+            return MEMBERS_REPLY, self.cluster.members()
+        if kind == POSITION:  # There are no readers.
+            return POSITION_REPLY, struct.pack("<BB6x3Q", OK, self.cluster.leader, 0, 0, 6)
         if kind == STATS:
             return STATS_REPLY, self.cluster.stats(struct.unpack_from("<H", fixed)[0])
-        self.cluster.listed += kind == SESSIONS
-        if kind == SESSIONS and not self.cluster.old:
+        if kind == SESSIONS:
             return SESSIONS_REPLY, self.cluster.page(self.number, struct.unpack("<Q", fixed)[0])
-        if kind == END and not self.cluster.old:
+        if kind == END:
             return OPEN_REPLY, self.cluster.end(self.number, struct.unpack("<Q", fixed)[0])
         return 0, None
 
@@ -129,7 +142,7 @@ class Node(threading.Thread):
             if body is None:
                 continue
             fields = [asked[0], 1, kind, 0, self.number, 0, 0, HEADER.size + len(body), 0, 0,
-                      CLUSTER, 100 + self.number, 5, asked[12], 0, asked[15]]
+                      CLUSTER, STORE_BASE + self.number, 5, asked[12], 0, asked[15]]
             fields[8] = crc32c(HEADER.pack(*fields) + body)
             self.socket.sendto(HEADER.pack(*fields) + body, address)
             seconds, microseconds = TIMEVAL.unpack(stamps[0][2])
@@ -185,7 +198,7 @@ class Sessions(Commands):
                      "session": "0000000000000004"},
                     {"name_base64": "Yf8=", "next": 1, "epoch": 1, "newest_offset": None,
                      "session": "0000000000000009"}]
-        self.assertEqual(self.object_of(done), {"names": 2, "names_max": 10000, "level": 2,
+        self.assertEqual(self.object_of(done), {"names": 2, "names_max": 10000, "level": LEVEL,
                                                 "sessions": sessions})
 
     def test_a_long_list_is_complete_though_the_leader_changes(self):
@@ -224,14 +237,6 @@ class Sessions(Commands):
         self.assert_exit(done, 1)
         self.assert_says(done, "there is no session name", "thole sessions -c")
 
-    def test_at_the_first_level_an_upgrade_comes_first(self):
-        cluster = Cluster(self.many(3), level=1, names_max=256)
-        self.assertIn("3 of 256 names\n", self.run_with(cluster).stdout)
-        done = self.run_with(cluster, "--end", "name 2")
-        self.assert_exit(done, 1)
-        self.assert_says(done, "feature level 2", "is at level 1", "thole upgrade -c")
-        self.assertEqual(cluster.asked, [])
-
     def test_a_full_log_is_named(self):
         cluster = Cluster(self.many(3))
         cluster.ends = [FULL]
@@ -239,15 +244,8 @@ class Sessions(Commands):
         self.assert_exit(done, 1)
         self.assert_says(done, "the log is full", "retention")
 
-    def test_a_leader_that_cannot_list_sessions_is_named(self):
-        cluster = Cluster()
-        cluster.old = True
-        done = self.run_with(cluster)
-        self.assert_exit(done, 4)
-        self.assert_says(done, "node 1 leads and did not answer", "0.1.0")
-
     @harness.part("faults")
-    def test_a_new_leader_that_cannot_commit_is_not_called_old(self):
+    def test_a_new_leader_that_cannot_commit_is_named(self):
         cluster = Cluster(self.many(3))
         cluster.knows_committed = False
         done = self.run_with(cluster, "--end", "name 2")
@@ -284,23 +282,11 @@ class Check(Commands):
     def names(self, count, **more):
         return Cluster([Session(number, b"n") for number in range(1, count + 1)], **more)
 
-    def test_names_that_are_forgotten_are_a_warning_at_the_first_level(self):
-        said = self.check(self.names(256, level=1, names_max=256))
-        for word in "remembers 256 session names and forgets one", "thole upgrade":
-            self.assertIn(word, said)
-        self.assertNotIn("names", self.check(self.names(255, level=1, names_max=256)))
-
     def test_names_that_will_be_refused_are_a_warning_from_80_percent_on(self):
         said = self.check(self.names(80, names_max=100))
         for word in "80 of 100 session names", "thole sessions --end NAME":
             self.assertIn(word, said)
         self.assertNotIn("names", self.check(self.names(79, names_max=100)))
-
-    def test_a_leader_that_does_not_know_the_question_is_not_asked(self):
-        cluster = self.names(256, names_max=256)
-        cluster.old = True
-        self.assertNotIn("names", self.check(cluster))
-        self.assertEqual(cluster.listed, 0)
 
     def test_facts_of_later_replies_count_and_missing_ones_are_no_defaults(self):
         cluster = Cluster()

@@ -1,6 +1,4 @@
 """Records through the commands: what the tests of running clusters have in common."""
-import json
-import os
 import subprocess
 import threading
 import time
@@ -143,29 +141,3 @@ class Writer:
     def stop(self):
         self.stopped = True
         self.thread.join()
-
-
-class Level(Light):
-    def upgrade(self, made, *more):
-        return thole("upgrade", "-c", made.path, *more)
-
-    def told(self, made, *more):
-        """The object of `thole upgrade --json`, and its exit code."""
-        done = self.upgrade(made, "--json", *more)
-        self.assertEqual(done.stdout.count("\n"), 1, done.stderr)
-        return json.loads(done.stdout), done.returncode
-
-    def level(self, made):
-        return made.status()["level"]
-
-    def first_level(self, **more):
-        """A cluster of three nodes at level 1."""
-        old, _ = self.healthy(count=1)
-        path = os.path.join(old.folder, "log.bak")
-        self.assert_exit(thole("backup", "-c", old.path, "--output", path), 0)
-        made = renamed(self.cluster(**more))
-        self.assert_exit(thole("restore", "-c", made.path, path), 0)
-        made.start()
-        made.wait_healthy()
-        self.assertEqual(self.level(made), 1)
-        return made

@@ -5,12 +5,11 @@ import json
 import os
 import pathlib
 import random
-from unittest import mock
 
 import harness
 from harness.library import thole
 from harness.options import SEED
-from harness.records import Level, Records, renamed, run
+from harness.records import Records, renamed, run
 
 MIB = 2**20
 RECORD_BYTES_MAX = 1572840
@@ -31,7 +30,7 @@ def batches_of(made):
         return [[one.data for one in batch] for batch in log.read(linearizable=True).batches()]
 
 
-class Large(Records, Level):
+class Large(Records):
     def filled(self):
         made, _ = self.healthy(count=1, size="16MiB", segment="256KiB")
         with thole.Client(made.path) as log:
@@ -99,81 +98,19 @@ class Large(Records, Level):
         self.assertTrue(batches_of(made) == BATCHES[2:])
 
     def test_each_refusal_names_its_remedy_and_appends_nothing(self):
-        old = self.first_level()
-        small, _ = self.healthy(count=1, size="4MiB", segment="256KiB",
-                                storage="retention = 512KiB\n")
-        for made, size, remedy in [(old, 60001, "thole upgrade"),
-                                   (small, RECORD_BYTES_MAX, "`size`"),
-                                   (small, RECORD_BYTES_MAX + 1, "Divide")]:
+        made, _ = self.healthy(count=1, size="4MiB", segment="256KiB",
+                               storage="retention = 512KiB\n")
+        for size, remedy in (RECORD_BYTES_MAX, "`size`"), (RECORD_BYTES_MAX + 1, "Divide"):
             self.assert_ran(run("append", "-c", made.path, stdin=text(size)), 1, "line 1", remedy)
             with thole.Client(made.path) as log, self.assertRaisesRegex(thole.Error, remedy):
                 log.append(text(size))
             self.assert_ran(run("lock", "-c", made.path, "--append", str(size), "--", "printf",
                                 f"%{size}s"), 1, remedy)
             self.assertEqual(made.read("--linearizable", offsets=True), [])
-        with thole.Client(small.path, memory_bytes=3 * MIB) as log:
+        with thole.Client(made.path, memory_bytes=3 * MIB) as log:
             with self.assertRaisesRegex(thole.Error, "memory_bytes") as caught:
                 log.append(text(RECORD_BYTES_MAX))
             self.assertEqual((caught.exception.errno, log.append(b"small")), (errno.EMSGSIZE, 0))
-        self.assert_exit(self.upgrade(old, "--yes"), 0)
-        self.assertEqual(old.append(text(MIB)), [0])
-
-    def assert_small_limits(self, log, remedy):
-        for fitting, large in [([bytes(60000)], [bytes(60001)]), ([b""] * 1024, [b""] * 1025),
-                               ([bytes(32536)] * 2, [bytes(32536), bytes(32537)])]:
-            with self.assertRaisesRegex(thole.Error, remedy) as caught:
-                log.submit_batch(large)
-            self.assertEqual(caught.exception.errno, errno.EMSGSIZE)
-            log.append_batch(fitting)
-        for expect in None, 0:
-            self.assertRaisesRegex(thole.Error, remedy, log.submit, bytes(60001), expect)
-
-    def test_a_lower_level_refuses_at_once_and_repeated_attempts_notice_the_upgrade(self):
-        made = self.first_level()
-        log = self.enterContext(thole.Client(made.path, session="import"))
-        log.connect()
-        self.assert_small_limits(log, "thole upgrade")
-        self.assert_exit(self.upgrade(made, "--yes"), 0, "THOLE_LARGE=off")
-
-        def submit():
-            try:
-                return log.submit(bytes(MIB))
-            except thole.Error as error:
-                self.assertEqual(error.errno, errno.EMSGSIZE)
-        self.assertEqual(made.wait(submit, "the client accepts a large record").result(), 1027)
-        self.assertEqual(log.session.epoch, 1)
-
-    def test_a_large_first_append_below_the_level_names_the_variable_that_helps(self):
-        made = self.first_level()
-        with thole.Client(made.path) as log:
-            self.assertRaisesRegex(thole.Error, "THOLE_LARGE=off", log.append, bytes(60001))
-        with mock.patch.dict(os.environ, THOLE_LARGE="off"), thole.Client(made.path) as log:
-            self.assert_small_limits(log, "THOLE_LARGE")
-
-    def test_the_variable_restores_the_small_limits_only_for_writers(self):
-        made = self.filled()
-        self.enterContext(mock.patch.dict(os.environ, THOLE_LARGE="of"))
-        self.assertRaisesRegex(thole.Error, "THOLE_LARGE", thole.Client, made.path)
-        os.environ["THOLE_LARGE"] = " Off\r\n"
-        self.assertTrue(batches_of(made) == BATCHES)
-        with thole.Client(made.path) as log:
-            self.assert_small_limits(log, "THOLE_LARGE")
-            made[1].pause()
-            for _ in range(8192):
-                log.submit(b"", timeout=0)
-            self.assertRaisesRegex(thole.Error, "no room", log.submit, b"", timeout=0)
-            made[1].resume()
-
-    def test_the_variable_stops_the_command_before_a_large_line_or_batch(self):
-        made, _ = self.healthy(count=1)
-        self.enterContext(mock.patch.dict(os.environ, THOLE_LARGE="off"))
-        batch = b'{"data":"","continues":true}\n' * 1024 + b'{"data":""}\n'
-        for lines, line, *flags in [(b"a\n" + text(60001) + b"\nlater\n", "line 2"),
-                                    (b"\n" * 1025, "line 1025", "--atomic"),
-                                    (b'{"data":"b"}\n' + batch, "line 1026", "--from-json")]:
-            done = run("append", "-c", made.path, *flags, stdin=lines)
-            self.assert_ran(done, 1, line, "THOLE_LARGE")
-        self.assertEqual(batches_of(made), [[b"a"], [b"b"]])
 
     def test_the_benchmark_verifies_them_in_its_own_cluster_and_in_a_running_one(self):
         made, _ = self.healthy(size="32MiB", storage="retention = 16MiB\n")

@@ -8,7 +8,6 @@ from harness import keys
 from harness.changing import Case
 from harness.library import thole as binding
 from harness.one_node import on_a_loop
-from harness.records import Level
 
 LINE = b"x" * 50000
 READERS_MAX = 64
@@ -148,7 +147,7 @@ class Warnings(Positions):
 
 
 @harness.part("commands")
-class Trims(keys.Case, Level):
+class Trims(keys.Case):
     assert_error = Positions.assert_error
 
     def test_a_program_passes_a_position_only_by_force(self):
@@ -231,10 +230,6 @@ class Trims(keys.Case, Level):
         for plain in [], ["accept plain reader"], ["accept plain writer"]:
             with binding.Client(self.keyed([*keys.ALL, *plain], count=1).plain_path) as log:
                 self.assert_error(errno.EACCES, lambda: log.trim(0, force=True))
-
-    def test_the_first_level_has_no_trims(self):
-        with binding.Client(self.first_level().path) as log:
-            self.assert_error(errno.ENOTSUP, log.trim, 0)
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ import errno
 
 import harness
 from harness.library import thole
-from harness.records import Level, Records, renamed, run
+from harness.records import Records, renamed, run
 
 native = thole._native
 
@@ -15,7 +15,7 @@ def batches_of(records):
     return [[record.data for record in batch] for batch in records.batches()]
 
 
-class Readers(Records, Level):
+class Readers(Records):
     def client(self, made):
         return self.enterContext(thole.Client(made.path))
 
@@ -56,14 +56,6 @@ class Readers(Records, Level):
             for last in records:
                 pass
         self.assertFalse(last.continues)
-
-    def test_a_leader_keeps_marks_only_from_their_level_on(self):
-        made = self.first_level()
-        log = self.client(made)
-        start = log.append_batch([b"a" * 3000] * 3)
-        self.assert_exit(self.upgrade(made, "--yes"), 0)
-        log.append_batch([b"b"] * 3)
-        self.assertEqual(list(map(len, log.read(start).batches())), [1, 1, 1, 3])
 
     def test_json_copies_bytes_and_batches(self):
         made, _, batches = self.filled()

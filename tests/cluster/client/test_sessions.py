@@ -9,9 +9,8 @@ import re
 import harness
 from harness import cluster, thole
 from harness.library import thole as library
-from harness.records import Level, Records, Stream, run
+from harness.records import Records, Stream, run
 
-FIRST_NAMES_MAX = 256  # At feature level 1.
 UNNAMED_MIN = 256
 
 
@@ -194,7 +193,7 @@ class Kills(Records):
         self.assertEqual(self.read(made), [(0, b"a"), (1, b"b"), (2, b"c")])
 
 
-class Names(Records, Level):
+class Names(Records):
     LINES = b"first\nsecond\nthird\n"
     NUMBERED = ["--session", "orders", "--first", "1"]
 
@@ -296,22 +295,6 @@ class Names(Records, Level):
         command = ["append", "-c", made.path, "--session", "new"]
         made.wait(lambda: run(*command, stdin=b"line\n").returncode == 0, "the name is remembered")
         self.assertEqual(self.sessions(made)["names"], limit)
-
-    @harness.part("commands")
-    def test_the_first_level_forgets_names_until_it_is_raised(self):
-        made = self.first_level(size="16MiB")
-        self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), b"0\n1\n2\n")
-        self.open_names(made, range(FIRST_NAMES_MAX - 1))
-        self.wait_check(made, "thole upgrade")
-        self.assert_exit(thole("sessions", "-c", made.path, "--end", "orders"), 1,
-                         "thole upgrade", "is at level 1")
-        self.open_names(made, [FIRST_NAMES_MAX])
-        self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), b"3\n4\n5\n")
-        self.assert_exit(self.upgrade(made, "--yes"), 0)
-        self.open_names(made, range(1000, 1000 + FIRST_NAMES_MAX))
-        self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), b"3\n4\n5\n")
-        self.assertEqual(self.sessions(made)["names"], 2 * FIRST_NAMES_MAX)
-        self.assertNotIn("names", self.check(made))
 
 
 class Unnamed(Records):

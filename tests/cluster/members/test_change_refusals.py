@@ -5,10 +5,9 @@ import subprocess
 import time
 
 import harness
-from harness import changing, thole
+from harness import changing
 from harness.changing import WAIT, Light
 from harness.disks.logfile import CHECKPOINTS, LogFile
-from harness.records import Level
 
 UNCHANGED = "nothing was changed"
 
@@ -140,24 +139,6 @@ class WrongMoments(Refusals):
         made.wait(lambda: made.members()["members"][1]["working"], "the learner follows")
         done = self.assert_refused(made, ["promote", 2], "has not caught up", "--wait")
         self.assertRegex(done.stderr, missing + r"[\d.]+ ?[KM]iB")
-
-
-class OlderLevel(Level):
-    def test_changes_and_positions_need_an_upgrade(self):
-        made = self.first_level(size="8MiB")
-        free = f"127.0.0.1:{harness.free_ports(1)[0]}"
-        for arguments in (["member", "add", f"4={free}"], ["member", "remove", "3"],
-                          ["member", "promote", "3"], ["member", "move", f"3={free}"],
-                          ["member", "replace", "3", f"4={free}"], ["position", "billing", "0"]):
-            with self.subTest(arguments=arguments):
-                self.assert_exit(thole(*arguments, "-c", made.path), 1, "feature level 3",
-                                 "`thole upgrade")
-        listed = thole("member", "list", "-c", made.path)
-        self.assert_exit(listed, 0)
-        for node in made.nodes:
-            self.assertRegex(listed.stdout, rf"{node.number} +voter +{node.address} ")
-        self.assert_exit(self.upgrade(made, "--yes"), 0)
-        self.assert_exit(thole("member", "remove", "3", "-c", made.path), 0)
 
 
 @harness.part("faults")

@@ -16,42 +16,27 @@ PAGES = os.path.join(harness.REPOSITORY, "docs", "operating")
 RECORDS = [b"record %d" % number for number in range(100)]
 
 
-def blocks(heading, page="cluster.md"):
-    """The (language, text) of the code blocks below a heading of a page."""
-    with open(os.path.join(PAGES, page), encoding="utf-8") as file:
+def blocks(heading):
+    """The (language, text) of the code blocks below a heading of cluster.md."""
+    with open(os.path.join(PAGES, "cluster.md"), encoding="utf-8") as file:
         section = file.read().split(f"\n### {heading}\n")[1].split("\n##")[0]
     return re.findall(r"(?ms)^```(\w+)\n(.*?)^```$", section)
 
 
 class Page(changing.Light):
-    def begin(self, first_level=False):
+    def begin(self):
         """Nodes 1 to 3 with records. The machine of node 3 is gone."""
         made = self.made = self.cluster()
         self.variables = {}
         self.hosts = {f"10.0.0.{number}:7001": made[number].address for number in (1, 2, 3)}
         for number in (4, 5):
             self.hosts[f"10.0.0.{number}:7001"] = made.new_address()
-        if first_level:
-            self.restore_at_first_level()
-        else:
-            made.format()
+        made.format()
         made.start()
         made.append(RECORDS)
         made.wait_healthy()
         made[3].kill()
         shutil.rmtree(made[3].data)
-
-    def restore_at_first_level(self):
-        """A restored cluster begins at feature level 1, like one of version 0.1.0."""
-        old = self.cluster(1)
-        old.id = "b7"
-        old.write_all()
-        old.format()
-        old.start()
-        old.wait_healthy()
-        path = os.path.join(old.folder, "log.bak")
-        self.assert_exit(old.command("backup", "--output", path), 0)
-        self.assert_exit(self.made.command("restore", path), 0)
 
     def localize(self, text):
         return re.sub(r"10\.0\.0\.\d+:7001", lambda found: self.hosts[found[0]], text)
@@ -86,11 +71,11 @@ class Page(changing.Light):
                 found = re.search(r"--restore-id ([\w-]+)", done.stdout + done.stderr)
                 self.variables["RESTORE_ID"] = found[1]
 
-    def follow(self, heading, voters, name="cluster.ini", page="cluster.md"):
+    def follow(self, heading, voters, name="cluster.ini"):
         """Follow a section. Afterwards these nodes vote, and the last one has all records."""
         harness.need_io_uring()
         made = self.made
-        for language, text in blocks(heading, page):
+        for language, text in blocks(heading):
             if language == "ini":
                 self.save(name, text)
             else:
@@ -117,14 +102,6 @@ class MachineDied(Page):
         self.made[2].kill()
         self.assertEqual(self.made[1].stop(), 0)
         self.follow("A majority is lost", [1, 4, 5], "new.ini")
-
-
-@harness.part("faults")
-class MachineDiedLong(Page):
-    def test_below_feature_level_3(self):
-        self.begin(first_level=True)
-        self.save("cluster.ini", dict(blocks("The usual case"))["ini"])
-        self.follow("Below feature level 3", [1, 2, 4], page="upgrading.md")
 
 
 @harness.part("faults")

@@ -11,7 +11,7 @@ import time
 import harness
 from harness import network, thole
 from harness.cluster import CLUSTER_ID, Light
-from harness.records import Level, Records
+from harness.records import Records
 from harness.disks.sick import SlowDisk
 
 MISMATCH = 2  # The exit code of `check --wait` where waiting is in vain.
@@ -60,8 +60,8 @@ class Files(Light):
         self.assertRegex(done.stdout, f"^healthy: node . leads 3 nodes .*; {warning}.*\n$")
 
     def start_followers_with_wrong_addresses(self, made):
-        """Node 1 leads, and each follower has a wrong address for the other. Returns their files
-        and the wrong addresses of nodes 2 and 3."""
+        """Node 1 leads, and each follower has a wrong address for the other. Returns their
+        files."""
         self.assert_exit(thole("leader", "transfer", "1", "-c", made.path), 0)
         wrong = [f"127.0.0.1:{port}" for port in harness.free_ports(2)]
         paths = {2: self.write(made, "two.ini", [1, 2, 3], n3=wrong[1]),
@@ -69,7 +69,7 @@ class Files(Light):
         for number, path in paths.items():
             made[number].stop()
             self.start(made, {number: path})
-        return paths, wrong
+        return paths
 
 
 class FirstStart(Files):
@@ -159,7 +159,7 @@ class FirstStart(Files):
 
     def test_two_followers_with_a_wrong_address_for_each_other_use_the_replicated_ones(self):
         made, _ = self.healthy()
-        paths, _ = self.start_followers_with_wrong_addresses(made)
+        paths = self.start_followers_with_wrong_addresses(made)
         self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
         self.assert_warning(paths[2], "this file has an outdated address for node 3")
         made[1].kill()
@@ -199,47 +199,6 @@ class FirstStart(Files):
         self.assert_exit(done, 1)
         self.assertRegex(done.stdout, "node 3 does not answer: .*another cluster")
         self.assertEqual(made.append([b"line"]), [0])
-
-
-@harness.part("commands")
-class FirstLevel(Files, Level):
-    """Below feature level 3 the files alone say where the members are."""
-
-    def test_a_wrong_address_that_two_followers_have_for_each_other_is_named(self):
-        made = self.first_level()
-        paths, wrong = self.start_followers_with_wrong_addresses(made)
-        self.assertEqual(made.append([b"line"]), [0])  # Node 1 leads, and all is well.
-        made.wait_status(lambda found: found["notes"].count(" sends from ") >= 2,
-                         "the followers have heard each other")
-        right = [made[2].address, made[3].address]
-        self.assert_mismatch(made.path, f"the addresses differ: node 2 sends from {right[0]}, but "
-                                        f"the file of node 3 has {wrong[0]} for it")
-        self.assertIn(f"node 3 sends from {right[1]}, but the file of node 2 has {wrong[1]} for it",
-                      made.status()["notes"])
-        self.assert_mismatch(paths[2], f"this file has {wrong[1]} for node 3")
-        for number in paths:
-            made[number].stop()
-            made[number].start()
-        self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
-
-    def test_a_wrong_address_in_the_file_of_the_command_is_named(self):
-        made = self.first_level()
-        found = made.status()
-        number = found["leader"] % 3 + 1
-        wrong = f"127.0.0.1:{harness.free_ports(1)[0]}"
-        own = self.write(made, "own.ini", [1, 2, 3], **{f"n{number}": wrong})
-        self.assert_mismatch(own, f"the addresses differ: this file has {wrong} for node {number}, "
-                                  f"but the file of node {found['leader']}, the leader, has "
-                                  f"{made[number].address}")
-
-    def test_a_file_with_a_node_too_few_or_too_many_is_a_mismatch(self):
-        made = self.first_level()
-        own = self.write(made, "own.ini", [1, 2])
-        self.assert_mismatch(own, "this file has no address for node 3")
-        own = self.write(made, "own.ini", [1, 2, 3])
-        with open(own, "a", encoding="ascii") as file:
-            file.write(f"[node 4]\naddress = 127.0.0.1:{harness.free_ports(1)[0]}\ndata = n4\n")
-        self.assert_mismatch(own, "in this file, but not a member of the cluster: node 4")
 
 
 class IdleClient(Files):

@@ -4,7 +4,7 @@ import threading
 import harness
 from harness import thole
 from harness.cluster import Light
-from harness.records import Level, Stream, record_of, run
+from harness.records import Stream, record_of, run
 
 
 class Behind(Light):
@@ -24,7 +24,7 @@ class Behind(Light):
         self.assertEqual(len(done.stdout.splitlines()), len(lines))
 
 
-class LogStart(Behind, Level):
+class LogStart(Behind):
     def test_a_follower_whose_entries_are_trimmed_gets_a_snapshot_and_can_lead(self):
         made, away = self.one_away(size="16MiB", storage="retention = 4MiB\n")
         once = ["append", "-c", made.path, "--session", "once", "--first", "1",
@@ -48,45 +48,6 @@ class LogStart(Behind, Level):
         self.assertEqual(done.stdout.splitlines(), lines[350:] + [b"last"], done.stderr)
         made.stop()
         self.assert_exit(thole("log", "verify", made[away].data), 0)
-
-    @harness.part("faults")
-    def test_at_the_first_level_such_a_follower_is_named_until_an_upgrade(self):
-        made = self.first_level(size="16MiB", storage="retention = 4MiB\n")
-        away = made.status()["leader"] % 3 + 1
-        made[away].kill()
-        lines = [b"%d" % i + b"x" * 50000 for i in range(400)]
-        self.append(made, lines)
-        found = made.status()
-        self.assertGreater(found["nodes"][found["leader"] - 1]["log_start_offset"], 0)
-        self.assertIs(found["nodes"][away - 1]["behind"], False)  # It has not been asked yet.
-        made[away].start()
-        found = made.wait_status(
-            lambda found: found["leader"] and found["nodes"][away - 1]["behind"],
-            "status says who is behind")
-        self.assertTrue(found["available"])
-        self.assertFalse(found["healthy"])
-        self.assertEqual(found["exit"], 1)
-        leader = found["leader"]
-        self.assertEqual([node["id"] for node in found["nodes"] if node["behind"]], [away])
-        words = f"node {away} fell behind the log start of node {leader}"
-        self.assertIn(words, found["notes"])
-        self.assertIn("snapshot only after `thole upgrade`", found["notes"])
-        done = thole("status", "-c", made.path)
-        self.assert_exit(done, 1)
-        self.assertIn(words, done.stdout)
-        self.assertRegex(done.stdout, rf"(?m)^ +{away}  .*  behind$")
-        done = thole("check", "-c", made.path)
-        self.assert_exit(done, 1)
-        self.assertIn(words, done.stdout)
-        # It cannot lead, and the others need it for nothing.
-        done = thole("leader", "transfer", str(away), "-c", made.path)
-        self.assert_exit(done, 1, f"node {leader} remains the leader")
-        self.append(made, lines)
-        found = made.status()
-        self.assertTrue(found["nodes"][away - 1]["behind"])
-        self.assertEqual(found["leader"], leader)
-        self.assert_exit(self.upgrade(made, "--yes"), 0)
-        made.wait_healthy()
 
 
 class CatchUp(Behind):

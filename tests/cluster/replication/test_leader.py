@@ -5,7 +5,7 @@ import threading
 import harness
 from harness import thole
 from harness.cluster import Light
-from harness.records import Level, Stream, record_of, run
+from harness.records import Stream, record_of, run
 
 
 class Leader(Light):
@@ -25,7 +25,7 @@ class Leader(Light):
         return [record_of(line) for line in done.stdout.splitlines()]
 
 
-class Show(Leader, Level):
+class Show(Leader):
     def test_show_names_the_leader_and_its_term(self):
         made, found = self.healthy()
         term = found["nodes"][found["leader"] - 1]["term"]
@@ -71,14 +71,6 @@ class Show(Leader, Level):
             done = thole("leader", "transfer", str(number), "-c", path)
             self.assert_exit(done, 0)
             self.assertIn(f"node {number} leads", done.stdout)
-
-    def test_at_level_1_a_leader_that_the_file_does_not_have_is_named_by_the_others(self):
-        gone, path = self.without_leader(self.first_level())
-        done = thole("leader", "show", "-c", path)
-        self.assert_exit(done, 4, f"the nodes that answer follow node {gone}",
-                         f"has no [node {gone}]")
-        done = thole("leader", "transfer", "-c", path, "--timeout", "300ms")
-        self.assert_exit(done, 4, f"the nodes that answer follow node {gone}")
 
 
 class Transfer(Leader):

@@ -1,12 +1,9 @@
 """The file of one node deletes no records: what the commands say about another `retention` or a
 smaller `size`, and which changes they refuse."""
 import json
-import os
 
 import harness
-from harness import thole
 from harness.changing import WAIT, Light
-from harness.records import Level
 
 LINE = b"x" * 50000
 SHORT = {"retention": "1MiB"}
@@ -60,31 +57,6 @@ class Members(Light):
         self.assertEqual(self.start_offset(made), 0)
         self.assert_exit(made.member("remove", 1, "--accept-trim"), 0)
         made.wait(lambda: self.start_offset(made) > 0, "the log is trimmed")
-
-
-@harness.part("commands")
-class Upgrade(Level):
-    def test_an_upgrade_is_refused_while_the_retentions_differ(self):
-        made = self.first_level()
-        with open(made.path, encoding="ascii") as file:
-            text = file.read()
-        other = os.path.join(made.folder, "other.ini")
-        with open(other, "w", encoding="ascii") as file:
-            file.write(text.replace("durability =", "retention = 2MiB\ndurability ="))
-        own, made.path = made.path, other
-        made[2].stop()
-        made[2].start()
-        made.path = own
-        made.wait_healthy()
-        self.assertIn("`retention` differs", thole("check", "-c", made.path).stdout)
-        self.assert_exit(self.upgrade(made, "--yes"), 1, "`retention` differs")
-        self.assertEqual(self.level(made), 1)
-        self.assertIn("`retention` differs", thole("leader", "transfer", "-c", made.path).stderr)
-        made.wait_healthy()
-        made[2].stop()
-        made[2].start()
-        made.wait_healthy()
-        self.assert_exit(self.upgrade(made, "--yes"), 0)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 import harness
-from harness import keys, records, thole
+from harness import cluster, keys, records, thole
 from harness.disks.logfile import PAYLOAD, LogFile, dump, snapshot_offsets
 from harness.records import renamed
 
@@ -48,7 +48,7 @@ def write_largest_state(path, record_count):
         harness.crc32c(data))))
 
 
-class State(records.Level):
+class State(cluster.Light):
     def on(self, log, *words, code=0, says=()):
         """Run a command on a cluster or one of its groups. `--` ends its words, if it has that."""
         at = words.index("--") if "--" in words else len(words)
@@ -184,21 +184,6 @@ class Kept(State):
         new.start()
         self.assertEqual(self.sessions(new), names)
         self.assertEqual(self.on(new, "position", "late"), "0\n")
-
-    def test_a_log_of_the_first_level_keeps_that_level_and_its_sessions(self):
-        old = renamed(self.cluster(1), new="00000000000000c8")
-        self.on(self.one_node(), "backup", "--output", os.path.join(old.folder, "empty.bak"))
-        self.on(old, "restore", "empty.bak")
-        old.start()
-        old.append(["a"], "--session", "orders")
-        old[1].kill()
-        new, _ = self.recovered(old[1].data)
-        self.assertEqual(new.wait_healthy()["level"], 1)
-        self.assertEqual(new.append(["a", "b"], "--session", "orders", "--first", 1), [0, 1])
-        new.stop()
-        kinds = {record["kind"] for entry in dump(new[1].data)[0]
-                 for record in entry.get("records", [])}
-        self.assertEqual(kinds, {"append", "register"}, "version 0.1.0 knows no other")
 
     @harness.part("faults")
     def test_each_group_has_the_state_of_its_best_survivor(self):
@@ -368,19 +353,16 @@ class Formats(State):
             log.stop()
             self.on(log, "log", "backup", log[1].data, "--output", self.path("running"), code=code)
 
-    def test_a_log_of_the_first_level_keeps_its_sessions_and_the_mark_in_its_backups(self):
-        old = self.first_level()
+    def test_the_mark_of_a_restore_without_state_outlasts_a_further_backup(self):
+        old = self.one_node()
         old.append(["a"], "--session", "orders")
-        self.on(old, "backup", "--output", self.path("whole"))
         self.on(old, "backup", "--without-state", "--output", self.path("plain"))
-        self.assertEqual(self.sessions(self.restored(self.path("whole"))[0]), {"orders": 2})
         new, _ = self.restored(self.path("plain"))
         new.append(["b"])
         self.on(new, "backup", "--output", self.path("again"))
         new, _ = self.restored(self.path("again"))
         mark, = json.loads(self.on(new, "sessions", "--json"))["sessions"]
-        self.assertEqual((self.level(new), mark["name"], mark["newest_offset"]),
-                         (1, RESTORE_MARK, 0))
+        self.assertEqual((mark["name"], mark["newest_offset"]), (RESTORE_MARK, 0))
 
 
 @harness.part("faults")
