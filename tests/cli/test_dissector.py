@@ -166,19 +166,6 @@ class Dissector(Case):
                 self.assertEqual(found, [as_shown(name, value) for value in values],
                                  f"{name} of kind {kind}, seed {SEED}")
 
-    def test_filters_with_names_of_an_earlier_version_find_the_same_frames(self):
-        pcap, _ = self.generate()
-        for old, new in [("thole.from_boot", "thole.from_incarnation"),
-                         ("thole.mend_ask.index", "thole.repair_request.index"),
-                         ("thole.status_reply.flags.takes", "thole.status_reply.flags.accepts"),
-                         ("thole.ack.session", "thole.ack.stream_number"),
-                         ("thole.ack.bound_index", "thole.ack.threshold_index"),
-                         ("thole.append.regressed", "thole.append.rolled_back")]:
-            found = [self.tshark("-r", pcap, "-Y", name, "-T", "fields", "-e", name)
-                     for name in (old, new)]
-            self.assertEqual(found[0], found[1], old)
-            self.assertNotEqual(found[0], "", old)
-
     def test_sound_frames_have_no_complaint(self):
         pcap, _ = self.generate()
         complaints = self.tshark("-r", pcap, "-Y", "_ws.expert", "-T", "fields", "-e",

@@ -369,7 +369,7 @@ class Source(CommandCase):
                    f"log.set_key('a writer {'5a' * 32}')\n")
         done = subprocess.run(
             [sys.executable, "-B", "-c", program], text=True, capture_output=True, check=False,
-            timeout=60, env={"PYTHONPATH": os.path.join(harness.REPOSITORY, "engine", "client"),
+            timeout=60, env={"PYTHONPATH": os.path.join(harness.REPOSITORY, "engine", "python"),
                              "THOLE_LIBRARY": self.path("build", "engine", "client", SONAME)})
         self.assertRegex(done.stderr, f"Errno {errno.ENOTSUP}.*without libsodium")
 

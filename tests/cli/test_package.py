@@ -376,15 +376,6 @@ class Packages(unittest.TestCase):
 
 
 class Script(harness.Case):
-    def test_its_released_path_finds_the_source(self) -> None:
-        debian_root.skip_unless_possible()
-        with open(self.path("dpkg-buildpackage"), "w", encoding="ascii") as out:
-            out.write("#!/bin/sh\ndpkg-parsechangelog; exit 1\n")
-        os.chmod(out.name, 0o755)
-        done = harness.thole(self.folder, program=f"{REPOSITORY}/engine/cli/install/package.sh",
-                             env={**os.environ, "PATH": f"{self.folder}:{os.environ['PATH']}"})
-        self.assert_exit(done, 3, "Source: thole")
-
     def test_a_source_archive_is_refused_with_the_cause(self) -> None:
         shutil.copytree(f"{REPOSITORY}/engine/package", self.path("engine/package"))
         done = harness.thole(self.folder, program=self.path("engine/package/package.sh"))

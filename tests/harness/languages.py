@@ -7,7 +7,7 @@ from pathlib import Path
 
 import harness
 from . import keys
-from .library import CLIENT, thole
+from .library import INCLUDE, thole
 
 ENGINE = Path(harness.REPOSITORY, "engine")
 JAR = Path(harness.BUILD, "engine", "java", "thole.jar")
@@ -41,7 +41,7 @@ class Language(keys.Case):
         folder = os.path.dirname(os.environ["THOLE_LIBRARY"])
         Path(self.path("libthole.pc")).write_text(
             f"libdir={folder}\nName: libthole\nDescription: built\nVersion: {thole.version()}\n"
-            f"Libs: '-L{folder}' -lthole\nCflags: '-I{CLIENT}'\n")
+            f"Libs: '-L{folder}' -lthole\nCflags: '-I{INCLUDE}'\n")
         os.mkdir(self.path("tmp"))  # Go ignores a go.mod in the temporary folder itself.
         os.mkdir(self.path("newer"))
         if shutil.which("c++"):

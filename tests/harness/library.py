@@ -5,8 +5,9 @@ from unittest import mock
 
 from harness import BUILD, REPOSITORY, import_file
 
-CLIENT = os.path.join(REPOSITORY, "engine", "client")
+INCLUDE = os.path.join(REPOSITORY, "engine", "client")
+PYTHON_PATH = os.path.join(REPOSITORY, "engine", "python")
 os.environ["THOLE_LIBRARY"] = os.path.join(os.environ.get("THOLE_PLAIN_BUILD", BUILD),
                                            "engine", "client", "libthole.so.0")
 # The binding loads the library, which need not be built when a program only lists its cases.
-thole = mock.MagicMock() if "--list" in sys.argv else import_file("engine", "client", "thole")
+thole = mock.MagicMock() if "--list" in sys.argv else import_file("engine", "python", "thole")

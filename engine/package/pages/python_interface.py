@@ -11,7 +11,7 @@ COLUMNS_MAX = 88
 INTRODUCTION = """\
 This page describes the public names of the package `thole`. For an introduction, read
 [Python](../coding/python.md). [The C interface](c.md) has the texts of `thole.h`."""
-# Each name of __all__ must be here, apart from those behind the comment in that list.
+# Each name of __all__ must be here.
 SECTIONS = {
     "The blocking client": ["Client", "Append", "Records", "Lock"],
     "The client for asyncio": ["AsyncClient", "AsyncRecords", "AsyncLock"],
@@ -124,7 +124,7 @@ def describe(name: str, definitions: Definitions) -> list[str]:
 def page(root: Path) -> str:
     definitions = read_definitions(root / PACKAGE)
     exports, lines = definitions["__all__"]
-    for name in re.findall(r'"(\w+)"', source_of(exports, lines).partition("#")[0]):
+    for name in re.findall(r'"(\w+)"', source_of(exports, lines)):
         if not any(name in names for names in SECTIONS.values()):
             raise SystemExit(f"{name} is in no section: add it to SECTIONS in {__file__}")
 

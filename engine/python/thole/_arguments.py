@@ -99,7 +99,7 @@ def duration_ns(what: str, value: float) -> int:
 
 
 def seconds_or_forever(what: str, value: Optional[float]) -> float:
-    """For the timeouts of earlier versions, where a negative one means no limit too."""
+    """For the timeouts where a negative one means no limit too."""
     seconds = -1 if value is None else seconds_of(what, value)
     return math.inf if seconds < 0 else seconds
 

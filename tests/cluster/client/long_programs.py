@@ -15,7 +15,7 @@ from pathlib import Path
 
 import harness
 from harness.languages import ENGINE
-from harness.library import CLIENT
+from harness.library import PYTHON_PATH
 
 TIMEOUT_S = 3
 TIMEOUT_NS = TIMEOUT_S * 10**9
@@ -69,7 +69,7 @@ def block(page, word):
 
 def python(case, code):
     code = f'ACK = "{case.ack}"{PYTHON}{code}'
-    return shlex.join(["env", f"PYTHONPATH={CLIENT}", sys.executable, "-uc", code])
+    return shlex.join(["env", f"PYTHONPATH={PYTHON_PATH}", sys.executable, "-uc", code])
 
 
 def python_file(case, name):

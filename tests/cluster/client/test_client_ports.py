@@ -20,7 +20,7 @@ class Case(cluster.Light):
         process = self.enterContext(made.place.popen(
             sys.executable, "-B", PROGRAMS, name, made.path, net, text=True, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            env={**os.environ, "PYTHONPATH": library.CLIENT, **environment}))
+            env={**os.environ, "PYTHONPATH": library.PYTHON_PATH, **environment}))
         self.addCleanup(process.kill)
         return process
 

@@ -11,10 +11,10 @@ from pathlib import Path
 import harness
 from harness import BUILD, keys
 from harness.cluster import Light
-from harness.library import CLIENT, thole
+from harness.library import thole
 
 PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
-            "python": [sys.executable, os.path.join(CLIENT, "example_kv.py")]}
+            "python": [sys.executable, f"{harness.REPOSITORY}/engine/examples/example_kv.py"]}
 SERVICE = os.path.join(harness.REPOSITORY, "engine", "examples", "example_service.py")
 ROUNDS = 12 if harness.LONG else 2
 

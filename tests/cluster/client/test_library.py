@@ -19,7 +19,7 @@ import harness
 from harness import BUILD, cluster
 from harness.cluster import Light
 from harness.installation import install
-from harness.library import CLIENT, thole
+from harness.library import PYTHON_PATH, thole
 
 COMPILER = os.environ.get("CC", "cc").split()
 APPENDS = int(os.environ.get("THOLE_APPENDS", "6000"))
@@ -131,7 +131,7 @@ class FromC(Light):
         source = os.path.join(self.made.folder, "layout.c")
         with open(source, "w", encoding="ascii") as out:
             out.write("#include <thole.h>\n#include <stdio.h>\nint main(void)\n{\n")
-            for name, structure in thole.STRUCTURES.items():
+            for name, structure in thole._native.STRUCTURES.items():
                 out.write(f'printf("{name} %zu", sizeof(struct {name}));\n')
                 for field, _ in structure._fields_:
                     field = field.rstrip("_")
@@ -140,7 +140,7 @@ class FromC(Light):
             out.write("return 0;\n}\n")
         program = os.path.join(self.made.folder, "layout")
         run(*COMPILER, source, *self.flags("--cflags"), "-o", program)
-        wanted = {name: [structure] for name, structure in thole.STRUCTURES.items()}
+        wanted = {name: [structure] for name, structure in thole._native.STRUCTURES.items()}
         for line in run(program).splitlines():
             name, *numbers = line.split()
             structure = wanted[name][0]
@@ -336,7 +336,7 @@ class FromPython(Light):
     def test_a_reader_that_is_slow_misses_nothing(self):
         made, _ = self.healthy(count=1)
         log = self.client(made)
-        count = 3 * thole.RECORDS_HELD_MAX
+        count = 3 * thole._reader.RECORDS_HELD_MAX
         tail = log.read(follow=True)
         for number in range(count):
             log.submit(b"%d" % number)
@@ -370,7 +370,7 @@ class FromPython(Light):
     def test_a_loop_that_is_slow_with_a_record_reads_and_appends_on(self):
         made, _ = self.healthy()
         log = self.client(made, timeout=LIMIT_S)
-        count = thole.RECORDS_HELD_MAX + 100
+        count = thole._reader.RECORDS_HELD_MAX + 100
         for number in range(count):
             log.submit(b"%d" % number)
         log.flush()
@@ -393,7 +393,7 @@ class FromPython(Light):
             node.settimeout(harness.PATIENCE_S)
             process = self.enterContext(subprocess.Popen(
                 [sys.executable, "-c", code, made.path], stdout=subprocess.PIPE,
-                env={**os.environ, "PYTHONPATH": CLIENT}))
+                env={**os.environ, "PYTHONPATH": PYTHON_PATH}))
             self.addCleanup(process.kill)
             node.recv(1)  # The client waits for an answer now.
             process.send_signal(signal.SIGSTOP)

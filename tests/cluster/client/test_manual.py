@@ -8,7 +8,7 @@ import textwrap
 
 import harness
 from harness.cluster import Light
-from harness.library import CLIENT
+from harness.library import INCLUDE, PYTHON_PATH
 
 PYTHON = """
 import asyncio, datetime, os, thole
@@ -60,7 +60,7 @@ class Manual(Light):
             for more in [{}, {"REFUSE": "1"}] if re.search("append|submit", example) else [{}]:
                 with self.subTest(example=example, **more):
                     done = subprocess.run(command, cwd=made.folder, text=True, capture_output=True,
-                                          env={**os.environ, "PYTHONPATH": CLIENT, **more},
+                                          env={**os.environ, "PYTHONPATH": PYTHON_PATH, **more},
                                           timeout=harness.PATIENCE_S)
                     self.assert_exit(done, len(more))
                     self.assertRegex(done.stderr, "refused" if more else "^$")
@@ -72,7 +72,7 @@ class Manual(Light):
     def test_c(self):
         def build(text):
             library = os.environ["THOLE_LIBRARY"]
-            subprocess.run(["cc", "-Wall", "-Werror", "-I", CLIENT, "-xc", "-", "-xnone", library,
+            subprocess.run(["cc", "-Wall", "-Werror", "-I", INCLUDE, "-xc", "-", "-xnone", library,
                             "-Wl,-rpath," + os.path.dirname(library), "-o", self.path("example")],
                            input=C + (text if "main(" in text else MAIN % text), text=True,
                            check=True)

@@ -113,7 +113,7 @@ class Hosts(cluster.Light):
                              for node in made.nodes)
         done = made.place.run(sys.executable, "-c", APPENDER, made.path, addresses,
                               cluster.CLUSTER_ID, input="a\n", capture_output=True, text=True,
-                              env={**os.environ, "PYTHONPATH": library.CLIENT})
+                              env={**os.environ, "PYTHONPATH": library.PYTHON_PATH})
         self.assertEqual(done.stdout, "0 1 2 3\n", done.stderr)
 
     def test_a_node_that_moves_is_found_at_its_new_address(self):
@@ -257,7 +257,7 @@ class Hosts(cluster.Light):
         made.wait_healthy()
         names = ",".join(f"db{node.number}.test:{node.address.split(':')[1]}"
                          for node in made.nodes)
-        program = made.place.popen("env", f"PYTHONPATH={library.CLIENT}", sys.executable, "-c",
+        program = made.place.popen("env", f"PYTHONPATH={library.PYTHON_PATH}", sys.executable, "-c",
                                    APPENDER, made.path, names, cluster.CLUSTER_ID, bufsize=0,
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         with program:

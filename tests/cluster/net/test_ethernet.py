@@ -1,6 +1,5 @@
 """Nodes on Ethernet ports of their own: `thole start --net af_packet:IF` and its like, in
 namespaces on a bridge, with clients that are plain kernel sockets."""
-import fcntl
 import json
 import os
 import re
@@ -290,16 +289,6 @@ class Manners(EthernetCase):
         anothers = self.link("n1")
         self.start_refused(made, "af_xdp:eth0", "ip link set dev eth0 xdp off", "xsk_def_prog")
         self.assertEqual(self.link("n1"), anothers)
-        # A version before 0.5.0 has attached the same program, and recorded it so.
-        namespace = os.stat(self.net.namespaces["n1"]).st_ino
-        record = f"/run/thole-xdp-{namespace}-{anothers.split(':')[0]}"
-        with open(record, "w", encoding="ascii") as file:
-            print(re.search(r"prog/xdp id (\d+)", anothers)[1], 4321, file=file, flush=True)
-            fcntl.flock(file, fcntl.LOCK_EX)
-            self.start_refused(made, "af_xdp:eth0", "process 4321")
-        made[1].start("--net", "af_xdp:eth0")
-        made.wait_healthy()
-        self.assertFalse(os.path.exists(record))
 
     def start_refused_meanwhile(self, made):
         """A second process on the same interface; another node, so that no lock is in its way."""

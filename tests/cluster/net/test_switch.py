@@ -124,7 +124,7 @@ class SwitchListens(SwitchCase):
             sys.executable, "-B", PROGRAMS, "lines", made.path,
             self.spec("client") + ",address=10.77.0.9", text=True, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            env={**os.environ, "PYTHONPATH": library.CLIENT}))
+            env={**os.environ, "PYTHONPATH": library.PYTHON_PATH}))
         self.addCleanup(writer.kill)
         return writer
 

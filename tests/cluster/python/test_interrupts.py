@@ -188,7 +188,7 @@ class Reads(Interrupts):
 
     def test_reads_take_turns(self):
         log = self.client()
-        self.fill(log, 3 * thole.RECORDS_HELD_MAX)
+        self.fill(log, 3 * thole._reader.RECORDS_HELD_MAX)
         whole = log.read()
         tail = log.tail(1)
         found = []
@@ -198,7 +198,7 @@ class Reads(Interrupts):
                 self.assertEqual([one.offset for one in log.read(record.offset, 2)],
                                  [record.offset, record.offset + 1])
                 self.assertEqual(log.append(b"later"), next(tail).offset)
-        self.assertEqual(found, list(range(3 * thole.RECORDS_HELD_MAX)))
+        self.assertEqual(found, list(range(3 * thole._reader.RECORDS_HELD_MAX)))
 
     def test_a_read_that_is_closed_half_way_gives_no_more(self):
         log = self.client()

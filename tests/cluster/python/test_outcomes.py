@@ -14,7 +14,7 @@ import unittest.mock
 import warnings
 
 import harness
-from harness.library import CLIENT, thole
+from harness.library import PYTHON_PATH, thole
 from harness.one_node import OneNode, on_a_loop
 
 GEVENT = """
@@ -49,7 +49,8 @@ class Outcomes(OneNode):
 
     def python(self, code, **env):
         return subprocess.run(["/usr/bin/python3" if code is GEVENT else sys.executable, "-c", code,
-                               self.made.path], env={**os.environ, "PYTHONPATH": CLIENT, **env},
+                               self.made.path],
+                              env={**os.environ, "PYTHONPATH": PYTHON_PATH, **env},
                               text=True, capture_output=True, timeout=harness.PATIENCE_S)
 
     def test_appends_get_their_outcomes_with_tags_beyond_32_bits(self):

@@ -10,7 +10,7 @@ import subprocess
 import threading
 
 import harness
-from harness.library import CLIENT, thole
+from harness.library import PYTHON_PATH, thole
 from harness.one_node import OneNode, on_a_loop
 
 WRITERS = 8
@@ -80,7 +80,7 @@ class Threads(Writers):
 
     def test_threads_that_share_an_iterator_get_each_record_once(self):
         log = self.client()
-        count = 5 * thole.RECORDS_HELD_MAX
+        count = 5 * thole._reader.RECORDS_HELD_MAX
         for _ in range(count):
             log.submit(b"x")
         log.flush()
@@ -268,7 +268,7 @@ class Types(harness.Case):
                       "        thole.Client('c.ini').append(record.data)\n"
                       "        thole.Client('c.ini').append(record.offset)\n")
         done = subprocess.run(["mypy", "--strict", "program.py"], cwd=self.folder, text=True,
-                              env={**os.environ, "PYTHONPATH": CLIENT}, capture_output=True)
+                              env={**os.environ, "PYTHONPATH": PYTHON_PATH}, capture_output=True)
         self.assertEqual([line.split(" ")[0] for line in done.stdout.splitlines()],
                          ["program.py:5:", "Found"], done.stdout)
 

@@ -473,7 +473,7 @@ class Consumers(archive.Case):
                    f"apply, log = print, thole.Client(sys.argv[1])\n{program}")
         for wanted in ("b'text'\nb'\\xff'\nb'later'\n", None):
             done = thole("-c", program, made.path, program=sys.executable, input=piped,
-                         env={**os.environ, "PYTHONPATH": library.CLIENT})
+                         env={**os.environ, "PYTHONPATH": library.PYTHON_PATH})
             self.assertEqual(done.stdout if done.returncode == 0 else None, wanted, done.stderr)
             if wanted:
                 self.reformat(made)

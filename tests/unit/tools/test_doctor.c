@@ -584,9 +584,6 @@ static void interface_is_judged(void **state)
     expect("XDP of the driver", DOCTOR_NOTE, "");
     facts.interface.xdp_features_known = false;
     expect("XDP of the driver", DOCTOR_NOTE, "");
-    facts.interface.xdp = (struct xdp_state){.id = 5, .ours = true};
-    expect("XDP program", DOCTOR_NOTE, "");
-    assert_non_null(strstr(row_of("XDP program")->current, "left by"));
     facts.plan.group = 1;
     facts.plan.group_count = 2;
     expect("steering", DOCTOR_NOTE, "sudo ethtool -N eth1 flow-type udp4 dst-port 7001 action 3");

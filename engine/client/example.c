@@ -1,1 +1,0 @@
-../examples/example.c
