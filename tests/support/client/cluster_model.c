@@ -1,264 +1,185 @@
-/* cluster_model.c: see cluster_model.h. */
+/* cluster_model.c: see cluster_model.h.
+ *
+ * Each record has an entry of its own, whose index is the record's offset plus one.
+ */
 #include "tests/support/client/cluster_model.h"
+
+#include "engine/base/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static struct cluster_model *of_nic(struct nic *nic)
+constexpr uint64_t LOG_BYTES = 4 << 20; /* The whole log stays in memory. */
+
+static void start_nodes(struct cluster_model *model)
 {
-    return (struct cluster_model *)(void *)nic;
+    const uint64_t bytes = log_memory_bytes(LOG_BYTES) + MODEL_NODES * reader_memory_bytes();
+    const int result = mem_open_untouched(&model->mem, bytes + 16 * PAGE_BYTES);
+    ASSERT(result == 0);
+    log_init(&model->log, &model->mem, LOG_BYTES);
+    log_begin(&model->log, &(struct log_start){}, (struct log_disk){.ring_bytes = LOG_BYTES});
+    for (uint32_t i = 0; i < MODEL_NODES; i++) {
+        reader_init(&model->readers[i].reader, &model->mem, prng_next(&model->nodes.prng));
+        model->readers[i].outbox.nic = &model->nodes.net.ports[i].nic;
+    }
 }
 
-static bool is_lost(struct cluster_model *model)
+struct cluster_model *model_open(uint64_t seed)
 {
-    return prng_chance(&model->prng, model->lose_ppm);
+    struct cluster_model *model = calloc(1, sizeof *model);
+    ASSERT(model != nullptr);
+    model_nodes_open(&model->nodes, seed);
+    start_nodes(model);
+    return model;
 }
+
+void model_close(struct cluster_model *model)
+{
+    model_nodes_close(&model->nodes);
+    mem_close(&model->mem);
+    free(model);
+}
+
+void model_format(struct cluster_model *model)
+{
+    model_nodes_format(&model->nodes);
+    mem_close(&model->mem);
+    start_nodes(model);
+}
+
+/* ---- The log. ---- */
 
 uint8_t model_byte(uint64_t offset, uint32_t at)
 {
     return (uint8_t)(offset * 31 + at + (at >> 8) * 7);
 }
 
+uint64_t model_time_ns(uint64_t offset)
+{
+    return 1'800'000'000'000'000'000 + offset * 1000;
+}
+
+uint32_t model_record_bytes(const struct cluster_model *model, uint64_t offset)
+{
+    struct record_header record;
+    entry_body_read(log_bytes(&model->log, offset + 1), 0, &record, sizeof record);
+    return record.bytes;
+}
+
 void model_append(struct cluster_model *model, uint32_t bytes)
 {
-    ASSERT(model->record_count < MODEL_RECORDS);
-    struct model_record *record = &model->records[model->record_count];
-    record->bytes = bytes;
-    record->payload = malloc(bytes + 1);
-    ASSERT(record->payload != NULL);
-    for (uint32_t i = 0; i < bytes; i++) {
-        record->payload[i] = model_byte(model->record_count, i);
-    }
-    model->record_count++;
-}
-
-/* Queue a reply of a node. */
-static void answer(struct cluster_model *model, uint8_t from, struct wire_frame *frame)
-{
-    if (is_lost(model)) {
-        return;
-    }
-    ASSERT(model->due_count < MODEL_DUE_MAX);
-    uint64_t token = frame->header.token;
-    frame->header = (struct wire_header){
-        .kind = frame->header.kind,
-        .from = from,
+    static uint8_t body[ENTRY_BYTES_MAX];
+    struct log *log = &model->log;
+    const uint64_t offset = log->next_offset;
+    const struct record_header record = {
+        .bytes = bytes, .session = MODEL_SESSION, .sequence = offset + 1};
+    const struct entry_header header = {
+        .kind = ENTRY_CLIENT,
         .cluster = MODEL_CLUSTER,
-        .from_store = model->stores[from],
-        .from_incarnation = 1,
-        .to_incarnation = MODEL_CLIENT,
-        .token = token,
+        .term = MODEL_TERM,
+        .index = offset + 1,
+        .previous_term = log->last.term,
+        .position = log->end_position,
+        .first_offset = offset,
+        .body_bytes = record_body_bytes(bytes),
+        .record_count = 1,
+        .session_record_count = 1,
+        .time_ns = model_time_ns(offset),
     };
-    uint8_t *to = model->due[model->due_count];
-    uint32_t head_bytes = wire_encode(frame, to);
-    if (frame->payload_bytes > 0) {
-        memcpy(to + head_bytes, frame->payload, frame->payload_bytes);
+    memset(body, 0, header.body_bytes);
+    memcpy(body, &record, sizeof record);
+    for (uint32_t at = 0; at < bytes; at++) {
+        body[sizeof record + at] = model_byte(offset, at);
     }
-    model->due_bytes[model->due_count++] = head_bytes + frame->payload_bytes;
+    const uint32_t entry_bytes = entry_pages(header.body_bytes) * PAGE_BYTES;
+    uint8_t *slot = log_reserve(log, log->end_position, entry_bytes, 0);
+    ASSERT(slot != nullptr);
+    entry_body_write(slot, 0, body, header.body_bytes);
+    entry_seal(slot, &header);
+    log_append(log, entry_header_of(slot), true);
 }
 
-static uint8_t leader_hint(const struct cluster_model *model, uint8_t node)
+/* Where the entry with this record begins, or the end of the log. */
+static uint64_t position_of(const struct log *log, uint64_t offset)
 {
-    return model->leader_hints[node] != 0 ? model->leader_hints[node] : model->leader;
+    const struct log_entry *entry = log_entry(log, offset + 1);
+    return entry != nullptr ? entry->position : log->end_position;
 }
 
-/* Fill a reply with records like engine/replica/requests/reader.c. */
-static void fill_reply(struct cluster_model *model, struct wire_frame *frame, uint8_t *payload)
+void model_trim(struct cluster_model *model, uint64_t offset)
 {
-    struct wire_read_reply *reply = &frame->read_reply;
-    uint32_t room = model->nic.frame_bytes_max - wire_head_bytes(WIRE_READ_REPLY);
-    uint32_t skip = reply->skip;
-    reply->term = 5;
-    for (uint64_t offset = reply->offset; offset < reply->committed_offset; offset++) {
-        const struct model_record *record = &model->records[offset];
-        uint32_t bytes = record->bytes - (skip > record->bytes ? record->bytes : skip);
-        if (frame->payload_bytes + record_body_bytes(bytes) > room) {
-            if (reply->record_count > 0) {
-                return;
-            }
-            bytes = (room - RECORD_HEADER_BYTES) & ~7u;
-            reply->partial = true;
-        }
-        struct record_header header = {
-            .bytes = bytes, .session = MODEL_SESSION, .sequence = offset + 1};
-        uint8_t *to = payload + frame->payload_bytes;
-        memset(to, 0, record_body_bytes(bytes));
-        memcpy(to, &header, sizeof header);
-        memcpy(to + sizeof header, record->payload + skip, bytes);
-        frame->payload_bytes += record_body_bytes(bytes);
-        reply->record_count++;
-        skip = 0;
-        if (reply->partial) {
-            return;
-        }
-    }
+    const struct log_start start = {.position = position_of(&model->log, offset),
+                                    .last = {.term = MODEL_TERM, .index = offset},
+                                    .offset = offset};
+    log_trim(&model->log, &start);
 }
 
-static void receive_read(struct cluster_model *model, uint8_t node, const struct wire_frame *ask)
+/* ---- The nodes. ---- */
+
+/* What a node knows, if it lags behind the committed records by `lag`. */
+static struct replica_context context_of(struct cluster_model *model, uint8_t node, uint64_t lag)
 {
-    static uint8_t payload[FRAME_BYTES_MAX];
+    const struct log *log = &model->log;
+    const uint64_t missing = model->nodes.has_new_disk[node] ? UINT64_MAX : model->lost_count + lag;
+    const uint64_t committed = log->next_offset - min_u64(missing, log->next_offset);
+    return (struct replica_context){
+        .now_ns = model->now_ns,
+        .log = &model->log,
+        .outbox = &model->readers[node - 1].outbox,
+        .counters = &model->counters,
+        .header = model_nodes_header(&model->nodes, node),
+        .start = log->start,
+        .committed_offset = committed,
+        .commit_position = position_of(log, committed),
+        .durable_position = log->end_position,
+        .leader = model_nodes_hint(&model->nodes, node),
+    };
+}
+
+/* Like pending_reads_request(), with a leader that is confirmed at once. */
+static void receive_read(struct cluster_model *model, const struct model_request *request)
+{
+    const uint8_t node = request->node;
+    const struct read_request read = {request->frame.read,
+                                      read_client_of(&request->frame, request->from)};
+    const bool is_linearizable = read.read.linearizable;
     /* A node that answers a linearizable read knows all committed records. */
-    uint64_t lag = ask->read.linearizable ? 0 : model->lag[node];
-    lag = model->has_new_disk[node] ? model->record_count : lag;
-    uint64_t committed = model->record_count > lag ? model->record_count - lag : 0;
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_READ_REPLY, .token = ask->header.token},
-        .read_reply = {.offset = ask->read.offset,
-                       .start_offset = model->start_offset,
-                       .committed_offset = committed,
-                       .skip = ask->read.skip,
-                       .leader = leader_hint(model, node)},
-        .payload = payload,
-    };
-    model->reads++;
-    model->linearizable_reads += ask->read.linearizable;
-    if (ask->read.linearizable && node != model->leader) {
-        frame.read_reply.status = WIRE_NOT_LEADER;
-    } else if (ask->read.offset < model->start_offset) {
-        frame.read_reply.status = WIRE_TRIMMED;
-    } else if (ask->read.offset < committed) {
-        fill_reply(model, &frame, payload);
+    const struct replica_context context =
+        context_of(model, node, is_linearizable ? 0 : model->lag[node]);
+    model->linearizable_reads += is_linearizable;
+    if (is_linearizable && node != model->nodes.leader) {
+        reader_refuse(&context, &read, WIRE_NOT_LEADER);
+    } else if (model->nodes.has_new_disk[node]) {
+        reader_refuse(&context, &read, WIRE_BUSY);
+    } else {
+        reader_request(&model->readers[node - 1].reader, &context, &read);
     }
-    answer(model, node, &frame);
 }
 
-static void receive_status(struct cluster_model *model, uint8_t node, const struct wire_frame *ask)
+static void receive(void *cluster, const struct model_request *request)
 {
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_STATUS_REPLY, .token = ask->header.token},
-        .status_reply = {.leader = leader_hint(model, node),
-                         .bootstrapped = !model->has_new_disk[node],
-                         .term = 5,
-                         .voters = 0xe},
-    };
-    answer(model, node, &frame);
-}
-
-/* Like version 0.1.0, the nodes report no feature level, and do not answer MEMBERS. */
-static void receive_stats(struct cluster_model *model, uint8_t node, const struct wire_frame *ask)
-{
-    uint8_t items[64];
-    const struct wire_item item = {.name = "polls", .name_bytes = 5, .kind = WIRE_ITEM_COUNTER};
-    struct wire_frame frame = {.header = {.kind = WIRE_STATS_REPLY, .token = ask->header.token},
-                               .stats_reply = {.total = 1, .count = 1},
-                               .payload = items,
-                               .payload_bytes = wire_item_write(&item, items, sizeof items)};
-    answer(model, node, &frame);
-}
-
-static void receive(struct cluster_model *model, uint8_t node, const struct wire_frame *frame)
-{
-    if (model->dead[node] || is_lost(model) || frame->header.kind == WIRE_MEMBERS) {
+    struct cluster_model *model = cluster;
+    const uint8_t node = request->node;
+    model->read_requests++;
+    if (request->frame.header.kind == WIRE_READ) {
+        receive_read(model, request);
         return;
     }
-    if (frame->header.kind == WIRE_STATS) {
-        receive_stats(model, node, frame);
-        return;
-    }
-    if (frame->header.kind == WIRE_STATUS) {
-        if (!model->loses_status) {
-            receive_status(model, node, frame);
-        }
-        return;
-    }
-    ASSERT(frame->header.kind == WIRE_READ);
-    receive_read(model, node, frame);
+    ASSERT(request->frame.header.kind == WIRE_READ_RANGE);
+    const struct replica_context context = context_of(model, node, model->lag[node]);
+    reader_range(&model->readers[node - 1].reader, &context, &request->frame, request->from,
+                 !model->nodes.has_new_disk[node]);
 }
 
-static uint32_t model_tx(struct nic *nic, const struct nic_send *sends, uint32_t count)
+void model_step(struct cluster_model *model, uint64_t now_ns)
 {
-    struct cluster_model *model = of_nic(nic);
-    static uint8_t bytes[FRAME_BYTES_MAX];
-    for (uint32_t i = 0; i < count; i++) {
-        uint8_t node = (uint8_t)(sends[i].to.ipv4 & 255u);
-        memcpy(bytes, sends[i].head, sends[i].head_bytes);
-        if (sends[i].body_bytes > 0) {
-            memcpy(bytes + sends[i].head_bytes, sends[i].body, sends[i].body_bytes);
-        }
-        struct wire_self self = {.cluster = MODEL_CLUSTER, .node = node};
-        struct wire_counters counters = {0};
-        struct wire_frame frame;
-        enum wire_reason reason =
-            wire_decode(&self, bytes, sends[i].head_bytes + sends[i].body_bytes, &frame, &counters);
-        ASSERT(reason == WIRE_DROP_ok);
-        receive(model, node, &frame);
-    }
-    return count;
-}
-
-static uint32_t model_rx(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
-{
-    struct cluster_model *model = of_nic(nic);
-    uint32_t count = 0;
-    for (; count < frames_max && model->due_sent < model->due_count; count++) {
-        frames[count] = (struct nic_frame){.data = model->due[model->due_sent],
-                                           .bytes = model->due_bytes[model->due_sent]};
-        model->due_sent++;
-    }
-    return count;
-}
-
-static void model_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
-{
-    struct cluster_model *model = of_nic(nic);
-    (void)frames;
-    (void)count;
-    if (model->due_sent == model->due_count) {
-        model->due_sent = model->due_count = 0;
-    }
-}
-
-static const struct nic_ops model_ops = {
-    .rx_burst = model_rx, .rx_release = model_release, .tx_burst = model_tx};
-
-struct cluster_model *model_open(uint32_t frame_bytes_max, uint64_t seed)
-{
-    struct cluster_model *model = calloc(1, sizeof *model);
-    ASSERT(model != NULL);
-    model->nic.ops = &model_ops;
-    model->nic.frame_bytes_max = frame_bytes_max;
-    model->leader = 1;
-    prng_init(&model->prng, seed);
+    model->now_ns = now_ns;
+    model_nodes_poll(&model->nodes, receive, model);
     for (uint8_t node = 1; node <= MODEL_NODES; node++) {
-        model->stores[node] = 10u + node;
+        if (!model->nodes.dead[node]) {
+            const struct replica_context context = context_of(model, node, model->lag[node]);
+            (void)reader_serve(&model->readers[node - 1].reader, &context);
+            (void)outbox_flush(context.outbox);
+        }
     }
-    return model;
-}
-
-static void forget_records(struct cluster_model *model)
-{
-    for (uint32_t i = 0; i < model->record_count; i++) {
-        free(model->records[i].payload);
-    }
-    model->record_count = 0;
-}
-
-void model_format(struct cluster_model *model)
-{
-    forget_records(model);
-    for (uint8_t node = 1; node <= MODEL_NODES; node++) {
-        model->stores[node] += 10u;
-    }
-}
-
-void model_close(struct cluster_model *model)
-{
-    forget_records(model);
-    free(model);
-}
-
-struct client_config model_client_config(void)
-{
-    struct client_config config = {
-        .cluster = MODEL_CLUSTER,
-        .id = MODEL_CLIENT,
-        .node_count = MODEL_NODES,
-        .read_timeout_ns = 1000000,
-        .seed = 1,
-    };
-    for (uint32_t i = 0; i < MODEL_NODES; i++) {
-        config.nodes[i] =
-            (struct client_node){(uint8_t)(i + 1), {.ipv4 = 0x0a000001 + i, .port = 7000}};
-    }
-    return config;
 }

@@ -1,61 +1,55 @@
-/* cluster_model.h: a model of three nodes behind a port, for tests of reads.
+/* cluster_model.h: a model of three nodes, for tests of reads.
  *
- * All nodes share one log with records of one session. It answers READ and STATUS as the test has
- * configured, and loses random frames in both directions.
+ * All nodes share one log in memory, with records of one session. Each node serves READs and
+ * streams with a replica's reader. The test decides how much of the log each one knows.
  */
 #ifndef TESTS_SUPPORT_CLIENT_CLUSTER_MODEL_H
 #define TESTS_SUPPORT_CLIENT_CLUSTER_MODEL_H
 
-#include "engine/base/prng.h"
-#include "engine/client/protocol/client.h"
+#include "engine/replica/requests/reader.h"
+#include "tests/support/client/model_nodes.h"
 
-#define MODEL_CLUSTER 0x9f3cu
-#define MODEL_CLIENT  0x77u
-#define MODEL_NODES   3u
-#define MODEL_SESSION 40u /* The session of all records. */
-#define MODEL_RECORDS 4096u
-#define MODEL_DUE_MAX 64u
+/* Of all records. */
+constexpr uint64_t MODEL_SESSION = 40;
+constexpr uint64_t MODEL_TERM = 1;
 
-struct model_record {
-    uint32_t bytes;
-    uint8_t *payload;
+struct model_reader {
+    struct reader reader;
+    struct outbox outbox;
 };
 
 struct cluster_model {
-    struct nic nic;
-    struct prng prng;
-    uint32_t lose_ppm;
-    bool loses_status;                     /* Every STATUS request is lost. */
-    uint8_t leader;                        /* 0: none. */
-    bool dead[MODEL_NODES + 1];            /* By node id. A dead node does not answer. */
-    uint8_t leader_hints[MODEL_NODES + 1]; /* The leader that a node names; 0: `leader`. */
-    uint64_t lag[MODEL_NODES +
-                 1]; /* How many of the newest records a node does not know to be committed. */
-    uint64_t stores[MODEL_NODES + 1];   /* The store ids. */
-    bool has_new_disk[MODEL_NODES + 1]; /* The node has an empty log. */
-    uint64_t start_offset;
-    uint32_t record_count;
-    struct model_record records[MODEL_RECORDS];
-    uint32_t reads;
-    uint32_t linearizable_reads; /* How many of the reads were linearizable. */
-    uint32_t due_count;
-    uint32_t due_sent;
-    uint32_t due_bytes[MODEL_DUE_MAX];
-    uint8_t due[MODEL_DUE_MAX][FRAME_BYTES_MAX];
+    struct model_nodes nodes;
+    /* By node id: how many of the newest records a node does not know to be committed. */
+    uint64_t lag[MODEL_NODES + 1];
+    uint64_t lost_count; /* No node has this many of the newest records any more. */
+    uint64_t now_ns;
+    struct mem mem;
+    struct log log;
+    struct model_reader readers[MODEL_NODES];
+    struct replica_counters counters; /* Of all nodes together. */
+    uint32_t read_requests;           /* The READs and READ_RANGEs that have arrived. */
+    uint32_t linearizable_reads;
 };
 
-struct cluster_model *model_open(uint32_t frame_bytes_max, uint64_t seed);
+struct cluster_model *model_open(uint64_t seed);
 void model_close(struct cluster_model *model);
 
-/* Commit a record of this length. Its content follows from its offset: model_byte(). */
+/* Let the nodes process the frames that have arrived, and continue their streams. */
+void model_step(struct cluster_model *model, uint64_t now_ns);
+
+/* Commit a record of this length. Its content and its time follow from its offset. */
 void model_append(struct cluster_model *model, uint32_t bytes);
 
-/* Format the cluster anew: other store ids, and an empty log. */
+/* The log now begins with the record at this offset. */
+void model_trim(struct cluster_model *model, uint64_t offset);
+
+/* Format the cluster anew, and start its nodes with an empty log. */
 void model_format(struct cluster_model *model);
 
-/* The byte at `at` of the record with this offset. */
+/* The length and the time of the record with this offset, and its byte at `at`. */
+uint32_t model_record_bytes(const struct cluster_model *model, uint64_t offset);
+uint64_t model_time_ns(uint64_t offset);
 uint8_t model_byte(uint64_t offset, uint32_t at);
-
-struct client_config model_client_config(void);
 
 #endif

@@ -26,14 +26,14 @@ static void record_outcome(void *context, const struct writer_outcome *outcome)
 void writers_add_author(struct writers *f, uint32_t number, struct writer_config config)
 {
     struct author *author = &f->authors[number];
-    struct client_config client = session_model_client(WRITERS_CLIENT_ID + number);
-    client.watches_log = f->watches_log;
+    struct client_config client = model_nodes_client(&f->model->nodes, WRITERS_CLIENT_ID + number);
     config.timeout_ns = config.timeout_ns == 0 ? WRITERS_TIMEOUT_NS : config.timeout_ns;
     config.records_max = config.records_max == 0 ? 4096 : config.records_max;
     config.bytes_max = config.bytes_max == 0 ? 1u << 20 : config.bytes_max;
     assert_int_equal(
         mem_open_huge(&author->mem, client_memory_bytes() + writer_memory_bytes(&config)), 0);
-    author->client = client_init(&author->mem, &client, session_model_nic(f->model, number));
+    author->client =
+        client_init(&author->mem, &client, model_nodes_client_port(&f->model->nodes, number));
     config.client = author->client;
     author->writer = writer_init(&author->mem, &config);
     mem_freeze(&author->mem);
@@ -44,7 +44,7 @@ struct writers *writers_begin_with(uint64_t seed, struct writer_config config)
 {
     struct writers *f = calloc(1, sizeof *f);
     assert_non_null(f);
-    f->model = session_model_open(1472, seed);
+    f->model = session_model_open(seed);
     f->now_ns = 1000;
     writers_add_author(f, 0, config);
     return f;
@@ -124,7 +124,7 @@ void writers_step(struct writers *f)
                         writer_deadline_ns(author->writer) < UINT64_MAX);
         }
     }
-    session_model_step(f->model);
+    session_model_step(f->model, f->now_ns);
 }
 
 void writers_finish(struct writers *f)

@@ -24,7 +24,6 @@ struct author {
 
 struct writers {
     struct session_model *model;
-    bool watches_log; /* For the clients of authors that are added from now on. */
     uint64_t now_ns;
     struct author authors[2];
 };

@@ -1,32 +1,32 @@
 /* session_model.c: see session_model.h. */
 #include "tests/support/requests/session_model.h"
 
+#include "engine/base/level.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#define MODEL_STORE 9u
+constexpr uint64_t FIRST_SESSION = 100; /* An id is this plus the place of the registration. */
 
-static bool
-loses(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+/* The leader has no pending replies or requests, and a new admission number. */
+static void begin_term(struct session_model *model)
 {
-    struct session_model *model = context;
-    (void)from;
-    (void)to;
-    (void)data;
-    return prng_chance(&model->prng, model->lose_ppm);
+    model->answer_count = 0;
+    staging_reset(&model->staging);
+    model->admission = wire_first_admission(model->nodes.term);
+    model->admission_is_spent = false;
 }
 
-struct session_model *session_model_open(uint32_t frame_bytes_max, uint64_t seed)
+struct session_model *session_model_open(uint64_t seed)
 {
     struct session_model *model = calloc(1, sizeof *model);
     ASSERT(model != NULL);
-    loop_net_open(&model->net, SESSION_MODEL_NODES + SESSION_MODEL_CLIENTS, frame_bytes_max);
-    prng_init(&model->prng, seed);
-    prng_init(&model->net.prng, seed + 1);
-    model->net.lose = loses;
-    model->net.context = model;
-    model->store = MODEL_STORE;
-    model->leader = 1;
+    model_nodes_open(&model->nodes, seed);
+    const int result = mem_open_untouched(&model->mem, staging_memory_bytes());
+    ASSERT(result == 0);
+    staging_init(&model->staging, &model->mem);
+    begin_term(model);
+    model->names_max = SESSION_MODEL_MAX;
     model->commits_at_once = true;
     model->offsets_kept = UINT64_MAX;
     return model;
@@ -34,7 +34,8 @@ struct session_model *session_model_open(uint32_t frame_bytes_max, uint64_t seed
 
 void session_model_close(struct session_model *model)
 {
-    loop_net_close(&model->net);
+    model_nodes_close(&model->nodes);
+    mem_close(&model->mem);
     for (uint32_t i = 0; i < model->log_count; i++) {
         free(model->log[i].payload);
     }
@@ -42,28 +43,6 @@ void session_model_close(struct session_model *model)
         free(model->sessions[i].places);
     }
     free(model);
-}
-
-struct nic *session_model_nic(struct session_model *model, uint32_t client)
-{
-    ASSERT(client < SESSION_MODEL_CLIENTS);
-    return &model->net.ports[SESSION_MODEL_NODES + client].nic;
-}
-
-struct client_config session_model_client(uint64_t id)
-{
-    struct client_config config = {
-        .cluster = SESSION_MODEL_CLUSTER,
-        .id = id,
-        .node_count = SESSION_MODEL_NODES,
-        .read_timeout_ns = 1000000000,
-        .seed = id,
-    };
-    for (uint32_t i = 0; i < SESSION_MODEL_NODES; i++) {
-        config.nodes[i] =
-            (struct client_node){(uint8_t)(i + 1), {.ipv4 = 0x0a000001 + i, .port = 7000}};
-    }
-    return config;
 }
 
 /* ---- The log, and the sessions that follow from it. ---- */
@@ -183,27 +162,6 @@ const struct model_entry *session_model_record(const struct session_model *model
 
 /* ---- Answers. ---- */
 
-static void send_answer(struct session_model *model, struct model_answer *answer)
-{
-    uint8_t head[WIRE_HEAD_BYTES_MAX];
-    struct wire_header *header = &answer->frame.header;
-    *header = (struct wire_header){
-        .kind = header->kind,
-        .from = answer->node,
-        .cluster = SESSION_MODEL_CLUSTER,
-        .from_store = model->store,
-        .from_incarnation = 1,
-        .to_incarnation = answer->to_incarnation,
-        .token = header->token,
-    };
-    struct nic_send send = {.to = answer->to,
-                            .head = head,
-                            .body = answer->frame.payload,
-                            .body_bytes = answer->frame.payload_bytes};
-    send.head_bytes = wire_encode(&answer->frame, head);
-    (void)nic_tx_burst(&model->net.ports[answer->node - 1].nic, &send, 1);
-}
-
 static void queue_answer(struct session_model *model, struct model_answer *answer, uint32_t place)
 {
     ASSERT(model->answer_count < SESSION_MODEL_ANSWERS);
@@ -217,7 +175,7 @@ static void send_due_answers(struct session_model *model)
     for (uint32_t i = 0; i < model->answer_count; i++) {
         struct model_answer *answer = &model->answers[i];
         if (answer->place <= model->committed) {
-            send_answer(model, answer);
+            model_nodes_send(&model->nodes, answer->to, &answer->frame);
         } else {
             model->answers[kept++] = *answer;
         }
@@ -235,22 +193,26 @@ void session_model_commit(struct session_model *model, uint32_t count)
 void session_model_elect(struct session_model *model, uint8_t leader, uint32_t log_count)
 {
     truncate_log(model, log_count);
-    model->answer_count = 0;
-    model->leader = leader;
+    model_nodes_elect(&model->nodes, leader);
+    begin_term(model);
 }
 
 void session_model_format(struct session_model *model)
 {
-    model->store++;
+    model_nodes_format(&model->nodes);
     model->committed = 0;
-    session_model_elect(model, model->leader, 0);
+    truncate_log(model, 0);
+    begin_term(model);
 }
 
-/* ---- What a node does with a frame. ---- */
+/* ---- Sessions. ---- */
 
-static uint8_t leader_hint(const struct session_model *model, uint8_t node)
+static struct model_answer answer_to(const struct session_model *model,
+                                     const struct model_request *request,
+                                     enum wire_kind kind)
 {
-    return model->leader_hints[node] != 0 ? model->leader_hints[node] : model->leader;
+    return (struct model_answer){.to = request->from,
+                                 .frame = model_nodes_reply(&model->nodes, request, kind)};
 }
 
 static uint32_t name_count(const struct session_model *model)
@@ -263,36 +225,33 @@ static uint32_t name_count(const struct session_model *model)
 }
 
 /* Reply with the number of names, but without the names. */
-static void receive_sessions(struct session_model *model,
-                             struct model_answer *answer,
-                             const struct wire_frame *ask)
+static void receive_sessions(struct session_model *model, const struct model_request *request)
 {
-    ASSERT(ask->sessions.after == WIRE_SESSIONS_NONE);
-    struct wire_sessions_reply *reply = &answer->frame.sessions_reply;
-    answer->frame.header.kind = WIRE_SESSIONS_REPLY;
-    *reply = (struct wire_sessions_reply){.leader = leader_hint(model, answer->node)};
-    if (answer->node == model->leader) {
-        reply->leader = answer->node;
+    ASSERT(request->frame.sessions.after == WIRE_SESSIONS_NONE);
+    struct model_answer answer = answer_to(model, request, WIRE_SESSIONS_REPLY);
+    struct wire_sessions_reply *reply = &answer.frame.sessions_reply;
+    reply->leader = model_nodes_hint(&model->nodes, request->node);
+    if (request->node == model->nodes.leader) {
         reply->leads = true;
-        reply->level = 2;
+        reply->level = LEVEL_NEWEST;
         reply->named = name_count(model);
         reply->max = model->names_max;
     }
-    queue_answer(model, answer, 0);
+    queue_answer(model, &answer, 0);
 }
 
-static void
-receive_open(struct session_model *model, struct model_answer *answer, const struct wire_frame *ask)
+static void receive_open(struct session_model *model, const struct model_request *request)
 {
-    const struct wire_open *open = &ask->open;
-    uint64_t owner = ask->header.from_store;
-    struct wire_open_reply *reply = &answer->frame.open_reply;
-    answer->frame.header.kind = WIRE_OPEN_REPLY;
-    *reply = (struct wire_open_reply){.leader = leader_hint(model, answer->node)};
+    const struct wire_open *open = &request->frame.open;
+    const uint64_t owner = request->frame.header.from_store;
+    const bool leads = request->node == model->nodes.leader;
+    struct model_answer answer = answer_to(model, request, WIRE_OPEN_REPLY);
+    struct wire_open_reply *reply = &answer.frame.open_reply;
+    reply->leader = model_nodes_hint(&model->nodes, request->node);
     model->opens++;
-    if (answer->node != model->leader || prng_chance(&model->prng, model->busy_ppm)) {
-        reply->status = answer->node != model->leader ? WIRE_NOT_LEADER : WIRE_BUSY;
-        queue_answer(model, answer, 0);
+    if (!leads || prng_chance(&model->nodes.prng, model->busy_ppm)) {
+        reply->status = leads ? WIRE_BUSY : WIRE_NOT_LEADER;
+        queue_answer(model, &answer, 0);
         return;
     }
     struct model_session *session = session_by_name(model, open, owner);
@@ -300,18 +259,17 @@ receive_open(struct session_model *model, struct model_answer *answer, const str
     if ((session == NULL || session->owner != owner) && open->epoch != epoch) {
         reply->status = WIRE_FENCED;
         reply->epoch = epoch;
-        queue_answer(model, answer, model->log_count);
+        queue_answer(model, &answer, model->log_count);
         return;
     }
     if (session == NULL || session->owner != owner) {
         bool is_new = session == NULL && open->name_bytes > 0;
-        bool crowded = model->names_max > 0 && name_count(model) >= model->names_max;
-        if (model->full || (is_new && crowded)) {
+        if (model->full || (is_new && name_count(model) >= model->names_max)) {
             reply->status = WIRE_FULL;
-            queue_answer(model, answer, 0);
+            queue_answer(model, &answer, 0);
             return;
         }
-        uint64_t id = session == NULL ? 100 + model->log_count : session->id;
+        uint64_t id = session == NULL ? FIRST_SESSION + model->log_count : session->id;
         struct model_entry *entry = push(model, RECORD_REGISTER);
         entry->session = id;
         entry->owner = owner;
@@ -321,23 +279,25 @@ receive_open(struct session_model *model, struct model_answer *answer, const str
         apply(model, model->log_count - 1);
         session = session_by_id(model, id);
     }
-    *reply = (struct wire_open_reply){.status = WIRE_OK,
-                                      .session = session->id,
-                                      .epoch = session->epoch,
-                                      .next_sequence = session->next,
-                                      .leader = leader_hint(model, answer->node)};
-    queue_answer(model, answer, model->log_count);
+    reply->session = session->id;
+    reply->epoch = session->epoch;
+    reply->next_sequence = session->next;
+    queue_answer(model, &answer, model->log_count);
 }
 
-/* Reply to the records [first, first + count) by what the log contains: one reply for each run of
- * records with the same result, or several ones with splits_replies. */
+/* ---- Decisions about complete requests. ---- */
+
+/* Reply to the records of a request by what the log contains: one reply for each run of
+ * records with the same result, or several ones with splits_replies. Records below `new_sequence`
+ * are repeated. */
 static void answer_records(struct session_model *model,
                            struct model_answer *answer,
                            const struct model_session *session,
-                           uint64_t first,
-                           uint32_t count)
+                           const struct wire_request *request,
+                           uint64_t new_sequence)
 {
-    uint64_t end = first + count;
+    uint64_t first = request->first_sequence;
+    const uint64_t end = first + request->record_count;
     while (first < end) {
         struct wire_reply *reply = &answer->frame.reply;
         uint32_t place = session->places[first];
@@ -350,16 +310,18 @@ static void answer_records(struct session_model *model,
             .status = entry->kind == RECORD_REFUSED ? WIRE_CONDITION
                       : forgotten                   ? WIRE_FORGOTTEN
                                                     : WIRE_OK,
-            .leader = model->leader,
+            .leader = model->nodes.leader,
         };
         if (reply->status == WIRE_CONDITION) {
             reply->detail = entry->offset;
         } else if (reply->status == WIRE_OK) {
             reply->first_offset = entry->offset;
+            reply->detail = request->wants_next && first < new_sequence ? new_sequence : 0;
         }
-        while (++first < end && !(model->splits_replies && prng_chance(&model->prng, 50000))) {
+        while (++first < end &&
+               !(model->splits_replies && prng_chance(&model->nodes.prng, 50000))) {
             const struct model_entry *next = &model->log[session->places[first]];
-            bool follows = next->kind == entry->kind &&
+            bool follows = next->kind == entry->kind && first != new_sequence &&
                            (session->next - first > model->offsets_kept) == forgotten &&
                            (entry->kind == RECORD_REFUSED
                                 ? next->offset == entry->offset
@@ -428,135 +390,226 @@ static void append_records(struct session_model *model,
     }
 }
 
-static void receive_request(struct session_model *model,
-                            struct model_answer *answer,
-                            const struct wire_frame *ask,
-                            const uint8_t *records)
+/* Whether the session is the sender's, and lacks records of the request. Otherwise the head of the
+ * request suffices for the reply. */
+static bool has_new_records(const struct model_session *session,
+                            const struct client_request *request)
 {
-    const struct wire_request *request = &ask->request;
-    struct wire_reply *reply = &answer->frame.reply;
-    struct model_session *session = session_by_id(model, request->session);
-    answer->frame.header.kind = WIRE_REPLY;
-    *reply = (struct wire_reply){.session = request->session,
-                                 .first_sequence = request->first_sequence,
-                                 .record_count = request->record_count,
-                                 .leader = leader_hint(model, answer->node)};
+    const struct wire_request *head = &request->head;
+    return session != nullptr && session->epoch == head->epoch &&
+           session->owner == request->client &&
+           head->first_sequence + head->record_count > session->next;
+}
+
+/* A frame from the leader to the sender of a request. */
+static struct model_answer leader_answer(const struct session_model *model,
+                                         const struct client_request *request,
+                                         enum wire_kind kind)
+{
+    const struct model_request asked = {
+        .node = model->nodes.leader,
+        .from = request->address,
+        .frame.header = {.from_incarnation = request->client_incarnation, .token = request->token}};
+    return answer_to(model, &asked, kind);
+}
+
+static struct wire_reply
+refusal_of(const struct wire_request *head, enum wire_status status, uint8_t leader)
+{
+    return (struct wire_reply){.session = head->session,
+                               .first_sequence = head->first_sequence,
+                               .record_count = head->record_count,
+                               .status = (uint8_t)status,
+                               .leader = leader};
+}
+
+/* A refusal that describes the log waits for its commit. */
+static void refuse(struct session_model *model,
+                   const struct client_request *request,
+                   enum wire_status status,
+                   uint64_t detail)
+{
+    struct model_answer answer = leader_answer(model, request, WIRE_REPLY);
+    answer.frame.reply = refusal_of(&request->head, status, model->nodes.leader);
+    answer.frame.reply.detail = detail;
+    const bool is_final = status == WIRE_FENCED || status == WIRE_NO_SESSION;
+    queue_answer(model, &answer, is_final ? model->log_count : 0);
+}
+
+/* After WIRE_FULL the admission number rises, so that no late copy of that request is accepted. */
+static enum wire_status admit(struct session_model *model, const struct client_request *request)
+{
+    ASSERT(request->admission != 0);
+    if (model->full) {
+        model->admission_is_spent = true;
+        return WIRE_FULL;
+    }
+    model->admission += model->admission_is_spent;
+    model->admission_is_spent = false;
+    return request->admission == model->admission ? WIRE_OK : WIRE_BUSY;
+}
+
+/* `records` may be nullptr unless the request has the next record of its session. */
+static void
+decide(struct session_model *model, const struct client_request *request, const uint8_t *records)
+{
+    const struct wire_request *head = &request->head;
+    const struct model_session *session = session_by_id(model, head->session);
+    const bool is_new = has_new_records(session, request);
     model->requests++;
-    uint32_t place = 0;
-    bool is_new =
-        session != NULL && request->first_sequence + request->record_count > session->next;
-    if (answer->node != model->leader) {
-        reply->status = WIRE_NOT_LEADER;
-    } else if (session == NULL) {
-        reply->status = WIRE_NO_SESSION;
-        place = model->log_count;
-    } else if (request->epoch != session->epoch) {
-        ASSERT(request->epoch < session->epoch);
-        reply->status = WIRE_FENCED;
-        reply->detail = session->next;
-        place = model->log_count;
-    } else if (model->refusals > 0) {
-        model->refusals--;
-        reply->status = (uint8_t)model->refusal;
-    } else if (is_new && prng_chance(&model->prng, model->busy_ppm)) {
-        reply->status = WIRE_BUSY;
-    } else if (request->first_sequence > session->next) {
-        reply->status = WIRE_GAP;
-        reply->detail = session->next;
-    } else if (is_new && model->full) {
-        reply->status = WIRE_FULL;
-    } else {
-        append_records(model, session, request, records);
-        answer_records(model, answer, session, request->first_sequence, request->record_count);
+    if (session == nullptr) {
+        /* A later leader may have registered a session beyond the end of this log. */
+        const bool is_ahead = head->session >= FIRST_SESSION + model->log_count;
+        refuse(model, request, is_ahead ? WIRE_BUSY : WIRE_NO_SESSION, 0);
         return;
     }
-    queue_answer(model, answer, place);
+    if (head->epoch != session->epoch) {
+        ASSERT(head->epoch < session->epoch);
+        refuse(model, request, WIRE_FENCED, session->next);
+        return;
+    }
+    if (request->client != session->owner) {
+        refuse(model, request, WIRE_NO_SESSION, 0);
+        return;
+    }
+    if (model->busy_count > 0 || (is_new && prng_chance(&model->nodes.prng, model->busy_ppm))) {
+        model->busy_count -= model->busy_count > 0;
+        refuse(model, request, WIRE_BUSY, 0);
+        return;
+    }
+    const enum wire_status status = is_new ? admit(model, request) : WIRE_OK;
+    if (status != WIRE_OK) {
+        refuse(model, request, status, model->admission);
+        return;
+    }
+    const uint64_t new_sequence = session->next;
+    if (records != nullptr) {
+        append_records(model, session, head, records);
+    }
+    struct model_answer answer = leader_answer(model, request, WIRE_REPLY);
+    answer_records(model, &answer, session, head, new_sequence);
 }
 
-/* Collect the fragments of a request. Returns its records, or NULL if some are missing. */
-static const uint8_t *reassemble(struct session_model *model, const struct wire_frame *ask)
-{
-    const struct wire_request *request = &ask->request;
-    if (ask->payload_bytes == request->request_bytes) {
-        return ask->payload;
-    }
-    if (model->partial_token != ask->header.token) {
-        model->partial_token = ask->header.token;
-        model->partial_parts = 0;
-        model->partial_bytes = 0;
-    }
-    uint32_t part = request->offset / FRAGMENT_BYTES_MIN;
-    ASSERT(part < 64);
-    if ((model->partial_parts >> part & 1) == 0) {
-        model->partial_parts |= 1ull << part;
-        model->partial_bytes += ask->payload_bytes;
-        memcpy(model->partial + request->offset, ask->payload, ask->payload_bytes);
-    }
-    if (model->partial_bytes < request->request_bytes) {
-        return NULL;
-    }
-    model->partial_token = 0;
-    return wire_records_check(model->partial, request->request_bytes, request) ? model->partial
-                                                                               : NULL;
-}
+/* ---- The frames of requests. ---- */
 
-/* Like version 0.1.0, the nodes report no feature level, and do not answer MEMBERS. */
-static void receive_stats(struct session_model *model, struct model_answer *answer)
+/* Decide about the complete requests, unless their sessions lack earlier ones. */
+static void release_requests(struct session_model *model)
 {
-    uint8_t items[64];
-    const struct wire_item item = {.name = "polls", .name_bytes = 5, .kind = WIRE_ITEM_COUNTER};
-    answer->frame.header.kind = WIRE_STATS_REPLY;
-    answer->frame.stats_reply = (struct wire_stats_reply){.total = 1, .count = 1};
-    answer->frame.payload = items;
-    answer->frame.payload_bytes = wire_item_write(&item, items, sizeof items);
-    send_answer(model, answer);
-    answer->frame.payload = NULL;
-}
-
-static void
-receive_frame(struct session_model *model, uint8_t node, const struct nic_frame *received)
-{
-    struct wire_self self = {.cluster = SESSION_MODEL_CLUSTER, .node = node};
-    struct wire_counters counters = {0};
-    struct wire_frame frame;
-    enum wire_reason reason =
-        wire_decode(&self, received->data, received->bytes, &frame, &counters);
-    ASSERT(reason == WIRE_DROP_ok);
-    struct model_answer answer = {
-        .node = node, .to = received->from, .to_incarnation = frame.header.from_incarnation};
-    answer.frame.header.token = frame.header.token;
-    if (frame.header.kind == WIRE_OPEN) {
-        receive_open(model, &answer, &frame);
-    } else if (frame.header.kind == WIRE_STATUS) {
-        answer.frame.header.kind = WIRE_STATUS_REPLY;
-        answer.frame.status_reply = (struct wire_status_reply){
-            .leader = leader_hint(model, node), .bootstrapped = true, .term = 1, .voters = 0xe};
-        queue_answer(model, &answer, 0);
-    } else if (frame.header.kind == WIRE_SESSIONS) {
-        if (model->names_max > 0) {
-            receive_sessions(model, &answer, &frame);
+    struct staging *staging = &model->staging;
+    const struct staging_request *staged;
+    while ((staged = staging_next(staging)) != nullptr) {
+        const struct client_request *request = &staged->request;
+        const struct model_session *session = session_by_id(model, request->head.session);
+        if (has_new_records(session, request) && request->head.first_sequence > session->next) {
+            staging_defer_next(staging);
+            continue;
         }
-    } else if (frame.header.kind == WIRE_STATS) {
-        receive_stats(model, &answer);
-    } else if (frame.header.kind != WIRE_MEMBERS) {
-        ASSERT(frame.header.kind == WIRE_REQUEST);
-        const uint8_t *records = reassemble(model, &frame);
-        if (records != NULL) {
-            receive_request(model, &answer, &frame, records);
-        }
+        staging_serve_next(staging);
+        decide(model, request, staged->bytes);
+        staging_resume(staging, request, model->now_ns);
     }
 }
 
-void session_model_step(struct session_model *model)
+/* Report missing frames if the frame asks, and correct such a report if the frame `completes` its
+ * request. */
+static void send_receipt(struct session_model *model,
+                         struct staging_request *staged,
+                         const struct client_request *request,
+                         bool completes)
 {
-    for (uint8_t node = 1; node <= SESSION_MODEL_NODES; node++) {
-        struct nic_frame frames[RX_BURST_MAX];
-        struct nic *nic = &model->net.ports[node - 1].nic;
-        uint32_t count = nic_rx_burst(nic, frames, RX_BURST_MAX);
-        for (uint32_t i = 0; i < count && !model->dead[node]; i++) {
-            receive_frame(model, node, &frames[i]);
-        }
-        nic_rx_release(nic, frames, count);
+    const struct wire_request *head = &request->head;
+    const uint64_t next_sequence = session_by_id(model, head->session)->next;
+    struct wire_receipt receipt = {
+        .session = head->session,
+        .received_sequence = staging_received_end(&model->staging, request, next_sequence)};
+    const bool was_reported =
+        head->asks ? staging_was_overtaken(&model->staging, request) : staged->has_receipt;
+    if (head->asks && receipt.received_sequence < head->first_sequence + head->record_count) {
+        staged->has_receipt = true;
+        receipt.arrived = staged->arrived;
+        receipt.has_last = staged->last_bytes > 0;
+    } else if (completes && was_reported && head->wants_next) {
+        receipt.arrived = UINT64_MAX;
+        receipt.has_last = true;
+        receipt.asked_end = head->asks ? 0 : head->request_bytes;
+    } else {
+        return;
     }
+    struct model_answer answer = leader_answer(model, request, WIRE_RECEIPT);
+    answer.frame.receipt = receipt;
+    queue_answer(model, &answer, 0);
+    model->receipts++;
+}
+
+static void stage(struct session_model *model,
+                  const struct client_request *request,
+                  const struct wire_frame *frame)
+{
+    struct staging *staging = &model->staging;
+    struct staging_request *staged = staging_find(staging, request);
+    if (staged == nullptr) {
+        const uint64_t next_sequence = session_by_id(model, request->head.session)->next;
+        staged = staging_begin(staging, request, request->head.first_sequence > next_sequence,
+                               model->now_ns);
+        ASSERT(staged != nullptr);
+    }
+    ASSERT(staging_has_head(staged, &request->head));
+    const bool completes = staging_put(staging, staged, frame, model->now_ns);
+    if (completes) {
+        ASSERT(staging_check(staging, staged));
+        staging_make_ready(staging, staged);
+    }
+    send_receipt(model, staged, request, completes);
+    release_requests(model);
+}
+
+/* Of the frames of a request that is not staged, only the one that asks gets a reply. */
+static void receive_request(struct session_model *model, const struct model_request *received)
+{
+    const struct wire_frame *frame = &received->frame;
+    const struct client_request request = {
+        .head = frame->request,
+        .client = frame->header.from_store,
+        .client_incarnation = frame->header.from_incarnation,
+        .token = frame->header.token,
+        .admission = frame->header.term,
+        .address = received->from,
+    };
+    if (!request.head.pipelined) {
+        return; /* The client does not know the leader's version yet. */
+    }
+    ASSERT(request.head.pipelined && !request.head.large);
+    if (received->node != model->nodes.leader) {
+        if (request.head.asks) {
+            struct model_answer answer = answer_to(model, received, WIRE_REPLY);
+            answer.frame.reply = refusal_of(&request.head, WIRE_NOT_LEADER,
+                                            model_nodes_hint(&model->nodes, received->node));
+            queue_answer(model, &answer, 0);
+            model->requests++;
+        }
+    } else if (has_new_records(session_by_id(model, request.head.session), &request)) {
+        stage(model, &request, frame);
+    } else if (request.head.asks) {
+        const bool is_whole = frame->payload_bytes == request.head.request_bytes;
+        decide(model, &request, is_whole ? frame->payload : nullptr);
+    }
+}
+
+static void receive(void *context, const struct model_request *request)
+{
+    if (request->frame.header.kind == WIRE_OPEN) {
+        receive_open(context, request);
+    } else if (request->frame.header.kind == WIRE_SESSIONS) {
+        receive_sessions(context, request);
+    } else {
+        ASSERT(request->frame.header.kind == WIRE_REQUEST);
+        receive_request(context, request);
+    }
+}
+
+void session_model_step(struct session_model *model, uint64_t now_ns)
+{
+    model->now_ns = now_ns;
+    model_nodes_poll(&model->nodes, receive, model);
     session_model_commit(model, model->commits_at_once ? model->log_count : 0);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define CLIENT_ID 0x77u
 #define STEP_NS   100000u
 #define STEPS_MAX 200000u
 
@@ -30,10 +31,11 @@ static void receive(void *context, const struct fetch_record *record)
 {
     struct fixture *f = context;
     assert_int_equal(record->offset, f->next);
-    assert_int_equal(record->term, 5);
+    assert_int_equal(record->term, MODEL_TERM);
+    assert_int_equal(record->time_ns, model_time_ns(f->next));
     assert_int_equal(record->session, MODEL_SESSION);
     assert_int_equal(record->sequence, record->offset + 1);
-    assert_int_equal(record->bytes, f->model->records[f->next].bytes);
+    assert_int_equal(record->bytes, model_record_bytes(f->model, f->next));
     for (uint32_t i = 0; i < record->bytes; i++) {
         assert_int_equal(record->payload[i], model_byte(f->next, i));
     }
@@ -44,18 +46,16 @@ static void receive(void *context, const struct fetch_record *record)
     }
 }
 
-static struct fixture *
-begin_as(uint32_t frame_bytes_max, uint8_t node, bool linearizable, uint64_t seed)
+static struct fixture *begin_as(uint8_t node, bool linearizable, uint64_t seed)
 {
     struct fixture *f = calloc(1, sizeof *f);
     assert_non_null(f);
-    f->model = model_open(frame_bytes_max, seed);
-    struct client_config config = model_client_config();
+    f->model = model_open(seed);
+    struct client_config config = model_nodes_client(&f->model->nodes, CLIENT_ID);
     config.seed = seed;
-    config.watches_log = true;
     uint64_t bytes = client_memory_bytes() + fetch_memory_bytes();
     assert_int_equal(mem_open(&f->mem, bytes), 0);
-    f->client = client_init(&f->mem, &config, &f->model->nic);
+    f->client = client_init(&f->mem, &config, model_nodes_client_port(&f->model->nodes, 0));
     f->now_ns = 1000;
     struct fetch_config fetch = {
         .node = node,
@@ -69,9 +69,9 @@ begin_as(uint32_t frame_bytes_max, uint8_t node, bool linearizable, uint64_t see
     return f;
 }
 
-static struct fixture *begin(uint32_t frame_bytes_max, uint8_t node, uint64_t seed)
+static struct fixture *begin(uint8_t node, uint64_t seed)
 {
-    return begin_as(frame_bytes_max, node, false, seed);
+    return begin_as(node, false, seed);
 }
 
 static void end(struct fixture *f)
@@ -87,8 +87,10 @@ static void run(struct fixture *f, uint32_t steps)
         f->now_ns += STEP_NS;
         (void)fetch_poll(&f->fetch, f->now_ns);
         assert_true(fetch_is_done(&f->fetch) || fetch_deadline_ns(&f->fetch) < UINT64_MAX);
-        if (f->leader_changes && prng_chance(&f->model->prng, 5000)) {
-            f->model->leader = (uint8_t)prng_below(&f->model->prng, MODEL_NODES + 1);
+        model_step(f->model, f->now_ns);
+        if (f->leader_changes && prng_chance(&f->model->nodes.prng, 5000)) {
+            model_nodes_elect(&f->model->nodes,
+                              (uint8_t)prng_below(&f->model->nodes.prng, MODEL_NODES + 1));
         }
     }
 }
@@ -113,17 +115,17 @@ static void fetch_finds_the_leader_and_the_ends_of_its_log(void **state)
 {
     (void)state;
     for (uint8_t leader = 1; leader <= MODEL_NODES; leader++) {
-        struct fixture *f = begin(1472, 0, leader);
-        f->model->leader = leader;
+        struct fixture *f = begin(0, leader);
+        model_nodes_elect(&f->model->nodes, leader);
         for (uint32_t i = 0; i < 30; i++) {
             model_append(f->model, i);
         }
-        f->model->start_offset = 4;
+        model_trim(f->model, 4);
         run_to_view(f);
         assert_int_equal(f->fetch.view.node, leader);
         assert_int_equal(f->fetch.view.start_offset, 4);
         assert_int_equal(f->fetch.view.committed_offset, 30);
-        assert_true(f->model->reads <= 2);
+        assert_true(f->model->read_requests <= 2);
         end(f);
     }
 }
@@ -132,9 +134,9 @@ static void fetch_skips_dead_nodes(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed < 8; seed++) {
-        struct fixture *f = begin(1472, 0, seed);
-        f->model->dead[1] = f->model->dead[3] = true;
-        f->model->leader = 2;
+        struct fixture *f = begin(0, seed);
+        f->model->nodes.dead[1] = f->model->nodes.dead[3] = true;
+        model_nodes_elect(&f->model->nodes, 2);
         run_to_view(f);
         assert_int_equal(f->fetch.view.node, 2);
         assert_true(client_counters(f->client)->reads_unanswered <= 2);
@@ -145,7 +147,7 @@ static void fetch_skips_dead_nodes(void **state)
 static void chosen_node_is_read_although_another_one_leads(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 3, 1);
+    struct fixture *f = begin(3, 1);
     for (uint32_t i = 0; i < 20; i++) {
         model_append(f->model, 100);
     }
@@ -160,13 +162,13 @@ static void chosen_node_is_read_although_another_one_leads(void **state)
 static void fetch_from_a_dead_chosen_node_reads_no_other_one(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 3, 1);
-    f->model->dead[3] = true;
+    struct fixture *f = begin(3, 1);
+    f->model->nodes.dead[3] = true;
     run(f, 1000);
     assert_false(f->fetch.view.known);
     assert_false(f->fetch.any_reply);
-    assert_int_equal(f->model->reads, 0);
-    f->model->dead[3] = false;
+    assert_int_equal(f->model->read_requests, 0);
+    f->model->nodes.dead[3] = false;
     run_to_view(f);
     end(f);
 }
@@ -174,13 +176,13 @@ static void fetch_from_a_dead_chosen_node_reads_no_other_one(void **state)
 static void fetch_without_a_leader_has_no_view_but_got_a_reply(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
-    f->model->leader = 0;
+    struct fixture *f = begin(0, 1);
+    model_nodes_elect(&f->model->nodes, 0);
     run(f, 10000); /* 1 s. */
     assert_false(f->fetch.view.known);
     assert_true(f->fetch.any_reply);
-    assert_true(f->model->reads < 100); /* There are pauses between them. */
-    f->model->leader = 2;
+    assert_true(f->model->read_requests < 100); /* There are pauses between them. */
+    model_nodes_elect(&f->model->nodes, 2);
     run_to_view(f);
     assert_int_equal(f->fetch.view.node, 2);
     end(f);
@@ -189,7 +191,7 @@ static void fetch_without_a_leader_has_no_view_but_got_a_reply(void **state)
 static void range_with_records_of_every_size_is_delivered(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     static const uint32_t sizes[] = {0, 1, 7, 8, 1300, 1320, 1321, 1400, 9000, RECORD_BYTES_MAX};
     for (uint32_t i = 0; i < 60; i++) {
         model_append(f->model, sizes[i % 10]);
@@ -205,7 +207,7 @@ static void range_with_records_of_every_size_is_delivered(void **state)
 static void stopped_fetch_delivers_nothing_before_the_next_range(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     for (uint32_t i = 0; i < 20; i++) {
         model_append(f->model, 10);
     }
@@ -224,20 +226,20 @@ static void stopped_fetch_delivers_nothing_before_the_next_range(void **state)
 static void empty_range_is_done_without_a_read(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     run_to_view(f);
-    uint32_t reads = f->model->reads;
+    uint32_t reads = f->model->read_requests;
     fetch_range(&f->fetch, 7, 7);
     assert_true(fetch_is_done(&f->fetch));
     run(f, 10);
-    assert_int_equal(f->model->reads, reads);
+    assert_int_equal(f->model->read_requests, reads);
     end(f);
 }
 
 static void fetch_waits_for_records_behind_the_end(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     run_to_view(f);
     fetch_range(&f->fetch, 2, FETCH_NO_END);
     f->next = 2;
@@ -248,19 +250,19 @@ static void fetch_waits_for_records_behind_the_end(void **state)
         run(f, 1000);
         assert_int_equal(f->next, i < 2 ? 2 : i + 1);
     }
-    assert_true(f->model->reads < 500); /* In 1.1 s, with pauses between them. */
+    assert_true(f->model->read_requests < 500); /* In 1.1 s, with pauses between them. */
     end(f);
 }
 
 static void trimmed_range_ends_the_fetch_with_the_start_of_the_log(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     for (uint32_t i = 0; i < 20; i++) {
         model_append(f->model, 10);
     }
     run_to_view(f);
-    f->model->start_offset = 6;
+    model_trim(f->model, 6);
     fetch_range(&f->fetch, 5, 20);
     run(f, STEPS_MAX);
     assert_int_equal(f->fetch.ended, FETCH_TRIMMED);
@@ -276,11 +278,11 @@ linearizable_fetch_gets_the_end_from_the_leader_and_waits_for_the_chosen_node(vo
 {
     (void)state;
     for (uint8_t node = 0; node <= MODEL_NODES; node++) {
-        struct fixture *f = begin_as(1472, node, true, node + 1u);
+        struct fixture *f = begin_as(node, true, node + 1u);
         for (uint32_t i = 0; i < 20; i++) {
             model_append(f->model, 100);
         }
-        f->model->leader = 2;
+        model_nodes_elect(&f->model->nodes, 2);
         f->model->lag[1] = f->model->lag[3] = 7;
         run_to_view(f);
         assert_int_equal(f->fetch.view.node, 2);
@@ -302,12 +304,12 @@ linearizable_fetch_gets_the_end_from_the_leader_and_waits_for_the_chosen_node(vo
 static void linearizable_fetch_waits_for_a_leader(void **state)
 {
     (void)state;
-    struct fixture *f = begin_as(1472, 3, true, 1);
-    f->model->leader = 0;
+    struct fixture *f = begin_as(3, true, 1);
+    model_nodes_elect(&f->model->nodes, 0);
     run(f, 3000);
     assert_false(f->fetch.view.known);
     assert_true(f->fetch.any_reply);
-    f->model->leader = 1;
+    model_nodes_elect(&f->model->nodes, 1);
     run_to_view(f);
     assert_int_equal(f->fetch.view.node, 1);
     end(f);
@@ -319,7 +321,7 @@ static void empty_log_counts_only_after_a_linearizable_read(void **state)
 {
     (void)state;
     for (uint8_t node = 0; node <= MODEL_NODES; node++) {
-        struct fixture *f = begin(1472, node, 1);
+        struct fixture *f = begin(node, 1);
         run_to_view(f);
         assert_int_equal(f->fetch.view.end_offset, 0);
         assert_true(f->model->linearizable_reads >= 1);
@@ -330,16 +332,16 @@ static void empty_log_counts_only_after_a_linearizable_read(void **state)
 static void node_without_a_log_does_not_make_the_log_empty(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 2, 1);
+    struct fixture *f = begin(2, 1);
     for (uint32_t i = 0; i < 20; i++) {
         model_append(f->model, 10);
     }
-    f->model->has_new_disk[2] = true;
+    f->model->nodes.has_new_disk[2] = true;
     run(f, 2 * TIMEOUT_NS / STEP_NS);
     assert_false(f->fetch.view.known);
     assert_true(f->fetch.any_reply);
     assert_true(fetch_has_timed_out(&f->fetch));
-    f->model->has_new_disk[2] = false;
+    f->model->nodes.has_new_disk[2] = false;
     run_to_view(f);
     assert_int_equal(f->fetch.view.committed_offset, 20);
     end(f);
@@ -349,7 +351,7 @@ static void log_that_ends_too_early_needs_a_linearizable_read(void **state)
 {
     (void)state;
     for (uint64_t expected_end = 19; expected_end <= 21; expected_end++) {
-        struct fixture *f = begin(1472, 1, 1);
+        struct fixture *f = begin(1, 1);
         f->fetch.config.expected_end = expected_end;
         f->model->lag[1] = 1;
         for (uint32_t i = 0; i < 20; i++) {
@@ -368,7 +370,7 @@ static void another_log_ends_the_fetch_without_a_record(void **state)
     (void)state;
     for (uint8_t leader = 1; leader <= MODEL_NODES; leader++) {
         for (uint32_t count = 0; count <= 40; count += 20) {
-            struct fixture *f = begin(1472, 0, leader);
+            struct fixture *f = begin(0, leader);
             for (uint32_t i = 0; i < 20; i++) {
                 model_append(f->model, 10);
             }
@@ -378,7 +380,7 @@ static void another_log_ends_the_fetch_without_a_record(void **state)
             run(f, 1000);
             assert_int_equal(f->next, 20);
             model_format(f->model);
-            f->model->leader = leader;
+            model_nodes_elect(&f->model->nodes, leader);
             for (uint32_t i = 0; i < count; i++) {
                 model_append(f->model, 10);
             }
@@ -391,22 +393,22 @@ static void another_log_ends_the_fetch_without_a_record(void **state)
     }
 }
 
-/* A reply without records does not identify its log, so the fetch waits for a status. */
+/* A reply without records does not identify its log, so the fetch waits for MEMBERS. */
 static void empty_new_log_is_not_taken_for_one_that_lost_its_records(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     model_append(f->model, 10);
     run_to_view(f);
     fetch_range(&f->fetch, 0, FETCH_NO_END);
     run(f, 1000);
     model_format(f->model);
-    f->model->loses_status = true;
+    f->model->nodes.lost_kind = WIRE_MEMBERS;
     f->now_ns += TIMEOUT_NS;
     run(f, 3000);
     assert_int_equal(f->fetch.ended, FETCH_ACTIVE);
-    f->model->loses_status = false;
-    f->now_ns += TIMEOUT_NS; /* So one poll receives the status, and then the reply to a read. */
+    f->model->nodes.lost_kind = 0;
+    f->now_ns += TIMEOUT_NS; /* So one poll receives the members, and then a read's reply. */
     run(f, STEPS_MAX);
     assert_int_equal(f->fetch.ended, FETCH_OTHER_LOG);
     end(f);
@@ -415,30 +417,28 @@ static void empty_new_log_is_not_taken_for_one_that_lost_its_records(void **stat
 static void log_that_lost_all_records_ends_the_fetch(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     model_append(f->model, 10);
     run_to_view(f);
     fetch_range(&f->fetch, 0, FETCH_NO_END);
     run(f, 1000);
-    f->model->record_count = 0;
+    f->model->lost_count = 1;
     f->now_ns += TIMEOUT_NS;
     run(f, 3000);
     assert_int_equal(f->fetch.ended, FETCH_ROLLED_BACK);
-    f->model->record_count = 1; /* So that model_close() frees the record. */
     end(f);
 }
 
 static void new_disk_of_one_node_does_not_end_the_fetch(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     model_append(f->model, 10);
     run_to_view(f);
     fetch_range(&f->fetch, 0, FETCH_NO_END);
     run(f, 1000);
-    f->model->stores[1] = 77;
-    f->model->has_new_disk[1] = true;
-    f->model->leader = 3;
+    f->model->nodes.has_new_disk[1] = true;
+    model_nodes_elect(&f->model->nodes, 3);
     run(f, 1000);
     model_append(f->model, 10);
     run(f, 1000);
@@ -450,7 +450,7 @@ static void new_disk_of_one_node_does_not_end_the_fetch(void **state)
 static void lost_records_end_the_fetch_but_an_uninformed_leader_does_not(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     for (uint32_t i = 0; i < 20; i++) {
         model_append(f->model, 10);
     }
@@ -461,11 +461,10 @@ static void lost_records_end_the_fetch_but_an_uninformed_leader_does_not(void **
     run(f, 1000);
     assert_int_equal(f->fetch.ended, FETCH_ACTIVE);
     f->model->lag[1] = 0;
-    f->model->record_count = 15;
+    f->model->lost_count = 5;
     run(f, 1000);
     assert_int_equal(f->fetch.ended, FETCH_ROLLED_BACK);
     assert_int_equal(f->fetch.view.end_offset, 15);
-    f->model->record_count = 20; /* So that model_close() frees all records. */
     end(f);
 }
 
@@ -474,7 +473,7 @@ static void lost_records_end_the_fetch_but_an_uninformed_leader_does_not(void **
 static void stopped_or_slow_reader_does_not_time_out(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 0, 1);
+    struct fixture *f = begin(0, 1);
     f->now_ns += ABSENCE_NS;
     for (uint32_t i = 0; i < 100; i++) {
         model_append(f->model, 1000);
@@ -493,10 +492,10 @@ static void stopped_or_slow_reader_does_not_time_out(void **state)
 static void fetch_times_out_after_the_whole_limit_and_can_continue(void **state)
 {
     (void)state;
-    struct fixture *f = begin(1472, 2, 1);
+    struct fixture *f = begin(2, 1);
     model_append(f->model, 10);
     run_to_view(f);
-    f->model->dead[2] = true;
+    f->model->nodes.dead[2] = true;
     fetch_range(&f->fetch, 0, 1);
     uint64_t begun_ns = f->now_ns;
     f->now_ns += ABSENCE_NS;
@@ -505,7 +504,7 @@ static void fetch_times_out_after_the_whole_limit_and_can_continue(void **state)
     }
     uint64_t waited_ns = f->now_ns - begun_ns - ABSENCE_NS;
     assert_in_range(waited_ns, TIMEOUT_NS - TIMEOUT_NS / WAIT_STEPS, TIMEOUT_NS);
-    f->model->dead[2] = false;
+    f->model->nodes.dead[2] = false;
     run(f, STEPS_MAX);
     assert_int_equal(f->next, 1);
     assert_false(fetch_has_timed_out(&f->fetch));
@@ -516,7 +515,7 @@ static void reply_without_records_is_progress_only_when_following(void **state)
 {
     (void)state;
     for (uint32_t follows = 0; follows < 2; follows++) {
-        struct fixture *f = begin(1472, 0, 1);
+        struct fixture *f = begin(0, 1);
         run_to_view(f);
         f->fetch.config.follows = follows == 1;
         fetch_range(&f->fetch, 0, FETCH_NO_END);
@@ -531,12 +530,12 @@ static void range_is_delivered_once_when_frames_are_lost(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct fixture *f = begin(1472, 0, seed);
+        struct fixture *f = begin(0, seed);
         print_message("seed %llu\n", (unsigned long long)seed);
-        f->model->lose_ppm = 200000;
+        f->model->nodes.lose_ppm = 200000;
         f->leader_changes = true;
         for (uint32_t i = 0; i < 200; i++) {
-            model_append(f->model, (uint32_t)prng_below(&f->model->prng, 4000));
+            model_append(f->model, (uint32_t)prng_below(&f->model->nodes.prng, 4000));
         }
         model_append(f->model, RECORD_BYTES_MAX);
         run_to_view(f);

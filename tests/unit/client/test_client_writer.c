@@ -19,7 +19,7 @@ static void records_are_committed_in_order_in_full_requests(void **state)
     assert_int_equal(f->authors[0].outcomes[0].first_offset, 1);
     assert_int_equal(f->authors[0].outcomes[999].first_offset, 1000);
     assert_int_equal(f->authors[0].outcomes[999].first_sequence, 1000);
-    assert_true(f->model->requests < 100); /* About 14 records fit 1352 bytes. */
+    assert_true(f->model->requests < 25); /* The records fill 65 frames. */
     assert_int_equal(writer_counters(f->authors[0].writer)->requests_repeated, 0);
     assert_int_equal(f->model->opens, 1);
     writers_check_outcomes(f, 0);
@@ -39,7 +39,7 @@ static void request_right_after_an_outcome_is_sent_without_receiving(void **stat
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    struct nic *nic = session_model_nic(f->model, 0);
+    struct nic *nic = model_nodes_client_port(&f->model->nodes, 0);
     struct nic_ops counting = *nic->ops;
     counting.rx_burst = count_receive;
     port_ops = nic->ops;
@@ -75,7 +75,7 @@ static void largest_record_is_sent_alone_in_fragments(void **state)
     assert_int_equal(author->accepted, 5);
     writers_finish(f);
     writers_assert_results(author, 5, 0, 0, 0);
-    assert_int_equal(f->model->requests, 5);
+    assert_int_equal(f->model->requests, 3); /* The last three records share one. */
     for (uint32_t i = 0; i < 5; i++) {
         const struct model_entry *entry = session_model_record(f->model, i);
         assert_int_equal(entry->bytes, records[i].bytes);
@@ -92,11 +92,11 @@ static void full_memory_limits_appends_until_records_are_settled(void **state)
     config.bytes_max = WRITER_BYTES_MIN;
     struct writers *f = writers_begin_with(1, config);
     struct author *author = &f->authors[0];
-    f->model->leader = 0;
+    session_model_elect(f->model, 0, f->model->log_count);
     assert_int_equal(writers_append(f, 0, 200), 100);
     assert_int_equal(writers_append(f, 0, 1), 0);
     assert_int_equal(writer_pending(author->writer), 100);
-    f->model->leader = 2;
+    session_model_elect(f->model, 2, f->model->log_count);
     for (uint32_t i = 0; i < 3000; i++) { /* The queue's ring wraps around. */
         (void)writers_append(f, 0, 7);
         writers_step(f);
@@ -132,17 +132,17 @@ static void requests_in_flight_are_limited(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    f->model->commits_at_once = false;
+    const struct writer_counters *counters = writer_counters(f->authors[0].writer);
     (void)writers_append(f, 0, 1);
-    writers_step(f);
-    writers_step(f);
-    session_model_commit(f->model, 1);
-    f->model->requests = 0;
-    (void)writers_append(f, 0, 1000);
-    for (uint32_t i = 0; i < 10; i++) { /* Shorter than the retry time. */
+    writers_finish(f);
+    f->model->commits_at_once = false;
+    /* All these records fit the window, and no request times out meanwhile. */
+    for (uint32_t i = 0; i < WRITER_RETRY_MIN_NS / WRITERS_STEP_NS / 2; i++) {
+        (void)writers_append(f, 0, 1);
         writers_step(f);
     }
-    assert_int_equal(f->model->requests, SESSION_REQUESTS_MAX);
+    assert_int_equal(counters->requests_repeated, 0);
+    assert_int_equal(counters->requests_sent, 1 + SESSION_REQUESTS_MAX);
     f->model->commits_at_once = true;
     writers_finish(f);
     writers_check_outcomes(f, 0);
@@ -300,8 +300,8 @@ static void conditions_of_a_call_with_several_requests_hold(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(3);
-    f->model->net.shuffled = true;
-    f->model->lose_ppm = 50000;
+    f->model->nodes.net.shuffled = true;
+    f->model->nodes.lose_ppm = 50000;
     assert_int_equal(writers_append_expecting(f, 500, 0), 500);
     writers_finish(f);
     writers_assert_results(&f->authors[0], 500, 0, 0, 0);
@@ -345,8 +345,8 @@ static void records_are_unsent_without_a_leader(void **state)
     (void)state;
     for (uint32_t dead = 0; dead < 2; dead++) {
         struct writers *f = writers_begin(1);
-        f->model->leader = 0;
-        f->model->dead[1] = f->model->dead[2] = f->model->dead[3] = dead == 1;
+        session_model_elect(f->model, 0, f->model->log_count);
+        f->model->nodes.dead[1] = f->model->nodes.dead[2] = f->model->nodes.dead[3] = dead == 1;
         (void)writers_append(f, 0, 10);
         writers_finish(f);
         assert_int_equal(writer_state(f->authors[0].writer), WRITER_TIMED_OUT);
@@ -360,8 +360,9 @@ static void unknown_leader_is_reported(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    f->model->leader = 0;
-    f->model->leader_hints[1] = f->model->leader_hints[2] = f->model->leader_hints[3] = 9;
+    session_model_elect(f->model, 0, f->model->log_count);
+    f->model->nodes.leader_hints[1] = f->model->nodes.leader_hints[2] =
+        f->model->nodes.leader_hints[3] = 9;
     (void)writers_append(f, 0, 1);
     writers_finish(f);
     assert_int_equal(writer_unknown_leader(f->authors[0].writer), 9);
@@ -417,11 +418,14 @@ static void slow_caller_gets_all_outcomes(void **state)
     (void)state;
     struct writers *f = writers_begin(1);
     struct author *author = &f->authors[0];
+    f->model->commits_at_once = false;
+    f->model->splits_replies = true;
     (void)writers_append(f, 0, 4000);
     uint32_t absences = 0;
     while (author->reported < author->accepted) {
         uint64_t reported = author->reported;
         writers_step(f);
+        session_model_commit(f->model, 50); /* So the outcomes take many polls. */
         if (author->reported > reported) {
             f->now_ns += ABSENCE_NS;
             absences++;
@@ -437,7 +441,7 @@ static void client_that_always_polls_late_times_out(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    f->model->leader = 0;
+    session_model_elect(f->model, 0, f->model->log_count);
     (void)writers_append(f, 0, 10);
     uint32_t polls = 0;
     while (f->authors[0].reported == 0) {

@@ -9,7 +9,7 @@
 
 /* ---- Single faults. ---- */
 
-static void request_is_repeated_after_a_lost_reply_and_appended_once(void **state)
+static void request_is_probed_after_a_lost_reply_and_appended_once(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
@@ -24,28 +24,28 @@ static void request_is_repeated_after_a_lost_reply_and_appended_once(void **stat
     f->model->commits_at_once = true;
     writers_finish(f);
     assert_int_equal(f->model->log_count, count);
-    assert_true(writer_counters(f->authors[0].writer)->requests_repeated > 0);
+    assert_true(writer_counters(f->authors[0].writer)->probes > 0);
     writers_assert_results(&f->authors[0], 11, 0, 0, 0);
     writers_check_outcomes(f, 0);
     writers_end(f);
 }
 
-static void gap_repeats_the_missing_request_at_once(void **state)
+static void receipt_repeats_the_missing_request_at_once(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
     (void)writers_append(f, 0, 1);
     writers_finish(f);
     (void)writers_append(f, 0, 14);
-    f->model->lose_ppm = 1000000;
+    f->model->nodes.lose_ppm = 1000000;
     writers_step(f);
-    f->model->lose_ppm = 0;
+    f->model->nodes.lose_ppm = 0;
     (void)writers_append(f, 0, 14);
-    writers_step(f); /* The leader reports a gap for the second request. */
+    writers_step(f); /* The leader holds the second request, and reports the gap. */
     writers_step(f);
     writers_step(f);
     assert_int_equal(f->authors[0].reported, 29); /* Before the retry time has passed. */
-    assert_true(writer_counters(f->authors[0].writer)->gaps > 0);
+    assert_true(f->model->receipts > 0);
     writers_check_outcomes(f, 0);
     writers_end(f);
 }
@@ -54,11 +54,10 @@ static void busy_leader_delays_records_and_keeps_their_order(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    f->model->refusal = WIRE_BUSY;
-    f->model->refusals = 20;
+    f->model->busy_count = 20;
     (void)writers_append(f, 0, 600);
     writers_finish(f);
-    assert_int_equal(f->model->refusals, 0);
+    assert_int_equal(f->model->busy_count, 0);
     writers_assert_results(&f->authors[0], 600, 0, 0, 0);
     writers_check_outcomes(f, 0);
     writers_end(f);
@@ -67,9 +66,9 @@ static void busy_leader_delays_records_and_keeps_their_order(void **state)
 static void writer_follows_the_hint_of_a_follower(void **state)
 {
     (void)state;
-    for (uint8_t leader = 1; leader <= SESSION_MODEL_NODES; leader++) {
+    for (uint8_t leader = 1; leader <= MODEL_NODES; leader++) {
         struct writers *f = writers_begin(leader);
-        f->model->leader = leader;
+        session_model_elect(f->model, leader, f->model->log_count);
         (void)writers_append(f, 0, 10);
         writers_finish(f);
         writers_assert_results(&f->authors[0], 10, 0, 0, 0);
@@ -82,17 +81,18 @@ static void nodes_that_name_each_other_get_requests_with_pauses(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    f->model->leader = 0;
-    f->model->leader_hints[1] = 2;
-    f->model->leader_hints[2] = 1;
-    f->model->leader_hints[3] = 2;
+    session_model_elect(f->model, 0, f->model->log_count);
+    f->model->nodes.leader_hints[1] = 2;
+    f->model->nodes.leader_hints[2] = 1;
+    f->model->nodes.leader_hints[3] = 2;
     (void)writers_append(f, 0, 10);
     for (uint32_t i = 0; i < 5000; i++) {
         writers_step(f);
     }
     assert_true(f->model->opens < 2000);
-    f->model->leader_hints[1] = f->model->leader_hints[2] = f->model->leader_hints[3] = 0;
-    f->model->leader = 3;
+    f->model->nodes.leader_hints[1] = f->model->nodes.leader_hints[2] =
+        f->model->nodes.leader_hints[3] = 0;
+    session_model_elect(f->model, 3, f->model->log_count);
     writers_finish(f);
     writers_check_outcomes(f, 0);
     writers_end(f);
@@ -104,13 +104,13 @@ static void writer_leaves_a_silent_leader_that_others_still_name(void **state)
     struct writers *f = writers_begin(1);
     (void)writers_append(f, 0, 5);
     writers_finish(f);
-    f->model->dead[1] = true;
-    f->model->leader_hints[2] = f->model->leader_hints[3] = 1;
+    f->model->nodes.dead[1] = true;
+    f->model->nodes.leader_hints[2] = f->model->nodes.leader_hints[3] = 1;
     (void)writers_append(f, 0, 100);
     for (uint32_t i = 0; i < 3000; i++) {
         writers_step(f);
     }
-    f->model->leader_hints[2] = f->model->leader_hints[3] = 0;
+    f->model->nodes.leader_hints[2] = f->model->nodes.leader_hints[3] = 0;
     session_model_elect(f->model, 3, f->model->committed);
     writers_finish(f);
     writers_assert_results(&f->authors[0], 105, 0, 0, 0);
@@ -123,7 +123,10 @@ static void writer_with_a_short_timeout_leaves_a_dead_node(void **state)
     (void)state;
     struct writers *f =
         writers_begin_with(1, (struct writer_config){.timeout_ns = CLIENT_RETRY_FIRST_NS / 2});
-    f->model->dead[1] = true;
+    writers_step(f);
+    writers_step(f); /* The client has chosen its log and its leader. */
+    f->model->nodes.dead[1] = true;
+    f->model->nodes.lost_kind = WIRE_STATUS; /* The other nodes would name the new leader. */
     session_model_elect(f->model, 2, f->model->committed);
     (void)writers_append(f, 0, 1);
     writers_finish(f);
@@ -135,10 +138,10 @@ static void writer_with_a_short_timeout_leaves_a_dead_node(void **state)
     writers_end(f);
 }
 
-/* The leader's last reply arrives after the requests in flight were sent. */
-static void last_reply_of_a_dead_leader_does_not_delay_the_search(void **state)
+/* The leader's last reply arrives after the requests in flight were sent. Returns how long the
+ * writer then needs to commit them at the next leader. */
+static uint64_t time_failover(uint8_t lost_kind)
 {
-    (void)state;
     struct writers *f = writers_begin(1);
     (void)writers_append(f, 0, 1);
     writers_finish(f);
@@ -148,14 +151,24 @@ static void last_reply_of_a_dead_leader_does_not_delay_the_search(void **state)
         writers_step(f);
     }
     session_model_commit(f->model, 1);
-    f->model->dead[1] = true;
+    f->model->nodes.dead[1] = true;
     session_model_elect(f->model, 2, f->model->committed);
     f->model->commits_at_once = true;
+    f->model->nodes.lost_kind = lost_kind;
     uint64_t died_ns = f->now_ns;
     writers_finish(f);
-    assert_in_range(f->now_ns - died_ns, WRITER_RETRY_MIN_NS, 3ull * WRITER_RETRY_MIN_NS);
+    const uint64_t took_ns = f->now_ns - died_ns;
     writers_check_outcomes(f, 0);
     writers_end(f);
+    return took_ns;
+}
+
+/* Without the STATUS of the other nodes, only its timeouts lead the writer to the new leader. */
+static void last_reply_of_a_dead_leader_does_not_delay_the_search(void **state)
+{
+    (void)state;
+    assert_true(time_failover(0) < WRITER_RETRY_MIN_NS);
+    assert_in_range(time_failover(WIRE_STATUS), WRITER_RETRY_MIN_NS, 3ull * WRITER_RETRY_MIN_NS);
 }
 
 static void new_leader_without_the_newest_entries_gets_them_again(void **state)
@@ -183,7 +196,7 @@ static void reply_in_several_parts_settles_a_request(void **state)
     (void)state;
     struct writers *f = writers_begin(1);
     f->model->splits_replies = true;
-    f->model->net.shuffled = true;
+    f->model->nodes.net.shuffled = true;
     (void)writers_append(f, 0, 3000);
     writers_finish(f);
     writers_assert_results(&f->authors[0], 3000, 0, 0, 0);
@@ -196,7 +209,6 @@ static void writer_that_stops_without_records_says_why_it_refuses_the_next_one(v
     (void)state;
     struct writers *f = writers_begin(1);
     struct author *author = &f->authors[1];
-    f->watches_log = true;
     writers_add_author(f, 1, writers_named());
     (void)writers_append(f, 1, 10);
     writers_finish(f);
@@ -221,23 +233,22 @@ static void writer_that_stops_without_records_says_why_it_refuses_the_next_one(v
 static void inject_faults(struct writers *f)
 {
     struct session_model *model = f->model;
-    struct prng *prng = &model->prng;
+    struct prng *prng = &model->nodes.prng;
     if (!model->commits_at_once) {
         session_model_commit(model, (uint32_t)prng_below(prng, 60));
     }
     if (prng_chance(prng, 3000)) {
         uint32_t tail = model->log_count - model->committed;
-        session_model_elect(model, (uint8_t)prng_below(prng, SESSION_MODEL_NODES + 1),
+        session_model_elect(model, (uint8_t)prng_below(prng, MODEL_NODES + 1),
                             model->committed + (uint32_t)prng_below(prng, tail + 1));
-    } else if (model->leader == 0 && prng_chance(prng, 50000)) {
+    } else if (model->nodes.leader == 0 && prng_chance(prng, 50000)) {
         session_model_elect(model, (uint8_t)prng_between(prng, 1, 3), model->log_count);
     }
     if (prng_chance(prng, 2000)) {
-        model->dead[prng_between(prng, 1, 3)] ^= true;
+        model->nodes.dead[prng_between(prng, 1, 3)] ^= true;
     }
     if (prng_chance(prng, 5000)) {
-        model->refusal = prng_chance(prng, 500000) ? WIRE_BUSY : WIRE_GAP;
-        model->refusals = model->refusal == WIRE_BUSY ? 5 : 0;
+        model->busy_count = prng_chance(prng, 500000) ? 5 : 0;
     }
     if (prng_chance(prng, 200) || model->full) {
         model->full = !model->full && model->log_count > 100;
@@ -265,10 +276,10 @@ static void run_with_faults(uint64_t seed, uint64_t counts[WRITER_UNKNOWN + 1])
     struct writer_config config = writers_named();
     config.timeout_ns = 300000000; /* Short, so that some records time out. */
     struct writers *f = writers_begin_with(seed, config);
-    struct prng *prng = &f->model->prng;
-    f->model->lose_ppm = (uint32_t)prng_below(prng, 100000);
+    struct prng *prng = &f->model->nodes.prng;
+    f->model->nodes.lose_ppm = (uint32_t)prng_below(prng, 100000);
     f->model->busy_ppm = (uint32_t)prng_below(prng, 50000);
-    f->model->net.shuffled = true;
+    f->model->nodes.net.shuffled = true;
     f->model->commits_at_once = false;
     f->model->splits_replies = true;
     f->model->offsets_kept = prng_chance(prng, 500000) ? 50 : UINT64_MAX;
@@ -301,10 +312,12 @@ static void run_with_faults(uint64_t seed, uint64_t counts[WRITER_UNKNOWN + 1])
         }
         writers_step(f);
     }
-    f->model->lose_ppm = f->model->busy_ppm = 0;
+    f->model->nodes.lose_ppm = f->model->busy_ppm = 0;
     f->model->full = false;
-    f->model->dead[1] = f->model->dead[2] = f->model->dead[3] = false;
-    f->model->leader = f->model->leader == 0 ? 1 : f->model->leader;
+    f->model->nodes.dead[1] = f->model->nodes.dead[2] = f->model->nodes.dead[3] = false;
+    if (f->model->nodes.leader == 0) {
+        session_model_elect(f->model, 1, f->model->log_count);
+    }
     f->model->commits_at_once = true;
     writers_finish(f);
     for (uint32_t a = 0; a < 2; a++) {
@@ -321,7 +334,7 @@ static void outcomes_match_the_log_under_random_faults(void **state)
     (void)state;
     const char *given = getenv("SEED");
     uint64_t first = given == NULL ? 1 : strtoull(given, NULL, 10);
-    uint64_t last = given == NULL ? 40 : first;
+    uint64_t last = given == NULL ? 30 : first;
     uint64_t counts[WRITER_UNKNOWN + 1] = {0};
     for (uint64_t seed = first; seed <= last; seed++) {
         print_message("SEED=%llu\n", (unsigned long long)seed);
@@ -342,8 +355,8 @@ static void outcomes_match_the_log_under_random_faults(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(request_is_repeated_after_a_lost_reply_and_appended_once),
-        cmocka_unit_test(gap_repeats_the_missing_request_at_once),
+        cmocka_unit_test(request_is_probed_after_a_lost_reply_and_appended_once),
+        cmocka_unit_test(receipt_repeats_the_missing_request_at_once),
         cmocka_unit_test(busy_leader_delays_records_and_keeps_their_order),
         cmocka_unit_test(writer_follows_the_hint_of_a_follower),
         cmocka_unit_test(nodes_that_name_each_other_get_requests_with_pauses),

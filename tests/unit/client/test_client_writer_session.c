@@ -71,13 +71,13 @@ static void idle_unnamed_session_is_opened_again_after_it_expired(void **state)
     (void)writers_append(f, 0, 10);
     writers_finish(f);
     uint64_t session = writer_session(author->writer);
-    f->now_ns += 2 * (uint64_t)WRITER_IDLE_NS;
+    f->now_ns += SESSION_IDLE_NS;
     (void)writers_append(f, 0, 5);
     writers_finish(f);
     assert_int_equal(writer_session(author->writer), session); /* It had not expired. */
     assert_int_equal(author->outcomes[10].first_sequence, 11);
     session_model_expire(f->model, session);
-    f->now_ns += 2 * (uint64_t)WRITER_IDLE_NS;
+    f->now_ns += SESSION_IDLE_NS;
     (void)writers_append(f, 0, 5);
     writers_finish(f);
     assert_true(writer_session(author->writer) != session);
@@ -150,7 +150,6 @@ static void session_expires_in_another_log_without_appending_to_it(void **state)
     (void)state;
     for (uint32_t in_flight = 0; in_flight < 2; in_flight++) {
         struct writers *f = writers_begin(1);
-        f->watches_log = true;
         writers_add_author(f, 1, writers_named());
         (void)writers_append(f, 1, 10);
         writers_finish(f);
@@ -167,12 +166,14 @@ static void session_expires_in_another_log_without_appending_to_it(void **state)
         assert_int_equal(writer_session(f->authors[0].writer),
                          writer_session(f->authors[1].writer));
         f->now_ns += 2 * (uint64_t)IDENTITY_WINDOW_NS;
-        (void)writers_append(f, 1, 3);
+        /* The probe of a request in flight has met the new log, and has stopped the writer. */
+        const uint32_t later = in_flight == 0 ? 3 : 0;
+        assert_int_equal(writers_append(f, 1, 3), later);
         writers_finish(f);
         assert_int_equal(writer_state(f->authors[1].writer), WRITER_EXPIRED);
         assert_true(writer_log_changed(f->authors[1].writer));
         assert_int_equal(f->model->next_offset, 10);
-        writers_assert_results(&f->authors[1], 10, 0, 3, in_flight);
+        writers_assert_results(&f->authors[1], 10, 0, later, in_flight);
         writers_check_outcomes(f, 0);
         writers_end(f);
     }
@@ -182,12 +183,11 @@ static void idle_unnamed_session_is_opened_in_another_log(void **state)
 {
     (void)state;
     struct writers *f = writers_begin(1);
-    f->watches_log = true;
     writers_add_author(f, 1, (struct writer_config){0});
     (void)writers_append(f, 1, 10);
     writers_finish(f);
     session_model_format(f->model);
-    f->now_ns += 2 * (uint64_t)WRITER_IDLE_NS;
+    f->now_ns += 2 * (uint64_t)IDENTITY_WINDOW_NS;
     (void)writers_append(f, 1, 5);
     writers_finish(f);
     writers_assert_results(&f->authors[1], 15, 0, 0, 0);
