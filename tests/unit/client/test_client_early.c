@@ -67,20 +67,15 @@ static struct thole *open_client(enum thole_ack ack)
     return opened;
 }
 
-static void begin_in(struct world *world)
+static int begin(void **state)
 {
-    w = world;
+    (void)state;
+    w = world_open(FRAME_BYTES_USUAL, 0);
     leader = world_wait_leader(w);
     follower = (leader + 1) % WORLD_NODES;
     client = open_client(THOLE_ACK_EARLY);
     assert_int_equal(thole_connect(client, -1), 0);
     run_ms(20);
-}
-
-static int begin(void **state)
-{
-    (void)state;
-    begin_in(world_open(FRAME_BYTES_USUAL, 0));
     return 0;
 }
 
@@ -211,13 +206,6 @@ static void client_that_did_not_ask_stays_durable(void **state)
     expect_durable(thole_append(client, payload, 1, 0));
 }
 
-static void older_leader_is_not_asked(void **state)
-{
-    (void)state;
-    begin_in(world_open_levels((uint32_t[]){LEVEL_BATCHES, LEVEL_BATCHES, LEVEL_BATCHES}));
-    expect_durable(thole_append(client, payload, 1, 0));
-}
-
 static void missing_voter_makes_the_answer_durable(void **state)
 {
     (void)state;
@@ -253,7 +241,7 @@ static void stalling_disks_end_the_early_answers_until_they_recover(void **state
     (void)append_early(1);
 }
 
-/* A long wait makes the client try other nodes, and ask for the leader's version again. */
+/* A long wait makes the client try other nodes. */
 static void answer_is_early_right_after_the_client_has_doubted_its_leader(void **state)
 {
     (void)state;
@@ -436,7 +424,7 @@ static void receive_final_reply(uint64_t sequence, uint64_t offset)
     writer_receive_reply(client->writer, &frame, w->now_ns);
 }
 
-/* The writer restores a request in slices while it does not know the new leader's version. */
+/* The final replies to one request may each cover a part of it. */
 static void request_that_is_restored_in_parts_fails_from_its_first_moved_record(void **state)
 {
     (void)state;
@@ -554,33 +542,32 @@ static void no_cause_but_a_fence_hides_an_unconfirmed_record(void **state)
     }
 }
 
-#define EARLY_TEST(test, setup) ((struct CMUnitTest){#test, test, setup, end, NULL})
+#define EARLY_TEST(test) ((struct CMUnitTest){#test, test, begin, end, NULL})
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EARLY_TEST(outcome_precedes_the_disks_and_flush_waits_for_them, begin),
-        EARLY_TEST(conditions_large_records_and_locks_stay_durable, begin),
-        EARLY_TEST(client_that_did_not_ask_stays_durable, begin),
-        EARLY_TEST(older_leader_is_not_asked, NULL),
-        EARLY_TEST(missing_voter_makes_the_answer_durable, begin),
-        EARLY_TEST(entry_that_is_only_received_does_not_count, begin),
-        EARLY_TEST(stalling_disks_end_the_early_answers_until_they_recover, begin),
-        EARLY_TEST(answer_is_early_right_after_the_client_has_doubted_its_leader, begin),
-        EARLY_TEST(follower_submits_an_entry_before_it_reports_it, begin),
-        EARLY_TEST(clean_stop_writes_every_accepted_entry, begin),
-        EARLY_TEST(linearizable_read_of_another_client_sees_an_early_record, begin),
-        EARLY_TEST(client_reads_its_own_early_record, begin),
-        EARLY_TEST(position_waits_for_the_own_records_within_its_time_limit, begin),
-        EARLY_TEST(absence_after_an_outcome_is_no_round_trip, begin),
-        EARLY_TEST(records_outlive_the_leader_without_their_client, begin),
-        EARLY_TEST(client_restores_what_all_nodes_have_lost, begin),
-        EARLY_TEST(changed_offset_fails_each_flush_until_the_session_is_reopened, begin),
-        EARLY_TEST(request_that_is_restored_in_parts_fails_from_its_first_moved_record, begin),
-        EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened, begin),
-        EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush, begin),
-        EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record, begin),
-        EARLY_TEST(no_cause_but_a_fence_hides_an_unconfirmed_record, begin),
+        EARLY_TEST(outcome_precedes_the_disks_and_flush_waits_for_them),
+        EARLY_TEST(conditions_large_records_and_locks_stay_durable),
+        EARLY_TEST(client_that_did_not_ask_stays_durable),
+        EARLY_TEST(missing_voter_makes_the_answer_durable),
+        EARLY_TEST(entry_that_is_only_received_does_not_count),
+        EARLY_TEST(stalling_disks_end_the_early_answers_until_they_recover),
+        EARLY_TEST(answer_is_early_right_after_the_client_has_doubted_its_leader),
+        EARLY_TEST(follower_submits_an_entry_before_it_reports_it),
+        EARLY_TEST(clean_stop_writes_every_accepted_entry),
+        EARLY_TEST(linearizable_read_of_another_client_sees_an_early_record),
+        EARLY_TEST(client_reads_its_own_early_record),
+        EARLY_TEST(position_waits_for_the_own_records_within_its_time_limit),
+        EARLY_TEST(absence_after_an_outcome_is_no_round_trip),
+        EARLY_TEST(records_outlive_the_leader_without_their_client),
+        EARLY_TEST(client_restores_what_all_nodes_have_lost),
+        EARLY_TEST(changed_offset_fails_each_flush_until_the_session_is_reopened),
+        EARLY_TEST(request_that_is_restored_in_parts_fails_from_its_first_moved_record),
+        EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened),
+        EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush),
+        EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record),
+        EARLY_TEST(no_cause_but_a_fence_hides_an_unconfirmed_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

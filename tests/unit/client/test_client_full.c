@@ -1,6 +1,5 @@
 /* test_client_full.c: a record that a writer reports as refused by a full log never commits, also
  * if a copy of its request arrives when there is room again. */
-#include "engine/base/level.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/log_space.h"
 
@@ -18,11 +17,10 @@ static uint64_t end_offset(struct client_world *c)
     return status_of(c->w, world_wait_leader(c->w)).log_end_offset;
 }
 
-/* Two writers have their sessions, and the log is full. All nodes know this feature level. */
-static struct client_world *open_full(uint32_t level)
+/* Two writers have their sessions, and the log is full. */
+static struct client_world *open_full(void)
 {
-    const uint32_t levels[WORLD_NODES] = {level, level, level};
-    struct client_world *c = client_world_open(world_open_levels(levels), 2, 1);
+    struct client_world *c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 2, 1);
     client_world_append(c, 1, RECORD_BYTES);
     run(c, 100);
     (void)fill(c->w, 1000);
@@ -81,7 +79,7 @@ static void late_copy_of_a_refused_request_is_accepted_by_no_leader(void **state
 {
     (void)state;
     for (uint32_t is_repeated = 0; is_repeated < 2; is_repeated++) {
-        struct client_world *c = open_full(LEVEL_NEWEST);
+        struct client_world *c = open_full();
         struct link_frame copy = append_and_copy(c, is_repeated);
         assert_int_equal(c->clients[0].failure.result, WRITER_REJECTED);
         make_room(c);
@@ -99,7 +97,7 @@ static void late_copy_of_a_refused_request_is_accepted_by_no_leader(void **state
 static void writer_that_was_not_refused_goes_on_after_a_trim(void **state)
 {
     (void)state;
-    struct client_world *c = open_full(LEVEL_NEWEST);
+    struct client_world *c = open_full();
     (void)append_and_copy(c, false);
     make_room(c);
     offer(c, 1);
@@ -108,24 +106,11 @@ static void writer_that_was_not_refused_goes_on_after_a_trim(void **state)
     client_world_close(c);
 }
 
-static void repeated_request_that_an_older_leader_refuses_is_unknown(void **state)
-{
-    (void)state;
-    for (uint32_t is_repeated = 0; is_repeated < 2; is_repeated++) {
-        struct client_world *c = open_full(LEVEL_MEMBERS);
-        (void)append_and_copy(c, is_repeated);
-        assert_int_equal(c->clients[0].failure.result,
-                         is_repeated ? WRITER_UNKNOWN : WRITER_REJECTED);
-        client_world_close(c);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(late_copy_of_a_refused_request_is_accepted_by_no_leader),
         cmocka_unit_test(writer_that_was_not_refused_goes_on_after_a_trim),
-        cmocka_unit_test(repeated_request_that_an_older_leader_refuses_is_unknown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,4 @@
 /* test_client_large.c: the shipped writer and fetch with large records, and real replicas. */
-#include "engine/base/level.h"
 #include "engine/client/protocol/client_internal.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/writer/writer_internal.h"
@@ -175,7 +174,7 @@ static void longest_retention_in_small_segments_keeps_whole_records(void **state
     client_world_close(c);
 }
 
-static void older_reader_is_refused_and_reported_for_a_while(void **state)
+static void single_read_of_a_large_record_is_refused(void **state)
 {
     (void)state;
     struct client_world *c = open_world(0);
@@ -184,114 +183,11 @@ static void older_reader_is_refused_and_reported_for_a_while(void **state)
     client_world_append(c, 2, RECORD_BYTES_MAX + 1);
     uint32_t node = world_leader(w);
     for (uint32_t offset = 0; offset < 2; offset++) {
-        assert_string_equal(report_text(world_ask_report(w, node), REPORT_readers_outdated),
-                            REPORT_NONE);
         world_send_read(w, node, offset, 0);
         world_run(w, 10);
         assert_int_equal(w->read_reply.status, offset == 0 ? WIRE_OK : WIRE_BUSY);
         assert_int_equal(w->read_reply.record_count, offset == 0);
     }
-    assert_int_equal(report_number(world_ask_report(w, node), REPORT_readers_outdated_offset), 1);
-    world_run_by(w, 1, READ_REFUSAL_REPORT_NS);
-    assert_string_equal(report_text(world_ask_report(w, node), REPORT_readers_outdated),
-                        REPORT_NONE);
-    client_world_close(c);
-}
-
-/* The client may know the version that a node had before an upgrade. */
-static void reader_within_a_large_record_sends_an_older_node_a_valid_frame(void **state)
-{
-    (void)state;
-    static uint8_t payload[LARGE_RECORD_BYTES_MAX];
-    static struct fetch fetch;
-    struct client_world *c = open_world(0);
-    struct client *client = c->clients[0].client;
-    struct mem mem = c->clients[0].mem;
-    client_world_append(c, 1, BYTES);
-    const struct fetch_config config = {
-        .node = 1, .receive = check_record, .large_payload = payload};
-    fetch_init(&fetch, &mem, client, &config, c->w->now_ns);
-    finish(c, &fetch);
-    fetch_range(&fetch, 0, 1);
-    for (uint32_t steps = 0; fetch.parts_bytes <= RECORD_BYTES_MAX; steps++) {
-        assert_true(steps < STEPS_MAX);
-        client_world_step(c);
-        (void)fetch_poll(&fetch, c->w->now_ns);
-    }
-    read_stream_close(&fetch.stream);
-    client->versions[0].is_current = false;
-    (void)fetch_poll(&fetch, c->w->now_ns);
-    assert_true(fetch.read_pending);
-    run(c, 10);
-    assert_int_equal(c->w->replica[0]->wire_counters.bad_field, 0);
-    client->versions[0].is_current = true;
-    finish(c, &fetch);
-    client_world_close(c);
-}
-
-static void lower_level_refuses_at_once_and_an_upgrade_counts_at_once(void **state)
-{
-    (void)state;
-    const uint32_t levels[WORLD_NODES] = {LEVEL_BATCHES, LEVEL_BATCHES, LEVEL_BATCHES};
-    struct client_world *c = client_world_open_watching(world_open_levels(levels), 2);
-    struct linked_client *linked = &c->clients[0];
-    client_world_append(c, 1, 100);
-    memset(c->w->levels, 0, sizeof c->w->levels);
-    world_restart(c->w, 0);
-    client_world_append(c, 2, 100);
-    linked->may_fail = true;
-    c->client_count = 1; /* The second client sleeps through the upgrade. */
-    client_world_offer(c, 3, 100);
-    client_world_offer(c, 4, BYTES);
-    run(c, 30);
-    assert_int_equal(linked->committed, 3);
-    assert_int_equal(linked->failure.result, WRITER_UNSENT);
-    assert_int_equal(writer_state(linked->writer), WRITER_UNSUPPORTED);
-
-    while (world_ask_upgrade(c->w, world_leader(c->w), LEVEL_LARGE).outcome != WIRE_UPGRADE_DONE) {
-        world_run(c->w, 10);
-    }
-    c->client_count = 2;
-    linked = &c->clients[1];
-    client_world_offer(c, 3, BYTES);
-    run(c, 1000);
-    assert_int_equal(client_level(linked->client), LEVEL_BATCHES);
-    assert_int_equal(linked->next_offset, 6);
-    client_world_close(c);
-}
-
-static void upgrade_reveals_a_new_version_under_the_same_incarnation(void **state)
-{
-    (void)state;
-    static alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
-    const uint32_t levels[WORLD_NODES] = {LEVEL_BATCHES, LEVEL_BATCHES, LEVEL_BATCHES};
-    struct world *w = world_open_levels(levels);
-    world_run_by(w, 1000, WORLD_MS);
-    for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        world_copy_disk(w, i, DISK_READ, copies[i]);
-    }
-    world_restart(w, 0);
-    struct client_world *c = client_world_open_watching(w, 1);
-    struct client *client = c->clients[0].client;
-    client_world_append(c, 1, 100);
-    uint32_t node = (world_leader(w) + 1) % WORLD_NODES;
-    (void)client_negotiate(client, (uint8_t)(node + 1), w->now_ns);
-    run(c, 10);
-    assert_true(client_node_knows_batches(client, (uint8_t)(node + 1)));
-
-    world_copy_disk(w, node, DISK_WRITE, copies[node]);
-    memset(w->levels, 0, sizeof w->levels);
-    world_restart(w, 0);
-    while (world_ask_upgrade(w, world_wait_leader(w), LEVEL_LARGE).outcome != WIRE_UPGRADE_DONE) {
-        world_run_by(w, 10, WORLD_MS);
-    }
-    for (uint32_t count = 2; client_level(client) < LEVEL_LARGE; count++) {
-        world_run_by(w, 100, WORLD_MS);
-        client_world_append(c, count, 100);
-    }
-    (void)client_negotiate(client, (uint8_t)(node + 1), w->now_ns);
-    run(c, 10);
-    assert_true(client_node_knows_large(client, (uint8_t)(node + 1)));
     client_world_close(c);
 }
 
@@ -312,48 +208,6 @@ static uint64_t lose_reply_and_probe(struct client_world *c)
     client_world_offer(c, c->clients[0].committed + 1, BYTES);
     (void)client_world_lose_next(c, WIRE_REPLY);
     return client_world_lose_next(c, WIRE_REQUEST);
-}
-
-static void skip_record(void *context, const struct fetch_record *record)
-{
-    (void)context;
-    (void)record;
-}
-
-/* A node continues a stream that it has forgotten, so a stream can outlast an upgrade. */
-static void upgrade_under_a_stream(uint32_t level)
-{
-    static struct fetch fetch;
-    const uint32_t levels[WORLD_NODES] = {level, level, level};
-    struct world *w = world_open_levels(levels);
-    struct client_world *c = client_world_open(w, 1, 1);
-    struct mem mem = c->clients[0].mem;
-    const struct fetch_config config = {.node = 1, .receive = skip_record};
-    client_world_append(c, 1, 100);
-    fetch_init(&fetch, &mem, c->clients[0].client, &config, w->now_ns);
-    finish(c, &fetch);
-    fetch_range(&fetch, 0, UINT64_MAX);
-    for (uint32_t steps = 0; fetch.offset < 2; steps++) {
-        assert_true(steps < STEPS_MAX);
-        if (fetch.offset == 1 && w->levels[0] != 0) {
-            assert_false(fetch.stream.takes_large);
-            memset(w->levels, 0, sizeof w->levels);
-            world_restart(w, 0);
-            client_world_offer(c, 2, 100);
-        }
-        client_world_step(c);
-        (void)fetch_poll(&fetch, w->now_ns);
-    }
-    assert_true(fetch.stream.has_batches);
-    assert_true(fetch.stream.takes_large);
-    client_world_close(c);
-}
-
-static void stream_asks_for_batches_once_its_node_knows_them(void **state)
-{
-    (void)state;
-    upgrade_under_a_stream(LEVEL_CLIENTS);
-    upgrade_under_a_stream(LEVEL_BATCHES);
 }
 
 static void second_probe_does_not_wait_for_another_commit(void **state)
@@ -397,11 +251,7 @@ int main(void)
         cmocka_unit_test(path_may_shrink_during_and_after_an_upload),
         cmocka_unit_test(batch_that_a_transfer_or_restart_interrupts_is_appended_once),
         cmocka_unit_test(longest_retention_in_small_segments_keeps_whole_records),
-        cmocka_unit_test(older_reader_is_refused_and_reported_for_a_while),
-        cmocka_unit_test(reader_within_a_large_record_sends_an_older_node_a_valid_frame),
-        cmocka_unit_test(lower_level_refuses_at_once_and_an_upgrade_counts_at_once),
-        cmocka_unit_test(upgrade_reveals_a_new_version_under_the_same_incarnation),
-        cmocka_unit_test(stream_asks_for_batches_once_its_node_knows_them),
+        cmocka_unit_test(single_read_of_a_large_record_is_refused),
         cmocka_unit_test(second_probe_does_not_wait_for_another_commit),
         cmocka_unit_test(lost_reply_does_not_delay_the_probe_for_the_next),
         cmocka_unit_test(needless_probes_end),

@@ -1,5 +1,4 @@
 /* test_client_pipeline.c: writers whose requests span frames, against real replicas. */
-#include "engine/base/level.h"
 #include "engine/base/time/units.h"
 #include "engine/client/writer/writer_internal.h"
 #include "tests/support/client/client_world.h"
@@ -23,7 +22,6 @@ static struct writer_counters sum_of(const struct client_world *c)
         sum.frames_repeated += one->frames_repeated;
         sum.busy += one->busy;
         sum.silences += one->silences;
-        sum.slices += one->slices;
     }
     return sum;
 }
@@ -259,34 +257,16 @@ static void admission_number_of_a_new_leader_costs_no_pause_and_no_window(void *
     client_world_close(c);
 }
 
-static void writer_that_knows_the_versions_learns_the_admission_number_in_time(void **state)
+static void writer_that_knows_the_members_learns_the_admission_number_in_time(void **state)
 {
     (void)state;
-    struct client_world *c = open_writers(1);
-    for (uint8_t id = 1; id <= WORLD_NODES; id++) {
-        while (!client_negotiate(c->clients[0].client, id, c->w->now_ns)) {
-            run(c, 1);
-            (void)client_poll(c->clients[0].client, c->w->now_ns);
-        }
+    struct client_world *c = client_world_open_watching(world_open(FRAME_BYTES_USUAL, 0), 1);
+    while (!client_await_leader(c->clients[0].client, c->w->now_ns)) {
+        run(c, 1);
+        (void)client_poll(c->clients[0].client, c->w->now_ns);
     }
     client_world_append(c, 100, 1024);
     assert_int_equal(sum_of(c).busy, 0);
-    client_world_close(c);
-}
-
-static void older_leader_gets_large_requests_in_parts(void **state)
-{
-    (void)state;
-    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_MEMBERS, 0};
-    struct client_world *c = client_world_open(world_open_levels(levels), 2, 1);
-    transfer(c, 0);
-    client_world_append(c, 1000, 0);
-    client_world_offer(c, 1600, 0);
-    run(c, 1);
-    transfer(c, 1);
-    client_world_append(c, 1600, 0);
-    assert_true(sum_of(c).slices > 10);
-    assert_log_has(c, 2 * 1600);
     client_world_close(c);
 }
 
@@ -321,23 +301,6 @@ static void batch_beyond_the_window_is_one_request_and_small_ones_share_requests
     finish(c);
     assert_int_equal(sum_of(c).requests_sent, 2);
     assert_log_has(c, REQUEST_RECORDS_MAX + 300);
-    client_world_close(c);
-}
-
-static void older_leader_gets_the_records_before_a_batch_and_no_part_of_it(void **state)
-{
-    (void)state;
-    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_MEMBERS, 0};
-    struct client_world *c = client_world_open(world_open_levels(levels), 1, 1);
-    transfer(c, 1);
-    c->clients[0].may_fail = true;
-    client_world_offer(c, 5, 100);
-    assert_true(offer_batch(c, 40, 100));
-    finish(c);
-    assert_int_equal(writer_state(c->clients[0].writer), WRITER_UNSUPPORTED);
-    assert_int_equal(c->clients[0].failure.result, WRITER_UNSENT);
-    assert_int_equal(c->clients[0].failure.count, 40);
-    assert_log_has(c, 5);
     client_world_close(c);
 }
 
@@ -497,10 +460,8 @@ int main(void)
         cmocka_unit_test(leader_trims_in_time_while_it_holds_requests),
         cmocka_unit_test(window_halves_only_if_a_probe_times_out_too),
         cmocka_unit_test(admission_number_of_a_new_leader_costs_no_pause_and_no_window),
-        cmocka_unit_test(writer_that_knows_the_versions_learns_the_admission_number_in_time),
-        cmocka_unit_test(older_leader_gets_large_requests_in_parts),
+        cmocka_unit_test(writer_that_knows_the_members_learns_the_admission_number_in_time),
         cmocka_unit_test(batch_beyond_the_window_is_one_request_and_small_ones_share_requests),
-        cmocka_unit_test(older_leader_gets_the_records_before_a_batch_and_no_part_of_it),
         cmocka_unit_test(losses_of_one_burst_slow_the_writer_once),
         cmocka_unit_test(first_answer_after_an_outage_brings_the_other_requests_back),
         cmocka_unit_test(outage_does_not_set_the_pace_of_a_new_window),

@@ -4,7 +4,6 @@
  * the program's clock advances by the whole gap.
  */
 #include "engine/base/clock.h"
-#include "engine/base/level.h"
 #include "engine/client/thole_embed.h"
 #include "engine/client/thole_internal.h"
 #include "engine/client/writer/writer_internal.h"
@@ -25,7 +24,6 @@ static struct fixture {
     struct thole *client;
     uint64_t now_ns;
     uint64_t gap_ns;
-    uint64_t step_ns;      /* Between the polls of the nodes. */
     uint32_t port_frames;  /* Further frames to the client are lost. */
     uint32_t path_bytes;   /* So are larger ones. */
     uint32_t leader_bytes; /* Larger frames to the leader are lost; 0: none is. */
@@ -34,7 +32,6 @@ static struct fixture {
     const struct nic *apart;      /* A node that only the client reaches; NULL: none. */
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
-    uint32_t lost_claims; /* This many further replies to MEMBERS are lost. */
 } f;
 
 int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
@@ -63,23 +60,17 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
         (nic_address_equal(from, f.apart->self) || nic_address_equal(to, f.apart->self))) {
         return true;
     }
-    if (f.lost_claims > 0 && data[KIND_OFFSET] == WIRE_MEMBERS_REPLY) {
-        f.lost_claims--;
-        return true;
-    }
     return nic_address_equal(to, f.port->nic.self) &&
            (f.port->head - f.port->tail >= f.port_frames ||
             f.port->frames[f.port->head % LOOP_FRAMES_MAX].bytes > f.path_bytes);
 }
 
-/* `*state`: the feature levels of the nodes, or NULL. */
 static int open_world(void **state)
 {
-    f = (struct fixture){.now_ns = NS_PER_SEC,
-                         .step_ns = WORLD_STEP_NS,
-                         .port_frames = LOOP_FRAMES_MAX,
-                         .path_bytes = FRAME_BYTES_USUAL};
-    f.world = *state != NULL ? world_open_levels(*state) : world_open(FRAME_BYTES_USUAL, 0);
+    (void)state;
+    f = (struct fixture){
+        .now_ns = NS_PER_SEC, .port_frames = LOOP_FRAMES_MAX, .path_bytes = FRAME_BYTES_USUAL};
+    f.world = world_open(FRAME_BYTES_USUAL, 0);
     (void)world_wait_leader(f.world);
     f.port = &f.world->net.ports[WORLD_NODES];
     f.world->net.lose = lose;
@@ -117,7 +108,7 @@ static void poll_times(uint32_t count)
             assert_int_equal(done.outcome, THOLE_COMMITTED);
         }
         for (uint32_t i = 0; i < 100 * WORLD_NODES; i++) {
-            f.world->now_ns += f.step_ns;
+            f.world->now_ns += WORLD_STEP_NS;
             (void)replica_poll(f.world->replica[i % WORLD_NODES], f.world->now_ns);
         }
         f.now_ns += f.gap_ns;
@@ -388,49 +379,7 @@ static void failed_outcome_has_its_cause_after_other_calls(void **state)
     assert_non_null(strstr(thole_error_text(f.client), "10.0.0.1"));
 }
 
-/* ---- Older nodes. ---- */
-
-static void append_batch_after_upgrade(uint64_t gap_ns, uint32_t lost_claims)
-{
-    open_client(0, 10);
-    f.gap_ns = gap_ns;
-    append();
-    poll_times(POLLS);
-    memset(f.world->levels, 0, sizeof f.world->levels);
-    world_restart(f.world, 0);
-    uint32_t leader = world_wait_leader(f.world);
-    for (uint32_t i = 0; i < POLLS; i++) {
-        (void)world_ask_upgrade(f.world, leader, LEVEL_BATCHES);
-        world_run(f.world, 200);
-    }
-    f.now_ns += NS_PER_SEC;
-    f.lost_claims = lost_claims;
-    const struct thole_data batch[] = {{"debit", 5}, {"credit", 6}};
-    assert_int_equal(thole_append_batch(f.client, batch, 2, THOLE_ANY_OFFSET, 0), 0);
-    poll_times(4 * POLLS);
-    struct thole_reader *tail = open_tail();
-    poll_times(POLLS);
-    for (uint32_t offset = 0; offset < 3; offset++) {
-        const struct thole_item *item;
-        assert_int_equal(thole_reader_next(tail, &item, THOLE_NO_POLL), 1);
-        assert_int_equal(item->continues, offset == 1);
-    }
-}
-
-static void first_batch_after_an_upgrade_keeps_its_marks(void **state)
-{
-    (void)state;
-    append_batch_after_upgrade(10 * WORLD_MS, 0);
-}
-
-/* Without the leader's claim the writer ignores its refusal, but uses its admission number. */
-static void probed_batch_after_an_upgrade_keeps_its_marks(void **state)
-{
-    (void)state;
-    append_batch_after_upgrade(WORLD_MS / 20, 1);
-}
-
-static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void **state)
+static void reader_passes_a_narrow_path_despite_seldom_polls(void **state)
 {
     (void)state;
     static const uint8_t record[3 * FRAME_BYTES_USUAL];
@@ -445,7 +394,7 @@ static void reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls(void
 }
 
 /* The other readers are at the end of the log, so they get only small frames. */
-static void reader_of_older_nodes_gets_a_small_frame_in_its_next_turn(void **state)
+static void reader_gets_a_small_frame_in_its_next_turn(void **state)
 {
     (void)state;
     static const uint8_t record[FRAME_BYTES_USUAL];
@@ -453,7 +402,6 @@ static void reader_of_older_nodes_gets_a_small_frame_in_its_next_turn(void **sta
     assert_int_equal(thole_append(f.client, record, sizeof record, 0), 0);
     poll_times(POLLS);
     f.path_bytes = ENTRY_FRAME_BYTES_MIN;
-    f.step_ns = READ_HOLD_NS / 200; /* A node answers a waiting READ before the next poll. */
     f.port->nic.rx_buffer_bytes = 12 * FRAME_BYTES_USUAL; /* For two readers in each poll. */
     for (uint32_t i = 0; i < TAILS; i++) {
         const struct thole_range range = {.size = sizeof range, .from = THOLE_END, .follow = true};
@@ -615,8 +563,6 @@ static void reader_notices_a_trim_between_its_view_and_its_search(void **state)
 
 int main(void)
 {
-    static uint32_t older[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
-    static uint32_t unmarking[WORLD_NODES] = {LEVEL_CLIENTS, LEVEL_CLIENTS, LEVEL_CLIENTS};
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(client_by_key_works_at_any_gap_between_polls, open_world,
                                         close_world),
@@ -636,12 +582,10 @@ int main(void)
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(deadline_of_a_reader_ignores_the_other_readers, open_world,
                                         close_world),
-        cmocka_unit_test_prestate_setup_teardown(
-            reader_of_older_nodes_passes_a_narrow_path_despite_seldom_polls, open_world,
-            close_world, older),
-        cmocka_unit_test_prestate_setup_teardown(
-            reader_of_older_nodes_gets_a_small_frame_in_its_next_turn, open_world, close_world,
-            older),
+        cmocka_unit_test_setup_teardown(reader_passes_a_narrow_path_despite_seldom_polls,
+                                        open_world, close_world),
+        cmocka_unit_test_setup_teardown(reader_gets_a_small_frame_in_its_next_turn, open_world,
+                                        close_world),
         cmocka_unit_test_setup_teardown(
             reader_passes_a_narrow_path_although_the_node_forgets_its_stream, open_world,
             close_world),
@@ -651,10 +595,6 @@ int main(void)
                                         close_world),
         cmocka_unit_test_setup_teardown(failed_outcome_has_its_cause_after_other_calls, open_world,
                                         close_world),
-        cmocka_unit_test_prestate_setup_teardown(first_batch_after_an_upgrade_keeps_its_marks,
-                                                 open_world, close_world, unmarking),
-        cmocka_unit_test_prestate_setup_teardown(probed_batch_after_an_upgrade_keeps_its_marks,
-                                                 open_world, close_world, unmarking),
         cmocka_unit_test_setup_teardown(writer_that_seeks_a_leader_finds_its_narrow_path,
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(timeout_advises_a_start_only_when_commits_have_ended,

@@ -1,5 +1,4 @@
 /* test_client_stream.c: a fetch that gets its records as a stream, from real replicas. */
-#include "engine/base/level.h"
 #include "engine/client/protocol/client_internal.h"
 #include "engine/client/reader/fetch.h"
 #include "tests/support/client/client_world.h"
@@ -157,12 +156,12 @@ static void tailing_fetch_gets_records_without_asking_for_each(void **state)
     client_world_close(r.c);
 }
 
-static void fetch_continues_at_an_older_leader(void **state)
+static void fetch_continues_at_each_new_leader(void **state)
 {
     (void)state;
-    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_MEMBERS, 0};
     struct reading r;
-    begin(&r, world_open_levels(levels), 0, 2000);
+    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 0, 2000);
+    const uint64_t changes = client_counters(r.fetch.client)->leader_changes;
     fetch_range(&r.fetch, 0, 2000);
     for (uint32_t steps = 0; !fetch_is_done(&r.fetch); steps++) {
         uint32_t leader = world_leader(r.c->w);
@@ -174,93 +173,7 @@ static void fetch_continues_at_an_older_leader(void **state)
         step(&r);
     }
     assert_int_equal(r.next_offset, 2000);
-    assert_true(client_counters(r.fetch.client)->reads_answered > 10);
-    client_world_close(r.c);
-}
-
-static void step_for(struct reading *r, uint64_t duration_ns)
-{
-    for (uint64_t i = 0; i < duration_ns / WORLD_STEP_NS; i++) {
-        step(r);
-    }
-}
-
-static void note_time(void *context, const struct fetch_record *record)
-{
-    *(uint64_t *)context = record->time_ns;
-}
-
-/* A reader follows a node of this level, which returns upgraded on an old disk. The node repeats an
- * incarnation, so only the members show that its version has changed. */
-static void follow_through_hidden_upgrade(uint32_t level)
-{
-    static alignas(PAGE_BYTES) uint8_t copies[WORLD_NODES][WORLD_DISK_BYTES];
-    struct world *w = world_open_levels((uint32_t[]){level, level, level});
-    world_run_by(w, 1000, WORLD_MS);
-    for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        world_copy_disk(w, i, DISK_READ, copies[i]);
-    }
-    world_restart(w, 0);
-    struct reading r = {.c = client_world_open_watching(w, 1)};
-    client_world_append(r.c, 1, 100);
-    const uint32_t node = (world_leader(w) + 1) % WORLD_NODES;
-    uint64_t time_ns = 0;
-    const struct fetch_config config = {
-        .node = (uint8_t)(node + 1), .receive = note_time, .context = &time_ns};
-    fetch_init(&r.fetch, &r.c->clients[0].mem, r.c->clients[0].client, &config, w->now_ns);
-    finish(&r);
-    fetch_range(&r.fetch, 0, FETCH_NO_END);
-    step_for(&r, 10 * WORLD_MS);
-
-    world_copy_disk(w, node, DISK_WRITE, copies[node]);
-    memset(w->levels, 0, sizeof w->levels);
-    world_restart(w, 0);
-    step_for(&r, 2000 * WORLD_MS);
-    for (uint32_t tries = 0;
-         world_ask_upgrade(w, world_wait_leader(w), LEVEL_NEWEST).outcome != WIRE_UPGRADE_DONE;
-         tries++) {
-        assert_true(tries < 100);
-        world_run_by(w, 10, WORLD_MS);
-    }
-    assert_false(client_node_knows_batches(r.fetch.client, config.node));
-    step_for(&r, BACKOFF_MAX_NS); /* The longest time between two refreshes of the members. */
-    client_world_append(r.c, 2, 100);
-    step_for(&r, 2 * READ_HOLD_NS);
-    assert_int_equal(r.fetch.offset, 2);
-    assert_true(time_ns > WORLD_DATE_NS && r.fetch.stream.has_batches);
-    client_world_close(r.c);
-}
-
-static void reader_gets_times_after_the_upgrade_of_a_node_on_an_old_disk(void **state)
-{
-    (void)state;
-    follow_through_hidden_upgrade(LEVEL_MEMBERS);
-}
-
-static void open_stream_gets_batches_after_the_upgrade_of_a_node_on_an_old_disk(void **state)
-{
-    (void)state;
-    follow_through_hidden_upgrade(LEVEL_TIME);
-}
-
-static void stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks(void **state)
-{
-    (void)state;
-    struct reading r;
-    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 1, 200);
-    struct client *client = r.fetch.client;
-    fetch_range(&r.fetch, 0, 200);
-    for (uint32_t steps = 0; r.next_offset == 0; steps++) {
-        assert_true(steps < STEPS_MAX);
-        step(&r);
-    }
-    assert_false(fetch_is_done(&r.fetch));
-    uint32_t slot = client_slot(client, 1);
-    client->versions[slot] = (struct node_version){0}; /* As after a frame of a new incarnation. */
-    path_size_begin(&client->paths[slot].size, ENTRY_FRAME_BYTES_MIN, UINT64_MAX);
-    finish(&r);
-    assert_int_equal(r.fetch.stream.frame_bytes, ENTRY_FRAME_BYTES_MIN);
-    assert_true(r.fetch.stream.has_batches && r.fetch.stream.takes_large);
+    assert_true(client_counters(r.fetch.client)->leader_changes >= changes + 2);
     client_world_close(r.c);
 }
 
@@ -350,10 +263,7 @@ int main(void)
         cmocka_unit_test(records_arrive_once_and_in_order_over_a_bad_network),
         cmocka_unit_test(paused_fetch_continues_without_reading_again),
         cmocka_unit_test(tailing_fetch_gets_records_without_asking_for_each),
-        cmocka_unit_test(fetch_continues_at_an_older_leader),
-        cmocka_unit_test(reader_gets_times_after_the_upgrade_of_a_node_on_an_old_disk),
-        cmocka_unit_test(open_stream_gets_batches_after_the_upgrade_of_a_node_on_an_old_disk),
-        cmocka_unit_test(stream_keeps_its_batches_when_the_path_to_a_restarted_node_shrinks),
+        cmocka_unit_test(fetch_continues_at_each_new_leader),
         cmocka_unit_test(frames_that_overtake_their_neighbors_do_not_shrink_the_window),
         cmocka_unit_test(reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones),
         cmocka_unit_test(tailing_fetch_ends_its_slow_pace_after_heavy_loss),
