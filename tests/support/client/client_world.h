@@ -60,7 +60,7 @@ struct client_world *client_world_open_watching(struct world *w, uint32_t client
 void client_world_close(struct client_world *c);
 
 /* Advance the time, and poll the writers, the link and the replicas once. Fails if a record is not
- * committed in order, or if a node gets a frame that its version does not know. */
+ * committed in order. */
 void client_world_step(struct client_world *c);
 
 /* Run until the link has lost the next frame of this kind. Returns how long that took. */
