@@ -1,6 +1,7 @@
 /* port_set.c: see port_set.h. */
 #include "bench/load/port_set.h"
 
+#include "engine/base/mem_gaps.h"
 #include "engine/keys/port_keys.h"
 #include "engine/wire/wire.h"
 #include "net/dpdk/client/endpoint.h"
@@ -29,7 +30,8 @@ void port_set_raise_descriptor_limit(void)
 
 static uint64_t socket_bytes(void)
 {
-    return (nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) / PAGE_BYTES + 1) * PAGE_BYTES;
+    return (nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) / PAGE_BYTES + 1) * PAGE_BYTES +
+           MEM_GAPS_BYTES;
 }
 
 static int open_socket(struct port_set *set, const struct config *cluster, struct fault *fault)

@@ -19,6 +19,7 @@
 #define _GNU_SOURCE /* MAP_ANONYMOUS */
 #include "engine/base/clock.h"
 #include "engine/base/histogram.h"
+#include "engine/base/mem_gaps.h"
 #include "engine/client/thole_embed.h"
 #include "engine/keys/port_keys.h"
 #include "engine/replica/replica.h"
@@ -390,8 +391,8 @@ static void open_replica(struct rig *rig, uint8_t number)
         config.nodes[i] = (struct replica_node){(uint8_t)(i + 1), addresses[i]};
     }
     struct mem *mem = &rig->mems[number];
-    uint64_t bytes =
-        replica_memory_bytes(&config) + disk_memory_memory_bytes(LOG_BYTES) + 2 * PAGE_BYTES;
+    uint64_t bytes = replica_memory_bytes(&config) + disk_memory_memory_bytes(LOG_BYTES) +
+                     2 * PAGE_BYTES + MEM_GAPS_BYTES;
     /* mem_open() would touch the whole disk, which takes long under callgrind. */
     void *base = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     require(base != MAP_FAILED, "no memory for a replica");

@@ -6,6 +6,7 @@
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
 #include "engine/base/mem.h"
 
+#include "engine/base/mem_gaps.h"
 #include "engine/base/vectors.h"
 
 #include <errno.h>
@@ -22,13 +23,19 @@ static uint64_t align_up(uint64_t value, uint64_t align)
     return (value + align - 1) & ~(align - 1);
 }
 
+/* The part of used_bytes that is gaps. */
+static uint64_t gaps_bytes(const struct mem *mem)
+{
+    return mem->allocation_count * MEM_GAP_BYTES;
+}
+
 static int map(struct mem *mem, uint64_t bytes, int flags)
 {
     ASSERT(bytes > 0);
     if (bytes > UINT64_MAX / 2) {
         return -ENOMEM;
     }
-    uint64_t mapped_bytes = align_up(bytes, PAGE_BYTES);
+    uint64_t mapped_bytes = align_up(bytes, PAGE_BYTES) + MEM_GAPS_BYTES;
     flags |= MAP_PRIVATE | MAP_ANONYMOUS;
     void *base = mmap(NULL, mapped_bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
     if (base == MAP_FAILED) {
@@ -145,6 +152,7 @@ void mem_copy_uncached(void *target, const void *source, uint32_t bytes)
 
 void mem_close(struct mem *mem)
 {
+    mem_forget_gaps(mem->base, mem->bytes);
     if (mem->owned) {
         int result = munmap(mem->base, mem->bytes);
         ASSERT(result == 0);
@@ -156,6 +164,8 @@ void mem_init(struct mem *mem, void *base, uint64_t bytes)
 {
     ASSERT(base != NULL);
     ASSERT((uintptr_t)base % PAGE_BYTES == 0);
+    ASSERT(MEM_GAPS_BYTES == 0 || bytes > MEM_GAPS_BYTES);
+    mem_forget_gaps(base, bytes);
     *mem = (struct mem){.base = base, .bytes = bytes};
 }
 
@@ -171,11 +181,14 @@ mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each
     ASSERT(mem->allocation_count < MEM_ALLOCATIONS_MAX);
 
     uint64_t start = align_up(mem->used_bytes, align);
-    ASSERT(start <= mem->bytes);
-    ASSERT(count <= (mem->bytes - start) / bytes_each);
+    uint64_t end_max = mem->bytes - (MEM_GAPS_BYTES - gaps_bytes(mem));
+    ASSERT(start <= end_max);
+    ASSERT(count <= (end_max - start) / bytes_each);
 
     mem->allocations[mem->allocation_count++] = (struct mem_allocation){what, count, bytes_each};
-    mem->used_bytes = start + count * bytes_each;
+    uint64_t end = start + count * bytes_each;
+    mem_poison_gap(mem->base + end);
+    mem->used_bytes = end + MEM_GAP_BYTES;
     return mem->base + start;
 }
 
@@ -196,5 +209,5 @@ void mem_print(const struct mem *mem, FILE *out)
                 allocation->count * allocation->bytes_each);
     }
     fprintf(out, "%-32s %10s   %10s   %14" PRIu64 " of %" PRIu64 "\n", "used, with alignment", "",
-            "", mem->used_bytes, mem->bytes);
+            "", mem->used_bytes - gaps_bytes(mem), mem->bytes - MEM_GAPS_BYTES);
 }

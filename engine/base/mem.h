@@ -60,7 +60,7 @@ void mem_wipe_registers(void);
 
 void mem_close(struct mem *mem);
 
-/* Use zeroed memory of the caller, aligned to PAGE_BYTES, instead of mapping some. */
+/* Use zeroed, page-aligned memory of the caller. `bytes` includes MEM_GAPS_BYTES (mem_gaps.h). */
 void mem_init(struct mem *mem, void *base, uint64_t bytes);
 
 /* Allocate count * bytes_each zeroed bytes, aligned to `align`: a power of two, at most PAGE_BYTES.

@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/crc.h"
+#include "engine/base/mem_gaps.h"
 #include "engine/base/text/date.h"
 #include "engine/base/text/name.h"
 
@@ -16,7 +17,7 @@
 
 uint64_t thole_reader_memory_bytes(void)
 {
-    return fetch_memory_bytes() + sizeof(struct thole_reader) + PAGE_BYTES;
+    return fetch_memory_bytes() + MEM_GAPS_BYTES + sizeof(struct thole_reader) + PAGE_BYTES;
 }
 
 static void keep_spare(struct thole *client, struct thole_reader *reader)
@@ -28,7 +29,8 @@ static void keep_spare(struct thole *client, struct thole_reader *reader)
 
 static struct thole_reader *allocate_spare(struct thole *client, struct mem *mem)
 {
-    uint8_t *pages = mem_alloc(mem, "reader's frames", 1, fetch_memory_bytes(), PAGE_BYTES);
+    uint8_t *pages =
+        mem_alloc(mem, "reader's frames", 1, fetch_memory_bytes() + MEM_GAPS_BYTES, PAGE_BYTES);
     struct thole_reader *reader = mem_alloc(mem, "reader", 1, sizeof *reader, 64);
     reader->pages = pages;
     keep_spare(client, reader);

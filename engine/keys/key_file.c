@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* explicit_bzero(), secure_getenv() */
 #include "engine/keys/key_file.h"
 
+#include "engine/base/mem_gaps.h"
 #include "engine/base/siphash.h"
 #include "engine/base/text/name.h"
 #include "engine/keys/key_text.h"
@@ -55,6 +56,7 @@ static int open_memory(struct key_file *file, struct fault *fault)
 void key_file_close(struct key_file *file)
 {
     if (file->keys != NULL) {
+        mem_forget_gaps(file->mem.base, file->mem.used_bytes);
         explicit_bzero(file->mem.base, file->mem.used_bytes);
         mem_close(&file->mem);
     }

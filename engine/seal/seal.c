@@ -3,6 +3,7 @@
 #include "engine/seal/internal.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/mem_gaps.h"
 
 #include <errno.h>
 #include <sys/random.h>
@@ -27,6 +28,7 @@ static const struct seal *to_const_seal(const struct nic *nic)
 void seal_begin_burst(struct seal *seal)
 {
     if (UNLIKELY(seal->process != 0) && seal->process != getpid()) {
+        mem_forget_gaps(seal->state_mem.base, seal->state_mem.bytes);
         seal->sodium.wipe(seal->state_mem.base, seal->state_mem.bytes);
         seal->process = getpid();
     }
@@ -188,6 +190,7 @@ struct nic *seal_unwrap(struct nic *nic)
     struct sodium sodium = seal->sodium;
     struct mem regions[] = {seal->state_mem, seal->mem}; /* `seal` is in the second. */
     for (size_t i = 0; i < sizeof regions / sizeof regions[0]; i++) {
+        mem_forget_gaps(regions[i].base, regions[i].bytes);
         sodium.wipe(regions[i].base, regions[i].bytes);
         mem_close(&regions[i]);
     }

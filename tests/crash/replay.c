@@ -13,6 +13,7 @@
  * Prints one JSON object, and the first violations on stderr. Exits with 1 if there are any.
  */
 #include "engine/base/entry.h"
+#include "engine/base/mem_gaps.h"
 #include "storage/layout/segment.h"
 #include "storage/layout/superblock.h"
 #include "storage/recovery/log_copy.h"
@@ -112,15 +113,15 @@ static const char *judge_certain(const struct finding *findings, bool is_floor)
 static int open_log(uint32_t disk, struct recovery *found)
 {
     static uint8_t *memory;
-    uint64_t bytes = wal_memory_bytes();
+    uint64_t bytes = wal_memory_bytes() + MEM_GAPS_BYTES;
     memory = memory != NULL ? memory
                             : aligned_alloc(PAGE_BYTES, bytes - bytes % PAGE_BYTES + PAGE_BYTES);
     if (memory == NULL) {
         replay_fail("no memory", "wal");
     }
-    memset(memory, 0, bytes);
     struct mem mem;
     mem_init(&mem, memory, bytes);
+    memset(memory, 0, bytes);
     struct fault fault;
     const struct wal_config config = {
         .cluster = rig.history.cluster,

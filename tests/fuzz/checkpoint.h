@@ -5,6 +5,9 @@
  * reports every store (-fsanitize-coverage=trace-stores, and the wrapped memcpy, memmove and memset
  * of the address sanitizer). checkpoint_copied.c restores everything, and works with any compiler;
  * the replay of the corpora uses it.
+ *
+ * A restore leaves the gaps of mem_gaps.h as they are. So an input must not allocate anew in a
+ * nested region that was in use at the save.
  */
 #ifndef TESTS_FUZZ_CHECKPOINT_H
 #define TESTS_FUZZ_CHECKPOINT_H

@@ -3,6 +3,8 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "engine/base/mem_gaps.h"
+#include "tests/fuzz/past_gaps.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,12 +19,21 @@ void checkpoint_allocate(struct checkpoint *checkpoint, uint64_t bytes)
     memset(checkpoint->base, 0, checkpoint->bytes);
 }
 
+static void copy(void *target, const void *source, uint64_t bytes)
+{
+    if (MEM_GAP_BYTES == 0) {
+        memcpy(target, source, bytes); /* It is faster. */
+    } else {
+        copy_past_gaps(target, source, bytes);
+    }
+}
+
 void checkpoint_save(struct checkpoint *checkpoint)
 {
-    memcpy(checkpoint->saved, checkpoint->base, checkpoint->bytes);
+    copy(checkpoint->saved, checkpoint->base, checkpoint->bytes);
 }
 
 void checkpoint_restore(struct checkpoint *checkpoint)
 {
-    memcpy(checkpoint->base, checkpoint->saved, checkpoint->bytes);
+    copy(checkpoint->base, checkpoint->saved, checkpoint->bytes);
 }

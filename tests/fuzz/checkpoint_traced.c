@@ -9,9 +9,9 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
+#include "tests/fuzz/past_gaps.h"
 
 #include <stddef.h>
-#include <string.h>
 #include <sys/mman.h>
 
 #define PAGES_MAX     (SAVED_BYTES_MAX / PAGE_BYTES)
@@ -76,7 +76,7 @@ static void forget_touched(void)
 
 void checkpoint_save(struct checkpoint *checkpoint)
 {
-    memcpy(checkpoint->saved, checkpoint->base, checkpoint->bytes);
+    copy_past_gaps(checkpoint->saved, checkpoint->base, checkpoint->bytes);
     forget_touched();
 }
 
@@ -84,11 +84,11 @@ void checkpoint_restore(struct checkpoint *checkpoint)
 {
     for (uint32_t i = 0; i < touched_count; i++) {
         uint64_t at = (uint64_t)touched_pages[i] * PAGE_BYTES;
-        memcpy(arena + at, saved_arena + at, PAGE_BYTES);
+        copy_past_gaps(arena + at, saved_arena + at, PAGE_BYTES);
     }
     forget_touched();
     if (returns++ % COMPARE_EVERY == 0) {
-        ASSERT(memcmp(checkpoint->base, checkpoint->saved, checkpoint->bytes) == 0);
+        ASSERT(are_equal_past_gaps(checkpoint->base, checkpoint->saved, checkpoint->bytes));
     }
 }
 

@@ -8,6 +8,7 @@
  * clean and has the same end.
  */
 #include "engine/base/crc.h"
+#include "engine/base/mem_gaps.h"
 #include "storage/layout/format.h"
 #include "storage/layout/superblock.h"
 #include "storage/wal/wal.h"
@@ -186,10 +187,11 @@ static void image_create(void)
     recover_buffer = buffer;
     uint64_t head_bytes = (sizeof *image + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
     uint64_t disk_bytes = disk_model_memory_bytes(DISK_BYTES);
-    checkpoint_allocate(&checkpoint, head_bytes + disk_bytes + wal_memory_bytes());
+    uint64_t mem_bytes = wal_memory_bytes() + MEM_GAPS_BYTES;
+    checkpoint_allocate(&checkpoint, head_bytes + disk_bytes + mem_bytes);
     image = (struct image *)(void *)checkpoint.base;
     disk_model_init(&image->model, DISK_BYTES, checkpoint.base + head_bytes);
-    mem_init(&image->mem, checkpoint.base + head_bytes + disk_bytes, wal_memory_bytes());
+    mem_init(&image->mem, checkpoint.base + head_bytes + disk_bytes, mem_bytes);
     const struct format_config config = {
         .cluster = CLUSTER,
         .store = STORE,

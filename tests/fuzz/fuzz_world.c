@@ -2,6 +2,7 @@
  */
 #include "tests/fuzz/fuzz_world.h"
 
+#include "engine/base/mem_gaps.h"
 #include "engine/raft/raft.h"
 #include "storage/disks/disk_memory.h"
 #include "storage/layout/format.h"
@@ -494,11 +495,11 @@ static struct fuzz_world *world_allocate(struct checkpoint *checkpoint, uint8_t 
     const struct replica_config config = config_of(FUZZ_SELF, node_count);
     uint64_t head_bytes = (sizeof(struct fuzz_world) + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
     uint64_t disk_bytes = disk_model_memory_bytes(DISK_BYTES);
-    checkpoint_allocate(checkpoint, head_bytes + disk_bytes + replica_memory_bytes(&config));
+    uint64_t mem_bytes = replica_memory_bytes(&config) + MEM_GAPS_BYTES;
+    checkpoint_allocate(checkpoint, head_bytes + disk_bytes + mem_bytes);
     struct fuzz_world *world = (struct fuzz_world *)(void *)checkpoint->base;
     disk_model_init(&world->disk, DISK_BYTES, checkpoint->base + head_bytes);
-    mem_init(&world->mem, checkpoint->base + head_bytes + disk_bytes,
-             replica_memory_bytes(&config));
+    mem_init(&world->mem, checkpoint->base + head_bytes + disk_bytes, mem_bytes);
     world->nic = (struct nic){
         .ops = &ops, .self = fuzz_node_address(FUZZ_SELF), .frame_bytes_max = FRAME_MAX};
     world->replica =

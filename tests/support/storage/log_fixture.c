@@ -1,6 +1,7 @@
 /* log_fixture.c: see log_fixture.h. */
 #include "tests/support/storage/log_fixture.h"
 
+#include "engine/base/mem_gaps.h"
 #include "storage/layout/format.h"
 
 #include <stdlib.h>
@@ -47,6 +48,7 @@ int log_teardown(void **state)
 
 int log_open(struct log_fixture *log, struct recovery *found, struct fault *fault)
 {
+    mem_forget_gaps(log->mem.base, log->mem.used_bytes);
     log->mem.used_bytes = 0;
     log->mem.allocation_count = 0;
     const struct wal_config config = {

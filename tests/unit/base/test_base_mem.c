@@ -2,12 +2,13 @@
 #include "engine/base/mem.h"
 
 #include "engine/base/limits.h"
+#include "engine/base/mem_gaps.h"
 #include "tests/support/cmocka.h"
 
 #include <errno.h>
 #include <string.h>
 
-static alignas(PAGE_BYTES) uint8_t region[4 * PAGE_BYTES];
+static alignas(PAGE_BYTES) uint8_t region[4 * PAGE_BYTES + MEM_GAPS_BYTES];
 
 static void allocations_are_zeroed_aligned_and_disjoint(void **state)
 {
@@ -35,7 +36,7 @@ static void region_has_whole_pages(void **state)
     (void)state;
     struct mem mem;
     assert_int_equal(mem_open(&mem, 1), 0);
-    assert_true(mem.bytes == PAGE_BYTES);
+    assert_true(mem.bytes == PAGE_BYTES + MEM_GAPS_BYTES);
     assert_true((uintptr_t)mem.base % PAGE_BYTES == 0);
     mem_close(&mem);
 }
@@ -64,7 +65,7 @@ static void allocation_beyond_the_region_asserts(void **state)
     (void)state;
     struct mem mem;
     mem_init(&mem, region, sizeof region);
-    assert_ptr_equal(mem_alloc(&mem, "all", sizeof region, 1, 1), region);
+    assert_ptr_equal(mem_alloc(&mem, "all", sizeof region - MEM_GAPS_BYTES, 1, 1), region);
     expect_assert_failure(mem_alloc(&mem, "more", 1, 1, 1));
     mem_init(&mem, region, sizeof region);
     expect_assert_failure(mem_alloc(&mem, "overflow", UINT64_MAX / 2, 4, 1));
@@ -76,7 +77,7 @@ static void memory_of_the_caller_is_page_aligned_and_not_unmapped(void **state)
 {
     (void)state;
     struct mem mem;
-    expect_assert_failure(mem_init(&mem, region + 8, PAGE_BYTES));
+    expect_assert_failure(mem_init(&mem, region + 8, PAGE_BYTES + MEM_GAPS_BYTES));
     mem_init(&mem, region, sizeof region);
     mem_close(&mem);
     region[0] = 0; /* It is still mapped. */

@@ -2,6 +2,7 @@
 #include "engine/base/ring.h"
 
 #include "engine/base/limits.h"
+#include "engine/base/mem_gaps.h"
 #include "tests/support/cmocka.h"
 
 #include <pthread.h>
@@ -16,7 +17,7 @@ struct element {
     uint64_t filler;
 };
 
-static alignas(PAGE_BYTES) uint8_t region[PAGE_BYTES];
+static alignas(PAGE_BYTES) uint8_t region[PAGE_BYTES + MEM_GAPS_BYTES];
 
 static void ring_make(struct ring *ring)
 {

@@ -1,5 +1,6 @@
 /* test_client_snapshot.c: a client returns to a snapshot of its memory, after it has appended more.
  */
+#include "engine/base/mem_gaps.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
 
@@ -16,6 +17,7 @@ append_after_return(uint32_t client_count, uint32_t later, uint64_t pause_ns)
     client_world_append(c, 1, 8);
     void *snapshot = malloc(copy->mem.used_bytes);
     assert_non_null(snapshot);
+    mem_forget_gaps(copy->mem.base, copy->mem.used_bytes);
     memcpy(snapshot, copy->mem.base, copy->mem.used_bytes);
     for (uint32_t i = 1; i <= later; i++) {
         client_world_append(c, 1 + i, 8);

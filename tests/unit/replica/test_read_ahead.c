@@ -1,5 +1,6 @@
 /* test_read_ahead.c: requests, chunks and the depth, on a disk with a rate and a latency. Each page
  * of that disk begins with its position. */
+#include "engine/base/mem_gaps.h"
 #include "engine/base/time/units.h"
 #include "engine/replica/store/read_ahead.h"
 #include "tests/support/cmocka.h"
@@ -64,12 +65,12 @@ static void finish(void *owner, uint32_t number)
 
 static int setup(void **state)
 {
-    static alignas(PAGE_BYTES) uint8_t memory[(READ_CHUNKS + 1) * CHUNK];
+    static alignas(PAGE_BYTES) uint8_t memory[(READ_CHUNKS + 1) * CHUNK + MEM_GAPS_BYTES];
     static struct mem mem;
     (void)state;
     memset(&f, 0, sizeof f);
+    mem_init(&mem, memory, read_ahead_memory_bytes() + MEM_GAPS_BYTES);
     memset(memory, 0, sizeof memory);
-    mem_init(&mem, memory, read_ahead_memory_bytes());
     read_ahead_init(&f.ahead, &mem, (struct read_ahead_disk){start, finish});
     f.context = (struct replica_context){
         .counters = &f.counters, .commit_position = FAR, .durable_position = FAR};
